@@ -1,3 +1,6 @@
+/** Enough to keep another thread busy while this one is. */
+const MOST_BESIDE = 4;
+
 /**
  * Lets one caller a turn of the event loop go on. Work that takes the thread for milliseconds, asked for many times at once, would otherwise be
  * one long turn in which this process answers nobody: neither clients, nor the control process, which takes it for dead.
@@ -9,6 +12,8 @@ export class Turns {
   private readonly waiting: Waiting[] = [];
   private readonly afterwards: (() => void)[] = [];
   private taken = false;
+  private besides = 0;
+  private isPaused = false;
 
   /** `later` runs something in a later turn, after all that has happened by then. */
   constructor(later: (run: () => void) => void = setImmediate) {
@@ -26,12 +31,29 @@ export class Turns {
     });
   }
 
+  /** For what a turn has passed to another thread. Turns pause while that has enough to do: in its queue nobody could go first any more. */
+  async beside<Result>(work: Promise<Result>): Promise<Result> {
+    this.besides++;
+    try {
+      return await work;
+    } finally {
+      this.besides--;
+      if (this.isPaused) this.later(this.goOn);
+      this.isPaused = false;
+    }
+  }
+
   /** Resolves when nobody waits for a turn any more. */
   whenNobodyWaits(): Promise<void> {
     return this.taken ? new Promise((resolve) => void this.afterwards.push(resolve)) : Promise.resolve();
   }
 
   private readonly goOn = (): void => {
+    if (this.besides >= MOST_BESIDE) {
+      this.taken = true;
+      this.isPaused = true;
+      return;
+    }
     const first = this.takeFirst();
     this.taken = first !== undefined;
     if (first === undefined) {

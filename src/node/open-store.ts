@@ -1,14 +1,14 @@
 /** Opens the store that a node.toml names. */
-import { type Log, Turns } from '../base/index.ts';
+import type { Log, Turns } from '../base/index.ts';
 import { checkFileStore, type NodeStore, openFileStore, openMemoryStore, openRadosStore } from '../blocker/index.ts';
 import { systemClock } from './clock.ts';
 import type { NodeConfig } from './config.ts';
 
 /** Where it `exists`, one that is missing is not made. `takeovers`: for a process that takes volumes over. */
-export async function openStore(config: NodeConfig, exists: boolean, log: Log, takeovers = new Turns()): Promise<NodeStore> {
+export async function openStore(config: NodeConfig, exists: boolean, log: Log, takeovers?: Turns): Promise<NodeStore> {
   const { store, clusterId } = config;
   if (store.kind === 'file' && exists) await checkFileStore(store.directory, clusterId);
-  if (store.kind === 'file') return openFileStore({ ...store, clusterId, clock: systemClock, log, takeovers });
+  if (store.kind === 'file') return openFileStore({ ...store, clusterId, clock: systemClock, log, ...(takeovers && { takeovers }) });
   if (store.kind === 'memory') return openMemoryStore();
   const { cephConf, client, mapsPool, blocksPool, cacheBytes, namespace = clusterId } = store;
   const user = client.replace(/^client\./, '');

@@ -48,3 +48,20 @@ it('lets those first for whom somebody waits, in the order of their waiting, as 
   await Promise.all(all);
   expect(gone).toEqual(['first', 'early', 'awoken', 'late', 'idle', 'another']);
 });
+
+it('gives another thread no more than keeps it busy, so that who is waited for by then still goes first', async () => {
+  const turns = new Turns();
+  const thread = Promise.withResolvers<void>();
+  const gone: number[] = [];
+  let awaited = -1;
+  const all = Array.from({ length: 8 }, async (_, place) => {
+    await turns.next(() => (place === awaited ? 0 : Number.POSITIVE_INFINITY));
+    gone.push(place);
+    await turns.beside(thread.promise);
+  });
+  for (const _ of all) await nextTurn();
+  awaited = 7;
+  thread.resolve();
+  await Promise.all(all);
+  expect(gone).toEqual([0, 1, 2, 3, 7, 4, 5, 6]);
+});

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { systemFiles } from '../../src/blocker/file/file-system.ts';
 import { isDead, type OwnerProcess, parseOwner, thisProcess } from '../../src/blocker/file/owner-process.ts';
-import type { FileStoreParts } from '../../src/blocker/file/parts.ts';
+import type { LogParts } from '../../src/blocker/file/parts.ts';
 import { takeLogOver } from '../../src/blocker/file/takeover.ts';
 import type { BlockStore, FileStoreOptions } from '../../src/blocker/index.ts';
 import { done, epochOf, expectBytes, expectCode, generationOf, joined, owner, pattern, readOf, volumeId, zeros } from '../contract/store-support.ts';
@@ -233,14 +233,15 @@ describe('a takeover', () => {
     await owner(await daemon(), 1, 1);
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
     const process = thisProcess(bootId);
-    const parts = {
+    const parts: LogParts = {
       directory,
       bootId,
       files: systemFiles,
       process,
       isDead: (owner) => isDead(owner, process),
-      wholeSyncs: { failures: () => 0 },
-    } as FileStoreParts;
+      isShared: false,
+      isAlone: false,
+    };
     let looks = 0;
     const interrupted = {
       ...parts,

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import { thisProcess } from '../../src/blocker/file/owner-process.ts';
-import type { FileStoreParts } from '../../src/blocker/file/parts.ts';
+import type { LogParts } from '../../src/blocker/file/parts.ts';
 import { takeLogOver } from '../../src/blocker/file/takeover.ts';
 import type { BlockStore } from '../../src/blocker/index.ts';
 import { done, epochOf, expectBytes, expectCode, generationOf, owner, pattern, volumeId } from '../contract/store-support.ts';
@@ -40,14 +40,14 @@ async function until(condition: () => boolean): Promise<void> {
 
 describe('a takeover', () => {
   /** The parts of another process, which does something when its new log is about to be written. */
-  function interrupted(meanwhile: (parts: FileStoreParts) => void, files: FileSystem = systemFiles): FileStoreParts {
+  function interrupted(meanwhile: (parts: LogParts) => void, files: FileSystem = systemFiles): LogParts {
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
-    const parts = { directory, bootId, files, process: thisProcess(bootId), isDead: () => false, wholeSyncs: { failures: () => 0 } } as unknown;
+    const parts = { directory, bootId, files, process: thisProcess(bootId), isDead: () => false, isShared: false, isAlone: false };
     let looks = 0;
     return {
-      ...(parts as FileStoreParts),
+      ...parts,
       get bootId() {
-        if (++looks === 2) meanwhile(parts as FileStoreParts);
+        if (++looks === 2) meanwhile(parts);
         return bootId;
       },
     };

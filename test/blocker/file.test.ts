@@ -1,3 +1,4 @@
+import { Turns } from '../../src/base/index.ts';
 import type { FileStoreOptions } from '../../src/blocker/index.ts';
 import { blockStoreContract } from '../contract/block-store.ts';
 import type { StoreUnderTest } from '../contract/store-support.ts';
@@ -18,6 +19,8 @@ async function openTwice(options: Partial<FileStoreOptions> = {}): Promise<Store
 }
 
 blockStoreContract('file', () => openTwice(), { guardsObjects: false });
+
+blockStoreContract('file, with a thread for logs', () => openTwice({ takeovers: new Turns() }), { guardsObjects: false, randomRuns: 2 });
 
 // All descriptors are wanted by somebody else all the time.
 blockStoreContract('file, 2 descriptors', () => openTwice({ maxDescriptors: 2 }), { guardsObjects: false });

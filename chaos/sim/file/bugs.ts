@@ -1,6 +1,6 @@
 /** Planted bugs in the file driver: most are steps towards durability, or fences, that are left out or come in another order. */
 import { constants } from 'node:fs';
-import { cacheName } from '../../../src/blocker/file/takeover.ts';
+import { cacheName } from '../../../src/blocker/file/stored-logs.ts';
 import type { FileVolumeStore } from '../../../src/blocker/file/volume-store.ts';
 import type { StoreWaiter } from '../../../src/blocker/index.ts';
 import type { PlantedBug } from '../scenario.ts';

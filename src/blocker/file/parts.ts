@@ -7,7 +7,8 @@ import type { Pace } from './pace.ts';
 import type { UnsyncedFiles } from './unsynced-files.ts';
 import type { WholeSyncs } from './whole-syncs.ts';
 
-export interface FileStoreParts {
+/** What it takes to read logs and to take them over. */
+export interface LogParts {
   readonly directory: string;
   /** Names the time since this host was started: as long as that lasts, the page cache keeps what was written. */
   readonly bootId: string;
@@ -15,8 +16,6 @@ export interface FileStoreParts {
   readonly process: OwnerProcess;
   /** True only with proof that no thread of that process runs any more. */
   readonly isDead: (owner: OwnerProcess) => boolean;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly files: FileSystem;
   /**
    * Several hosts use the directory (`shared-files.ts`). What anybody was answered is on the server then, whoever comes next, and a log of another boot
@@ -25,6 +24,11 @@ export interface FileStoreParts {
   readonly isShared: boolean;
   /** No other host uses the directory, so that an owner of another boot is dead. */
   readonly isAlone: boolean;
+}
+
+export interface FileStoreParts extends LogParts {
+  readonly clock: Clock;
+  readonly log: Log;
   /** Up to here a transfer may be synchronous. 0 where another host has to answer it. */
   readonly smallBytes: number;
   readonly descriptors: DescriptorCache;
@@ -35,7 +39,7 @@ export interface FileStoreParts {
   readonly syncParallelism: number;
   /** Of small writes: the kernel may throttle writers, or a flush keep the disk busy. */
   readonly pace: Pace;
-  /** In which the process takes volumes over, each with a few milliseconds of synchronous calls. */
+  /** In which the process takes volumes over. */
   readonly takeovers: Turns;
   /** What the file system has been found not to do; all is taken to work at first. */
   readonly features: { sharesExtents: boolean };

@@ -12,6 +12,7 @@ import { syncDirectory } from './durability.ts';
 import { type FileSystem, systemFiles } from './file-system.ts';
 import { objectPath, pagePath, VOLUMES, volumePath } from './layout.ts';
 import { listLogNames, listNames, removeNames } from './listing.ts';
+import { LogThread } from './log-thread.ts';
 import type { ObjectFile, ObjectOwner } from './object-file.ts';
 import { ObjectTable } from './object-table.ts';
 import { isDead, type OwnerProcess, thisProcess } from './owner-process.ts';
@@ -19,9 +20,11 @@ import { Pace } from './pace.ts';
 import { PageReads } from './page-reads.ts';
 import type { FileStoreParts } from './parts.ts';
 import { closeAll } from './pending-sync.ts';
+import { readLogDurably } from './settling.ts';
 import { sharedFiles } from './shared-files.ts';
+import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
-import { readLogDurably, readNewestHeader, type TakenLog, takeLogOver } from './takeover.ts';
+import { type TakenLog, takeLogOver } from './takeover.ts';
 import { UnsyncedFiles } from './unsynced-files.ts';
 import { FileVolumeStore, type VolumeStoreObserver } from './volume-store.ts';
 import { WholeBlocks } from './whole-blocks.ts';
@@ -43,7 +46,7 @@ export interface FileStoreOptions {
   readonly log?: Log;
   /** How many objects are kept open at most while idle; half of what the process may open, and no more than 4096, by default. */
   readonly maxDescriptors?: number;
-  /** In which the process takes volumes over. */
+  /** In which the process takes volumes over. With them, and the system's own `files`, logs are read by a thread of their own. */
   readonly takeovers?: Turns;
   /** How many files a volume syncs at a time; 4 by default, which is the size of libuv's pool by default. */
   readonly syncParallelism?: number;
@@ -71,18 +74,19 @@ export async function openFileStore(options: FileStoreOptions): Promise<BlockSto
   await prepareDirectory(files, directory, options.clusterId);
   const bootId = options.bootId ?? (await readFile('/proc/sys/kernel/random/boot_id', 'utf8')).trim();
   const process = thisProcess(bootId);
-  return storeIn(options, { bootId, files, process, isDead: (owner) => isDead(owner, process) });
+  const thread = options.takeovers !== undefined && options.files === undefined ? await LogThread.start() : null;
+  return storeIn(options, { bootId, files, process, isDead: (owner) => isDead(owner, process) }, thread);
 }
 
 /**
  * The store in a directory that is prepared.
  * @public Simulated processes open theirs by it.
  */
-export function storeIn(options: Omit<FileStoreOptions, 'bootId' | 'files'>, host: StoreHost): BlockStore {
+export function storeIn(options: Omit<FileStoreOptions, 'bootId' | 'files'>, host: StoreHost, thread: LogThread | null = null): BlockStore {
   const { directory, clock, sharedDirectory, syncParallelism = 4 } = options;
   const isShared = sharedDirectory === true;
   const descriptors = new DescriptorCache(options.maxDescriptors ?? defaultDescriptorLimit());
-  return new FileStore({
+  return new FileStore(thread, {
     ...host,
     directory,
     clock,
@@ -103,14 +107,18 @@ export function storeIn(options: Omit<FileStoreOptions, 'bootId' | 'files'>, hos
 class FileStore implements BlockStore, VolumeStoreObserver {
   readonly kind = 'file';
   private readonly parts: FileStoreParts;
+  private readonly thread: LogThread | null;
   private readonly readers: ImmutableObjects;
   private readonly wholeBlocks: WholeBlocks;
   private readonly pageReads: PageReads;
   private readonly volumes = new Set<FileVolumeStore>();
+  private readonly takingOver = new Set<Promise<Takeover>>();
   /** What goes on behind a takeover, after the volume store was closed as well. */
   private readonly settling = new Set<Promise<unknown>>();
+  private isClosing = false;
 
-  constructor(parts: FileStoreParts) {
+  constructor(thread: LogThread | null, parts: FileStoreParts) {
+    this.thread = thread;
     this.parts = parts;
     this.readers = new ImmutableObjects(parts);
     this.wholeBlocks = new WholeBlocks(parts);
@@ -118,9 +126,19 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   }
 
   async takeOver(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover> {
-    if (this.readers.failure !== null) throw this.readers.failure;
-    const taken = takeLogOver(this.parts, volume, epoch, clean);
-    const quiet = clean || this.isQuiet(volume, taken.predecessor);
+    if (this.isClosing) throw storeClosed(`the store in ${this.parts.directory}`);
+    const taking = this.take(volume, epoch, clean);
+    this.takingOver.add(taking);
+    return taking.finally(() => this.takingOver.delete(taking));
+  }
+
+  private async take(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover> {
+    const { parts, thread } = this;
+    // One that ends while the thread reads may have appended behind what was read.
+    const wasOpen = !clean && this.isOpen(volume);
+    const taken =
+      thread === null ? takeLogOver(parts, volume, epoch, clean) : await parts.takeovers.beside(thread.takeLogOver(parts, volume, epoch, clean));
+    const quiet = clean || this.isQuiet(taken.predecessor, wasOpen || this.isOpen(volume));
     const store = new FileVolumeStore(this.parts, volume, epoch, taken, this);
     this.volumes.add(store);
     this.settling.add(store.settled);
@@ -133,11 +151,14 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   }
 
   /** Of our own owners we know when the last operation has ended; of those of another store in this process, nothing. */
-  private isQuiet(volume: VolumeId, predecessor: TakenLog['predecessor']): boolean {
+  private isQuiet(predecessor: TakenLog['predecessor'], isOpenHere: boolean): boolean {
     if (predecessor === null || predecessor.isDead) return true;
-    if (predecessor.process?.store !== this.parts.process.store) return false;
-    for (const store of this.volumes) if (store.volume === volume) return false;
-    return true;
+    return predecessor.process?.store === this.parts.process.store && !isOpenHere;
+  }
+
+  private isOpen(volume: VolumeId): boolean {
+    for (const store of this.volumes) if (store.volume === volume) return true;
+    return false;
   }
 
   immutableObject(generation: Generation, index: number): BlockObject {
@@ -203,6 +224,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   async removeLog(volume: VolumeId): Promise<void> {
     const path = volumePath(this.parts.directory, volume);
     // A takeover that has not settled would put a file into the directory that is being emptied, and that cannot be removed then.
+    await Promise.allSettled(this.takingOver);
     await Promise.all(this.settling);
     try {
       await this.parts.files.promises.rm(path, { recursive: true, force: true });
@@ -234,6 +256,9 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   }
 
   async close(): Promise<void> {
+    this.isClosing = true;
+    await Promise.allSettled(this.takingOver);
+    await this.thread?.end();
     await Promise.all(Array.from(this.volumes, (volume) => volume.close()));
     await Promise.all(this.settling);
     await this.readers.close();

@@ -16,13 +16,15 @@ import { ObjectTable } from './object-table.ts';
 import type { FileStoreParts } from './parts.ts';
 import { closeKept, PendingSync, syncAndClose, syncPending } from './pending-sync.ts';
 import { forEachBounded, SharedRounds } from './rounds.ts';
+import { settle } from './settling.ts';
 import { askServer } from './shared-fence.ts';
-import { noteFailures, noteOwner, successor, type TakenLog } from './takeover.ts';
+import { noteCache, noteFailures, noteOwner, successor, type TakenLog } from './takeover.ts';
 import { writeAll, writeWholeSync } from './transfer.ts';
+import { failedSyncs } from './whole-syncs.ts';
 
 /**
- * A log is made durable so long after the takeover, or when somebody waits for that. Guests' first I/O comes right after it, and a file system
- * that syncs holds up those who write.
+ * A log is made durable as soon as somebody waits for that. Else it is so long after the takeover, and behind those of other volumes: guests' first
+ * I/O comes right after it, and a file system that syncs holds up those who write.
  */
 const SETTLE_AFTER_MS = 50;
 /** Pages since the last sync that are written synchronously. */
@@ -67,7 +69,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   /** What has become unsynced since somebody asked for it. */
   private unsyncedWatch: Set<ObjectName> | null = null;
   private pageWrites = 0;
-  private noteMount: (() => void) | null;
+  private newMount: string | null;
   /** The generation whose directory of pages is there. */
   private pagesOf: Generation | null = null;
   private headerWrites: Promise<void> = Promise.resolve();
@@ -90,15 +92,18 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.hasLeftWord = log.unsynced;
     this.knownFailures = log.knownFailures;
     this.lost = log.lost;
-    this.noteMount = log.noteMount;
+    this.newMount = log.newMount;
     const due = new Promise<void>((resolve) => {
-      const timer = parts.clock.setTimer(SETTLE_AFTER_MS, resolve);
+      const timer = parts.clock.setTimer(SETTLE_AFTER_MS, () => void parts.takeovers.whenNobodyWaits().then(resolve));
       this.settleNow = () => {
         timer.cancel();
         resolve();
       };
     });
-    this.settled = due.then(log.settle).then(
+    // Not the whole log, whose journal would stay in memory for as long as the volume is open.
+    const { logDirectory, leftovers, copies } = log;
+    const settling = due.then(() => settle(parts, { logDirectory, leftovers, copies }));
+    this.settled = settling.then(
       () => null,
       (error: unknown) => {
         const failure = this.logError(error, 'settling');
@@ -212,7 +217,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private async syncRound(): Promise<void> {
     await this.logSettled();
     if (this.failure !== null) throw this.failure;
-    const failures = this.parts.wholeSyncs.failures();
+    const failures = failedSyncs(this.parts);
     const batch = this.pending;
     const objects = [...batch.objects];
     this.pending = new PendingSync();
@@ -439,8 +444,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   recorded(): void {
-    this.noteMount?.();
-    this.noteMount = null;
+    if (this.newMount !== null) noteCache(this.parts, this.logDirectory, this.newMount);
+    this.newMount = null;
   }
 
   operationStarted(): void {

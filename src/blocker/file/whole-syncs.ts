@@ -29,6 +29,11 @@ export interface WholeSyncsOptions {
   readonly isDead: (owner: OwnerProcess) => boolean;
 }
 
+/** How many have failed so far, of all processes. What was durable when it was read is not concerned by those. */
+export function failedSyncs({ files, directory }: Pick<WholeSyncsOptions, 'files' | 'directory'>): number {
+  return Math.max(0, ...files.readdirSync(`${directory}/${SYNCS}`).map((name) => countOf(name) ?? 0));
+}
+
 export class WholeSyncs {
   private readonly options: WholeSyncsOptions;
   private readonly directory: string;
@@ -42,15 +47,10 @@ export class WholeSyncs {
     this.directory = `${options.directory}/${SYNCS}`;
   }
 
-  /** How many have failed so far, of all processes. What was durable when it was read is not concerned by those. */
-  failures(): number {
-    return Math.max(0, ...this.options.files.readdirSync(this.directory).map((name) => countOf(name) ?? 0));
-  }
-
   /** Makes durable all that was written before the call. Rejects when any of it may be lost: it was written when `known` syncs had failed, or later. */
   async cover(known: number): Promise<void> {
     await this.rounds.run();
-    if (this.failures() <= known) return;
+    if (failedSyncs(this.options) <= known) return;
     const reason = this.reason instanceof Error ? this.reason.message : 'another process was told so';
     throw new ArchipelagoError('io-error', `writes in the page cache could not be written back: ${reason.trim()}`, { cause: this.reason });
   }
@@ -94,11 +94,11 @@ export class WholeSyncs {
   private async countAsFailed(note: string): Promise<void> {
     const { promises } = this.options.files;
     const pathOf = (count: number) => `${this.directory}/${countName(count)}`;
-    let count = this.failures() + 1;
+    let count = failedSyncs(this.options) + 1;
     for (;;) {
       try {
         await promises.link(note, pathOf(count));
-        if (this.failures() <= count) break;
+        if (failedSyncs(this.options) <= count) break;
         // Others have counted further meanwhile, and nobody would see a lower number.
         await promises.rm(pathOf(count), { force: true });
       } catch (error) {
@@ -107,7 +107,7 @@ export class WholeSyncs {
         if (code === 'ENOENT') return;
         if (code !== 'EEXIST') throw error;
       }
-      count = Math.max(count, this.failures()) + 1;
+      count = Math.max(count, failedSyncs(this.options)) + 1;
     }
     if (count > 1) await promises.rm(pathOf(count - 1), { force: true });
     await promises.rm(note, { force: true });

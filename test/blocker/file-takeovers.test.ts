@@ -1,0 +1,59 @@
+/** Takeovers hold up nobody: neither the event loop while a log is slow to read, nor the flush of a volume that was taken over before. */
+import { execFileSync } from 'node:child_process';
+import { writeFile } from 'node:fs/promises';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { hex16, Turns } from '../../src/base/index.ts';
+import { volumePath } from '../../src/blocker/file/layout.ts';
+import { encodeLostWrites, LOST } from '../../src/blocker/file/lost-writes.ts';
+import type { BlockStore } from '../../src/blocker/index.ts';
+import { epochOf, owner, volumeId } from '../contract/store-support.ts';
+import { freshDirectory, openFiles, removeDirectory } from './support.ts';
+
+const ID = volumeId(1);
+let directory: string;
+let takeovers: Turns;
+let store: BlockStore;
+
+beforeEach(async () => {
+  directory = freshDirectory();
+  // No second turn ever comes.
+  takeovers = new Turns(() => undefined);
+  store = await openFiles(directory, { takeovers });
+});
+
+afterEach(async () => {
+  await store.close();
+  removeDirectory(directory);
+});
+
+/** Whoever reads the log of the first owner waits, at a pipe in the place of one of its files, until the result is called. */
+function slowLog(): () => Promise<void> {
+  const path = `${volumePath(directory, ID)}/${hex16(1)}/${LOST}`;
+  execFileSync('mkfifo', [path]);
+  return () => writeFile(path, encodeLostWrites({ epoch: epochOf(1), objects: [] }));
+}
+
+it('answers a first flush while other volumes wait for their turns', async () => {
+  await takeovers.next();
+  void takeovers.next();
+  await expect((await owner(store)).sync()).resolves.toBeUndefined();
+});
+
+it('goes on while a log is read, and does not take an owner for quiet who has ended meanwhile', async () => {
+  const first = await owner(store);
+  await first.sync();
+  const answer = slowLog();
+  const second = store.takeOver(ID, epochOf(2), false);
+  await first.close();
+  await answer();
+  expect(await second).toMatchObject({ from: 1, quiet: false });
+});
+
+it('closes what was being taken over when the store was closed', async () => {
+  await (await owner(store)).sync();
+  const answer = slowLog();
+  const second = store.takeOver(ID, epochOf(2), false);
+  await Promise.all([store.close(), answer()]);
+  await expect((await second).store.sync()).rejects.toThrow(/closed/);
+  await expect(store.takeOver(ID, epochOf(3), false)).rejects.toThrow(/closed/);
+});
