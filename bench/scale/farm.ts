@@ -1,4 +1,6 @@
 /** Disks of machines, made of one image, and what it costs to have that many. */
+
+import { forEachBounded } from '../../src/base/index.ts';
 import type { BenchResult } from '../main.ts';
 import { collect } from '../support/collection.ts';
 import { figure } from '../support/figures.ts';
@@ -53,10 +55,6 @@ export class Farm {
   }
 }
 
-export async function forEach(names: readonly string[], work: (name: string) => Promise<unknown>): Promise<void> {
-  const left = [...names];
-  const worker = async () => {
-    for (let name = left.pop(); name !== undefined; name = left.pop()) await work(name);
-  };
-  await Promise.all(Array.from({ length: PARALLEL }, worker));
+export function forEach(names: readonly string[], work: (name: string) => Promise<unknown>): Promise<void> {
+  return forEachBounded(names, PARALLEL, work);
 }

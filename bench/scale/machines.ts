@@ -1,4 +1,6 @@
 /** Machines as their disks see them: each writes 4 KiB once a second, and looks for another node when its own is gone. */
+
+import { forEachBounded } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { DATA } from '../support/nbd.ts';
 import { sleep } from '../support/processes.ts';
@@ -83,11 +85,7 @@ export class Machines {
   }
 
   async attach(parallel: number): Promise<void> {
-    const left = [...this.machines];
-    const worker = async () => {
-      for (let machine = left.pop(); machine !== undefined; machine = left.pop()) await machine.attach();
-    };
-    await Promise.all(Array.from({ length: parallel }, worker));
+    await forEachBounded(this.machines, parallel, (machine) => machine.attach());
   }
 
   begin(): void {

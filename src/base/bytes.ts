@@ -3,6 +3,8 @@ import { crc32 as zlibCrc32 } from 'node:zlib';
 import { assert } from './assert.ts';
 import { assertCounter } from './ids.ts';
 
+export const EMPTY: Uint8Array = new Uint8Array(0);
+
 const TWO_TO_32 = 0x1_0000_0000;
 const ZEROS = new Uint8Array(1 << 18);
 

@@ -1,7 +1,8 @@
 export { AssertionFailure, assert, broken, unreachable } from './assert.ts';
-export { concatBytes, crc32, hex16, isZero, readCounter, viewOf, writeCounter } from './bytes.ts';
+export { concatBytes, crc32, EMPTY, hex16, isZero, readCounter, viewOf, writeCounter } from './bytes.ts';
 export { isAddressOf, tcpAddress } from './client-address.ts';
 export type { Clock, Timer } from './clock.ts';
+export { forEachBounded, OneAtATime, SharedRounds, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export { assertCounter, type BlockIndex, type Epoch, type Generation, type LivenessEpoch, type PageRef, type VolumeId } from './ids.ts';
 export { type Log, silentLog } from './log.ts';
@@ -27,4 +28,4 @@ export { Prng } from './prng.ts';
 export { readAhead } from './read-ahead.ts';
 export { TIMING_BOUNDS_MS, type TimingFigures, Timings } from './timings.ts';
 export { nextTurn, Turns } from './turns.ts';
-export { pause } from './waiting.ts';
+export { pause, withTimeout } from './waiting.ts';

@@ -2,7 +2,7 @@
  * The store in memory: for tests, benchmarks and the simulator, within one process. It guards as RADOS does: each object carries the
  * epoch of the last owner that made or claimed it, and a mutation under a lower one is refused. So a paused owner can be simulated.
  */
-import { type ArchipelagoError, assert, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
+import { type ArchipelagoError, assert, EMPTY, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
 import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './answers.ts';
 import { batches } from './batches.ts';
 import { copyPartsInMemory } from './memory-copy-parts.ts';
@@ -269,7 +269,7 @@ class MemoryVolumeStore implements VolumeStore {
     if (this.log.epoch > this.epoch) return superseded(this.volume, this.epoch, this.log.epoch);
     let stored = this.log.segments.get(segment);
     if (stored === undefined) {
-      stored = { bytes: new Uint8Array(0), length: 0 };
+      stored = { bytes: EMPTY, length: 0 };
       this.log.segments.set(segment, stored);
     }
     assert(position <= stored.length, 'a journal append leaves no gap');

@@ -4,7 +4,7 @@
  * Everything between two awaits is one step. Changes reach the content only after their journal frame was appended, so it never shows
  * what a crash of this process would take back.
  */
-import { ArchipelagoError, assert, type Epoch, type Generation, type PageRef } from '../base/index.ts';
+import { ArchipelagoError, assert, EMPTY, type Epoch, type Generation, type PageRef } from '../base/index.ts';
 import { type StoreWaiter, storeCall, type VolumeStore } from '../blocker/index.ts';
 import type { FoldedPage } from './core/fold.ts';
 import { decodeHeader, encodeHeader } from './core/header.ts';
@@ -25,8 +25,6 @@ import {
   type UnfinishedFold,
 } from './open-log-types.ts';
 import { needsRoom, splitByRoom } from './room.ts';
-
-const NOTHING = new Uint8Array(0);
 
 /** Nothing is written under it, so only what a mark covers counts. */
 const ENDED_BOOT = '';
@@ -304,7 +302,7 @@ export class OpenLog<Change extends ContentChange> implements StoreWaiter {
       return;
     }
     try {
-      await storeCall((waiter) => this.store.appendJournal(this.writer.identity.segment, this.writer.start, NOTHING, waiter, true));
+      await storeCall((waiter) => this.store.appendJournal(this.writer.identity.segment, this.writer.start, EMPTY, waiter, true));
       this.beginSegment();
     } catch (cutError) {
       this.fail(ArchipelagoError.from(cutError, 'cut the journal after a failed append'));

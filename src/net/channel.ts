@@ -3,14 +3,12 @@
  * the connection closes, the peer breaks the format, or we close it.
  */
 import type { Connection, Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface';
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, EMPTY } from '../base/index.ts';
 import { cut } from './cut.ts';
 import { sparseWindowUpdates, writeGathered } from './fewer-writes.ts';
 import { emptyHeader, type FrameHeader, ProtocolError } from './frame.ts';
 import { FrameReader, type OnFrame } from './frame-reader.ts';
 import { Outbox } from './outbox.ts';
-
-const NOTHING = new Uint8Array(0);
 
 /** A hello is JSON of some hundred bytes; nobody gets more memory before it was checked. */
 const HELLO_METADATA_BYTES = 4096;
@@ -61,7 +59,7 @@ export class Channel {
     this.reader.maxPayloadBytes = maxPayloadBytes;
   }
 
-  send(kind: number, requestId: number, type: number, metadata: Uint8Array, payload: Uint8Array = NOTHING, replyBytes = 0): void {
+  send(kind: number, requestId: number, type: number, metadata: Uint8Array, payload: Uint8Array = EMPTY, replyBytes = 0): void {
     const header = this.header;
     header.kind = kind;
     header.requestId = requestId;

@@ -1,8 +1,6 @@
 /** Cuts the byte stream of one connection into frames. Pure: bytes go in, calls of `onFrame` come out. */
-import { assert } from '../base/index.ts';
+import { assert, EMPTY } from '../base/index.ts';
 import { emptyHeader, type FrameHeader, HEADER_BYTES, readHeader } from './frame.ts';
-
-const NOTHING = new Uint8Array(0);
 
 /** `header` is reused for the next frame; the two arrays belong to the callee. */
 export type OnFrame = (header: FrameHeader, metadata: Uint8Array, payload: Uint8Array) => void;
@@ -18,8 +16,8 @@ export class FrameReader {
   private filled = 0;
   /** Metadata plus payload of the current frame while they are being collected; -1 while its header is. */
   private bodyBytes = -1;
-  private metadata: Uint8Array = NOTHING;
-  private payload: Uint8Array = NOTHING;
+  private metadata: Uint8Array = EMPTY;
+  private payload: Uint8Array = EMPTY;
   private stopped = false;
 
   constructor(maxMetadataBytes: number, maxPayloadBytes: number, onFrame: OnFrame) {
@@ -36,8 +34,8 @@ export class FrameReader {
   /** Delivers nothing any more, not even the rest of the piece that is being read. */
   stop(): void {
     this.stopped = true;
-    this.metadata = NOTHING;
-    this.payload = NOTHING;
+    this.metadata = EMPTY;
+    this.payload = EMPTY;
   }
 
   /** Takes the next piece of the stream; `piece` is given away. Throws for a malformed or oversize header, after which the stream is lost. */
@@ -74,9 +72,9 @@ export class FrameReader {
       return end;
     }
     this.bodyBytes = metadataBytes + payloadBytes;
-    this.metadata = metadataBytes === 0 ? NOTHING : new Uint8Array(metadataBytes);
+    this.metadata = metadataBytes === 0 ? EMPTY : new Uint8Array(metadataBytes);
     // Not zeroed: the frame is delivered only when every byte has been overwritten. Not pooled: the receiver may keep it for long.
-    this.payload = payloadBytes === 0 ? NOTHING : new Uint8Array(Buffer.allocUnsafeSlow(payloadBytes).buffer);
+    this.payload = payloadBytes === 0 ? EMPTY : new Uint8Array(Buffer.allocUnsafeSlow(payloadBytes).buffer);
     return at;
   }
 
@@ -95,13 +93,13 @@ export class FrameReader {
     const { metadata, payload } = this;
     this.filled = 0;
     this.bodyBytes = -1;
-    this.metadata = NOTHING;
-    this.payload = NOTHING;
+    this.metadata = EMPTY;
+    this.payload = EMPTY;
     this.onFrame(this.header, metadata, payload);
   }
 }
 
 /** Always a plain Uint8Array: a Buffer's `slice` would share the bytes where everybody expects a copy. */
 function viewOf(piece: Uint8Array, at: number, length: number): Uint8Array {
-  return length === 0 ? NOTHING : new Uint8Array(piece.buffer, piece.byteOffset + at, length);
+  return length === 0 ? EMPTY : new Uint8Array(piece.buffer, piece.byteOffset + at, length);
 }

@@ -8,14 +8,12 @@
  * The dialer is connected when it has sent READY, the listener when it has read it. A dialer that the allow-list denies gets no answer at all:
  * its dial resolves and the connection then closes, which ends its handshake.
  */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, EMPTY } from '../base/index.ts';
 import type { Channel } from './channel.ts';
 import { KIND_HELLO, KIND_READY, KIND_REFUSED, ProtocolError, WIRE_VERSION } from './frame.ts';
 import type { HostAgreement, Limits, WireVersions } from './types.ts';
 
 export const OUR_WIRE_VERSIONS: WireVersions = { oldest: 1, newest: WIRE_VERSION };
-
-const NOTHING = new Uint8Array(0);
 
 /** What a peer takes from us. */
 export type PeerLimits = Omit<Limits, 'maxQueuedBytes'>;
@@ -53,7 +51,7 @@ export interface HandshakeEnd {
 export function shakeAsDialer(channel: Channel, ours: OurHello, end: HandshakeEnd): void {
   exchange(channel, end, (kind, metadata) => {
     const agreement = agree(ours, decodeHello(expect(KIND_HELLO, kind, metadata)));
-    channel.send(KIND_READY, 0, 0, NOTHING);
+    channel.send(KIND_READY, 0, 0, EMPTY);
     return agreement;
   });
   channel.send(KIND_HELLO, 0, 0, encodeJson(helloBody(ours)));

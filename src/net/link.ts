@@ -1,5 +1,5 @@
 /** The stable side of a link: what users hold while connections come and go. */
-import { ArchipelagoError, assert, type Clock, type Log } from '../base/index.ts';
+import { ArchipelagoError, assert, type Clock, EMPTY, type Log } from '../base/index.ts';
 import type { Channel } from './channel.ts';
 import type { Agreement } from './handshake.ts';
 import { Session, type SessionOwner } from './session.ts';
@@ -15,8 +15,6 @@ import {
   type Timing,
   type Traffic,
 } from './types.ts';
-
-const NOTHING = new Uint8Array(0);
 
 /** What a link needs of its host. */
 export interface LinkContext {
@@ -74,7 +72,7 @@ export class PeerLink implements Link, SessionOwner {
     return can;
   }
 
-  send(type: number, metadata: Uint8Array, payload: Uint8Array = NOTHING): boolean {
+  send(type: number, metadata: Uint8Array, payload: Uint8Array = EMPTY): boolean {
     const sent = this.session?.sendMessage(type, metadata, payload) ?? false;
     if (!sent) this.blocked = true;
     return sent;
@@ -85,7 +83,7 @@ export class PeerLink implements Link, SessionOwner {
   }
 
   request(type: number, metadata: Uint8Array, payload: Uint8Array | null, completion: Completion, replyBytes = DEFAULT_REPLY_BYTES): void {
-    const bytes = payload ?? NOTHING;
+    const bytes = payload ?? EMPTY;
     if (this.session !== null && this.canRequest(bytes.byteLength, replyBytes)) {
       this.session.sendRequest(type, metadata, bytes, completion, replyBytes);
       return;

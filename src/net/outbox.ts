@@ -3,7 +3,7 @@
  * `send` each. Small payloads are copied next to their header, large ones go by reference. What the stream does not take stays here, where it
  * is counted; the stream itself never holds more than `SEND_BYTES`.
  */
-import { assert } from '../base/index.ts';
+import { assert, EMPTY } from '../base/index.ts';
 import { type FrameHeader, HEADER_BYTES, writeHeader } from './frame.ts';
 
 /** Payloads up to here are copied: cheaper than a buffer of their own on the way through cipher and socket. */
@@ -16,8 +16,6 @@ const GATHER_BYTES = 65_519 - 12;
 const SEND_BYTES = 256 * 1024;
 /** Handed over in one turn, even if the network takes more: other work comes in between. */
 const TURN_BYTES = 1024 * 1024;
-
-const NOTHING = new Uint8Array(0);
 
 /** What the outbox needs of a libp2p stream. */
 export interface ByteSink {
@@ -37,7 +35,7 @@ export class Outbox {
   /** Chunks before this one, and bytes of this one, are sent. */
   private head = 0;
   private headSent = 0;
-  private slab: Uint8Array = NOTHING;
+  private slab: Uint8Array = EMPTY;
   /** Slab bytes from `slabStart` to `slabEnd` are the last chunk, not yet in `chunks`. */
   private slabStart = 0;
   private slabEnd = 0;
@@ -114,7 +112,7 @@ export class Outbox {
     this.closed = true;
     this.queuedBytes = 0;
     this.chunks = [];
-    this.slab = NOTHING;
+    this.slab = EMPTY;
     this.slabStart = 0;
     this.slabEnd = 0;
   }
@@ -150,7 +148,7 @@ export class Outbox {
     this.headSent = end;
     if (end === chunk.byteLength) {
       this.headSent = 0;
-      this.chunks[this.head] = NOTHING;
+      this.chunks[this.head] = EMPTY;
       this.head += 1;
       if (this.head === this.chunks.length || this.head >= 1024) {
         this.chunks.splice(0, this.head);

@@ -6,13 +6,12 @@
  * other for ever. Each side bounds what it asks for, in requests and in bytes there and back, by the smaller of its own limits and the
  * peer's, and refuses a peer that asks for more.
  */
-import { ArchipelagoError, assert } from '../base/index.ts';
+import { ArchipelagoError, assert, EMPTY } from '../base/index.ts';
 import type { Channel } from './channel.ts';
 import { type FrameHeader, KIND_FAILURE, KIND_KEEP_ALIVE, KIND_MESSAGE, KIND_REPLY, KIND_REQUEST, ProtocolError } from './frame.ts';
 import { type Agreement, decodeError, encodeError } from './handshake.ts';
 import type { Completion, Handler, Limits, Link, Responder, Timing } from './types.ts';
 
-const NOTHING = new Uint8Array(0);
 const MAX_REQUEST_ID = 0xffff_ffff;
 
 /** A request without its answer. */
@@ -111,7 +110,7 @@ export class Session {
     if (this.silentMs >= deadPeerMs) {
       this.end(new ArchipelagoError('unavailable', `${this.owner.link.name} was silent for ${Math.round(this.silentMs)} ms`));
     } else if (this.unsaidMs >= keepAliveMs / 2) {
-      this.channel.send(KIND_KEEP_ALIVE, 0, 0, NOTHING);
+      this.channel.send(KIND_KEEP_ALIVE, 0, 0, EMPTY);
       this.unsaidMs = 0;
     }
   }
@@ -231,7 +230,7 @@ class Answer implements Responder {
     this.bytes = bytes;
   }
 
-  reply(status: number, metadata: Uint8Array, payload: Uint8Array = NOTHING): void {
+  reply(status: number, metadata: Uint8Array, payload: Uint8Array = EMPTY): void {
     if (payload.byteLength > this.replyBytes || payload.byteLength > this.session.maxPayloadBytes) {
       this.fail(new ArchipelagoError('internal', `reply of ${payload.byteLength} bytes where the requester allowed ${this.replyBytes}`));
     } else if (metadata.byteLength > this.session.maxMetadataBytes) {
@@ -242,7 +241,7 @@ class Answer implements Responder {
   }
 
   fail(error: ArchipelagoError): void {
-    this.send(KIND_FAILURE, 0, encodeError(error, this.session.maxMetadataBytes), NOTHING);
+    this.send(KIND_FAILURE, 0, encodeError(error, this.session.maxMetadataBytes), EMPTY);
   }
 
   private send(kind: number, status: number, metadata: Uint8Array, payload: Uint8Array): void {

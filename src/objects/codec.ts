@@ -3,7 +3,7 @@
  * not read gets a new version. Counters and times are doubles, which hold them exactly.
  */
 import protobuf from 'protobufjs/light.js';
-import { ArchipelagoError, type PageRef, type VolumeId } from '../base/index.ts';
+import { ArchipelagoError, EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
 import type { TableEntry } from '../mapper/index.ts';
 import type { DiskLayout } from './calls.ts';
 import type { AccountRecord, ContainerRecord, Grave, KeptSnapshot, ObjectRecord } from './core/records.ts';
@@ -11,7 +11,6 @@ import type { AccountRecord, ContainerRecord, Grave, KeptSnapshot, ObjectRecord 
 const VERSION = 1;
 /** The blocks of an entry stand beside its value. */
 const NO_BLOCKS: TableEntry['blocks'] = [];
-const NO_SUM = new Uint8Array(0);
 
 const headers = (id: number) => ({ id, keyType: 'string', type: 'string' });
 const root = protobuf.Root.fromJSON({
@@ -144,7 +143,7 @@ export const containerEntry = (key: Uint8Array, record: ContainerRecord): TableE
 });
 
 export function objectEntry(key: Uint8Array, { etag, blocks, deleteAt, snapshot, ...fields }: ObjectRecord): TableEntry {
-  const md5 = snapshot === null ? Buffer.from(etag, 'hex') : NO_SUM;
+  const md5 = snapshot === null ? Buffer.from(etag, 'hex') : EMPTY;
   const kept = snapshot !== null && { snapshot: { id: snapshot.id, ...(snapshot.root !== null && { root: snapshot.root }) } };
   return { key, value: objects.encode({ ...fields, md5, ...(deleteAt !== null && { deleteAt }), ...kept }), blocks };
 }
@@ -154,7 +153,7 @@ export function diskEntry(key: Uint8Array, { size, blockBytes, blocks }: DiskLay
 }
 
 export function graveEntry(key: Uint8Array, { etag, snapshot, ...fields }: Grave, blocks: TableEntry['blocks']): TableEntry {
-  const md5 = snapshot === null ? Buffer.from(etag, 'hex') : NO_SUM;
+  const md5 = snapshot === null ? Buffer.from(etag, 'hex') : EMPTY;
   return { key, value: graves.encode({ ...fields, md5, ...(snapshot !== null && { snapshot }) }), blocks };
 }
 

@@ -13,7 +13,7 @@ import type { Entry } from './core/types.ts';
 import type { StateMachine } from './state-machine.ts';
 import type { StateEntry } from './storage/storage.ts';
 
-interface Session {
+interface ProposerSession {
   number: number;
   /** Sequences below are answered, and their results forgotten. */
   acknowledged: number;
@@ -35,7 +35,7 @@ export type Outcome =
 
 export class Applier {
   private readonly machine: StateMachine;
-  private readonly sessions = new Map<string, Session>();
+  private readonly sessions = new Map<string, ProposerSession>();
   private changes = new Map<string, Uint8Array | null>();
   /** Clients whose session is not stored as it is: most results come and go between two stores, and are never written. */
   private readonly changedSessions = new Set<string>();
@@ -108,7 +108,7 @@ export class Applier {
     return result;
   }
 
-  private applyOnce(session: Session, entry: Entry): Outcome {
+  private applyOnce(session: ProposerSession, entry: Entry): Outcome {
     if (entry.sequence < session.acknowledged) return { kind: 'forgotten' };
     const known = session.results.get(entry.sequence);
     if (known !== undefined) return { kind: 'applied', result: known };
@@ -119,18 +119,18 @@ export class Applier {
     return { kind: 'applied', result };
   }
 
-  private sessionFor(entry: Entry): Session | null {
+  private sessionFor(entry: Entry): ProposerSession | null {
     const held = this.sessions.get(entry.clientId);
     if (held !== undefined && held.number > entry.session) return null;
     if (held?.number === entry.session) return held;
     // Its results go with the next store; they are of no use to the new session.
-    const session: Session = { number: entry.session, acknowledged: 1, results: new Map(), stored: held?.stored ?? new Set() };
+    const session: ProposerSession = { number: entry.session, acknowledged: 1, results: new Map(), stored: held?.stored ?? new Set() };
     this.sessions.set(entry.clientId, session);
     this.changedSessions.add(entry.clientId);
     return session;
   }
 
-  private addSession(clientId: string, session: Session): void {
+  private addSession(clientId: string, session: ProposerSession): void {
     const { number, acknowledged, results, stored } = session;
     writeCounter(sessionView, 0, number);
     writeCounter(sessionView, 8, acknowledged);

@@ -2,12 +2,11 @@
  * What frames and the disk have in common, in the same bytes (the schema is in `wire.ts`). A leader sends the same entries to each
  * member and stores them, and a follower stores what it was sent, so a run of entries is encoded once and copied from then on.
  */
-import { ArchipelagoError, assertCounter } from '../base/index.ts';
+import { ArchipelagoError, assertCounter, EMPTY } from '../base/index.ts';
 import type { Configuration, Entry, EntryKind, LogIndex, ProposalEntry, SnapshotMeta, Term } from './core/types.ts';
 import type { ProtobufReader, ProtobufWriter } from './protobuf.ts';
 
 const ENTRY_KINDS: readonly (EntryKind | null)[] = [null, 'command', 'noop', 'configuration'];
-const NO_DATA = new Uint8Array(0);
 /** The number of the field `entries`, wherever entries are. */
 export const ENTRIES_FIELD = 9;
 
@@ -80,7 +79,7 @@ export function readEntry(reader: ProtobufReader): Entry {
   let index = 0;
   let term = 0;
   let kind: EntryKind | null | undefined = null;
-  let data = NO_DATA;
+  let data = EMPTY;
   let clientId = '';
   let session = 0;
   let sequence = 0;

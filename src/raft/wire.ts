@@ -34,7 +34,7 @@
  *     oneof body { Raft raft = 4; Chunk chunk = 5; ChunkReply chunkReply = 6; }
  *   }
  */
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError, EMPTY } from '../base/index.ts';
 import {
   counter,
   ENTRIES_FIELD,
@@ -68,7 +68,6 @@ const MESSAGE_TYPES: readonly (Message['type'] | null)[] = [
   'readIndexReply',
   'transferLeader',
 ];
-const NO_DATA = new Uint8Array(0);
 
 export interface Chunk {
   readonly transfer: number;
@@ -297,7 +296,7 @@ function readChunk(reader: ProtobufReader): Chunk {
 
 function readStateEntry(reader: ProtobufReader): StateEntry {
   let key = '';
-  let value = NO_DATA;
+  let value = EMPTY;
   const outer = reader.enter();
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) key = reader.text();

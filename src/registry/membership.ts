@@ -115,7 +115,7 @@ export const membershipCommands = {
       if (record !== undefined && state.allNodes().length === 1) {
         throw refusal('conflict', `node ${quote(name)} is the last one`, '`archipelago down` stops it');
       }
-      const held = state.heldBy(name).length;
+      const held = state.volumesOf(name).length;
       // Also where the node was drained a moment ago: it may have become the owner of another volume since.
       if (held > 0 && !force) throw refusal('in-use', `node ${quote(name)} holds ${held} volume${held === 1 ? '' : 's'}`, 'drain it first');
       // Until it has expired it may answer its clients, so nobody may take its volumes over.
@@ -185,7 +185,7 @@ function checkIdentityIsNew(state: State, name: string, peerId: string): void {
 
 /** What the node owned has no owner any more, and is not clean; what it imported is gone. */
 function voidHoldings(state: State, name: string): void {
-  for (const id of state.heldBy(name)) {
+  for (const id of state.volumesOf(name)) {
     const volume = state.volume(id);
     if (volume === undefined) continue;
     if (volume.record.importer === name) state.removeVolume(id);

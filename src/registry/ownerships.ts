@@ -82,7 +82,7 @@ export const ownershipCommands = {
     checkTerm(command.term, term);
     const node = nodeOf(state, command.node, command.livenessEpoch);
     if (!node.alive) return node;
-    for (const id of state.heldBy(node.name)) {
+    for (const id of state.volumesOf(node.name)) {
       const volume = state.volume(id);
       // What it imports stays its own: only its processes can go on with that, and their next start removes it.
       if (volume?.record.owner?.node === node.name) state.putVolume(voided(volume.record));

@@ -143,8 +143,8 @@ export class Registry implements StateMachine {
   }
 
   /** What a node owns or imports, by id. */
-  heldBy(node: string): VolumeRecord[] {
-    return this.state.heldBy(node).flatMap((id) => this.byId(id) ?? []);
+  volumesOf(node: string): VolumeRecord[] {
+    return this.state.volumesOf(node).flatMap((id) => this.byId(id) ?? []);
   }
 
   node(name: string): NodeRecord | null {

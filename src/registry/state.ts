@@ -44,7 +44,7 @@ export class State {
   private readonly users = new Map<string, User>();
   private secret: string | null = null;
   /** Per node: the volumes that it owns or imports, so that its start visits no others. */
-  private readonly heldByNode = new Map<string, Set<VolumeId>>();
+  private readonly volumesByNode = new Map<string, Set<VolumeId>>();
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
   private cycles = freeze(NO_COLLECTION);
   private pendingWrites = new Map<string, Uint8Array | null>();
@@ -117,8 +117,8 @@ export class State {
   }
 
   /** The ids of the volumes that a node owns or imports, ascending, so that all replicas visit them in one order. */
-  heldBy(node: string): VolumeId[] {
-    return [...(this.heldByNode.get(node) ?? [])].sort((a, b) => a - b);
+  volumesOf(node: string): VolumeId[] {
+    return [...(this.volumesByNode.get(node) ?? [])].sort((a, b) => a - b);
   }
 
   takeVolumeId(): VolumeId {
@@ -210,7 +210,7 @@ export class State {
   /** What it held has been voided before. */
   removeNode(removed: RemovedNode): RemovedNode {
     const { name } = removed;
-    assert(this.heldBy(name).length === 0, `node ${name} to remove holds nothing`);
+    assert(this.volumesOf(name).length === 0, `node ${name} to remove holds nothing`);
     const frozen = freeze(removed);
     this.removed.set(name, frozen);
     this.write('removedNode', removed);
@@ -329,8 +329,8 @@ export class State {
     this.volumes.set(id, frozen);
     this.idsByName.set(name, id);
     for (const node of holdersOf(volume.record)) {
-      const held = this.heldByNode.get(node);
-      if (held === undefined) this.heldByNode.set(node, new Set([id]));
+      const held = this.volumesByNode.get(node);
+      if (held === undefined) this.volumesByNode.set(node, new Set([id]));
       else held.add(id);
     }
     return frozen;
@@ -338,7 +338,7 @@ export class State {
 
   private unindex({ record }: StoredVolume): void {
     this.idsByName.delete(record.name);
-    for (const node of holdersOf(record)) this.heldByNode.get(node)?.delete(record.id);
+    for (const node of holdersOf(record)) this.volumesByNode.get(node)?.delete(record.id);
   }
 }
 

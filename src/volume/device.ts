@@ -2,7 +2,7 @@
  * What a volume looks like to a front end (NBD today): a device that takes I/O objects. The front end owns and pools these objects, so
  * that a small request costs no promise, closure or allocation.
  */
-import { ArchipelagoError, type Epoch, type VolumeId } from '../base/index.ts';
+import { ArchipelagoError, EMPTY, type Epoch, type VolumeId } from '../base/index.ts';
 import type { IoMeter } from './meter.ts';
 
 /** Kinds of I/O; plain numbers, because they are compared on every request. */
@@ -20,8 +20,6 @@ export function changes(kind: IoKind): boolean {
   return kind === IO_WRITE || kind === IO_ZERO;
 }
 
-const NO_DATA = new Uint8Array(0);
-
 /**
  * One I/O. A front end subclasses it, fills it and submits it; from then on it and the bytes behind `data` belong to the device until
  * `done` was called, and after that it may be used again. Fields that only devices use are declared here too, so that queues need no
@@ -35,7 +33,7 @@ export abstract class VolumeIo {
   /** In bytes; equals `data.byteLength` for reads and writes. */
   length = 0;
   /** What to write, or where to put what was read. The device never changes what is to be written. */
-  data: Uint8Array = NO_DATA;
+  data: Uint8Array = EMPTY;
   /** Forced unit access: a write or zero is answered only when it is durable. */
   fua = false;
 

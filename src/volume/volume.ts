@@ -3,7 +3,7 @@
  * (a new registry record, a client, an ended session) only note that something changed; one step at a time then brings what this process
  * does in line with the record, so that no two changes interleave.
  */
-import { ArchipelagoError, assert, type Epoch, type Log } from '../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Log, OneAtATime } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { Admission, goneError } from './admission.ts';
@@ -51,7 +51,7 @@ export class Volume {
   /** A maintenance operation has taken over admission; steps leave the served volume alone. */
   private suspended = false;
   private wanted = 0;
-  private operations: Promise<unknown> = Promise.resolve();
+  private readonly operations = new OneAtATime();
   private readonly signal: ChangeSignal;
 
   constructor(context: VolumeContext, record: VolumeRecord) {
@@ -368,10 +368,7 @@ export class Volume {
 
   /** One maintenance operation at a time. */
   exclusively<Result>(work: () => Promise<Result>): Promise<Result> {
-    const run = this.operations.then(work);
-    // Its caller hears of a failure.
-    this.operations = run.catch(() => undefined);
-    return run;
+    return this.operations.run(work);
   }
 
   /**

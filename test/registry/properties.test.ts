@@ -65,7 +65,7 @@ class Watch {
     for (const { name } of registry.nodes()) {
       expect(this.removedNames.has(name), 'a removed node stays away').toBe(false);
       const scan = [...after.values()].filter(({ owner, importer }) => owner?.node === name || importer === name);
-      expect(registry.heldBy(name)).toEqual(scan.sort((a, b) => a.id - b.id));
+      expect(registry.volumesOf(name)).toEqual(scan.sort((a, b) => a.id - b.id));
     }
     if ('ok' in result) this.checkDone(before, after, command, result.ok);
     else expect(after).toEqual(before);

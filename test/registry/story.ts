@@ -133,7 +133,7 @@ export function snapshotOf(registry: Registry): unknown {
   const nodes = registry.nodes();
   const removed = registry.removedNodes();
   const invitations = registry.openInvitations(0);
-  const held = nodes.map(({ name }) => [name, registry.heldBy(name).map((record) => record.id)]);
+  const held = nodes.map(({ name }) => [name, registry.volumesOf(name).map((record) => record.id)]);
   for (const record of volumes) expect(registry.byId(record.id)).toBe(record);
   const collection = registry.collection();
   const files = { users: registry.users(), secret: registry.tokenSecret };

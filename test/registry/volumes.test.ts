@@ -327,7 +327,7 @@ describe('remove', () => {
     expect(story.do({ type: 'remove', id: id(1), epoch: epoch(1) })).toMatchObject({ id: 1, name: 'disk' });
     expect(story.registry.byId(id(1))).toBeNull();
     expect(story.registry.byName('disk')).toBeNull();
-    expect(story.registry.heldBy('a')).toEqual([]);
+    expect(story.registry.volumesOf('a')).toEqual([]);
     expect(story.create('disk')).toMatchObject({ id: 3, epoch: 0, root: null, clean: true });
     story.refuse({ type: 'remove', id: id(1), epoch: epoch(1) }, 'not-found');
   });

@@ -4,6 +4,7 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { forEachBounded } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { nodePaths } from '../../../src/node/cluster/layout.ts';
 import { readPidFile } from '../../../src/node/cluster/processes.ts';
@@ -115,11 +116,7 @@ function copier({ ask }: FileRequests, account: string) {
 }
 
 async function inParallel(count: number, parallel: number, work: (place: number) => Promise<unknown>): Promise<void> {
-  let begun = 0;
-  const worker = async () => {
-    while (begun < count) await work(begun++);
-  };
-  await Promise.all(Array.from({ length: parallel }, worker));
+  await forEachBounded(Array(count).keys(), parallel, work);
 }
 
 async function cpuMs(count: number, pids: readonly number[], work: () => Promise<unknown>): Promise<number> {

@@ -1,6 +1,6 @@
 /** The journal segments of one volume under one epoch: appended to in place, each a file. */
 import { constants } from 'node:fs';
-import { type ArchipelagoError, assert } from '../../base/index.ts';
+import { type ArchipelagoError, assert, SharedRounds } from '../../base/index.ts';
 import { refuse } from '../answers.ts';
 import type { StoreWaiter } from '../store.ts';
 import { Descriptor } from './descriptors.ts';
@@ -8,7 +8,6 @@ import { syncData, syncDirectory } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import { segmentName } from './layout.ts';
 import type { FileStoreParts } from './parts.ts';
-import { SharedRounds } from './rounds.ts';
 import { writeWhole, writeWholeSync } from './transfer.ts';
 
 interface Segment {

@@ -1,12 +1,11 @@
 /** What one sync of a volume has to make durable. */
-import { type Generation, hex16 } from '../../base/index.ts';
+import { forEachBounded, type Generation, hex16, takeAll } from '../../base/index.ts';
 import { ObjectNames } from '../object-names.ts';
 import { closeFile, syncData, syncDirectory, syncFile, unlessGone } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import { objectPath } from './layout.ts';
 import type { ObjectFile } from './object-file.ts';
 import type { FileStoreParts } from './parts.ts';
-import { forEachBounded, takeAll } from './rounds.ts';
 
 export class PendingSync {
   readonly objects = new Set<ObjectFile>();

@@ -1,7 +1,7 @@
 /** Making the copy of a log durable, behind its takeover (`takeover.ts`). */
 
 import { dirname } from 'node:path';
-import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, forEachBounded, takeAll, type VolumeId } from '../../base/index.ts';
 import { volumeText } from '../answers.ts';
 import type { VolumeLog } from '../store.ts';
 import { closeFile, syncDirectory, syncFile, unlessGone } from './durability.ts';
@@ -10,7 +10,6 @@ import { HEADER, SETTLED, segmentOf, VOLUMES, volumePath } from './layout.ts';
 import { LOST } from './lost-writes.ts';
 import type { FileStoreParts } from './parts.ts';
 import { syncAndClose } from './pending-sync.ts';
-import { forEachBounded, takeAll } from './rounds.ts';
 import { findLogs, isIntact, READ_ATTEMPTS, readLog } from './stored-logs.ts';
 
 /** How many files of a log are synced at a time: half of libuv's pool, by default. In the other half guests' first I/O opens its objects. */

@@ -1,4 +1,4 @@
-import { ArchipelagoError, crc32, type Epoch, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, crc32, EMPTY, type Epoch, type VolumeId } from '../../base/index.ts';
 import { hex8, volumeText } from '../answers.ts';
 import type { JournalSegment } from '../store.ts';
 import type { FileSystem } from './file-system.ts';
@@ -89,7 +89,7 @@ export function isIntact(files: FileSystem, path: string): boolean {
 }
 
 export function sumOf({ header, segments }: Pick<LogContent, 'header' | 'segments'>): number {
-  return segments.reduce((sum, { bytes }) => crc32(bytes, sum), crc32(header ?? new Uint8Array(0)));
+  return segments.reduce((sum, { bytes }) => crc32(bytes, sum), crc32(header ?? EMPTY));
 }
 
 /**

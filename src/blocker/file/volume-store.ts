@@ -1,7 +1,17 @@
 /** What the owner of a volume does in a directory: its objects, its pages, and its log under one epoch. */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, assert, type Epoch, type Generation, hex16, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  type Epoch,
+  forEachBounded,
+  type Generation,
+  hex16,
+  OneAtATime,
+  SharedRounds,
+  type VolumeId,
+} from '../../base/index.ts';
 import { storeClosed, volumeText } from '../answers.ts';
 import { ObjectNames } from '../object-names.ts';
 import type { ObjectName, StoreWaiter, UnsyncedWatch, VolumeStore, WritableBlockObject } from '../store.ts';
@@ -15,7 +25,6 @@ import type { ObjectFile, ObjectOwner } from './object-file.ts';
 import { ObjectTable } from './object-table.ts';
 import type { FileStoreParts } from './parts.ts';
 import { closeKept, PendingSync, syncAndClose, syncPending } from './pending-sync.ts';
-import { forEachBounded, SharedRounds } from './rounds.ts';
 import { settle } from './settling.ts';
 import { askServer } from './shared-fence.ts';
 import { noteCache, noteFailures, noteOwner, successor, type TakenLog } from './takeover.ts';
@@ -72,7 +81,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private newMount: string | null;
   /** The generation whose directory of pages is there. */
   private pagesOf: Generation | null = null;
-  private headerWrites: Promise<void> = Promise.resolve();
+  /** They share a temporary name. */
+  private readonly headerWrites = new OneAtATime();
   private closing: Promise<void> | null = null;
   private underWay = 0;
   private whenIdle: (() => void) | null = null;
@@ -131,12 +141,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   writeHeader(bytes: Uint8Array, after?: Promise<void>): Promise<void> {
-    // One after the other: they share a temporary name.
-    const written = this.headerWrites.then(() => this.during(() => this.replaceHeader(bytes, after)));
-    this.headerWrites = written.catch(() => {
-      // Whoever asked for it is told; the next one is tried on its own.
-    });
-    return written;
+    return this.headerWrites.run(() => this.during(() => this.replaceHeader(bytes, after)));
   }
 
   private async replaceHeader(bytes: Uint8Array, after: Promise<void> | undefined): Promise<void> {

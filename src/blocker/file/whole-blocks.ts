@@ -1,12 +1,11 @@
 /** Block objects that are written once, as a whole, and are durable when that is answered. */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, type Generation } from '../../base/index.ts';
+import { ArchipelagoError, forEachBounded, type Generation, SharedRounds } from '../../base/index.ts';
 import { objectExists } from '../answers.ts';
 import { closeFile, openFile, syncDirectory } from './durability.ts';
 import { BLOCKS, objectPath, unfinishedPath } from './layout.ts';
 import type { FileStoreParts } from './parts.ts';
-import { forEachBounded, SharedRounds } from './rounds.ts';
 import { writeAll } from './transfer.ts';
 
 const MOST_LASTING = 64;

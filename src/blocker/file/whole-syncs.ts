@@ -8,10 +8,9 @@
  * All is in names, since the content of files is what is being lost. Whoever relies on a sync of its own waits for the outcome of those that ran beside
  * it: any of them may have been told in its place.
  */
-import { ArchipelagoError, type Clock, hex16 } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, hex16, pause, SharedRounds } from '../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
-import { SharedRounds } from './rounds.ts';
 
 /** Below the store's directory. */
 export const SYNCS = 'syncs';
@@ -84,7 +83,7 @@ export class WholeSyncs {
         }
       }
       if (running.size === 0) return;
-      await new Promise<void>((resolve) => void clock.setTimer(LOOK_EVERY_MS, resolve));
+      await pause(clock, LOOK_EVERY_MS);
       const left = new Set(await files.promises.readdir(this.directory));
       for (const name of running) if (!left.has(name)) running.delete(name);
     }

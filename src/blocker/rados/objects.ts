@@ -1,5 +1,5 @@
 /** Block objects in RADOS. A handle is no more than the object's name; librados keeps nothing open. */
-import { type ArchipelagoError, assert, type Generation } from '../../base/index.ts';
+import { type ArchipelagoError, assert, EMPTY, type Generation } from '../../base/index.ts';
 import { objectExists, objectMissing, refuse } from '../answers.ts';
 import type { BlockObject, StoreWaiter, WritableBlockObject } from '../store.ts';
 import { BLOCK, CREATE_EXCLUSIVE, GUARD, HINT, REMOVE, STAMP, WRITE, ZERO } from './binding.ts';
@@ -9,8 +9,6 @@ import type { RadosVolumeStore } from './volume-store.ts';
 
 /** A hint for the OSD's allocator: blocks are this long by default, and objects do not grow beyond them. */
 const EXPECTED_OBJECT_BYTES = 4 << 20;
-
-const NO_DATA = new Uint8Array(0);
 
 /** What an operation has to do when it is answered. */
 const READING = 0;
@@ -55,7 +53,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
     // An OSD that is asked to zero nothing stops answering anyone (Ceph 16). Writing nothing asks the same questions of the object.
-    if (length === 0) return this.write(offset, NO_DATA, waiter);
+    if (length === 0) return this.write(offset, EMPTY, waiter);
     return this.change(CHANGING, GUARD | ZERO, offset, length, null, waiter);
   }
 

@@ -3,13 +3,13 @@ import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { KeyView, UserView } from '../admin.ts';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import { sheet, table } from './output.ts';
 
 const userOption = () => new Option('--user <name>', 'the user').default('admin');
 const keyOption = () => new Option('--key-file <file>', 'take the key from a file, or from standard input with -, and make none');
 
-export function addAccountCommands(account: Command, session: Session): void {
+export function addAccountCommands(account: Command, session: CliSession): void {
   addLeaf<{ user: string; operator?: true; keyFile?: string }>(account, session, {
     usage: 'create <account>',
     summary: 'Make an account, or another user of one, and print the key',

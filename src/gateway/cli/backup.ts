@@ -5,10 +5,10 @@ import type { Command } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { BackupView } from '../admin.ts';
 import { descriptorOf } from '../images/addresses.ts';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import { visible } from './text.ts';
 
-export function addBackupCommand(cluster: Command, session: Session): void {
+export function addBackupCommand(cluster: Command, session: CliSession): void {
   addLeaf(cluster, session, {
     usage: 'backup <file>',
     summary: 'Write to a file what the cluster knows of its volumes',

@@ -1,7 +1,7 @@
 /** `archipelago cluster …`, `node …`, `up` and `down`. What starts and stops daemons is handed in: this folder knows nothing of them. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ClusterView } from '../admin.ts';
-import { addGroup, addLeaf, type Session } from './leaf.ts';
+import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { printResult } from './output.ts';
 import { addRecover, type Recover } from './recover.ts';
 import type { Restore } from './restore.ts';
@@ -78,7 +78,7 @@ export interface CliHandlers {
 }
 
 /** Returns the group `cluster`, which has more commands in `members.ts`. */
-export function addClusterCommands(program: Command, session: Session, handlers: CliHandlers): Command {
+export function addClusterCommands(program: Command, session: CliSession, handlers: CliHandlers): Command {
   addStarting(program, session, handlers);
   const cluster = addGroup(program, 'cluster', 'The cluster as a whole');
   addLeaf(cluster, session, {
@@ -133,7 +133,7 @@ const configOption = () => new Option('--config <file>', 'its node.toml; see doc
 
 export const dataOption = () => new Option('--data <dir>', 'the directory of the cluster').default(DEFAULT_DIRECTORY);
 
-function addStarting(program: Command, session: Session, handlers: CliHandlers): void {
+function addStarting(program: Command, session: CliSession, handlers: CliHandlers): void {
   addLeaf<UpFlags>(program, session, {
     usage: 'up',
     summary: 'Start a cluster on this host, or go on with one',

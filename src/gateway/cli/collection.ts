@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { AdoptionView, CollectionView, FinishedCollectionView } from '../admin.ts';
 import { condition } from '../http/client.ts';
-import { addGroup, addLeaf, type Call, type Session } from './leaf.ts';
+import { addGroup, addLeaf, type Call, type CliSession } from './leaf.ts';
 import { sheet, table } from './output.ts';
 import { interruptible, progressOf } from './progress.ts';
 import { formatSize } from './sizes.ts';
@@ -11,7 +11,7 @@ import { visible } from './text.ts';
 
 const POLL_MS = 200;
 
-export function addCollectionCommands(program: Command, session: Session): void {
+export function addCollectionCommands(program: Command, session: CliSession): void {
   const gc = addGroup(program, 'gc', 'Collection of what nothing refers to any more');
   addAdopt(gc, session);
   addLeaf<{ now?: true }>(gc, session, {
@@ -38,7 +38,7 @@ export function addCollectionCommands(program: Command, session: Session): void 
   });
 }
 
-function addAdopt(gc: Command, session: Session): void {
+function addAdopt(gc: Command, session: CliSession): void {
   addLeaf<{ dryRun?: true; iAcceptLoss?: true }>(gc, session, {
     usage: 'adopt',
     summary: 'After a recovery: take in what the store has and the registry does not know',

@@ -5,7 +5,7 @@
 import type { Argument, Command } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterView, VolumeView } from '../admin.ts';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import { connect, type LocateOptions, surroundings } from './locate.ts';
 
 const ASK = '_complete';
@@ -42,7 +42,7 @@ complete -c archipelago -n 'test -z "$(__archipelago_candidates)"' -F
 `,
 };
 
-export function addCompletion(program: Command, session: Session): void {
+export function addCompletion(program: Command, session: CliSession): void {
   const shells = Object.keys(SCRIPTS);
   addLeaf(program, session, {
     usage: 'completion <shell>',
@@ -66,7 +66,7 @@ export function addCompletion(program: Command, session: Session): void {
 }
 
 /** What the last word may become; nothing where a file name, or anything at all, may stand. */
-async function candidatesFor(program: Command, words: readonly string[], session: Session): Promise<string[]> {
+async function candidatesFor(program: Command, words: readonly string[], session: CliSession): Promise<string[]> {
   const current = words.at(-1) ?? '';
   const { command, values, pending } = walk(program, words.slice(0, -1));
   const fitting = (all: readonly string[]) => all.filter((each) => each.startsWith(current));
@@ -110,7 +110,7 @@ function visibleOptions(command: Command): string[] {
   return [...command.options.filter((option) => !option.hidden).flatMap(({ long }) => long ?? []), '--help'];
 }
 
-async function namesFor(argument: Argument, options: LocateOptions, session: Session): Promise<string[]> {
+async function namesFor(argument: Argument, options: LocateOptions, session: CliSession): Promise<string[]> {
   const name = argument.name();
   if (name === 'shell') return Object.keys(SCRIPTS);
   if (name === 'node') return nodeNames(options, session);
@@ -119,11 +119,11 @@ async function namesFor(argument: Argument, options: LocateOptions, session: Ses
   return (volumes ?? []).filter(({ kind }) => name === 'volume' || kind === 'snapshot').map((volume) => volume.name);
 }
 
-async function nodeNames(options: LocateOptions, session: Session): Promise<string[]> {
+async function nodeNames(options: LocateOptions, session: CliSession): Promise<string[]> {
   return ((await ask<ClusterView>('/v1/cluster', options, session))?.nodes ?? []).map((node) => node.name);
 }
 
-async function ask<T>(path: string, options: LocateOptions, { clock }: Session): Promise<T | null> {
+async function ask<T>(path: string, options: LocateOptions, { clock }: CliSession): Promise<T | null> {
   try {
     const client = await connect({ socket: options.socket }, clock, surroundings());
     return await client.call<T>('GET', path, undefined, { timeoutMs: 1_000 });

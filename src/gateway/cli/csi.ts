@@ -1,9 +1,9 @@
 /** `archipelago csi`: volumes for Kubernetes. */
 import { type Command, Option } from 'commander';
 import type { DriverOptions } from '../csi/server.ts';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 
-export function addCsiCommand(program: Command, session: Session, version: string): void {
+export function addCsiCommand(program: Command, session: CliSession, version: string): void {
   addLeaf<Pick<DriverOptions, 'endpoint' | 'mode'>>(program, session, {
     usage: 'csi',
     summary: 'Serve volumes to Kubernetes',

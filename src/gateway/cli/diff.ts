@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import type { DiffView } from '../admin.ts';
 import { volumePath } from '../http/client.ts';
-import { addLeaf, type Call, type Session } from './leaf.ts';
+import { addLeaf, type Call, type CliSession } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 
 type DiffExtent = DiffView['extents'][number];
@@ -10,7 +10,7 @@ type DiffExtent = DiffView['extents'][number];
 /** Of numbers in the table: offsets of a petabyte have 16 digits. */
 const COLUMN_WIDTH = 18;
 
-export function addDiffCommand(volume: Command, session: Session): void {
+export function addDiffCommand(volume: Command, session: CliSession): void {
   addLeaf(volume, session, {
     usage: 'diff <snapshot> <volume>',
     summary: 'List what differs between a snapshot and another one, or a volume',

@@ -1,12 +1,12 @@
 /** `archipelago ganeti …` */
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import { addGroup, addLeaf, type Session } from './leaf.ts';
+import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 
 /** One of those that Ganeti looks into, and the one that belongs to no package. */
 const DEFAULT_DIRECTORY = '/usr/local/lib/ganeti/extstorage';
 
-export function addGanetiCommands(program: Command, session: Session): void {
+export function addGanetiCommands(program: Command, session: CliSession): void {
   const ganeti = addGroup(program, 'ganeti', "Volumes as disks of Ganeti's instances");
   addLeaf<{ dir: string }>(ganeti, session, {
     usage: 'install',

@@ -42,7 +42,7 @@ export interface Leaf<O> {
 }
 
 /** What all actions of one run share. */
-export interface Session {
+export interface CliSession {
   clock: Clock;
   exitStatus: number;
 }
@@ -60,7 +60,7 @@ export function nodeOptions(): Option[] {
   ];
 }
 
-export function addLeaf<O extends object>(parent: Command, session: Session, leaf: Leaf<O>): Command {
+export function addLeaf<O extends object>(parent: Command, session: CliSession, leaf: Leaf<O>): Command {
   const command = parent
     .command(leaf.usage)
     .summary(leaf.summary)

@@ -2,10 +2,10 @@
 import { type Command, Option } from 'commander';
 import type { LockView, OpenRequest } from '../admin.ts';
 import { condition, volumePath } from '../http/client.ts';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 
-export function addLockCommands(volume: Command, session: Session): void {
+export function addLockCommands(volume: Command, session: CliSession): void {
   addLeaf<Partial<OpenRequest>>(volume, session, {
     usage: 'open <volume>',
     summary: 'Let only clients of one node change a volume',

@@ -7,7 +7,7 @@ import { FILE_SYSTEMS, type FileSystem } from '../host-device/file-system-names.
 import type { HostDevices, HostDevicesOptions, MappedDevice } from '../host-device/host-devices.ts';
 import type { HostDeviceDriver } from '../host-device/record.ts';
 import { volumePath } from '../http/client.ts';
-import { addLeaf, type Call, type Session } from './leaf.ts';
+import { addLeaf, type Call, type CliSession } from './leaf.ts';
 import { table } from './output.ts';
 import { visible } from './text.ts';
 import { checkedName } from './volume-names.ts';
@@ -19,7 +19,7 @@ interface MapOptions {
   driver: 'auto' | HostDeviceDriver;
 }
 
-export function addMappingCommands(volume: Command, session: Session): void {
+export function addMappingCommands(volume: Command, session: CliSession): void {
   addLeaf<MapOptions>(volume, session, {
     usage: 'map <volume>',
     summary: 'Make a volume a block device of this host',

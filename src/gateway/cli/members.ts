@@ -3,13 +3,13 @@ import { type Command, Option } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterView, InvitationView, MembersView, OpenInvitation, TransferView } from '../admin.ts';
 import { type CliHandlers, dataOption, outputFor } from './cluster.ts';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import { table } from './output.ts';
 import { upgradeReport } from './views.ts';
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
-export function addMemberCommands(cluster: Command, session: Session, handlers: CliHandlers): void {
+export function addMemberCommands(cluster: Command, session: CliSession, handlers: CliHandlers): void {
   addJoining(cluster, session, handlers);
   addLeaf<{ force?: true }>(cluster, session, {
     usage: 'remove <node>',
@@ -38,7 +38,7 @@ export function addMemberCommands(cluster: Command, session: Session, handlers: 
   });
 }
 
-function addUpgrade(cluster: Command, session: Session): void {
+function addUpgrade(cluster: Command, session: CliSession): void {
   addLeaf<{ finish?: true }>(cluster, session, {
     usage: 'upgrade',
     summary: 'Show which nodes have the new version, or end an upgrade',
@@ -67,7 +67,7 @@ function olderNode(): ArchipelagoError {
   return new ArchipelagoError('conflict', 'the node that answers has an older version', { hint: 'upgrade it, or ask another one with --node NAME' });
 }
 
-function addJoining(cluster: Command, session: Session, handlers: CliHandlers): void {
+function addJoining(cluster: Command, session: CliSession, handlers: CliHandlers): void {
   addLeaf<{ expires?: string }>(cluster, session, {
     usage: 'invite',
     summary: 'Print a token with which one more node may join',

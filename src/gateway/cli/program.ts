@@ -9,7 +9,7 @@ import { addCompletion } from './completion.ts';
 import { addCsiCommand } from './csi.ts';
 import { addDiffCommand } from './diff.ts';
 import { addGanetiCommands } from './ganeti.ts';
-import { addGroup, jsonOption, nodeOptions, type Session } from './leaf.ts';
+import { addGroup, type CliSession, jsonOption, nodeOptions } from './leaf.ts';
 import { addMappingCommands } from './mapping.ts';
 import { addMemberCommands } from './members.ts';
 import { printError, watchOutput } from './output.ts';
@@ -26,7 +26,7 @@ export interface CliContext {
 /** Runs one command line, without the program's name; resolves to the exit status. */
 export async function runCli(args: readonly string[], { handlers, clock, version }: CliContext): Promise<number> {
   const allPrinted = watchOutput();
-  const session: Session = { clock, exitStatus: 0 };
+  const session: CliSession = { clock, exitStatus: 0 };
   const program = makeProgram(session, handlers, version);
   const asJson = wantsJson(args);
   try {
@@ -48,7 +48,7 @@ function codedError(error: unknown): ArchipelagoError {
   return new ArchipelagoError('not-found', 'the current directory is not there any more', { cause: error, hint: 'go to another one' });
 }
 
-export function makeProgram(session: Session, handlers: CliHandlers, version: string): Command {
+export function makeProgram(session: CliSession, handlers: CliHandlers, version: string): Command {
   const program = new Command('archipelago')
     .description('Thin volumes, snapshots and clones, served over NBD by any node of a cluster.')
     .version(version, '-V, --version', 'print the version')

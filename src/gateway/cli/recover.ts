@@ -1,7 +1,7 @@
 /** `node recover`: what it tells people before and after. */
 import { type Command, Option } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import { table } from './output.ts';
 
 export interface Recovery {
@@ -17,7 +17,7 @@ export interface Recovery {
 /** Without `acceptsLoss` it only looks. */
 export type Recover = (configFile: string, acceptsLoss: boolean) => Promise<Recovery>;
 
-export function addRecover(node: Command, session: Session, recover: Recover): void {
+export function addRecover(node: Command, session: CliSession, recover: Recover): void {
   addLeaf<{ config: string; iAcceptLoss?: true }>(node, session, {
     usage: 'recover',
     summary: 'Go on with one node that is left, when the majority is gone for good',

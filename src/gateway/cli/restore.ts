@@ -1,6 +1,6 @@
 /** `cluster restore`: what it tells people. */
 import { type Command, Option } from 'commander';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import { sheet } from './output.ts';
 import { formatSize } from './sizes.ts';
 
@@ -22,7 +22,7 @@ export interface Restoration {
 /** `file` null: from the copy that the store has. */
 export type Restore = (configFile: string, file: string | null) => Promise<Restoration>;
 
-export function addRestoreCommand(cluster: Command, session: Session, restore: Restore): void {
+export function addRestoreCommand(cluster: Command, session: CliSession, restore: Restore): void {
   addLeaf<{ config: string }>(cluster, session, {
     usage: 'restore [file]',
     summary: 'Begin anew with the volumes of a cluster that has lost all its nodes',

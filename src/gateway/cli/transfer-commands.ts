@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander';
 import { descriptorOf } from '../images/addresses.ts';
 import { IMAGE_FORMATS, type ImageFormat } from '../images/formats.ts';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import type { ProgressForm } from './progress.ts';
 import { formatSize, parseBlockSize, parseSize } from './sizes.ts';
 import { visible } from './text.ts';
@@ -15,7 +15,7 @@ function progressForm({ progress }: { progress?: 'json' }, asJson: boolean): Pro
   return progress ?? (asJson ? 'none' : 'bar');
 }
 
-export function addTransferCommands(volume: Command, session: Session): void {
+export function addTransferCommands(volume: Command, session: CliSession): void {
   addLeaf<{ format?: ImageFormat | 'auto'; allowBacking?: string; progress?: 'json'; blockSize?: string; size?: string }>(volume, session, {
     usage: 'import <source> <name>',
     summary: 'Make a volume of a disk image',

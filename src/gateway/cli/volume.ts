@@ -4,7 +4,7 @@ import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } f
 import type { CheckView, DisconnectView, MigrationView, UriView, VolumeInfoView, VolumeView } from '../admin.ts';
 import { type AdminClient, condition, volumePath } from '../http/client.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText } from './attaching.ts';
-import { addLeaf, type Session } from './leaf.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import { addLockCommands } from './locks.ts';
 import { parseBlockSize, parseSize } from './sizes.ts';
 import { appearance, visible } from './text.ts';
@@ -26,7 +26,7 @@ const ifMissingOption = () => new Option('--if-missing', 'succeed also where it 
 
 const parseSizeOption = (text: string) => parseSize(text, '--size');
 
-export function addVolumeCommands(volume: Command, session: Session): void {
+export function addVolumeCommands(volume: Command, session: CliSession): void {
   addMaking(volume, session);
   addShowing(volume, session);
   addChanging(volume, session);
@@ -35,7 +35,7 @@ export function addVolumeCommands(volume: Command, session: Session): void {
   addDisconnect(volume, session);
 }
 
-function addMaking(volume: Command, session: Session): void {
+function addMaking(volume: Command, session: CliSession): void {
   addLeaf<{ size: string; blockSize?: string; ifMissing?: true }>(volume, session, {
     usage: 'create <name>',
     summary: 'Make an empty volume',
@@ -112,7 +112,7 @@ async function warnOfLookalike(name: string, client: AdminClient): Promise<void>
   if (like !== undefined) process.stderr.write(`warning: '${visible(name)}' looks like '${visible(like.name)}', which is another ${like.kind}\n`);
 }
 
-function addShowing(volume: Command, session: Session): void {
+function addShowing(volume: Command, session: CliSession): void {
   addLeaf<{ label?: string; origin?: string; limit?: string; after?: string }>(volume, session, {
     usage: 'ls',
     summary: 'List volumes and snapshots',
@@ -153,7 +153,7 @@ function addShowing(volume: Command, session: Session): void {
   });
 }
 
-function addChanging(volume: Command, session: Session): void {
+function addChanging(volume: Command, session: CliSession): void {
   addLeaf<{ size: string; shrink?: true; force?: true }>(volume, session, {
     usage: 'resize <volume>',
     summary: 'Change the size of a volume',
@@ -217,7 +217,7 @@ function addChanging(volume: Command, session: Session): void {
   });
 }
 
-function addServing(volume: Command, session: Session): void {
+function addServing(volume: Command, session: CliSession): void {
   addLeaf<{ node?: string; format: AttachFormat }>(volume, session, {
     usage: 'uri <volume>',
     summary: 'Print its NBD URI, or what QEMU, libvirt or Ganeti take',
@@ -251,7 +251,7 @@ function addServing(volume: Command, session: Session): void {
 }
 
 /** Also for clients that nobody can reach any more. */
-function addDisconnect(volume: Command, session: Session): void {
+function addDisconnect(volume: Command, session: CliSession): void {
   addLeaf<{ client?: string }>(volume, session, {
     usage: 'disconnect <volume>',
     summary: 'Send the clients of a volume away',

@@ -2,7 +2,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Readable, Writable } from 'node:stream';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, EMPTY } from '../../base/index.ts';
 import type { NbdClient } from '../nbd/client.ts';
 import type { ImageSink, ImageSource } from './copy.ts';
 
@@ -64,7 +64,7 @@ export function handleSink(file: FileHandle, what: string, { isFile = true, isTe
 export function streamSource(stream: Readable): ImageSource & Required<Pick<ImageSource, 'peek'>> {
   const chunks = stream[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
   /** What has come and was not read yet. */
-  let waiting: Uint8Array = new Uint8Array(0);
+  let waiting: Uint8Array = EMPTY;
   let reading: Promise<unknown> = Promise.resolve();
   const readNext = async (length: number, into?: Uint8Array): Promise<Uint8Array> => {
     const data = into?.subarray(0, length) ?? Buffer.allocUnsafe(length);

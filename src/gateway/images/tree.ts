@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve, sep } from 'node:path';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, EMPTY } from '../../base/index.ts';
 import { DISK_DRIVERS, type DiskFormat, formatByContent, isDisk, MARKED_BYTES } from './formats.ts';
 import { type Extent, referencesOf } from './references.ts';
 
@@ -178,7 +178,7 @@ async function opened<T>(path: string, read: (file: FileHandle) => Promise<T>): 
 
 async function formatOf(file: FileHandle): Promise<string> {
   const { buffer, bytesRead } = await file.read(Buffer.alloc(MARKED_BYTES), 0, MARKED_BYTES, 0);
-  return formatByContent(buffer.subarray(0, bytesRead), new Uint8Array(0));
+  return formatByContent(buffer.subarray(0, bytesRead), EMPTY);
 }
 
 async function realPath(path: string, what: string): Promise<string> {

@@ -1,6 +1,6 @@
 /** The client's side of the NBD handshake: structured replies, `base:allocation`, GO. */
 import type { Socket } from 'node:net';
-import { ArchipelagoError, concatBytes, viewOf } from '../../base/index.ts';
+import { ArchipelagoError, concatBytes, EMPTY, viewOf } from '../../base/index.ts';
 import * as nbd from './protocol.ts';
 import type { SocketReader } from './socket-reader.ts';
 
@@ -40,30 +40,33 @@ export async function shakeHands(socket: Socket, reader: SocketReader, exportNam
   answer.writeUInt32BE(nbd.FLAG_FIXED_NEWSTYLE | (flags & nbd.FLAG_NO_ZEROES));
   socket.write(answer);
 
-  const session = { socket, reader, where };
-  const [structured] = await ask(session, nbd.OPT_STRUCTURED_REPLY, new Uint8Array(0));
+  const negotiation = { socket, reader, where };
+  const [structured] = await ask(negotiation, nbd.OPT_STRUCTURED_REPLY, EMPTY);
   const structuredReplies = structured?.type === nbd.REP_ACK;
-  const allocationId = structuredReplies ? await chooseAllocation(session, exportName) : null;
-  return { ...(await go(session, exportName)), structuredReplies, allocationId };
+  const allocationId = structuredReplies ? await chooseAllocation(negotiation, exportName) : null;
+  return { ...(await go(negotiation, exportName)), structuredReplies, allocationId };
 }
 
-interface Session {
+interface Negotiation {
   readonly socket: Socket;
   readonly reader: SocketReader;
   readonly where: string;
 }
 
-async function chooseAllocation(session: Session, exportName: string): Promise<number | null> {
-  const replies = await ask(session, nbd.OPT_SET_META_CONTEXT, concatBytes([lengthAnd(exportName), uint32(1), lengthAnd(nbd.BASE_ALLOCATION)]));
+async function chooseAllocation(negotiation: Negotiation, exportName: string): Promise<number | null> {
+  const replies = await ask(negotiation, nbd.OPT_SET_META_CONTEXT, concatBytes([lengthAnd(exportName), uint32(1), lengthAnd(nbd.BASE_ALLOCATION)]));
   const context = replies.find(({ type, data }) => type === nbd.REP_META_CONTEXT && data.toString('utf8', 4) === nbd.BASE_ALLOCATION);
   return context === undefined ? null : context.data.readUInt32BE(0);
 }
 
-async function go(session: Session, exportName: string): Promise<Pick<ExportInfo, 'sizeBytes' | 'flags' | 'minBlockBytes' | 'maxPayloadBytes'>> {
+async function go(
+  negotiation: Negotiation,
+  exportName: string,
+): Promise<Pick<ExportInfo, 'sizeBytes' | 'flags' | 'minBlockBytes' | 'maxPayloadBytes'>> {
   const request = concatBytes([lengthAnd(exportName), new Uint8Array([0, 1, 0, nbd.INFO_BLOCK_SIZE])]);
-  const replies = await ask(session, nbd.OPT_GO, request);
+  const replies = await ask(negotiation, nbd.OPT_GO, request);
   const last = replies.at(-1)!;
-  if (last.type !== nbd.REP_ACK) throw refusal(last, exportName, session.where);
+  if (last.type !== nbd.REP_ACK) throw refusal(last, exportName, negotiation.where);
   let found: { sizeBytes: number; flags: number } | null = null;
   let minBlockBytes = 1;
   let maxPayloadBytes = nbd.MAX_PAYLOAD_BYTES;
@@ -77,13 +80,13 @@ async function go(session: Session, exportName: string): Promise<Pick<ExportInfo
     }
   }
   if (found === null || !Number.isSafeInteger(found.sizeBytes) || maxPayloadBytes === 0) {
-    throw new ArchipelagoError('io-error', `${session.where} described the export '${exportName}' in a way that makes no sense`);
+    throw new ArchipelagoError('io-error', `${negotiation.where} described the export '${exportName}' in a way that makes no sense`);
   }
   return { ...found, minBlockBytes, maxPayloadBytes };
 }
 
 /** Sends an option and collects its replies; the last one is an ACK or an error. */
-async function ask({ socket, reader, where }: Session, option: number, data: Uint8Array): Promise<OptionReply[]> {
+async function ask({ socket, reader, where }: Negotiation, option: number, data: Uint8Array): Promise<OptionReply[]> {
   socket.write(concatBytes([uint32(nbd.OPTION_MAGIC_HIGH), uint32(nbd.OPTION_MAGIC_LOW), uint32(option), uint32(data.length), data]));
   const replies: OptionReply[] = [];
   while (replies.length < MAX_OPTION_REPLIES) {

@@ -3,7 +3,7 @@
  * server takes are split.
  */
 import type { Socket } from 'node:net';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, EMPTY } from '../../base/index.ts';
 import type { Extent } from '../../volume/index.ts';
 import { type ExportInfo, shakeHands } from './client-handshake.ts';
 import * as nbd from './protocol.ts';
@@ -34,8 +34,6 @@ interface Pending {
   readonly resolve: () => void;
   readonly reject: (error: ArchipelagoError) => void;
 }
-
-const NO_DATA = new Uint8Array(0);
 
 export class NbdClient {
   readonly exportName: string;
@@ -111,7 +109,7 @@ export class NbdClient {
     }
     const flags = this.fuaFlag(options.fua);
     await this.inParts(offsetBytes, lengthBytes, MAX_RANGE_BYTES, (offset, length) => {
-      return this.request(nbd.CMD_WRITE_ZEROES, flags, offset, length, NO_DATA);
+      return this.request(nbd.CMD_WRITE_ZEROES, flags, offset, length, EMPTY);
     });
     if (options.fua === true && flags === 0) await this.flush();
   }
@@ -119,19 +117,19 @@ export class NbdClient {
   /** Says that a range is not needed any more. Without support for it nothing happens. */
   async trim(offsetBytes: number, lengthBytes: number): Promise<void> {
     if (!this.offers(nbd.TRANSMIT_SEND_TRIM)) return;
-    await this.inParts(offsetBytes, lengthBytes, MAX_RANGE_BYTES, (offset, length) => this.request(nbd.CMD_TRIM, 0, offset, length, NO_DATA));
+    await this.inParts(offsetBytes, lengthBytes, MAX_RANGE_BYTES, (offset, length) => this.request(nbd.CMD_TRIM, 0, offset, length, EMPTY));
   }
 
   /** Makes all that was acknowledged durable. */
   async flush(): Promise<void> {
-    if (this.offers(nbd.TRANSMIT_SEND_FLUSH)) await this.request(nbd.CMD_FLUSH, 0, 0, 0, NO_DATA);
+    if (this.offers(nbd.TRANSMIT_SEND_FLUSH)) await this.request(nbd.CMD_FLUSH, 0, 0, 0, EMPTY);
   }
 
   /** Extents from `offsetBytes` on, covering at least one byte and at most `lengthBytes`. */
   async extents(offsetBytes: number, lengthBytes: number): Promise<Extent[]> {
     const length = Math.min(lengthBytes, MAX_RANGE_BYTES);
     if (this.info.allocationId === null) return [{ lengthBytes: length, allocated: true }];
-    const done = await this.request(nbd.CMD_BLOCK_STATUS, 0, offsetBytes, length, NO_DATA);
+    const done = await this.request(nbd.CMD_BLOCK_STATUS, 0, offsetBytes, length, EMPTY);
     return cut(done.extents, length);
   }
 

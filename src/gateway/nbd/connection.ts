@@ -1,6 +1,6 @@
 /** One NBD client: its socket, from the greeting to the last reply. */
 import type { Socket } from 'node:net';
-import { type Clock, concatBytes, type Log, type Timer, type Turns, type VolumeId, volumeIdIn } from '../../base/index.ts';
+import { type Clock, concatBytes, EMPTY, type Log, type Timer, type Turns, type VolumeId, volumeIdIn } from '../../base/index.ts';
 import type { Attachment, Device, DeviceDirectory } from '../../volume/index.ts';
 import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './adopt.ts';
 import type { BufferPool } from './buffers.ts';
@@ -41,8 +41,6 @@ export interface MovingClient {
 /** Takes a client with its socket, which is nobody else's from then on. */
 export type TakeClient = (client: MovingClient, handle: SocketHandle) => void;
 
-const NOTHING = new Uint8Array(0);
-
 export interface ConnectionOptions {
   readonly address: string;
   readonly directory: DeviceDirectory;
@@ -82,7 +80,7 @@ export class Connection implements LateReader, NbdClient {
   /** Set when the client goes on in another process as soon as it has its answers. */
   private next: TakeClient | null = null;
   /** What the process before had received. */
-  private earlier: Uint8Array = NOTHING;
+  private earlier: Uint8Array = EMPTY;
   private gone = false;
   private released = false;
   private turnIsDue = false;

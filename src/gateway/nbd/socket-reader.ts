@@ -3,7 +3,7 @@
  * sender. The socket reads into one buffer, and only from there bytes are copied to where they belong.
  */
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, EMPTY } from '../../base/index.ts';
 
 const BUFFER_BYTES = 512 * 1024;
 
@@ -18,7 +18,7 @@ export class SocketReader {
   readonly socket: Socket;
   private readonly where: string;
   /** Has come, and nobody has asked for it yet. */
-  private waiting: Uint8Array = new Uint8Array(0);
+  private waiting: Uint8Array = EMPTY;
   private wanted: Wanted | null = null;
   private broken: ArchipelagoError | null = null;
 

@@ -2,7 +2,7 @@
  * The transmission phase of an NBD connection: requests are cut out of what came in and submitted to the device, replies are queued in the
  * order in which the device answers. A small request costs no promise, closure or allocation.
  */
-import { ArchipelagoError, assert, concatBytes, type Log } from '../../base/index.ts';
+import { ArchipelagoError, assert, concatBytes, EMPTY, type Log } from '../../base/index.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, MAX_EXTENTS } from '../../volume/index.ts';
 import type { WaitingForRoom } from './host-devices.ts';
 import { type Intake, LARGE_PAYLOAD_BYTES } from './intake.ts';
@@ -12,7 +12,6 @@ import { NbdRequest } from './request.ts';
 
 /** Failures that one connection may log; a failing store would flood the log otherwise. */
 const MAX_LOGGED_FAILURES = 10;
-const NO_DATA = new Uint8Array(0);
 const BASE_ALLOCATION_ID = 1;
 
 /** The flags that each command takes, FUA by all. */
@@ -452,7 +451,7 @@ export class Transmission {
       this.replies.release(request.input);
       request.input = null;
     }
-    request.data = NO_DATA;
+    request.data = EMPTY;
     request.refusedSinceMs = 0;
     this.requestsUnderWay--;
     request.underWay = false;

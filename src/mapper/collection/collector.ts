@@ -35,7 +35,7 @@
  * Whoever still reads a snapshot or volume that was removed, or a tree that its volume has left behind, is told that something is missing;
  * names are never used again, so that nothing else can be found in its place. That may be another collector, whose cycle ends with it.
  */
-import { ArchipelagoError, type Clock, type Generation, type PageRef, pause, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, EMPTY, type Generation, type PageRef, pause, type VolumeId } from '../../base/index.ts';
 import type { BlockStore, CollectedKind, ObjectName, VolumeLog } from '../../blocker/index.ts';
 import { logEpochOf, logOf, openGenerationsOf, pendingReservation } from '../../registry/generations.ts';
 import type { BegunCycle, Freed, VolumeRecord } from '../../registry/index.ts';
@@ -59,7 +59,6 @@ const NAMES_AN_OPERATION = 16;
 const REMOVALS = 16;
 /** The part of the memory that is for pages, of which there are a thousand times fewer than objects. */
 const PAGES_PART = 0.25;
-const NOTHING = new Uint8Array(0);
 
 export interface CollectionOptions {
   readonly store: BlockStore;
@@ -278,7 +277,7 @@ export class Collection {
   private async expectNotOvertaken({ id, name }: VolumeRecord, header: Uint8Array | null): Promise<void> {
     const record = (await this.options.records()).find((each) => each.id === id);
     const log = record !== undefined && record.kind !== 'snapshot' ? await this.options.store.readLog(logOf(record)) : null;
-    if (record !== undefined && Buffer.compare(log?.header ?? NOTHING, header ?? NOTHING) === 0) return;
+    if (record !== undefined && Buffer.compare(log?.header ?? EMPTY, header ?? EMPTY) === 0) return;
     throw new ArchipelagoError('unavailable', `cycle ${this.begun.cycle} was overtaken by another one in '${name}'`, {
       hint: 'the next cycle tries again',
     });

@@ -463,7 +463,7 @@ export class NodeAdminService implements AdminService {
         role: voters.includes(name) ? 'voter' : 'learner',
         up: status !== null,
         lease: status?.lease ?? false,
-        volumes: this.registry.heldBy(name).filter(({ kind }) => kind === 'volume').length,
+        volumes: this.registry.volumesOf(name).filter(({ kind }) => kind === 'volume').length,
         version: status?.version ?? this.registry.node(name)?.version ?? '',
         pids: { control: status?.control ?? null, data: status?.data ?? [] },
         ...(status?.clients && { clients: status.clients }),

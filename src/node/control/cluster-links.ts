@@ -1,5 +1,5 @@
 /** The control processes' links: Raft's frames, and requests of one node's admin API that another node has to serve. */
-import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, EMPTY, type Log } from '../../base/index.ts';
 import {
   type GuestService,
   type Handler,
@@ -18,7 +18,6 @@ import type { Answer, Ask, Given, NodeMethods } from '../protocol.ts';
 /** Frame types on control links. A request's payload is JSON: `{method, parameters}`, its reply's the value. */
 const RAFT = 1;
 const CALL = 2;
-const NO_METADATA = new Uint8Array(0);
 const MAX_REPLY_BYTES = 16 << 20;
 
 /** What is known of another member; the registry's record, or the first configuration before there is one. */
@@ -115,7 +114,7 @@ export class ClusterLinks implements Handler, RaftTransport {
 
   /** Raft's: best effort. */
   send(to: string, frame: Uint8Array): void {
-    this.links.get(to)?.send(RAFT, NO_METADATA, frame);
+    this.links.get(to)?.send(RAFT, EMPTY, frame);
   }
 
   /** Raft's: its frames leave before its disk is given work. */
@@ -134,7 +133,7 @@ export class ClusterLinks implements Handler, RaftTransport {
     if (!link) throw unknownNode(node);
     if (!link.connected) throw new ArchipelagoError('unavailable', `node ${node} cannot be reached`, { hint: 'see `archipelago cluster status`' });
     const payload = Buffer.from(JSON.stringify({ method, parameters }));
-    const reply = await link.call(CALL, NO_METADATA, payload, { timeoutMs, replyBytes: MAX_REPLY_BYTES });
+    const reply = await link.call(CALL, EMPTY, payload, { timeoutMs, replyBytes: MAX_REPLY_BYTES });
     return JSON.parse(Buffer.from(reply.payload).toString()) as Answer<NodeMethods, Name>;
   }
 
@@ -148,7 +147,7 @@ export class ClusterLinks implements Handler, RaftTransport {
       throw new ArchipelagoError('unsupported-version', `request type ${type} is not known here`, { hint: 'run the same version on all nodes' });
     const { method, parameters } = JSON.parse(Buffer.from(payload).toString()) as { method: keyof NodeMethods; parameters: never };
     this.options.serve(method, parameters).then(
-      (value) => responder.reply(0, NO_METADATA, Buffer.from(JSON.stringify(value ?? null))),
+      (value) => responder.reply(0, EMPTY, Buffer.from(JSON.stringify(value ?? null))),
       (error: unknown) => responder.fail(ArchipelagoError.from(error, method)),
     );
   }

@@ -1,5 +1,5 @@
 /** Gives away what this node owns, many volumes at a time. */
-import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Log, withTimeout } from '../../base/index.ts';
 import type { Answer, NodeMethods } from '../protocol.ts';
 import type { DataChild } from './data-child.ts';
 
@@ -70,13 +70,5 @@ function undrained(node: string, moved: number, left: number): ArchipelagoError 
   const volumes = left === 1 ? 'a volume' : `${left} volumes`;
   return new ArchipelagoError('unavailable', `node ${node} still has ${volumes}; ${moved} were moved`, {
     hint: 'see whether other nodes are up, with `archipelago cluster status`, and why they took no more, in its node.log',
-  });
-}
-
-/** Rejects with `timeout` when the work takes longer; it goes on all the same. */
-export function withTimeout(work: Promise<unknown>, timeoutMs: number, clock: Clock): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const timer = clock.setTimer(Math.max(1, timeoutMs), () => reject(new ArchipelagoError('timeout', 'took too long')));
-    work.then(() => resolve(), reject).finally(() => timer.cancel());
   });
 }

@@ -9,7 +9,7 @@ export interface Sample {
   readonly metricName?: string;
 }
 
-export interface Told {
+export interface MetricFamily {
   readonly name: string;
   readonly type: 'counter' | 'gauge' | 'histogram';
   readonly help: string;
@@ -18,10 +18,10 @@ export interface Told {
 
 type Values = number | readonly Sample[];
 
-export const counter = (name: string, help: string, values: Values): Told => told('counter', name, help, values);
-export const gauge = (name: string, help: string, values: Values): Told => told('gauge', name, help, values);
+export const counter = (name: string, help: string, values: Values): MetricFamily => told('counter', name, help, values);
+export const gauge = (name: string, help: string, values: Values): MetricFamily => told('gauge', name, help, values);
 
-function told(type: Told['type'], name: string, help: string, values: Values): Told {
+function told(type: MetricFamily['type'], name: string, help: string, values: Values): MetricFamily {
   return { name: `archipelago_${name}`, type, help, values: typeof values === 'number' ? [{ value: values }] : values };
 }
 
@@ -30,7 +30,7 @@ interface HistogramRow {
   readonly figures: TimingFigures;
 }
 
-export function histogram(name: string, help: string, rows: readonly HistogramRow[]): Told {
+export function histogram(name: string, help: string, rows: readonly HistogramRow[]): MetricFamily {
   const part = (suffix: string, value: number, labels: Sample['labels'] = {}): Sample => ({
     metricName: `archipelago_${name}_${suffix}`,
     value,
@@ -49,6 +49,6 @@ export function histogram(name: string, help: string, rows: readonly HistogramRo
 }
 
 /** As a registry of prom-client takes it, which asks a metric for no more. Its own classes want to count by themselves. */
-export function known(metric: Told): Metric {
+export function known(metric: MetricFamily): Metric {
   return { name: metric.name, get: async () => metric } as unknown as Metric;
 }

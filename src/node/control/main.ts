@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArchipelagoError, type Log, Prng } from '../../base/index.ts';
+import { ArchipelagoError, type Log, Prng, withTimeout } from '../../base/index.ts';
 import { type ClusterView, type HttpServer, startHttpServer } from '../../gateway/index.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import type { AskFiles } from '../../objects/index.ts';
@@ -28,7 +28,6 @@ import { ClusterLinks } from './cluster-links.ts';
 import { CollectionSchedule } from './collection-schedule.ts';
 import { ControlCounts } from './counts.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
-import { withTimeout } from './drain.ts';
 import { Draining } from './draining.ts';
 import { Invitations } from './invitations.ts';
 import { LastAddresses } from './last-addresses.ts';

@@ -3,7 +3,7 @@
  * data process has. docs/metrics.md explains each of our own.
  */
 import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client';
-import type { Clock } from '../../base/index.ts';
+import { type Clock, withTimeout } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import { FAILURES, IO_NAMES } from '../../volume/index.ts';
@@ -11,8 +11,7 @@ import type { DataFigures, NodeStatus } from '../protocol.ts';
 import type { ClusterLinks } from './cluster-links.ts';
 import type { CollectionSchedule } from './collection-schedule.ts';
 import type { ControlCounts } from './counts.ts';
-import { withTimeout } from './drain.ts';
-import { counter, gauge, histogram, known, type Sample, type Told } from './exposition.ts';
+import { counter, gauge, histogram, known, type MetricFamily, type Sample } from './exposition.ts';
 import type { NodeLife } from './life.ts';
 
 /** How long a scrape waits for the data process, and for each other node. */
@@ -64,7 +63,7 @@ export class NodeMetrics {
   }
 
   /** Our own. */
-  async told(): Promise<Told[]> {
+  async told(): Promise<MetricFamily[]> {
     const asked = await this.ask();
     const { data } = asked;
     return [
@@ -98,7 +97,7 @@ export class NodeMetrics {
     return { store: room, data, roundTrips };
   }
 
-  private ofNode({ data }: Asked): Told[] {
+  private ofNode({ data }: Asked): MetricFamily[] {
     const { version, node, counts, life, isReady } = this.sources;
     return [
       gauge('build_info', 'Always 1; its labels say what runs.', [{ value: 1, labels: { version, node } }]),
@@ -110,7 +109,7 @@ export class NodeMetrics {
     ];
   }
 
-  private ofRaft(): Told[] {
+  private ofRaft(): MetricFamily[] {
     const { raft, links, node, counts, registry } = this.sources;
     const { leader, term, appliedIndex, voters } = raft.status();
     const isUp = (name: string) => name === node || links.isConnected(name);
@@ -128,7 +127,7 @@ export class NodeMetrics {
     ];
   }
 
-  private ofLinks({ data, roundTrips }: Asked): Told[] {
+  private ofLinks({ data, roundTrips }: Asked): MetricFamily[] {
     const { links, node } = this.sources;
     const others = links.memberNames().filter((name) => name !== node);
     const ups = [
@@ -143,7 +142,7 @@ export class NodeMetrics {
     ];
   }
 
-  private lostWrites(): Told {
+  private lostWrites(): MetricFamily {
     const values: Sample[] = [];
     for (const { name, lostWrites } of this.sources.registry.volumes()) {
       if (lostWrites !== undefined) values.push({ value: Date.parse(lostWrites.noticedAt) / 1000, labels: { volume: name } });
@@ -151,7 +150,7 @@ export class NodeMetrics {
     return gauge('lost_writes_timestamp_seconds', 'When the disk of the store was last found not to have taken writes of a volume.', values);
   }
 
-  private ofCollection(): Told[] {
+  private ofCollection(): MetricFamily[] {
     const { registry, schedule } = this.sources;
     const { totals, running, wanted, cycle, last } = registry.collection();
     const lastMs = last === null ? 0 : Math.max(0, Date.parse(last.finishedAt) - Date.parse(last.startedAt));
@@ -168,7 +167,7 @@ export class NodeMetrics {
   }
 }
 
-function ofIo({ io, bytes, failures, waiting, oldestMs }: DataFigures): Told[] {
+function ofIo({ io, bytes, failures, waiting, oldestMs }: DataFigures): MetricFamily[] {
   const byOperation = IO_NAMES.map((op, kind) => ({ labels: { op }, figures: io[kind]! }));
   const moved = IO_NAMES.flatMap((op, kind) => (op === 'flush' ? [] : [{ value: bytes[kind]!, labels: { op } }]));
   const errors = IO_NAMES.flatMap((op, kind) => FAILURES.map((code, at) => ({ value: failures[kind]![at]!, labels: { op, code } })));
@@ -181,7 +180,7 @@ function ofIo({ io, bytes, failures, waiting, oldestMs }: DataFigures): Told[] {
   ];
 }
 
-function ofStore({ store, data }: Asked): Told[] {
+function ofStore({ store, data }: Asked): MetricFamily[] {
   const { silent = false, usedBytes, availableBytes, copyBehindMs } = store;
   const byOperation = (data?.store ?? []).map((figures, kind) => ({ labels: { op: IO_NAMES[kind]! }, figures }));
   return [

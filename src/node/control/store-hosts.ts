@@ -19,13 +19,13 @@ const LOOK_EVERY_MS = 1_000;
 /** How a handshake fails for good; all else may pass. */
 const DISAGREEMENTS: readonly string[] = ['conflict', 'unsupported-version'];
 
-const toldSchema = z.object({ bootId: z.string(), sharedDirectory: z.boolean() });
+const accessSchema = z.object({ bootId: z.string(), sharedDirectory: z.boolean() });
 
-export type Told = z.output<typeof toldSchema>;
+export type StoreAccess = z.output<typeof accessSchema>;
 
 export class StoreHosts implements HostAgreement {
-  readonly told: Told | Record<string, never>;
-  private readonly ours: Told | null;
+  readonly told: StoreAccess | Record<string, never>;
+  private readonly ours: StoreAccess | null;
   private readonly level: () => number;
   private readonly clock: Clock;
   private readonly log: Log;
@@ -47,7 +47,7 @@ export class StoreHosts implements HostAgreement {
 
   check(told: unknown): void {
     if (this.ours === null) return;
-    const { success, data: theirs } = toldSchema.safeParse(told);
+    const { success, data: theirs } = accessSchema.safeParse(told);
     if (!success) {
       this.checkOlder();
       return;

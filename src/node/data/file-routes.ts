@@ -4,7 +4,7 @@
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { ArchipelagoError, assert, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
 import type { Handler, Link, Responder } from '../../net/index.ts';
 import type { TableOwner } from '../../objects/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
@@ -27,7 +27,6 @@ const USUAL_ANSWER_BYTES = 256 << 10;
 const LONGEST_ANSWER_BYTES = 16 << 20;
 /** An owner that cannot answer has lost its lease well before. */
 const TIMEOUT_MS = 10_000;
-const NOTHING = new Uint8Array(0);
 
 export interface FileRoutesOptions {
   readonly config: Pick<NodeConfig, 'name' | 'dataDirectory'>;
@@ -83,7 +82,7 @@ export class FileRoutes {
     if (link === null) throw new ArchipelagoError('unavailable', `node ${node} has the files, and is not known here yet`, { hint: 'try again' });
     const payload = Buffer.from(JSON.stringify(request));
     for (const replyBytes of [USUAL_ANSWER_BYTES, LONGEST_ANSWER_BYTES]) {
-      const answer = await link.call(FILES, NOTHING, payload, { timeoutMs: TIMEOUT_MS, replyBytes });
+      const answer = await link.call(FILES, EMPTY, payload, { timeoutMs: TIMEOUT_MS, replyBytes });
       if (answer.status === WHOLE) return parsed(answer.payload);
     }
     assert(false, 'no answer is longer than the longest');
@@ -104,8 +103,8 @@ export class FileRoutes {
     this.answerHere(request).then(
       (value) => {
         const answer = Buffer.from(JSON.stringify(value));
-        if (answer.byteLength > responder.replyBytes) responder.reply(TOO_LONG, NOTHING);
-        else responder.reply(WHOLE, NOTHING, answer);
+        if (answer.byteLength > responder.replyBytes) responder.reply(TOO_LONG, EMPTY);
+        else responder.reply(WHOLE, EMPTY, answer);
       },
       (error: unknown) => responder.fail(ArchipelagoError.from(error, request.name)),
     );

@@ -1,13 +1,12 @@
 /** The body of an upload as blocks. Their memory is that of all uploads, and each block gives its part back when it is written. */
 import { createHash } from 'node:crypto';
-import { ArchipelagoError, assert, type Clock } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
 import type { Memory } from './memory.ts';
 
 export const BLOCK_BYTES = 4 << 20;
 /** Who fills a block more slowly than this is sent away when others wait for memory, though not before it had some time. */
 const SLOWEST_BYTES_PER_MS = 32;
 const PATIENCE_MS = 30_000;
-const NOTHING: Uint8Array = new Uint8Array(0);
 
 export interface BodyBlocksOptions {
   readonly body: AsyncIterable<Uint8Array>;
@@ -24,7 +23,7 @@ export class BodyBlocks {
   private readonly pieces: AsyncIterator<Uint8Array>;
   private readonly hash = createHash('md5');
   /** What came last and is in no block yet. */
-  private piece: Uint8Array = NOTHING;
+  private piece: Uint8Array = EMPTY;
   private blocked = 0;
   /** Those that were given out and are not written yet, and one that is being filled. */
   private readonly held: Uint8Array[] = [];

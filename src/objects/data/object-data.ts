@@ -1,6 +1,6 @@
 /** The bytes of objects, in the process of a gateway: it writes blocks straight to the store, and reads them from there. */
 import { randomBytes } from 'node:crypto';
-import { assert, type Clock, type Generation, readAhead } from '../../base/index.ts';
+import { assert, type Clock, EMPTY, type Generation, readAhead } from '../../base/index.ts';
 import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
 import type { PageCache } from '../../mapper/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
@@ -16,7 +16,6 @@ const FEW_BLOCKS = 4;
 const DOWNLOAD_BYTES = 256 << 20;
 const LARGEST_PIECE_BYTES = 1 << 20;
 const SMALLEST_PIECE_BYTES = 64 << 10;
-const NONE: Uint8Array = new Uint8Array(0);
 
 /** Under which names something is committed. */
 export interface CommitNames {
@@ -130,7 +129,7 @@ export class ObjectData {
     }
     this.downloads++;
     // One is sent while the other is filled.
-    let [sent, filled] = [NONE, NONE];
+    let [sent, filled] = [EMPTY, EMPTY];
     try {
       yield* readAhead(start, end, async (offset) => {
         const length = this.pieceAt(data, offset, end);

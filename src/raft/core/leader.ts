@@ -1,5 +1,5 @@
 /** What a leader does: appends, replicates, commits, changes the membership and hands over. */
-import { ArchipelagoError, assert } from '../../base/index.ts';
+import { ArchipelagoError, assert, EMPTY } from '../../base/index.ts';
 import { changeTo, encodeConfiguration, isJoint, isVoter, leaveJoint, type Members, membersOf } from './configuration.ts';
 import { entryBytes } from './log.ts';
 import { Progress } from './progress.ts';
@@ -25,7 +25,7 @@ export function becomeLeader(state: CoreState): void {
   };
   state.leadership = leadership;
   followMembership(state, leadership);
-  append(state, leadership, [{ kind: 'noop', data: new Uint8Array(0), clientId: '', session: 0, sequence: 0, acknowledged: 0 }]);
+  append(state, leadership, [{ kind: 'noop', data: EMPTY, clientId: '', session: 0, sequence: 0, acknowledged: 0 }]);
 }
 
 export function tickLeader(state: CoreState, leadership: Leadership): void {

@@ -2,7 +2,7 @@
  * The owner's side of forwarded I/O: sessions of other nodes' data processes. A session belongs to one connection and one epoch of the
  * volume. A node's newer session is accepted only when the store has finished what its older ones had submitted.
  */
-import { ArchipelagoError, assert, type Epoch, type LivenessEpoch, type Log, type VolumeId } from '../../base/index.ts';
+import { ArchipelagoError, assert, EMPTY, type Epoch, type LivenessEpoch, type Log, type VolumeId } from '../../base/index.ts';
 import type { Handler, Link, Responder } from '../../net/index.ts';
 import { changes, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, MAX_EXTENTS, VolumeIo } from '../device.ts';
 import type { AttemptMessage } from '../preparation.ts';
@@ -39,7 +39,6 @@ import {
 
 /** How long an attach waits for the volume to be served here before the sender is asked to look again. */
 const SERVE_WAIT_MS = 800;
-const NO_METADATA = new Uint8Array(0);
 
 class ForwardedIo extends VolumeIo {
   session: ForwardingSession | null = null;
@@ -151,7 +150,7 @@ export class SessionServer implements Handler {
         return;
       case ATTACH:
         this.attach(link, attachCodec.decode(metadata)).then(
-          (status) => responder.reply(status, NO_METADATA),
+          (status) => responder.reply(status, EMPTY),
           (error: unknown) => responder.fail(ArchipelagoError.from(error, 'attach')),
         );
         return;
@@ -159,7 +158,7 @@ export class SessionServer implements Handler {
         const { session: number, clients } = attachCodec.decode(metadata);
         const session = this.sessions.get(link.peerId)?.get(number);
         if (session) session.clients = clients;
-        responder.reply(session ? DONE : MOVED, NO_METADATA);
+        responder.reply(session ? DONE : MOVED, EMPTY);
         return;
       }
       case DETACH: {
@@ -168,18 +167,18 @@ export class SessionServer implements Handler {
           session.volume.ownership?.answered.forget(link.name);
           this.end(session);
         }
-        responder.reply(DONE, NO_METADATA);
+        responder.reply(DONE, EMPTY);
         return;
       }
       case FIRST_WRITE:
-        responder.reply(this.firstWrite(link, firstWriteCodec.decode(metadata)) ? DONE : MOVED, NO_METADATA);
+        responder.reply(this.firstWrite(link, firstWriteCodec.decode(metadata)) ? DONE : MOVED, EMPTY);
         return;
       case EXTENTS:
         this.extents(link, extentsCodec.decode(metadata), responder);
         return;
       case PREPARE:
         this.prepare(prepareCodec.decode(metadata) as AttemptMessage, payload).then(
-          (status) => responder.reply(status, NO_METADATA),
+          (status) => responder.reply(status, EMPTY),
           (error: unknown) => responder.fail(ArchipelagoError.from(error, 'prepare a handover')),
         );
         return;
@@ -189,7 +188,7 @@ export class SessionServer implements Handler {
         const told = { nextPageSequence, answered: decodeAnswered(answered), placed };
         const taken = this.lookup.volumeById(attempt.volume)?.receiveHandOver(attempt, decodeObjectNames(payload), told) ?? false;
         // An owner that was told nothing could never serve.
-        responder.reply(taken ? DONE : MOVED, NO_METADATA);
+        responder.reply(taken ? DONE : MOVED, EMPTY);
         return;
       }
       default:
@@ -255,14 +254,14 @@ export class SessionServer implements Handler {
   private extents(link: Link, { session: number, offset, length, maxExtents }: ExtentsMessage, responder: Responder): void {
     const found = this.servedSession(link, number);
     if (!found || offset >= found.served.sizeBytes) {
-      responder.reply(MOVED, NO_METADATA);
+      responder.reply(MOVED, EMPTY);
       return;
     }
     found.served.extents(offset, length, Math.min(maxExtents, MAX_EXTENTS)).then(
-      (extents) => responder.reply(DONE, NO_METADATA, encodeExtents(extents)),
+      (extents) => responder.reply(DONE, EMPTY, encodeExtents(extents)),
       (cause: unknown) => {
         const { code, message, hint } = ArchipelagoError.from(cause, 'looking for data');
-        if (code === 'stale-epoch') responder.reply(MOVED, NO_METADATA);
+        if (code === 'stale-epoch') responder.reply(MOVED, EMPTY);
         else responder.reply(FAILED, errorCodec.encode({ code, message, hint: hint ?? '' }));
       },
     );
@@ -271,7 +270,7 @@ export class SessionServer implements Handler {
   private forwarded(link: Link, message: IoMessage, payload: Uint8Array, responder: Responder): void {
     const found = this.servedSession(link, message.session);
     if (found === null) {
-      responder.reply(MOVED, NO_METADATA);
+      responder.reply(MOVED, EMPTY);
       return;
     }
     const { session, served } = found;
@@ -281,12 +280,12 @@ export class SessionServer implements Handler {
       if (!window.covers(message.sequence)) throw new ArchipelagoError('invalid-argument', `change ${message.sequence} was answered before`);
       if (window.isUnderWay(message.sequence)) {
         // No session sends a change twice, and a new one waits for what those before it have under way.
-        responder.reply(MOVED, NO_METADATA);
+        responder.reply(MOVED, EMPTY);
         return;
       }
       if (window.isDone(message.sequence)) {
         // Done by an earlier attempt. Since then somebody may have read it and have written over it.
-        responder.reply(DONE, NO_METADATA);
+        responder.reply(DONE, EMPTY);
         return;
       }
     }
@@ -327,7 +326,7 @@ export class SessionServer implements Handler {
     assert(session !== null && responder !== null, 'an I/O that is answered was forwarded');
     if (error === null) io.window?.done(io.sequence);
     else io.window?.forget(io.sequence);
-    if (error === null) responder.reply(DONE, NO_METADATA, io.kind === IO_READ ? io.data : undefined);
+    if (error === null) responder.reply(DONE, EMPTY, io.kind === IO_READ ? io.data : undefined);
     else responder.reply(FAILED, errorCodec.encode({ code: error.code, message: error.message, hint: error.hint ?? '' }));
     this.release(io, session);
   }
@@ -337,7 +336,7 @@ export class SessionServer implements Handler {
     const { session, responder } = io;
     assert(session !== null && responder !== null, 'an I/O that moves was forwarded');
     io.window?.forget(io.sequence);
-    responder.reply(MOVED, NO_METADATA);
+    responder.reply(MOVED, EMPTY);
     this.release(io, session);
   }
 
@@ -346,7 +345,7 @@ export class SessionServer implements Handler {
     io.window = null;
     io.sequence = 0;
     io.responder = null;
-    io.data = NO_METADATA;
+    io.data = EMPTY;
     this.idle.push(io);
     session.ended();
     if (session.over && session.inFlight === 0) this.ending.delete(session);

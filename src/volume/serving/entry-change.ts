@@ -3,7 +3,7 @@
  * block. The block is exclusive meanwhile. The order is always: data into the store, record into the journal, then the answer; so the death
  * of this process loses no write that was answered, and one that was not answered leaves an object that no map mentions.
  */
-import { ArchipelagoError, assert, concatBytes, isZero } from '../../base/index.ts';
+import { ArchipelagoError, assert, concatBytes, EMPTY, isZero } from '../../base/index.ts';
 import { type BlockObject, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
 import { type LayeredEntry, type MapChange, type OpenMap, SUB_BLOCKS } from '../../mapper/index.ts';
 import type { Block } from './block.ts';
@@ -24,8 +24,6 @@ export interface ChangingVolume {
   /** True when zeros over the range leave nothing else in the block. */
   emptiesBlock(block: Block, start: number, length: number): boolean;
 }
-
-const NO_DATA = new Uint8Array(0);
 
 export async function changeEntry(volume: ChangingVolume, block: Block, change: BlockChange): Promise<void> {
   assert(volume.owned !== null && block.exclusive, 'an entry is changed by its owner, with the block to itself');
@@ -163,7 +161,7 @@ async function addLayer(map: OpenMap, block: Block, change: BlockChange, blockSi
 }
 
 async function readEdge(base: BlockObject, from: number, to: number): Promise<Uint8Array> {
-  if (from === to) return NO_DATA;
+  if (from === to) return EMPTY;
   const bytes = new Uint8Array(to - from);
   await storeCall((waiter) => base.read(from, bytes, waiter));
   return bytes;

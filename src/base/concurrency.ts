@@ -1,3 +1,18 @@
+/** Work that is asked for while other work is under way: it waits for that, shares a run with others, or goes on beside it within a bound. */
+
+/** Each piece of work begins when the one before has ended, however that was. */
+export class OneAtATime {
+  /** Of all that was asked for so far. Never rejects. */
+  end: Promise<unknown> = Promise.resolve();
+
+  run<Result>(work: () => Promise<Result>): Promise<Result> {
+    const result = this.end.then(work);
+    // Who has asked for it hears of a failure.
+    this.end = result.catch(() => undefined);
+    return result;
+  }
+}
+
 /** Work that many callers may share: each of them gets a run that began after it had asked. */
 export class SharedRounds {
   private readonly work: () => Promise<void>;
@@ -6,6 +21,11 @@ export class SharedRounds {
 
   constructor(work: () => Promise<void>) {
     this.work = work;
+  }
+
+  /** The last run that was asked for, until it has ended. */
+  get underWay(): Promise<void> | null {
+    return this.next ?? this.running;
   }
 
   /** Joins the run that is to follow the one under way, if there is one: at most one runs and one waits. */
@@ -34,7 +54,7 @@ export class SharedRounds {
 }
 
 /** Calls `work` for each item, at most `parallel` at a time. After an error it starts no more, waits for those under way, and throws it. */
-export async function forEachBounded<Item>(items: Iterable<Item>, parallel: number, work: (item: Item) => Promise<void>): Promise<void> {
+export async function forEachBounded<Item>(items: Iterable<Item>, parallel: number, work: (item: Item) => Promise<unknown>): Promise<void> {
   const iterator = items[Symbol.iterator]();
   let failed: { readonly error: unknown } | null = null;
   const worker = async () => {
