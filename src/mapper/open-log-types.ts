@@ -3,6 +3,7 @@ import type { ArchipelagoError, Epoch, Generation, Log, PageRef, VolumeId } from
 import type { Takeover } from '../blocker/index.ts';
 import type { FoldedPage } from './core/fold.ts';
 import type { FrameWriter } from './core/journal.ts';
+import type { Replay } from './core/replay.ts';
 import type { EntryChange, GenerationChange, NamesChange, VolumeHeader } from './core/types.ts';
 
 /** What one fold has to write. */
@@ -59,6 +60,14 @@ export interface OpenLogOptions {
   /** Tells whether unsynced journal frames can be trusted: they count under the boot that wrote them. */
   readonly bootId: string;
   readonly log: Log;
+}
+
+/** Header and journal as a takeover found them. */
+export interface FoundLog {
+  readonly header: VolumeHeader;
+  readonly replay: Replay;
+  /** The epoch of the last owner that recorded itself; null when there was none. */
+  readonly recorded: Epoch | null;
 }
 
 /** What a snapshot's cut yields. */

@@ -1,8 +1,8 @@
 /** The map of a volume that this node owns: which object holds each block. Its changes are in a log. */
 import type { BlockStore } from '../blocker/index.ts';
 import type { EntryChange } from './core/types.ts';
-import { type FoundLog, findLog, OpenLog } from './open-log.ts';
-import type { OpenLogOptions } from './open-log-types.ts';
+import { findLog, OpenLog } from './open-log.ts';
+import type { FoundLog, OpenLogOptions } from './open-log-types.ts';
 import type { PageCache } from './page-cache.ts';
 import { type PagedTree, warmTree } from './paged-tree.ts';
 

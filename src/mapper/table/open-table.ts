@@ -5,8 +5,8 @@
 import { type ArchipelagoError, nextTurn } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { NamesChange } from '../core/types.ts';
-import { type FoundLog, findLog, OpenLog } from '../open-log.ts';
-import type { OpenLogOptions } from '../open-log-types.ts';
+import { findLog, OpenLog } from '../open-log.ts';
+import type { FoundLog, OpenLogOptions } from '../open-log-types.ts';
 import type { PageCache } from '../page-cache.ts';
 import { type ByteString, toByteString, toBytes } from './core/byte-string.ts';
 import { decodeCell, encodeCell } from './core/cell.ts';

@@ -4,7 +4,7 @@ import type { Bug } from './bug.ts';
 
 interface MapInside {
   recordChange: OpenMap['recordChange'];
-  appendMark(writer: unknown, covered: number): Promise<void>;
+  readonly journal: { appendMark(writer: unknown, covered: number): Promise<void> };
   flush: OpenMap['flush'];
 }
 
@@ -71,7 +71,7 @@ export const DURABILITY_BUGS: readonly Bug[] = [
     mistake: 'a flush sets no mark',
     hooks: {
       map(map) {
-        inside(map).appendMark = () => Promise.resolve();
+        inside(map).journal.appendMark = () => Promise.resolve();
       },
     },
   },
