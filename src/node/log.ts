@@ -3,10 +3,16 @@ import { pino } from 'pino';
 import type { Log } from '../base/index.ts';
 import type { NodeConfig } from './config.ts';
 
+/**
+ * The control process renews leases, so it waits for no disk and no reader of its lines. Those that wait beyond this many bytes are dropped; the others are
+ * written at the latest when it exits.
+ */
+const UNHURRIED = { sync: false, maxLength: 4 << 20 };
+
 export function openLog(config: Pick<NodeConfig, 'name' | 'logLevel'>, role: 'control' | 'data' | 'front' | 'objects'): Log {
   const logger = pino(
     { level: config.logLevel, base: { node: config.name, role }, timestamp: pino.stdTimeFunctions.isoTime },
-    pino.destination({ sync: true }),
+    pino.destination(role === 'control' ? UNHURRIED : { sync: true }),
   );
   return logger as Log;
 }

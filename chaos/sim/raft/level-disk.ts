@@ -210,7 +210,7 @@ class SimulatedMarks implements Marks {
     return this.written.at(-1) ?? null;
   }
 
-  note(mark: Mark): void {
+  async note(mark: Mark): Promise<void> {
     this.written.push(mark);
   }
 

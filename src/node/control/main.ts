@@ -28,6 +28,7 @@ import { ClusterLinks } from './cluster-links.ts';
 import { CollectionSchedule } from './collection-schedule.ts';
 import { ControlCounts } from './counts.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
+import { raiseDiskPriority } from './disk-priority.ts';
 import { Draining } from './draining.ts';
 import { Invitations } from './invitations.ts';
 import { LastAddresses } from './last-addresses.ts';
@@ -71,6 +72,7 @@ export async function runControlProcess(config: NodeConfig, front: boolean): Pro
   });
   const node = await ControlProcess.start(config, log, front);
   dieOnBugs(log);
+  await raiseDiskPriority(log);
   log.info({ signal: await signal }, 'stopping: handing volumes over');
   await node.stop();
   log.info({}, 'stopped');

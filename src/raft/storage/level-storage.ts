@@ -267,7 +267,7 @@ export class LevelStorage implements RaftStorage {
     await operations.write({ sync: true }).catch((error: unknown) => {
       throw ArchipelagoError.from(error, `Raft log in ${this.directory} cannot be written`);
     });
-    this.watermark.note(markOf(this.meta));
+    await this.watermark.note(markOf(this.meta));
     this.busy = false;
   }
 

@@ -11,7 +11,7 @@
  *   0  u32 crc of what follows    4  u32 version, 1    8  u64 batch    16  u64 term    24  u64 last index    32  u32 chain there
  *  36  u32 CRC-32 of the name voted for, 0 for none
  */
-import { closeSync, fdatasync, fsyncSync, openSync, readSync, writeSync } from 'node:fs';
+import { closeSync, fdatasync, fsyncSync, openSync, readSync, write } from 'node:fs';
 import { promisify } from 'node:util';
 import { crc32, readCounter, viewOf, writeCounter } from '../../base/index.ts';
 import type { Meta } from './records.ts';
@@ -20,6 +20,7 @@ const SLOT_BYTES = 512;
 const USED_BYTES = 40;
 const VERSION = 1;
 const fdatasyncAsync = promisify(fdatasync);
+const writeAsync = promisify(write);
 
 export interface Mark {
   readonly batch: number;
@@ -35,8 +36,8 @@ export function markOf(meta: Meta): Mark {
 }
 
 export interface Marks {
-  /** Notes what the last sync made durable. */
-  note(mark: Mark): void;
+  /** Notes what the last sync made durable, one at a time. Even the page cache may keep a writer waiting for seconds, and heartbeats go on meanwhile. */
+  note(mark: Mark): Promise<void>;
   syncNow(): void;
   sync(): Promise<void>;
   close(): void;
@@ -59,7 +60,7 @@ export class Watermark implements Marks {
     this.descriptor = descriptor;
   }
 
-  note(mark: Mark): void {
+  async note(mark: Mark): Promise<void> {
     const view = viewOf(this.slot);
     view.setUint32(4, VERSION);
     writeCounter(view, 8, mark.batch);
@@ -68,7 +69,7 @@ export class Watermark implements Marks {
     view.setUint32(32, mark.chain);
     view.setUint32(36, mark.vote);
     view.setUint32(0, crc32(this.slot.subarray(4)));
-    writeSync(this.descriptor, this.slot, 0, USED_BYTES, (mark.batch % 2) * SLOT_BYTES);
+    await writeAsync(this.descriptor, this.slot, 0, USED_BYTES, (mark.batch % 2) * SLOT_BYTES);
     this.dirty = true;
   }
 
