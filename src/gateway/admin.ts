@@ -374,6 +374,8 @@ export interface UserView {
   user: string;
   /** Of the cluster: may use every account. */
   operator: boolean;
+  /** May do only what containers allow, also in the own account. */
+  member: boolean;
   /** ISO 8601. */
   keyChangedAt: string;
 }
@@ -385,9 +387,13 @@ export interface KeyView extends UserView {
   authUrl: string | null;
 }
 
+export interface NewUser extends Omit<UserView, 'keyChangedAt'> {
+  key: string | null;
+}
+
 /** `key` null: one is made. */
 export interface UserService {
-  add(request: { account: string; user: string; operator: boolean; key: string | null }): Promise<KeyView>;
+  add(request: NewUser): Promise<KeyView>;
   list(): Promise<UserView[]>;
   /** The key before, and all that was signed in with it, is worth nothing from then on. */
   changeKey(account: string, user: string, key: string | null): Promise<KeyView>;

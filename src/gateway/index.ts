@@ -21,6 +21,7 @@ export type {
   LockView,
   MembersView,
   MigrationView,
+  NewUser,
   NodeView,
   OpenInvitation,
   OpenRequest,

@@ -141,8 +141,8 @@ export type Invitation = Frozen<z.output<typeof invitation>>;
 export const userRecord = z.strictObject({
   account: z.string(),
   name: z.string(),
-  /** `operator`: of the cluster, who sees what every account has. */
-  role: z.enum(['owner', 'operator']),
+  /** `operator`: of the cluster, who sees what every account has. `member`: may do only what containers allow. */
+  role: z.enum(['owner', 'operator', 'member']),
   /** Only the user has the key. */
   keyHash: z.string(),
   /** Wall clock, ms: of the key. */

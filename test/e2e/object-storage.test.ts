@@ -78,7 +78,14 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
     await eventually('another takes its place', () => answers(n2));
     expect(storage.get('snapshots/monday', '-r', '0-3').toString(), 'the token counts on').toBe('at 0');
 
-    await cluster.json('account', 'rm', 'demo', '--user', 'anna');
+    expect(await cluster.json('account', 'create', 'demo', '--user', 'carl', '--member')).toMatchObject({ member: true });
+    expect((await cluster.cli(['account', 'rm', 'demo'])).error).toMatchObject({ code: 'conflict', hint: 'name one, as demo:anna' });
+    const carl = await cluster.json<Key>('account', 'key', 'carl');
+    const { headers } = await fetch(carl.authUrl, { headers: { 'x-auth-user': 'demo:carl', 'x-auth-key': carl.key } });
+    const asMember = await fetch(headers.get('x-storage-url')!, { headers: { 'x-auth-token': headers.get('x-auth-token')! } });
+    expect(asMember.status).toBe(403);
+    await cluster.json('account', 'rm', 'demo:carl');
+    await cluster.json('account', 'rm', 'demo');
     await eventually('the token counts no more', async () => storage.status('snapshots/monday') === '401');
     expect(await cluster.json('account', 'ls')).toMatchObject([
       { account: 'ops', user: 'admin', operator: true },

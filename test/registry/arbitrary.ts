@@ -131,7 +131,7 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('endAdoption') }),
   shape({
     type: fc.constant('addUser'),
-    user: shape({ account: text, name: text, role: fc.constantFrom('owner', 'operator'), keyHash: text, changedAtMs: counter }),
+    user: shape({ account: text, name: text, role: fc.constantFrom('owner', 'operator', 'member'), keyHash: text, changedAtMs: counter }),
     tokenSecret: text,
   }),
   shape({ type: fc.constant('changeKey'), account: text, name: text, keyHash: text, changedAtMs: counter }),

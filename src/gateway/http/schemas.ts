@@ -245,10 +245,16 @@ export const invitationView = openInvitation.extend({ token: z.string() });
 export const invitationParams = z.strictObject({ id: z.string().min(1) });
 /** What a user may be called is a rule of the registry. */
 const userKey = z.string().min(1).max(1024).nullable().default(null).meta({ description: 'One is made when absent' });
-export const userBody = z.strictObject({ account: z.string(), user: z.string(), operator: z.boolean().default(false), key: userKey });
+export const userBody = z.strictObject({
+  account: z.string(),
+  user: z.string(),
+  operator: z.boolean().default(false),
+  member: z.boolean().default(false),
+  key: userKey,
+});
 export const userParams = z.strictObject({ account: z.string(), user: z.string() });
 export const keyBody = z.strictObject({ key: userKey });
-export const userView = z.object({ account: z.string(), user: z.string(), operator: z.boolean(), keyChangedAt: z.string() });
+export const userView = z.object({ account: z.string(), user: z.string(), operator: z.boolean(), member: z.boolean(), keyChangedAt: z.string() });
 export const keyView = userView.extend({ key: z.string(), authUrl: z.string().nullable() });
 export const membersView = z.object({ node: z.string(), voters: z.array(z.string()), learners: z.array(z.string()) });
 export const upgradeView = z.object({ level: z.number() });

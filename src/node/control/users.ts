@@ -1,8 +1,8 @@
 /** Users of files, as an administrator adds and removes them. */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import type { Clock } from '../../base/index.ts';
-import type { KeyView, UserView } from '../../gateway/index.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import type { KeyView, NewUser, UserView } from '../../gateway/index.ts';
 import { hashKey, newKey } from '../../gateway/objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry, type User } from '../../registry/index.ts';
@@ -26,9 +26,11 @@ export class Users {
     this.options = options;
   }
 
-  async add({ account, user: name, operator, key }: { account: string; user: string; operator: boolean; key: string | null }): Promise<KeyView> {
+  async add({ account, user: name, operator, member, key }: NewUser): Promise<KeyView> {
+    if (operator && member) throw new ArchipelagoError('invalid-argument', 'a user is an operator or a member, not both');
+    const role = operator ? 'operator' : member ? 'member' : 'owner';
     const given = key ?? newKey();
-    const user = { account, name, role: operator ? 'operator' : 'owner', keyHash: await hashKey(given), changedAtMs: this.now() } as const;
+    const user = { account, name, role, keyHash: await hashKey(given), changedAtMs: this.now() } as const;
     const tokenSecret = randomBytes(SECRET_BYTES).toString('hex');
     return this.withKey(await propose<'addUser'>(this.options.raft, { type: 'addUser', user, tokenSecret }, PROPOSE), given);
   }
@@ -58,7 +60,7 @@ export class Users {
 }
 
 function userView({ account, name, role, changedAtMs }: User): UserView {
-  return { account, user: name, operator: role === 'operator', keyChangedAt: new Date(changedAtMs).toISOString() };
+  return { account, user: name, operator: role === 'operator', member: role === 'member', keyChangedAt: new Date(changedAtMs).toISOString() };
 }
 
 /** Where clients sign in at this node; null where it serves no files. */

@@ -16,7 +16,7 @@ export interface MemoryAdmin extends AdminService {
   gate: Promise<void>;
 }
 
-const anna = { account: 'demo', user: 'anna', operator: false, keyChangedAt: new Date(0).toISOString() };
+const anna = { account: 'demo', user: 'anna', operator: false, member: false, keyChangedAt: new Date(0).toISOString() };
 
 export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): MemoryAdmin {
   const volumes = new Map<string, VolumeView>();
