@@ -12,6 +12,7 @@ export type { Cut, OpenLogOptions, RecordWaiter } from './open-log-types.ts';
 export { OpenMap, type OpenMapOptions } from './open-map.ts';
 export { PageCache } from './page-cache.ts';
 export { PagedTree } from './paged-tree.ts';
-export type { BlockRun, Decision, Scanned, ScanQuery, TableEntry } from './table/core/types.ts';
+export { type ByteString, toText } from './table/core/byte-string.ts';
+export type { BlockRun, Decision, Scanned, ScanQuery, TableEntry, TableValue } from './table/core/types.ts';
 export { OpenTable } from './table/open-table.ts';
 export type { Table } from './table/types.ts';

@@ -4,7 +4,7 @@ import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
 import type { Conditions } from './core/conditions.ts';
 import type { Place } from './core/keys.ts';
-import type { ListQuery, Subdirectory } from './core/listing.ts';
+import type { ListQuery } from './core/listing.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
 
 /** Why nothing was done. */
@@ -43,6 +43,15 @@ export interface ListedObject {
   readonly etag: string;
   readonly contentType: string;
   readonly modifiedAtMs: number;
+}
+
+/** `packed-list.ts` reads it. */
+export interface PackedList {
+  readonly names: readonly string[];
+  /** Of each name's record; 0 for a subdirectory, which has none. */
+  readonly lengths: readonly number[];
+  /** One after the other, in base64. */
+  readonly records: string;
 }
 
 /** An upload or a copy at its end. It may be asked for again where its answer was lost, and is done once. */
@@ -130,8 +139,8 @@ export const REMOVED_AT_ONCE = 500;
 export interface ObjectCalls {
   /** What is there, at each level that is asked for. */
   look(request: { readonly account: string; readonly container: string | null; readonly name: string | null }): Promise<Found>;
-  containers(request: { readonly account: string; readonly query: ListQuery }): Promise<(ListedContainer | Subdirectory)[]>;
-  objects(request: { readonly account: string; readonly container: string; readonly query: ListQuery }): Promise<(ListedObject | Subdirectory)[]>;
+  containers(request: { readonly account: string; readonly query: ListQuery }): Promise<PackedList>;
+  objects(request: { readonly account: string; readonly container: string; readonly query: ListQuery }): Promise<PackedList>;
   /** An empty value takes a header away. */
   changeAccount(request: { readonly account: string; readonly headers: Headers }): Promise<Refused | null>;
   changeContainer(request: ContainerChange): Promise<Refused | { readonly isNew: boolean }>;

@@ -5,7 +5,7 @@
 import protobuf from 'protobufjs/light.js';
 import { ArchipelagoError, EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
 import type { TableEntry } from '../mapper/index.ts';
-import type { DiskLayout } from './calls.ts';
+import type { DiskLayout, ListedContainer, ListedObject } from './calls.ts';
 import type { AccountRecord, ContainerRecord, Grave, KeptSnapshot, ObjectRecord } from './core/records.ts';
 
 const VERSION = 1;
@@ -13,6 +13,14 @@ const VERSION = 1;
 const NO_BLOCKS: TableEntry['blocks'] = [];
 
 const headers = (id: number) => ({ id, keyType: 'string', type: 'string' });
+/** Those of an object that a list shows; it passes over the others. */
+const LISTED_FIELDS = {
+  size: { id: 2, type: 'double' },
+  md5: { id: 4, type: 'bytes' },
+  contentType: { id: 5, type: 'string' },
+  modifiedAtMs: { id: 6, type: 'double' },
+  snapshot: { id: 9, type: 'Snapshot' },
+};
 const root = protobuf.Root.fromJSON({
   nested: {
     Account: {
@@ -33,17 +41,14 @@ const root = protobuf.Root.fromJSON({
         headers: headers(5),
       },
     },
+    ListedObject: { fields: LISTED_FIELDS },
     Object: {
       fields: {
+        ...LISTED_FIELDS,
         upload: { id: 1, type: 'string' },
-        size: { id: 2, type: 'double' },
         blockBytes: { id: 3, type: 'uint32' },
-        md5: { id: 4, type: 'bytes' },
-        contentType: { id: 5, type: 'string' },
-        modifiedAtMs: { id: 6, type: 'double' },
         deleteAt: { id: 7, type: 'double' },
         headers: headers(8),
-        snapshot: { id: 9, type: 'Snapshot' },
       },
     },
     Snapshot: {
@@ -85,9 +90,12 @@ interface StoredSnapshot {
   readonly root?: PageRef;
 }
 
+type StoredObject = Stored<ObjectRecord> & { readonly deleteAt?: number; readonly snapshot?: StoredSnapshot };
+
 const accounts = codec<AccountRecord>('Account');
 const containers = codec<ContainerRecord>('Container');
-const objects = codec<Stored<ObjectRecord> & { readonly deleteAt?: number; readonly snapshot?: StoredSnapshot }>('Object');
+const objects = codec<StoredObject>('Object');
+const listedObjects = codec<Pick<StoredObject, keyof typeof LISTED_FIELDS>>('ListedObject', 'object');
 const disks = codec<Omit<DiskLayout, 'blocks'>>('Disk');
 const graves = codec<Stored<Grave> & { readonly snapshot?: VolumeId }>('Grave');
 
@@ -95,23 +103,33 @@ const graves = codec<Stored<Grave> & { readonly snapshot?: VolumeId }>('Grave');
 
 export function accountOf(entry: TableEntry | null): AccountRecord | null {
   if (entry === null) return null;
-  const { containers, objects, bytes, createdAtMs, headers } = accounts.decode(entry);
+  const { containers, objects, bytes, createdAtMs, headers } = accounts.decode(entry.value);
   return { containers, objects, bytes, createdAtMs, headers };
 }
 
 export function containerOf(entry: TableEntry | null): ContainerRecord | null {
   if (entry === null) return null;
-  const { objects, bytes, createdAtMs, modifiedAtMs, headers } = containers.decode(entry);
+  const { objects, bytes, createdAtMs, modifiedAtMs, headers } = containers.decode(entry.value);
   return { objects, bytes, createdAtMs, modifiedAtMs, headers };
 }
 
 export function objectOf(entry: TableEntry | null): ObjectRecord | null {
   if (entry === null) return null;
-  const { upload, size, blockBytes, md5, contentType, modifiedAtMs, deleteAt, headers, snapshot: stored } = objects.decode(entry);
+  const { upload, size, blockBytes, md5, contentType, modifiedAtMs, deleteAt, headers, snapshot: stored } = objects.decode(entry.value);
   const { blocks } = entry;
   const snapshot = stored ? snapshotOf(stored) : null;
   const etag = snapshot === null ? hexOf(md5) : snapshotTag(snapshot.id);
   return { upload, size, blockBytes, blocks, snapshot, etag, contentType, headers, modifiedAtMs, deleteAt: deleteAt || null };
+}
+
+export function listedContainer(name: string, records: Buffer, start: number, end: number): ListedContainer {
+  const { objects, bytes, modifiedAtMs } = containers.decode(records, start, end);
+  return { name, objects, bytes, modifiedAtMs };
+}
+
+export function listedObject(name: string, records: Buffer, start: number, end: number): ListedObject {
+  const { size, md5, contentType, modifiedAtMs, snapshot } = listedObjects.decode(records, start, end);
+  return { name, bytes: size, etag: snapshot ? snapshotTag(snapshot.id) : hexOf(md5), contentType, modifiedAtMs };
 }
 
 /** A snapshot never changes, so its number says all that a sum would. */
@@ -125,13 +143,13 @@ function snapshotOf({ id, root }: StoredSnapshot): KeptSnapshot {
 
 export function diskOf(entry: TableEntry | null): DiskLayout | null {
   if (entry === null) return null;
-  const { size, blockBytes } = disks.decode(entry);
+  const { size, blockBytes } = disks.decode(entry.value);
   return { size, blockBytes, blocks: entry.blocks };
 }
 
 export function graveOf(entry: TableEntry | null): Grave | null {
   if (entry === null) return null;
-  const { epoch, atMs, md5, modifiedAtMs, snapshot } = graves.decode(entry);
+  const { epoch, atMs, md5, modifiedAtMs, snapshot } = graves.decode(entry.value);
   return { epoch, atMs, snapshot: snapshot || null, etag: snapshot ? snapshotTag(snapshot) : hexOf(md5), modifiedAtMs };
 }
 
@@ -160,16 +178,19 @@ export function graveEntry(key: Uint8Array, { etag, snapshot, ...fields }: Grave
 /** What says all by its key. */
 export const bareEntry = (key: Uint8Array): TableEntry => ({ key, value: Uint8Array.of(VERSION), blocks: NO_BLOCKS });
 
-function codec<Record extends object>(name: string) {
+function codec<Record extends object>(name: string, what = name.toLowerCase()) {
   const type = root.lookupType(name);
   return {
     encode: (record: Record): Uint8Array => type.encode(record as object, protobuf.Writer.create().uint32(VERSION)).finish(),
-    decode({ value }: TableEntry): Record {
-      if (value[0] !== VERSION) throw new ArchipelagoError('unsupported-version', `a record of an ${name.toLowerCase()} has version ${value[0]}`);
+    decode(bytes: Uint8Array, start = 0, end = bytes.length): Record {
+      if (bytes[start] !== VERSION) throw new ArchipelagoError('unsupported-version', `a record of an ${what} has version ${bytes[start]}`);
       try {
-        return type.decode(value.subarray(1)) as unknown as Record;
+        const reader = protobuf.Reader.create(bytes);
+        reader.pos = start + 1;
+        reader.len = end;
+        return type.decode(reader) as unknown as Record;
       } catch (cause) {
-        throw new ArchipelagoError('corrupt', `a record of an ${name.toLowerCase()} cannot be read`, { cause });
+        throw new ArchipelagoError('corrupt', `a record of an ${what} cannot be read`, { cause });
       }
     },
   };
@@ -177,5 +198,5 @@ function codec<Record extends object>(name: string) {
 
 /** What is empty is no `Uint8Array` there. */
 function hexOf(bytes: Uint8Array): string {
-  return Buffer.from(bytes).toString('hex');
+  return (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)).toString('hex');
 }

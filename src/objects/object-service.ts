@@ -3,7 +3,7 @@
  * counters too, it reads in that step.
  */
 import { ArchipelagoError, assert, type Clock, type Generation, type VolumeId } from '../base/index.ts';
-import type { Decision, Table, TableEntry } from '../mapper/index.ts';
+import { type Decision, type Table, type TableEntry, toText } from '../mapper/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
 import {
   type Commit,
@@ -16,11 +16,10 @@ import {
   type Found,
   type LayOut,
   LISTED_AT_ONCE,
-  type ListedContainer,
-  type ListedObject,
   type ObjectCalls,
   type ObjectChange,
   type ObjectRemoval,
+  type PackedList,
   REMOVED_AT_ONCE,
   type Refusal,
   type Refused,
@@ -64,10 +63,10 @@ import {
   SNAPSHOTS,
   snapshotAt,
   snapshotKey,
-  textOf,
 } from './core/keys.ts';
-import { Listing, type ListQuery, type Subdirectory } from './core/listing.ts';
+import { Listing, type ListQuery } from './core/listing.ts';
 import type { AccountRecord, ContainerRecord, Grave, Headers, ObjectRecord } from './core/records.ts';
+import { packList, type StoredRow } from './packed-list.ts';
 
 /** As long as a download may take, and longer than anybody repeats an upload. */
 const GRAVE_MS = 2 * 3_600_000;
@@ -128,28 +127,24 @@ export class ObjectService implements ObjectCalls {
     return { account: accountOf(accountFound), container: containerOf(containerFound), object: this.living(objectOf(objectFound)) };
   }
 
-  containers({ account, query }: { account: string; query: ListQuery }): Promise<(ListedContainer | Subdirectory)[]> {
-    return this.list(containersOf(account), query, (name, entry) => {
-      const { objects, bytes, modifiedAtMs } = containerOf(entry)!;
-      return { name, objects, bytes, modifiedAtMs };
-    });
+  containers({ account, query }: { account: string; query: ListQuery }): Promise<PackedList> {
+    return this.list(containersOf(account), query);
   }
 
-  objects({ account, container, query }: { account: string; container: string; query: ListQuery }): Promise<(ListedObject | Subdirectory)[]> {
-    return this.list(objectsOf(account, container), query, (name, entry) => {
-      const { size, etag, contentType, modifiedAtMs } = objectOf(entry)!;
-      return { name, bytes: size, etag, contentType, modifiedAtMs };
-    });
+  objects({ account, container, query }: { account: string; container: string; query: ListQuery }): Promise<PackedList> {
+    return this.list(objectsOf(account, container), query);
   }
 
-  private async list<Row>(scope: Uint8Array, query: ListQuery, rowOf: (name: string, entry: TableEntry) => Row): Promise<(Row | Subdirectory)[]> {
-    const listing = new Listing<Row>(scope, { ...query, limit: Math.min(query.limit, LISTED_AT_ONCE) });
+  private async list(scope: Uint8Array, query: ListQuery): Promise<PackedList> {
+    const listing = new Listing<StoredRow>(scope, { ...query, limit: Math.min(query.limit, LISTED_AT_ONCE) });
     for (let scan = listing.next(); scan !== null; scan = listing.next()) {
-      const { entries, next } = await this.options.table.scan(scan);
-      const names = entries.map(({ key }) => textOf(key.subarray(scope.byteLength)));
-      listing.take(names, (place) => rowOf(names[place]!, entries[place]!), next);
+      const { entries, next } = await this.options.table.scanValues(scan);
+      listing.take(
+        entries.map(([key, record]) => ({ name: toText(key.slice(scope.length)), record })),
+        next,
+      );
     }
-    return listing.found;
+    return packList(listing.found);
   }
 
   changeAccount({ account, headers }: { account: string; headers: Headers }): Promise<Refused | null> {

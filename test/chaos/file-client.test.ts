@@ -4,6 +4,7 @@ import { Violation } from '../../chaos/checkers/checker.ts';
 import { CONTAINER, FileClient } from '../../chaos/process/file-client.ts';
 import { Prng, silentLog } from '../../src/base/index.ts';
 import { startObjectServer } from '../../src/gateway/objects/server.ts';
+import { objectsIn } from '../../src/objects/packed-list.ts';
 import { newWorld, signedIn } from '../gateway/objects/world.ts';
 
 const CHANGES = 150;
@@ -37,7 +38,7 @@ it('finds nothing wrong where nothing is', async () => {
 it('finds a file that is gone', async () => {
   const { objects, running } = await startSoak();
   const query = { limit: 500, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
-  const rows = await objects.objects({ account: 'demo', container: CONTAINER, query });
+  const rows = objectsIn(await objects.objects({ account: 'demo', container: CONTAINER, query }));
   const doomed = rows.map((row) => ({ container: CONTAINER, name: 'name' in row ? row.name : null }));
   await objects.removeAll({ account: 'demo', doomed });
   await expect(running).rejects.toThrow(Violation);

@@ -8,6 +8,7 @@ import { objectEntry } from '../../src/objects/codec.ts';
 import { objectKey } from '../../src/objects/core/keys.ts';
 import { type ListQuery, listed } from '../../src/objects/core/listing.ts';
 import { ObjectService } from '../../src/objects/object-service.ts';
+import { objectsIn } from '../../src/objects/packed-list.ts';
 import { SnapshotsInMemory } from './kept-snapshots.ts';
 import { SortedTable } from './sorted-table.ts';
 
@@ -44,7 +45,7 @@ function containerOf(given: readonly string[]) {
   const keys = ['bow', 'box', 'boy'].flatMap((container) => given.map((name) => objectKey({ account: 'demo', container, name })));
   const table = new SortedTable(keys.sort(Buffer.compare).map((key) => ({ key, value, blocks: [] })));
   const service = new ObjectService({ table, clock: new ManualClock(), epoch: 1, isOpen: () => true, snapshots: new SnapshotsInMemory().of(1) });
-  return { table, list: async (asked: ListQuery) => names(await service.objects({ ...place, query: asked })) };
+  return { table, list: async (asked: ListQuery) => names(objectsIn(await service.objects({ ...place, query: asked }))) };
 }
 
 const TREE = ['a', 'b/1', 'b/2', 'b/c/3', 'b0', 'd', 'é', '\u{1f600}', '\uffee'];

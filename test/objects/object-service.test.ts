@@ -7,6 +7,7 @@ import type { Generation, VolumeId } from '../../src/base/index.ts';
 import type { UploadCommit } from '../../src/objects/calls.ts';
 import { EXPIRIES, GRAVES } from '../../src/objects/core/keys.ts';
 import { ObjectService } from '../../src/objects/object-service.ts';
+import { containersIn, objectsIn } from '../../src/objects/packed-list.ts';
 import { SnapshotsInMemory } from './kept-snapshots.ts';
 import { SortedTable } from './sorted-table.ts';
 
@@ -303,9 +304,9 @@ describe('names', () => {
   it('of one account never reach into another', async () => {
     await expect(service.look({ account: 'demo\0box', container: null, name: null })).rejects.toMatchObject({ code: 'invalid-argument' });
     await service.changeContainer({ account: 'dem', container: 'o', headers: {}, mayCreate: true });
-    expect(await service.containers({ account, query: { limit: 9, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false } })).toEqual(
-      [],
-    );
+    expect(
+      containersIn(await service.containers({ account, query: { limit: 9, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false } })),
+    ).toEqual([]);
   });
 
   it('can be removed many at once, a container after what is in it', async () => {
@@ -400,7 +401,7 @@ describe('any history', () => {
           const query = { limit: 100, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
           for (const [each, box] of noted) {
             const expected = [...box].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, { etag, size }]) => ({ name: key, etag, bytes: size }));
-            expect(await service.objects({ account, container: each, query })).toMatchObject(expected);
+            expect(objectsIn(await service.objects({ account, container: each, query }))).toMatchObject(expected);
           }
           clock.advance(3 * HOUR_MS);
           while (await service.sweep(3, clock.nowMs()));

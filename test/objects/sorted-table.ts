@@ -1,6 +1,7 @@
 /** A table in memory, without any tree: what the rules of object storage are tried on. Changes may take their time, fail, or lose their answer. */
 import { ArchipelagoError } from '../../src/base/index.ts';
-import type { Decision, Scanned, ScanQuery, Table, TableEntry } from '../../src/mapper/index.ts';
+import type { Decision, Scanned, ScanQuery, Table, TableEntry, TableValue } from '../../src/mapper/index.ts';
+import { toByteString } from '../../src/mapper/table/core/byte-string.ts';
 
 type Fault = 'none' | 'fails' | 'answer is lost';
 
@@ -38,6 +39,11 @@ export class SortedTable implements Table {
     const [last, rest] = [entries.at(-1), within[entries.length]];
     // With `reverse` it takes the place of `to`, which is not included.
     return { entries, next: rest === undefined ? null : reverse ? (last?.key ?? to) : rest.key };
+  }
+
+  async scanValues(query: ScanQuery): Promise<Scanned<TableValue>> {
+    const { entries, next } = await this.scan(query);
+    return { entries: entries.map(({ key, value }) => [toByteString(key), toByteString(value)]), next };
   }
 
   async change<Result>(keys: readonly Uint8Array[], decide: (found: readonly (TableEntry | null)[]) => Decision<Result>): Promise<Result> {

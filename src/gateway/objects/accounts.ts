@@ -1,6 +1,7 @@
 /** Requests for an account: what there is in it, and what is known of it. */
 import {
   type AccountRecord,
+  containersIn,
   LISTED_AT_ONCE,
   type ListedContainer,
   type ListQuery,
@@ -38,12 +39,9 @@ export async function answerAccount(visit: Visit, objects: ObjectCalls | null, o
   const [form, asked] = [formOf(query, request.headers), listQueryOf(query)];
   if (form === null) return text(406, 'Lists are text/plain, application/json or application/xml.');
   if (asked === null) return text(412, `The limit is a number up to ${MAX_LISTED}.`);
-  const stored = objects === null ? [] : await inPages(asked, (page) => objects.containers({ account, query: page }));
+  const stored = objects === null ? [] : await inPages(asked, (page) => objects.containers({ account, query: page }).then(containersIn));
   return listAnswer(merged(stored, others, asked), form, counts, (rows) => formatContainers(`${ACCOUNT_PREFIX}${account}`, rows, form));
 }
-
-/** The owner of a table would give out more at a time, but guests' I/O waits while it does. */
-const PAGE = Math.min(100, LISTED_AT_ONCE);
 
 export async function inPages<Row extends { readonly name: string }>(
   query: ListQuery,
@@ -51,7 +49,7 @@ export async function inPages<Row extends { readonly name: string }>(
 ): Promise<(Row | Subdirectory)[]> {
   const all: (Row | Subdirectory)[] = [];
   for (let { marker } = query; ; ) {
-    const limit = Math.min(PAGE, query.limit - all.length);
+    const limit = Math.min(LISTED_AT_ONCE, query.limit - all.length);
     const page = limit === 0 ? [] : await list({ ...query, limit, marker });
     all.push(...page);
     const last = page.at(-1);

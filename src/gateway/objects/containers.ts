@@ -1,5 +1,5 @@
 /** Requests for a container. */
-import type { ContainerRecord, ObjectCalls } from '../../objects/index.ts';
+import { type ContainerRecord, type ObjectCalls, objectsIn } from '../../objects/index.ts';
 import { inPages, listAnswer } from './accounts.ts';
 import { type Answer, notAllowed, nothing, one, refused, text } from './exchange.ts';
 import { keptHeaders, withoutSecrets } from './kept-headers.ts';
@@ -51,6 +51,6 @@ async function list({ request, query, address }: Visit, container: string, heade
   if (asked === null) return text(412, `The limit is a number up to ${MAX_LISTED}.`);
   const folder = query.get('path');
   const whole = folder === null ? asked : { ...asked, prefix: folder.replace(/\/?$/, folder === '' ? '' : '/'), delimiter: '/', isFolder: true };
-  const rows = await inPages(whole, (page) => objects.objects({ account: address.account, container, query: page }));
+  const rows = await inPages(whole, (page) => objects.objects({ account: address.account, container, query: page }).then(objectsIn));
   return listAnswer(rows, form, headers, (found) => formatObjects(container, found, form));
 }

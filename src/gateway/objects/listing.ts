@@ -1,4 +1,5 @@
 /** Lists of containers and objects, as clients ask for them and in the three forms that Swift has. */
+import { toText } from '../../mapper/index.ts';
 import type { ListedContainer, ListedObject, ListQuery, Subdirectory } from '../../objects/index.ts';
 import { isTrue, one, type SwiftRequest } from './exchange.ts';
 import { element, escaped, type Fields } from './xml.ts';
@@ -44,7 +45,7 @@ export function formatContainers(account: string, entries: readonly (ListedConta
 
 export function formatObjects(container: string, entries: readonly (ListedObject | Subdirectory)[], form: ListForm): string {
   return formatted('container', container, 'object', entries, form, ({ name, etag, bytes, contentType, modifiedAtMs }) => {
-    return { name, hash: etag, bytes, content_type: headerText(contentType), last_modified: time(modifiedAtMs) };
+    return { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
   });
 }
 
@@ -69,19 +70,17 @@ const DAY_MS = 86_400_000;
 /** The files of a list are mostly of a few days, and a date costs as much as the rest of a row. */
 let lastDay = { day: Number.NaN, date: '' };
 
+const padded = (count: number, digits: number) => Array.from({ length: count }, (_, value) => String(value).padStart(digits, '0'));
+const SIXTY = padded(60, 2);
+const FRACTIONS = padded(1000, 3).map((ms) => `.${ms}000`);
+
 /** With microseconds and without a zone, which is UTC. */
 function time(ms: number): string {
   const day = Math.floor(ms / DAY_MS);
-  if (day !== lastDay.day) lastDay = { day, date: new Date(day * DAY_MS).toISOString().slice(0, 10) };
-  const seconds = Math.floor((ms - day * DAY_MS) / 1000);
-  const digits = (value: number, count = 2) => String(value).padStart(count, '0');
-  const clock = [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60, seconds % 60].map((value) => digits(value)).join(':');
-  return `${lastDay.date}T${clock}.${digits(Math.floor(ms % 1000), 3)}000`;
-}
-
-/** A header has bytes for characters; a list is text. */
-function headerText(value: string): string {
-  return /[\x80-\xff]/.test(value) ? Buffer.from(value, 'latin1').toString() : value;
+  if (day !== lastDay.day) lastDay = { day, date: new Date(day * DAY_MS).toISOString().slice(0, 11) };
+  const ofDay = Math.floor(ms - day * DAY_MS);
+  const minutes = Math.floor(ofDay / 60_000);
+  return `${lastDay.date}${SIXTY[Math.floor(minutes / 60)]}:${SIXTY[minutes % 60]}:${SIXTY[Math.floor(ofDay / 1000) % 60]}${FRACTIONS[ofDay % 1000]}`;
 }
 
 function lines(names: readonly string[]): string {

@@ -9,9 +9,9 @@ import { findLog, OpenLog } from '../open-log.ts';
 import type { FoundLog, OpenLogOptions } from '../open-log-types.ts';
 import type { PageCache } from '../page-cache.ts';
 import { type ByteString, toByteString, toBytes } from './core/byte-string.ts';
-import { decodeCell, encodeCell } from './core/cell.ts';
+import { decodeCell, encodeCell, valueIn } from './core/cell.ts';
 import { encodeNames, type NameChange } from './core/change.ts';
-import type { Decision, Scanned, ScanQuery, TableEntry } from './core/types.ts';
+import type { Decision, Scanned, ScanQuery, TableEntry, TableValue } from './core/types.ts';
 import { NameTree } from './name-tree.ts';
 import { TableContent, type TableSizes } from './table-content.ts';
 import type { Table } from './types.ts';
@@ -69,9 +69,20 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
     }
   }
 
-  async scan({ from, to, limit, reverse = false }: ScanQuery): Promise<Scanned> {
+  scan(query: ScanQuery): Promise<Scanned> {
+    return this.scanAs(query, (name, cell) => ({ key: toBytes(name), ...decodeCell(cell) }));
+  }
+
+  scanValues(query: ScanQuery): Promise<Scanned<TableValue>> {
+    return this.scanAs(query, (name, cell) => [name, valueIn(cell)]);
+  }
+
+  private async scanAs<Entry>(
+    { from, to, limit, reverse = false }: ScanQuery,
+    entryOf: (name: ByteString, cell: ByteString) => Entry,
+  ): Promise<Scanned<Entry>> {
     let [low, high] = [toByteString(from), toByteString(to)];
-    const entries: TableEntry[] = [];
+    const entries: Entry[] = [];
     let looked = 0;
     let change = 0;
     const isFull = () => entries.length >= limit || looked >= LOOKS_A_TURN;
@@ -94,7 +105,7 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
           break;
         }
         looked++;
-        if (cell !== null) entries.push({ key: toBytes(name), ...decodeCell(cell) });
+        if (cell !== null) entries.push(entryOf(name, cell));
       }
     }
     await this.durable(change);

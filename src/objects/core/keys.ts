@@ -69,7 +69,7 @@ export function next(after: Uint8Array): Uint8Array {
   return Buffer.concat([after, Buffer.alloc(1)]);
 }
 
-export function textOf(bytes: Uint8Array): string {
+function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString();
 }
 

@@ -20,7 +20,7 @@ export interface Subdirectory {
   readonly subdir: string;
 }
 
-export class Listing<Row> {
+export class Listing<Row extends { readonly name: string }> {
   readonly found: (Row | Subdirectory)[] = [];
   private readonly scope: Uint8Array;
   private readonly query: ListQuery;
@@ -52,14 +52,15 @@ export class Listing<Row> {
   }
 
   /** What is there, in the order of the list, as far as it was looked at; `rest` is where the scan goes on. */
-  take(names: readonly string[], row: (place: number) => Row, rest: Uint8Array | null): void {
+  take(rows: readonly Row[], rest: Uint8Array | null): void {
     const { limit, prefix, delimiter, marker, isFolder = false } = this.query;
     let folded: string | null = null;
-    for (const [place, name] of names.entries()) {
+    for (const row of rows) {
+      const { name } = row;
       if (this.found.length === limit) return;
       const end = delimiter === '' ? -1 : name.indexOf(delimiter, prefix.length);
       const subdir = end === -1 ? null : name.slice(0, end + delimiter.length);
-      if (subdir === null || (isFolder && name === subdir)) this.found.push(row(place));
+      if (subdir === null || (isFolder && name === subdir)) this.found.push(row);
       // A page that ended with it goes on behind all that it stands for.
       else if (!isFolder && subdir !== folded && subdir !== marker) this.found.push({ subdir });
       folded = subdir;
@@ -96,8 +97,7 @@ export function listed<Row extends { readonly name: string }>(rows: readonly Row
     return Buffer.compare(key, scan.from) >= 0 && Buffer.compare(key, scan.to) < 0;
   });
   if (query.reverse) within.reverse();
-  const names = within.map(({ name }) => name);
-  listing.take(names, (place) => within[place]!, null);
+  listing.take(within, null);
   return listing.found;
 }
 

@@ -11,3 +11,8 @@ export function toByteString(bytes: Uint8Array): ByteString {
 export function toBytes(text: ByteString): Uint8Array {
   return Buffer.from(text, 'latin1');
 }
+
+/** Of bytes that are UTF-8. */
+export function toText(bytes: ByteString): string {
+  return /[\x80-\xff]/.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes;
+}

@@ -22,34 +22,33 @@ export function encodeCell({ blocks, value }: Omit<TableEntry, 'key'>): ByteStri
 
 /** Throws `RangeError` for what `encodeCell` has not made. */
 export function decodeCell(cell: ByteString): Omit<TableEntry, 'key'> {
-  const bytes = toBytes(cell);
-  const { blocks, end } = decodeBlocks(bytes);
-  return { blocks, value: bytes.subarray(end) };
+  const { blocks, end } = decodeBlocks(cell);
+  return { blocks, value: toBytes(cell.slice(end)) };
 }
 
-export function blocksOf(cell: ByteString): readonly BlockRun[] {
-  // Most have a few, which stand in front.
-  return decodeBlocks(toBytes(cell)).blocks;
+export const blocksOf = (cell: ByteString): readonly BlockRun[] => decodeBlocks(cell).blocks;
+export const valueIn = (cell: ByteString): ByteString => cell.slice(decodeBlocks(cell).end);
+
+function decodeBlocks(cell: ByteString): { blocks: BlockRun[]; end: number } {
+  const read = { blocks: [] as BlockRun[], end: 0 };
+  const count = readNumber(cell, read);
+  if (count > cell.length) throw new RangeError(`${count} runs of blocks in ${cell.length} bytes`);
+  while (read.blocks.length < count)
+    read.blocks.push({ generation: readNumber(cell, read) as Generation, first: readNumber(cell, read), count: readNumber(cell, read) });
+  return read;
 }
 
-function decodeBlocks(bytes: Uint8Array): { blocks: readonly BlockRun[]; end: number } {
-  let at = 0;
-  const next = (): number => {
-    let number = 0;
-    for (let scale = 1; ; scale *= SEVEN_BITS) {
-      const byte = bytes[at++];
-      if (byte === undefined || scale > Number.MAX_SAFE_INTEGER) throw new RangeError('a number does not end');
-      number += (byte % SEVEN_BITS) * scale;
-      if (byte >= SEVEN_BITS) continue;
-      if (!Number.isSafeInteger(number)) throw new RangeError(`${number} is no counter`);
-      return number;
-    }
-  };
-  const count = next();
-  if (count > bytes.byteLength) throw new RangeError(`${count} runs of blocks in ${bytes.byteLength} bytes`);
-  const blocks: BlockRun[] = [];
-  while (blocks.length < count) blocks.push({ generation: next() as Generation, first: next(), count: next() });
-  return { blocks, end: at };
+/** The one behind what was read. */
+function readNumber(cell: ByteString, read: { end: number }): number {
+  let number = 0;
+  for (let scale = 1; read.end < cell.length && scale <= Number.MAX_SAFE_INTEGER; scale *= SEVEN_BITS) {
+    const byte = cell.charCodeAt(read.end++);
+    number += (byte % SEVEN_BITS) * scale;
+    if (byte >= SEVEN_BITS) continue;
+    if (!Number.isSafeInteger(number)) throw new RangeError(`${number} is no counter`);
+    return number;
+  }
+  throw new RangeError('a number does not end');
 }
 
 function writeNumber(bytes: Uint8Array, at: number, number: number): number {

@@ -1,5 +1,6 @@
 /** The vocabulary of tables: names in order, each with a value and the blocks that it keeps. Pure data. */
 import type { Generation } from '../../../base/index.ts';
+import type { ByteString } from './byte-string.ts';
 
 /** Block objects one after the other: (generation, first) and the `count - 1` that follow. */
 export interface BlockRun {
@@ -26,8 +27,11 @@ export interface ScanQuery {
   readonly reverse?: boolean;
 }
 
-export interface Scanned {
-  readonly entries: readonly TableEntry[];
+/** An entry without its blocks, as the table holds it: no array is made for it. */
+export type TableValue = readonly [key: ByteString, value: ByteString];
+
+export interface Scanned<Entry = TableEntry> {
+  readonly entries: readonly Entry[];
   /** Null at the end, else what takes the place of `from`, or of `to` with `reverse`, in the query for the rest. That may come before `limit` is reached. */
   readonly next: Uint8Array | null;
 }
