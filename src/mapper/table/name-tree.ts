@@ -2,9 +2,23 @@
 import type { PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { PageCache } from '../page-cache.ts';
+import { type BloomFilter, hashOf } from './core/bloom-filter.ts';
 import type { ByteString } from './core/byte-string.ts';
 import type { NameChange } from './core/change.ts';
 import { TablePage } from './core/page.ts';
+
+/** About 10 MiB, for four million names. Beyond that the oldest goes, and its leaf is read again. */
+const MOST_FILTERS = 16_384;
+/** Few, since a list with a delimiter may want a single one. */
+const ROWS_AT_ONCE = 16;
+
+/** Pages never change, so this holds from one root to the next. */
+interface KnownPages {
+  /** By their bytes, for as long as the cache has these. */
+  readonly pages: WeakMap<Uint8Array, TablePage>;
+  /** Of leaves that were read or written. */
+  readonly filters: Map<string, BloomFilter>;
+}
 
 /** A leaf, and which names belong into it. */
 export interface FoundLeaf {
@@ -20,36 +34,57 @@ export class NameTree {
   readonly root: PageRef | null;
   private readonly store: Pick<BlockStore, 'readPage'>;
   private readonly cache: PageCache;
-  /** By their bytes, for as long as the cache has these. */
-  private readonly pages: WeakMap<Uint8Array, TablePage>;
+  private readonly known: KnownPages;
 
-  constructor(store: Pick<BlockStore, 'readPage'>, cache: PageCache, root: PageRef | null, pages = new WeakMap<Uint8Array, TablePage>()) {
+  constructor(
+    store: Pick<BlockStore, 'readPage'>,
+    cache: PageCache,
+    root: PageRef | null,
+    known: KnownPages = { pages: new WeakMap(), filters: new Map() },
+  ) {
     this.store = store;
     this.cache = cache;
     this.root = root;
-    this.pages = pages;
+    this.known = known;
   }
 
   /** As it is from another root on. */
   at(root: PageRef | null): NameTree {
-    return new NameTree(this.store, this.cache, root, this.pages);
+    return new NameTree(this.store, this.cache, root, this.known);
   }
 
   /** Fails with `corrupt` or `not-found` where the page is damaged or gone. */
   async page(ref: PageRef): Promise<TablePage> {
     const bytes = await this.cache.read(this.store, ref);
-    let page = this.pages.get(bytes);
+    let page = this.known.pages.get(bytes);
     if (page === undefined) {
       page = new TablePage(ref, bytes);
-      this.pages.set(bytes, page);
+      this.known.pages.set(bytes, page);
     }
     return page;
   }
 
+  /** Most who ask bring a new name, for which no leaf is read. */
   async find(key: ByteString): Promise<ByteString | null> {
-    const { page } = await this.leaf((above) => above.rowFor(key));
-    const row = page?.lowerBound(key) ?? 0;
-    return page !== null && row < page.count && page.key(row) === key ? page.cell(row) : null;
+    for (let ref = this.root; ref !== null; ) {
+      const filter = this.known.filters.get(filterKey(ref));
+      if (filter?.mayHave(hashOf(key)) === false) break;
+      const page = await this.page(ref);
+      if (page.level === 0) {
+        if (filter === undefined) this.learn(ref, page);
+        const row = page.lowerBound(key);
+        return row < page.count && page.key(row) === key ? page.cell(row) : null;
+      }
+      ref = page.child(page.rowFor(key));
+    }
+    return null;
+  }
+
+  /** Remembers which names a leaf has, in a hundredth of its bytes. */
+  learn(ref: PageRef, page: TablePage): void {
+    const { filters } = this.known;
+    if (page.level === 0) filters.set(filterKey(ref), page.filter());
+    if (filters.size > MOST_FILTERS) filters.delete(filters.keys().next().value!);
   }
 
   /** The leaf into which `key` belongs. */
@@ -76,10 +111,12 @@ export class NameTree {
   }
 }
 
+const filterKey = ({ generation, sequence }: PageRef) => `${generation}/${sequence}`;
+
 /** The names of a leaf from `from` on and before `to`. */
-export function* rowsOf(page: TablePage | null, from: ByteString, to: ByteString | null, order: 'ascending' | 'descending'): Generator<NameChange> {
+export function* rowsOf(page: TablePage | null, from: ByteString, to: ByteString, order: 'ascending' | 'descending'): Generator<NameChange> {
   if (page === null) return;
-  const [first, end] = [page.lowerBound(from), to === null ? page.count : page.lowerBound(to)];
-  if (order === 'ascending') for (let row = first; row < end; row++) yield [page.key(row), page.cell(row)];
-  else for (let row = end - 1; row >= first; row--) yield [page.key(row), page.cell(row)];
+  const [first, end] = [page.lowerBound(from), page.lowerBound(to)];
+  if (order === 'ascending') for (let row = first; row < end; row += ROWS_AT_ONCE) yield* page.rows(row, Math.min(end, row + ROWS_AT_ONCE));
+  else for (let row = end; row > first; row -= ROWS_AT_ONCE) yield* page.rows(Math.max(first, row - ROWS_AT_ONCE), row).reverse();
 }

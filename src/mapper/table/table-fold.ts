@@ -7,9 +7,9 @@ import type { FoldedPage } from '../core/fold.ts';
 import type { LogFold } from '../open-log-types.ts';
 import type { ByteString } from './core/byte-string.ts';
 import { overlaid } from './core/overlaid.ts';
-import { encodeRef, type Row } from './core/page.ts';
+import { encodeRef, type Row, TablePage } from './core/page.ts';
 import type { SortedMap } from './core/sorted-map.ts';
-import { type NameTree, rowsOf } from './name-tree.ts';
+import type { NameTree } from './name-tree.ts';
 import { type Child, Packing, type PackingOptions } from './packing.ts';
 
 /** More pages than a fold writes: their numbers are set apart before anybody knows how many there will be. */
@@ -95,7 +95,7 @@ export class TableFold implements LogFold {
 
   private async names(ref: PageRef | null, from: ByteString, to: ByteString | null): Promise<Iterable<Row>> {
     const page = ref === null ? null : await this.tree.page(ref);
-    return present(overlaid(rowsOf(page, '', null, 'ascending'), this.changes.range(from, to), 'ascending'));
+    return present(overlaid(page?.rows(0, page.count) ?? [], this.changes.range(from, to), 'ascending'));
   }
 
   private *pack(level: number, children: readonly Child[]): Generator<FoldedPage, Child[]> {
@@ -108,7 +108,9 @@ export class TableFold implements LogFold {
   private name(bytes: Uint8Array, names: number): { page: FoldedPage; ref: PageRef } {
     assert(this.sequence < this.nextSequence, 'a fold has set enough numbers apart');
     const name = { generation: this.generation, sequence: this.sequence++ };
-    return { page: { ...name, bytes }, ref: { ...name, checksum: crc32(bytes), blocks: names } };
+    const ref = { ...name, checksum: crc32(bytes), blocks: names };
+    this.tree.learn(ref, new TablePage(ref, bytes));
+    return { page: { ...name, bytes }, ref };
   }
 }
 

@@ -20,6 +20,7 @@
  * As with the pages of maps, a page's checksum is in the reference that leads to it.
  */
 import { ArchipelagoError, assert, crc32, type Generation, type PageRef, viewOf, writeCounter } from '../../../base/index.ts';
+import { BloomFilter, hashOf } from './bloom-filter.ts';
 import { type ByteString, toByteString, toBytes } from './byte-string.ts';
 
 const PAGE_VERSION = 1;
@@ -57,13 +58,16 @@ export function encodePage(level: number, rows: readonly Row[]): Uint8Array {
   bytes.writeUInt16BE(prefix, 12);
   bytes.write((rows[0] as Row).key.slice(0, prefix), HEADER_BYTES, 'latin1');
   let at = rowsAt;
+  // One copy for all rows: a call for each costs more than its bytes.
+  let text = '';
   rows.forEach(({ key, cell }, place) => {
     assert(key.length <= MAX_KEY_BYTES && cell.length <= MAX_CELL_BYTES, 'a row has its limits');
-    at = bytes.writeUInt16BE(key.length - prefix, at);
-    at += bytes.write(key.slice(prefix), at, 'latin1');
-    at += bytes.write(cell, at, 'latin1');
+    const rest = key.length - prefix;
+    text += String.fromCharCode(rest >> 8, rest & 0xff) + key.slice(prefix) + cell;
+    at += KEY_LENGTH_BYTES + rest + cell.length;
     bytes.writeUInt32BE(at - rowsAt, listAt + place * END_BYTES);
   });
+  bytes.write(text, rowsAt, 'latin1');
   assert(at === length, 'a page fills its bytes');
   return bytes;
 }
@@ -108,6 +112,28 @@ export class TablePage {
     return this.bytes.toString('latin1', at + KEY_LENGTH_BYTES + this.bytes.readUInt16BE(at), this.rowsAt + this.endOf(row));
   }
 
+  /** From row `first` on and before `end`. They are parts of one string, which stays for as long as any of them does. */
+  rows(first: number, end: number, prefix = this.prefix): [key: ByteString, cell: ByteString][] {
+    const start = this.startOf(first);
+    const text = this.bytes.toString('latin1', start, this.startOf(end));
+    const rows: [ByteString, ByteString][] = [];
+    for (let row = first, at = 0; row < end; row++) {
+      const cellAt = at + KEY_LENGTH_BYTES + this.bytes.readUInt16BE(start + at);
+      const next = this.startOf(row + 1) - start;
+      rows.push([prefix + text.slice(at + KEY_LENGTH_BYTES, cellAt), text.slice(cellAt, next)]);
+      at = next;
+    }
+    return rows;
+  }
+
+  /** Over the hashes of its keys. */
+  filter(): BloomFilter {
+    const filter = new BloomFilter(this.count);
+    const ofPrefix = hashOf(this.prefix);
+    for (const [rest] of this.rows(0, this.count, '')) filter.add(hashOf(rest, ofPrefix));
+    return filter;
+  }
+
   /** Of a page above the leaves: which page the row leads to. */
   child(row: number): PageRef {
     const bytes = toBytes(this.cell(row));
@@ -121,14 +147,11 @@ export class TablePage {
   lowerBound(key: ByteString): number {
     const start = key.slice(0, this.prefix.length);
     if (start !== this.prefix) return start < this.prefix ? 0 : this.count;
-    const rest = toBytes(key.slice(this.prefix.length));
     let low = 0;
     let high = this.count;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const at = this.startOf(middle);
-      const keyAt = at + KEY_LENGTH_BYTES;
-      if (this.bytes.compare(rest, 0, rest.byteLength, keyAt, keyAt + this.bytes.readUInt16BE(at)) < 0) low = middle + 1;
+      if (this.isBefore(middle, key)) low = middle + 1;
       else high = middle;
     }
     return low;
@@ -138,6 +161,18 @@ export class TablePage {
   rowFor(key: ByteString): number {
     const row = this.lowerBound(key);
     return row < this.count && this.key(row) === key ? row : Math.max(0, row - 1);
+  }
+
+  /** `key` has the prefix. Most differ within a few bytes, for which a call of `Buffer.compare` costs too much. */
+  private isBefore(row: number, key: ByteString): boolean {
+    const start = this.startOf(row) + KEY_LENGTH_BYTES;
+    const end = start + this.bytes.readUInt16BE(start - KEY_LENGTH_BYTES);
+    for (let at = start, place = this.prefix.length; place < key.length; at++, place++) {
+      if (at === end) return true;
+      const difference = this.bytes[at]! - key.charCodeAt(place);
+      if (difference !== 0) return difference < 0;
+    }
+    return false;
   }
 
   private startOf(row: number): number {

@@ -1,0 +1,43 @@
+/** A Bloom filter over the keys of a page. It never denies one that it was made of, and takes less than one in a hundred others for one of them. */
+import type { ByteString } from './byte-string.ts';
+
+const BITS_A_KEY = 12;
+const PROBES = 5;
+const FNV_BASIS = 0x811c9dc5 | 0;
+const FNV_PRIME = 0x01000193;
+const GOLDEN = 0x9e3779b1;
+
+export class BloomFilter {
+  private readonly bits: Uint8Array;
+
+  constructor(keys: number) {
+    this.bits = new Uint8Array(Math.ceil((keys * BITS_A_KEY) / 8));
+  }
+
+  add(hash: number): void {
+    for (let probe = 0; probe < PROBES; probe++) {
+      const bit = this.bitOf(hash, probe);
+      this.bits[bit >> 3]! |= 1 << (bit & 7);
+    }
+  }
+
+  mayHave(hash: number): boolean {
+    for (let probe = 0; probe < PROBES; probe++) {
+      const bit = this.bitOf(hash, probe);
+      if ((this.bits[bit >> 3]! & (1 << (bit & 7))) === 0) return false;
+    }
+    return true;
+  }
+
+  private bitOf(hash: number, probe: number): number {
+    const mixed = Math.imul(hash + Math.imul(probe, GOLDEN), GOLDEN);
+    return (Math.imul(mixed ^ (mixed >>> 15), GOLDEN) >>> 8) % (8 * this.bits.length);
+  }
+}
+
+/** FNV-1a. `before` is the hash of what the bytes follow. */
+export function hashOf(bytes: ByteString, before = FNV_BASIS): number {
+  let hash = before;
+  for (let at = 0; at < bytes.length; at++) hash = Math.imul(hash ^ bytes.charCodeAt(at), FNV_PRIME);
+  return hash;
+}
