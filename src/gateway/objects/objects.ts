@@ -14,6 +14,8 @@ export async function answerObject(visit: Visit, place: Place, store: ObjectStor
   if (method === 'COPY' || (method === 'PUT' && one(headers, 'x-copy-from') !== undefined)) return answerCopy(visit, place, store, elsewhere);
   if (method === 'PUT') return answerUpload(visit, place, store);
   if (!METHODS.includes(method)) return notAllowed(METHODS, 'An object does not know this method.');
+  const deleteAt = method === 'DELETE' ? one(headers, 'x-if-delete-at') : undefined;
+  if (deleteAt !== undefined && !/^\d+$/.test(deleteAt)) return text(400, 'X-If-Delete-At is a number of seconds.');
   if (found.object === null) return refused(found.container === null ? 'no-container' : 'no-object');
   if (method === 'GET' || method === 'HEAD') return contentsOf(storedObject(found.object, place.name, store.data), headers);
   const { upload } = found.object;
@@ -26,8 +28,6 @@ export async function answerObject(visit: Visit, place: Place, store: ObjectStor
     const changed = await store.objects.changeObject({ ...place, upload, ...changes, conditions: conditionsOf(headers) });
     return 'refused' in changed ? refused(changed.refused) : nothing(202);
   }
-  const deleteAt = one(headers, 'x-if-delete-at');
-  if (deleteAt !== undefined && !/^\d+$/.test(deleteAt)) return text(400, 'X-If-Delete-At is a number of seconds.');
   const conditions = { ...conditionsOf(headers), ...(deleteAt !== undefined && { deleteAt: Number(deleteAt) }) };
   const problem = await store.objects.remove({ ...place, upload, conditions });
   return problem === null ? nothing(204) : refused(problem.refused);

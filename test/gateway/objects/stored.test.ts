@@ -140,6 +140,7 @@ describe('metadata', () => {
     expect(await status(put('box/x', 'abc', { 'x-delete-after': '60' }))).toBe(201);
     const at = String((await ask('HEAD', 'box/x')).headers['x-delete-at']);
     expect(await status(ask('DELETE', 'box/x', { headers: { 'x-if-delete-at': '5' } }))).toBe(412);
+    expect(await status(ask('DELETE', 'box/missing', { headers: { 'x-if-delete-at': 'soon' } }))).toBe(400);
     laterMs = 61_000;
     expect(await status(ask('GET', 'box/x'))).toBe(404);
     expect(Number(at) * 1000).toBeLessThanOrEqual(clock.wallMs());
