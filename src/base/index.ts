@@ -1,5 +1,5 @@
 export { AssertionFailure, assert, broken, unreachable } from './assert.ts';
-export { concatBytes, crc32, EMPTY, hex16, isZero, readCounter, viewOf, writeCounter } from './bytes.ts';
+export { concatBytes, crc32, EMPTY, hex16, isPageAligned, isZero, pageAlignedBytes, readCounter, viewOf, writeCounter } from './bytes.ts';
 export { isAddressOf, tcpAddress } from './client-address.ts';
 export type { Clock, Timer } from './clock.ts';
 export { forEachBounded, OneAtATime, SharedRounds, takeAll } from './concurrency.ts';

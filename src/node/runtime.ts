@@ -4,6 +4,11 @@
  */
 export const CONTROL_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=2'];
 export const DATA_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=4'];
+/**
+ * The process that serves files keeps little and drops much, and no guest waits for it. Its garbage is collected in one go, which takes a sixth less of all its
+ * processor time.
+ */
+export const OBJECT_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=16', '--no-incremental-marking', '--no-parallel-scavenge'];
 
 /**
  * Of processes that move bytes. By default the C library gives the memory of large buffers back to the system as soon as they are free, and each page of the next

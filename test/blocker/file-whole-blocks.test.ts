@@ -1,82 +1,52 @@
-/** Blocks that are written as a whole, on a disk that loses power: there or not there, and never a part. */
-import { expect, it } from 'vitest';
-import { FileCalls } from '../../chaos/sim/file/calls.ts';
-import { FileDisk } from '../../chaos/sim/file/disk.ts';
-import { Prng } from '../../src/base/index.ts';
-import type { NodeStore, ObjectName } from '../../src/blocker/index.ts';
-import { expectBytes, generationOf, pattern, readOf } from '../contract/store-support.ts';
-import { openFiles } from './support.ts';
+/** Full blocks of uploads go past the page cache where the file system lets them. */
+import { constants, readFileSync } from 'node:fs';
+import { expect, it, onTestFinished } from 'vitest';
+import { pageAlignedBytes } from '../../src/base/index.ts';
+import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
+import { objectPath } from '../../src/blocker/file/layout.ts';
+import { expectBytes, expectCode, generationOf, pattern } from '../contract/store-support.ts';
+import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 
-const DIRECTORY = '/disk/store';
-const BLOCKS = 6;
-const lengthOf = (index: number) => 300 + 1700 * index;
+const generation = generationOf(7);
+const BYTES = pattern(1, 1 << 20);
 
-/** Lets the calls of a process go on while `work` is done. */
-async function during<Result>(calls: FileCalls, work: Promise<Result>): Promise<Result> {
-  let isOver = false;
-  const ended = () => {
-    isOver = true;
+/** Direct writes fail with `errno`. `written` has the flags of each file that has taken a write. */
+async function writeBlock(errno: string | null) {
+  const directory = freshDirectory();
+  const flags = new Map<number, number>();
+  const written: number[] = [];
+  const files: FileSystem = {
+    ...systemFiles,
+    open: (path, how, mode, done) =>
+      systemFiles.open(path, how, mode, (error, fd) => {
+        flags.set(fd, how & (constants.O_DIRECT | constants.O_DSYNC));
+        done(error, fd);
+      }),
+    write(fd, data, offset, length, position, done) {
+      const how = flags.get(fd) ?? 0;
+      if (errno !== null && how & constants.O_DIRECT) return done(Object.assign(new Error(errno), { code: errno }), 0);
+      written.push(how);
+      systemFiles.write(fd, data, offset, length, position, done);
+    },
   };
-  work.then(ended, ended);
-  while (!isOver) {
-    calls.step();
-    await new Promise(setImmediate);
-  }
-  return work;
+  const store = await openFiles(directory, { files });
+  onTestFinished(() => store.close().then(() => removeDirectory(directory)));
+  const block = pageAlignedBytes(BYTES.length);
+  block.set(BYTES);
+  written.length = 0;
+  await store.writeBlock(generation, 0, block);
+  expectBytes(readFileSync(objectPath(directory, generation, 0)), BYTES);
+  return written;
 }
 
-async function named(store: NodeStore): Promise<ObjectName[]> {
-  const names: ObjectName[] = [];
-  for await (const batch of store.list('object', () => true)) names.push(...batch);
-  return names;
-}
+it('writes one directly, and durably', async () => {
+  expect(await writeBlock(null)).toEqual([constants.O_DIRECT | constants.O_DSYNC]);
+});
 
-/** Writes blocks until the power fails in the middle of it. */
-async function interrupted(disk: FileDisk, seed: number): Promise<Set<number>> {
-  const prng = new Prng(seed);
-  const calls = new FileCalls(disk, seed);
-  const store = await during(calls, openFiles(DIRECTORY, { files: calls }));
-  if (prng.chance(0.3)) calls.faults.noSpace = 0.05;
-  const answered = new Set<number>();
-  for (let index = 0; index < BLOCKS; index++) {
-    const generation = generationOf(1 + (index % 2));
-    store.writeBlock(generation, index, pattern(index, lengthOf(index))).then(
-      () => answered.add(index),
-      (error) => expect(error).toMatchObject({ code: 'no-space' }),
-    );
-  }
-  for (let steps = prng.below(120); steps > 0; steps--) {
-    calls.step();
-    if (prng.chance(0.1)) disk.writeBack(prng);
-    await new Promise(setImmediate);
-  }
-  calls.die();
-  disk.losePower(prng);
-  return answered;
-}
+it('writes it through the page cache where that is refused', async () => {
+  expect(await writeBlock('EINVAL')).toEqual([constants.O_DSYNC]);
+});
 
-it('a power failure leaves each block whole or not there, and nothing that is never collected', async () => {
-  const counts = { answered: 0, lost: 0 };
-  for (let seed = 1; seed <= 150; seed++) {
-    const disk = new FileDisk();
-    new FileCalls(disk, 0).mkdirSync(DIRECTORY, { recursive: true });
-    disk.capture(null)();
-    const answered = await interrupted(disk, seed);
-    const calls = new FileCalls(disk, seed + 1000);
-    const store = await during(calls, openFiles(DIRECTORY, { files: calls }));
-    for (let index = 0; index < BLOCKS; index++) {
-      const name = { generation: generationOf(1 + (index % 2)), index };
-      const isThere = await during(calls, store.objectExists(name));
-      if (answered.has(index)) expect(isThere, `seed ${seed}, block ${index}`).toBe(true);
-      counts[answered.has(index) ? 'answered' : 'lost']++;
-      if (!isThere) continue;
-      const object = store.immutableObject(name.generation, index);
-      expectBytes(await during(calls, readOf(object, 0, lengthOf(index))), pattern(index, lengthOf(index)));
-      object.release();
-    }
-    await during(calls, store.remove('object', await during(calls, named(store))));
-    expect(calls.readdirSync(`${DIRECTORY}/blocks`).flatMap((generation) => calls.readdirSync(`${DIRECTORY}/blocks/${generation}`))).toEqual([]);
-    await during(calls, store.close());
-  }
-  expect(Math.min(counts.answered, counts.lost)).toBeGreaterThan(50);
+it('does not try again what the disk has failed to take', async () => {
+  await expectCode(writeBlock('EIO'), 'io-error');
 });

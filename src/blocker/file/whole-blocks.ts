@@ -1,7 +1,7 @@
 /** Block objects that are written once, as a whole, and are durable when that is answered. */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
-import { ArchipelagoError, forEachBounded, type Generation, SharedRounds } from '../../base/index.ts';
+import { ArchipelagoError, forEachBounded, type Generation, isPageAligned, SharedRounds } from '../../base/index.ts';
 import { objectExists } from '../answers.ts';
 import { closeFile, openFile, syncDirectory } from './durability.ts';
 import { BLOCKS, objectPath, unfinishedPath } from './layout.ts';
@@ -11,6 +11,7 @@ import { writeAll } from './transfer.ts';
 const MOST_LASTING = 64;
 /** Each write is durable when it is answered, which saves a sync behind it. */
 const NEW = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_DSYNC;
+const DIRECT = constants.O_WRONLY | constants.O_DSYNC | constants.O_DIRECT;
 
 export class WholeBlocks {
   private readonly parts: FileStoreParts;
@@ -33,7 +34,7 @@ export class WholeBlocks {
       // Whoever has this name for the unfinished file is alone, so nobody else can take the other one.
       const fd = await this.make(unfinished);
       try {
-        const [isTaken] = await Promise.all([this.isThere(path), this.fill(fd, bytes)]);
+        const [isTaken] = await Promise.all([this.isThere(path), this.fill(unfinished, fd, bytes)]);
         if (isTaken) throw objectExists(generation, index);
         await files.promises.rename(unfinished, path);
       } catch (error) {
@@ -63,12 +64,29 @@ export class WholeBlocks {
     }
   }
 
-  private async fill(fd: number, bytes: Uint8Array): Promise<void> {
+  private async fill(path: string, fd: number, bytes: Uint8Array): Promise<void> {
     const { files } = this.parts;
     try {
-      await writeAll(files, fd, bytes, 0);
+      if (!(await this.fillDirectly(path, bytes))) await writeAll(files, fd, bytes, 0);
     } finally {
       await closeFile(files, fd);
+    }
+  }
+
+  /** Past the page cache, where a large upload would push out what guests read, and cost a copy. False where memory or file system do not allow it. */
+  private async fillDirectly(path: string, bytes: Uint8Array): Promise<boolean> {
+    const { files, isShared } = this.parts;
+    if (isShared || !isPageAligned(bytes)) return false;
+    let fd: number | null = null;
+    try {
+      fd = await openFile(files, path, DIRECT);
+      await writeAll(files, fd, bytes, 0);
+      return true;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'EINVAL') return false;
+      throw error;
+    } finally {
+      if (fd !== null) await closeFile(files, fd);
     }
   }
 

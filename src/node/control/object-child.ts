@@ -11,7 +11,7 @@ import { Channel } from '../channel.ts';
 import type { NodeConfig } from '../config.ts';
 import type { ObjectOrders, ObjectQuestions, SnapshotRow } from '../objects/questions.ts';
 import type { Served } from '../protocol.ts';
-import { BYTES_ENVIRONMENT, DATA_NODE_FLAGS } from '../runtime.ts';
+import { BYTES_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../runtime.ts';
 
 const MIN_RESTART_MS = 100;
 const MAX_RESTART_MS = 10_000;
@@ -60,7 +60,7 @@ export class ObjectChild {
     const { config, log } = this.options;
     const cache = module.getCompileCacheDir?.();
     const child = fork(new URL('../objects/main.ts', import.meta.url), {
-      execArgv: [...DATA_NODE_FLAGS],
+      execArgv: [...OBJECT_NODE_FLAGS],
       env: { ...BYTES_ENVIRONMENT, ...process.env, ...(cache ? { NODE_COMPILE_CACHE: cache } : {}) },
     });
     this.child = child;

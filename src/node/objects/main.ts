@@ -2,7 +2,7 @@
  * Serves files: reads them from the store itself, so that guests' I/O does not wait behind a download. It owns nothing and may die at any time; the
  * control process starts it, answers for the registry, and starts another.
  */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { Authentication, Swift, startObjectServer } from '../../gateway/objects/index.ts';
@@ -27,8 +27,9 @@ const UPLOAD_BYTES = 128 << 20;
 const disks = Promise.withResolvers<DiskLayouts>();
 const channel = new Channel<ObjectOrders, ObjectQuestions>(process, { start, layOut: async (query) => (await disks.promise).layOut(query) });
 
-// Guests wait for the data process, and go before clients of files where processors are scarce.
-setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL));
+// Guests wait for the data process, and go before clients of files where processors are scarce. On Linux each thread has a priority of its own.
+const priority = Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL);
+for (const thread of readdirSync('/proc/self/task')) setPriority(Number(thread), priority);
 
 // Nobody else knows what there is to serve.
 process.on('disconnect', () => process.exit(0));

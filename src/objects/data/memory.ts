@@ -1,5 +1,5 @@
 /** How much all uploads of a process may hold at a time. Who wants more waits in line. */
-import { assert } from '../../base/index.ts';
+import { assert, pageAlignedBytes } from '../../base/index.ts';
 
 /** Buffers of the size that is asked for most are kept, or their garbage would cost as much as all else. */
 const MAX_SPARE = 8;
@@ -25,7 +25,7 @@ export class Memory {
     assert(bytes <= this.limitBytes, 'there is memory for a block');
     if (this.line.length > 0 || this.heldBytes + bytes > this.limitBytes) await new Promise<void>((start) => this.line.push({ bytes, start }));
     else this.heldBytes += bytes;
-    return (bytes === this.usualBytes ? this.spare.pop() : undefined) ?? Buffer.allocUnsafeSlow(bytes);
+    return bytes === this.usualBytes ? (this.spare.pop() ?? pageAlignedBytes(bytes)) : Buffer.allocUnsafeSlow(bytes);
   }
 
   /** Nobody uses it any more. */
