@@ -7,6 +7,8 @@ import type { DataChild } from './data-child.ts';
 const PARALLEL = 8;
 /** After this long the rest is left, for whoever asks again. */
 const DRAIN_TIMEOUT_MS = 15_000;
+/** None is begun so shortly before that: it would move between two requests, and be counted by neither. */
+const HANDOVER_MS = 5000;
 
 export interface Drained {
   /** Volumes that are no longer owned here. */
@@ -36,7 +38,7 @@ export async function drain({ child, targets, last, clock, log }: DrainOptions):
   let moved = 0;
   const work = async (): Promise<void> => {
     for (let volume = queue.shift(); volume; volume = queue.shift()) {
-      if (clock.nowMs() >= deadlineMs) return;
+      if (clock.nowMs() >= deadlineMs - (last ? 0 : HANDOVER_MS)) return;
       const { id, clients } = volume;
       const target = targets[(volume.place + volume.refusals) % Math.max(1, targets.length)];
       if (clients > 0 && target === undefined && !last) continue;

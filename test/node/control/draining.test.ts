@@ -1,7 +1,8 @@
-/** Nodes that are drained at the same time. */
+/** Drains that take more than one request, also of several nodes at the same time. */
 import { expect, test } from 'vitest';
-import { type Clock, nextTurn, silentLog } from '../../../src/base/index.ts';
-import { drainWhole } from '../../../src/node/control/drain.ts';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import { type Clock, nextTurn, pause, silentLog } from '../../../src/base/index.ts';
+import { drain, drainWhole } from '../../../src/node/control/drain.ts';
 import { Draining } from '../../../src/node/control/draining.ts';
 
 /** Each handover takes two seconds of its time, so that a request gives away only a part. */
@@ -51,4 +52,20 @@ test('two that have only each other come to an end', async () => {
   const { drainAll } = cluster({ a: 40, b: 40 });
   const drained = await Promise.allSettled(['a', 'b'].map(drainAll));
   expect(drained.some(({ status }) => status === 'rejected')).toBe(true);
+});
+
+test('each volume that has moved is counted', async () => {
+  const clock = new ManualClock();
+  let begun = 0;
+  const request = async (method: string): Promise<unknown> => {
+    if (method === 'owned') return Array.from({ length: 100 }, (_, id) => ({ id, clients: 1 }));
+    begun++;
+    return pause(clock, 4000);
+  };
+  const drained = drain({ child: { request: request as never }, targets: ['b'], last: false, clock, log: silentLog });
+  for (let second = 0; second < 20; second++) {
+    await nextTurn();
+    clock.advance(1000);
+  }
+  expect(await drained).toEqual({ moved: begun, left: 100 - begun });
 });
