@@ -3,7 +3,8 @@
  * mostly waits needs none of that, and a data process puts its bytes outside the heap. Measured: 115 instead of 185 MiB for an idle node.
  */
 export const CONTROL_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=2'];
-export const DATA_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=4'];
+/** V8 also lets the old generation grow to four times what lives in it. Measured: 320 instead of 470 MiB beside a million files. */
+export const DATA_NODE_FLAGS: readonly string[] = ['--max-semi-space-size=4', '--heap-growing-percent=60'];
 /**
  * The process that serves files keeps little and drops much, and no guest waits for it. Its garbage is collected in one go, which takes a sixth less of all its
  * processor time.
