@@ -17,7 +17,7 @@ const CODES = {
   'stale-epoch': { exit: 4, http: 409 },
   /** A write to a snapshot, or to a volume that another node has for itself. */
   'read-only': { exit: 4, http: 409 },
-  /** A refusal that a flag overrides, as shrinking without `--shrink`. */
+  /** The request does not fit what there is. A flag overrides some of these, as `--shrink` does. */
   conflict: { exit: 4, http: 409 },
   /** `up` on a directory whose daemons all run. */
   'already-running': { exit: 4, http: 409 },

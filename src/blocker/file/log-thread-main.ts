@@ -8,12 +8,18 @@ import type { LogParts } from './parts.ts';
 import { sharedFiles } from './shared-files.ts';
 import { takeLogOver } from './takeover.ts';
 
-function answer({ place, volume, epoch, clean }: LogRequest): LogAnswer {
+function carryOut(request: LogRequest): unknown {
+  if ('remove' in request) return systemFiles.rmSync(request.remove, { recursive: true, force: true });
+  const { place, volume, epoch, clean } = request;
   const parts: LogParts = { ...place, files: place.isShared ? sharedFiles : systemFiles, isDead: (owner) => isDead(owner, place.process) };
+  return takeLogOver(parts, volume, epoch, clean);
+}
+
+function answer(request: LogRequest): LogAnswer {
   try {
-    return { taken: takeLogOver(parts, volume, epoch, clean) };
+    return { value: carryOut(request) };
   } catch (error) {
-    return { error: ArchipelagoError.from(error, 'taking a log over').toBody() };
+    return { error: ArchipelagoError.from(error, 'the log of a volume').toBody() };
   }
 }
 

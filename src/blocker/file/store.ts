@@ -4,7 +4,18 @@
  */
 import { constants } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { ArchipelagoError, assert, type Clock, type Epoch, type Generation, type Log, silentLog, Turns, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  type Clock,
+  type Epoch,
+  type Generation,
+  type Log,
+  SharedRounds,
+  silentLog,
+  Turns,
+  type VolumeId,
+} from '../../base/index.ts';
 import { pageMissing, storeClosed } from '../answers.ts';
 import type { BlockObject, BlockStore, CollectedKind, ObjectName, Removed, StoreStatus, Takeover, VolumeLog } from '../store.ts';
 import { DescriptorCache, defaultDescriptorLimit } from './descriptors.ts';
@@ -115,6 +126,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   private readonly takingOver = new Set<Promise<Takeover>>();
   /** What goes on behind a takeover, after the volume store was closed as well. */
   private readonly settling = new Set<Promise<unknown>>();
+  private readonly removalSyncs = new SharedRounds(() => syncDirectory(this.parts.files, `${this.parts.directory}/${VOLUMES}`));
   private isClosing = false;
 
   constructor(thread: LogThread | null, parts: FileStoreParts) {
@@ -227,8 +239,8 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     await Promise.allSettled(this.takingOver);
     await Promise.all(this.settling);
     try {
-      await this.parts.files.promises.rm(path, { recursive: true, force: true });
-      await syncDirectory(this.parts.files, `${this.parts.directory}/${VOLUMES}`);
+      await (this.thread?.remove(path) ?? this.parts.files.promises.rm(path, { recursive: true, force: true }));
+      await this.removalSyncs.run();
     } catch (error) {
       throw ArchipelagoError.from(error, `removing ${path}`);
     }
