@@ -17,6 +17,8 @@ export interface Operation {
   readonly return: number;
   /** Of a write: it has taken effect by its return, or never will. */
   readonly optional?: boolean;
+  /** Where it was asked for, for whoever reads a violation. */
+  readonly node?: string;
 }
 
 /** Visited states before the search gives up; then the history is too large for the check, which is a mistake of the scenario. */
@@ -231,7 +233,12 @@ function describe(operations: readonly Operation[]): string {
   }
   const told = before(operations, moments[failed] as number).sort((a, b) => a.call - b.call);
   const left = Math.max(0, told.length - MAX_TOLD);
-  const lines = told.slice(left).map(({ id, kind, value, call, return: end }) => `  ${call.toFixed(1)}..${end.toFixed(1)} #${id} ${kind} ${value}`);
+  const lines = told
+    .slice(left)
+    .map(
+      ({ id, kind, value, call, return: end, node }) =>
+        `  ${call.toFixed(1)}..${end.toFixed(1)} #${id} ${kind} ${value}${node === undefined ? '' : ` at ${node}`}`,
+    );
   return [...(left > 0 ? [`  (${left} earlier operations)`] : []), ...lines].join('\n');
 }
 

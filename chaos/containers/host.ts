@@ -2,9 +2,11 @@
  * A host of its own for a node: a container with its network and its mounts, a boot id, and clocks that run as they like. Programs are started in it from
  * outside, so that they can be told by their pids like any other. Needs root and Docker's daemon.
  */
+import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { networkInterfaces, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { GenericContainer, getContainerRuntimeClient, type StartedTestContainer } from 'testcontainers';
 import type { AtEnd } from '../process/ending.ts';
@@ -18,29 +20,40 @@ const ROOT = join(import.meta.dirname, '../..');
 const IMAGE = `archipelago-host:${process.pid}`;
 const NETWORK = 'bridge';
 const DEVICE = 'eth0';
+const TUNNEL = 'delay0';
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 
 /** For a shell in the container's mounts. Programs that come from outside have the pids that they have there, and need to find themselves. */
 const SET_UP = `mount -t proc proc /proc && mount --bind "$1" ${BOOT_ID} && if [ "$#" = 3 ]; then mount --bind "$2" "$3"; fi`;
 
+/** Paths of what is built from `clocks.c` and `delay.c`. */
+export interface HostTools {
+  readonly clocks: string;
+  readonly delay: string;
+}
+
 export interface HostOptions {
+  readonly tools: HostTools;
   /** What the host has at a place in the place of what is there: by the path here and the path there. */
   readonly mount: readonly [from: string, to: string] | null;
-  /** A library, and how fast its clocks run. */
-  readonly clocks: { readonly library: string; readonly rate: number; readonly jumpSeconds: number };
+  /** How fast they run, and how far the wall clock jumps. */
+  readonly clocks: { readonly rate: number; readonly jumpSeconds: number };
 }
 
 export class HostContainer {
   address: string;
-  private readonly container: StartedTestContainer;
+  private readonly tools: HostTools;
+  private readonly bootIdFile: string;
   private readonly pid: number;
   private readonly clocks: readonly string[];
+  private proxy: ChildProcess | null = null;
 
-  private constructor(container: StartedTestContainer, pid: number, { clocks }: HostOptions) {
-    this.container = container;
+  private constructor(container: StartedTestContainer, pid: number, { clocks, tools }: HostOptions) {
+    this.tools = tools;
+    this.bootIdFile = join(tmpdir(), `boot-id-${container.getId()}`);
     this.pid = pid;
     this.address = container.getIpAddress(NETWORK);
-    const variables = { LD_PRELOAD: clocks.library, CLOCK_RATE: clocks.rate, CLOCK_JUMP: clocks.jumpSeconds, CLOCK_BASE: process.hrtime.bigint() };
+    const variables = { LD_PRELOAD: tools.clocks, CLOCK_RATE: clocks.rate, CLOCK_JUMP: clocks.jumpSeconds, CLOCK_BASE: process.hrtime.bigint() };
     this.clocks = Object.entries(variables).map(([name, value]) => `${name}=${value}`);
   }
 
@@ -52,11 +65,17 @@ export class HostContainer {
       .start();
     atEnd(() => container.stop({ timeout: 0 }));
     const { State: state } = await (await getContainerRuntimeClient()).container.getById(container.getId()).inspect();
-    const bootId = join(tmpdir(), `boot-id-${container.getId()}`);
-    writeFileSync(bootId, `${randomUUID()}\n`);
-    atEnd(() => rmSync(bootId));
-    await run('nsenter', [`--target=${state.Pid}`, '--mount', 'sh', '-c', SET_UP, 'sh', bootId, ...(options.mount ?? [])]);
-    return new HostContainer(container, state.Pid, options);
+    const host = new HostContainer(container, state.Pid, options);
+    host.boot();
+    atEnd(() => rmSync(host.bootIdFile));
+    atEnd(() => host.endProxy());
+    await run('nsenter', [`--target=${state.Pid}`, '--mount', 'sh', '-c', SET_UP, 'sh', host.bootIdFile, ...(options.mount ?? [])]);
+    return host;
+  }
+
+  /** Programs that are started from now on find another boot id. */
+  boot(): void {
+    writeFileSync(this.bootIdFile, `${randomUUID()}\n`);
   }
 
   /** What a program is started by that is to run there. */
@@ -79,7 +98,28 @@ export class HostContainer {
     await this.inside('tc', 'qdisc', 'add', 'dev', DEVICE, 'root', 'tbf', 'rate', `${kilobits}kbit`, 'burst', '16kb', 'latency', '500ms');
   }
 
+  /** What it sends to these addresses comes so much later. */
+  async delay(delayMs: number, addresses: readonly string[]): Promise<void> {
+    const proxy = spawn('nsenter', [`--target=${this.pid}`, '--net', this.tools.delay, TUNNEL, DEVICE, String(delayMs)], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
+    this.proxy = proxy;
+    // Also when it has failed: then there is no tunnel for what follows.
+    await once(proxy.stdout, 'readable');
+    // Answers come by another way than the questions went.
+    await this.inside('sysctl', '--write', 'net.ipv4.conf.all.rp_filter=2');
+    await this.inside('ip', 'link', 'set', TUNNEL, 'up');
+    for (const address of addresses) await this.inside('ip', 'route', 'add', address, 'dev', TUNNEL, 'src', this.address);
+  }
+
+  private async endProxy(): Promise<void> {
+    const { proxy } = this;
+    this.proxy = null;
+    if (proxy?.kill()) await once(proxy, 'exit');
+  }
+
   async mendNetwork(): Promise<void> {
+    await this.endProxy();
     await this.inside('iptables', '-F', 'INPUT');
     // There may be none.
     await this.inside('sh', '-c', `tc qdisc del dev ${DEVICE} root 2>/dev/null || true`);
@@ -100,7 +140,8 @@ export class HostContainer {
 /** Of this host, as containers see it. */
 export async function bridgeAddress(): Promise<string> {
   const name = (await run('docker', ['network', 'inspect', NETWORK, '--format={{index .Options "com.docker.network.bridge.name"}}'])).trim();
-  const address = networkInterfaces()[name]?.find(({ family }) => family === 'IPv4')?.address;
+  // Node does not list a bridge while no container is at it.
+  const address = /inet ([\d.]+)/.exec(await run('ip', ['-4', 'address', 'show', 'dev', name]))?.[1];
   if (address === undefined) throw new Error(`the bridge '${name}' of Docker has no address`);
   return address;
 }
@@ -114,11 +155,12 @@ export async function makeHostImage(atEnd: AtEnd, image = IMAGE): Promise<void> 
   atEnd(() => run('docker', ['image', 'rm', image]));
 }
 
-/** The library of `clocks.c`. */
-export async function buildClocks(atEnd: AtEnd): Promise<string> {
-  const directory = mkdtempSync(join(tmpdir(), 'clocks-'));
+export async function buildTools(atEnd: AtEnd): Promise<HostTools> {
+  const directory = mkdtempSync(join(tmpdir(), 'host-tools-'));
   atEnd(() => rmSync(directory, { recursive: true }));
-  const library = join(directory, 'clocks.so');
-  await run('cc', ['-O2', '-Wall', '-shared', '-fPIC', '-o', library, join(import.meta.dirname, 'clocks.c')]);
-  return library;
+  const build = async (name: string, ...flags: string[]) => {
+    await run('cc', ['-O2', '-Wall', ...flags, '-o', join(directory, name), join(import.meta.dirname, `${name}.c`)]);
+    return join(directory, name);
+  };
+  return { clocks: await build('clocks', '-shared', '-fPIC'), delay: await build('delay') };
 }

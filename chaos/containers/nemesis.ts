@@ -2,10 +2,12 @@
 import type { Prng } from '../../src/base/index.ts';
 import type { Cluster } from '../process/cluster.ts';
 import { sleepUntilAborted } from '../process/wait.ts';
-import type { HostContainer } from './host.ts';
+import { bridgeAddress, type HostContainer } from './host.ts';
 
 /** From a moment to several leases. */
 const FAULT_MS = [300, 7_000] as const;
+/** From that of another town to most of a lease. */
+const DELAYS_MS = [20, 150, 600, 1500];
 const LOST_SHARE = 0.15;
 const NARROW_KILOBITS = 300;
 
@@ -48,6 +50,12 @@ const FAULTS = {
   },
   narrow: async (nemesis) => {
     await nemesis.host(nemesis.any()).narrow(NARROW_KILOBITS);
+    await nemesis.last();
+  },
+  delayed: async (nemesis) => {
+    const [far, ...others] = nemesis.shuffled();
+    const delayMs = DELAYS_MS[nemesis.options.prng.below(DELAYS_MS.length)]!;
+    await nemesis.host(far).delay(delayMs, [await bridgeAddress(), ...others.map((name) => nemesis.host(name).address)]);
     await nemesis.last();
   },
   'full-store': async ({ options, last }) => {
@@ -129,7 +137,9 @@ export class Nemesis {
   async kill(name: string, meanwhile: (name: string) => Promise<void>): Promise<void> {
     const { cluster } = this.options;
     await cluster.kill(name);
+    await this.last();
     await meanwhile(name);
+    this.host(name).boot();
     await cluster.start(name);
   }
 }

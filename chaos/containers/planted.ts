@@ -1,6 +1,8 @@
 /** A program with a mistake in it, which a run over it has to find: else it proves nothing where it finds none. */
-import { cpSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { AtEnd } from '../process/ending.ts';
 import type { FaultKind } from './nemesis.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -43,9 +45,10 @@ export const BUGS: readonly PlantedBug[] = [
   },
 ];
 
-/** A copy of the program below `directory`, which stays beside it. Returns its launcher. */
-export function plant({ file, from, to, name }: PlantedBug, directory: string): string {
-  const copy = join(directory, name);
+/** A copy of the program with the mistake. Returns its launcher. */
+export function plant({ file, from, to, name }: PlantedBug, atEnd: AtEnd): string {
+  const copy = mkdtempSync(join(tmpdir(), 'planted-'));
+  atEnd(() => rmSync(copy, { recursive: true }));
   for (const part of ['bin', 'src', 'package.json']) cpSync(join(ROOT, part), join(copy, part), { recursive: true });
   symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
   const path = join(copy, file);

@@ -2,7 +2,7 @@
  * Three nodes on hosts of their own, over a store that they share, with clocks that run fast and slow: clients of one volume go on at all of them while hosts are cut
  * off, paused, killed and moved, and the store is full. `registers.ts` judges what they were told.
  */
-import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Prng } from '../../src/base/index.ts';
@@ -11,7 +11,7 @@ import { Violation } from '../checkers/checker.ts';
 import { type Cluster, prepareCluster } from '../process/cluster.ts';
 import type { SoakOptions, SoakResult } from '../process/soak.ts';
 import { HostedFiles } from './files.ts';
-import { buildClocks, HostContainer, makeHostImage } from './host.ts';
+import { buildTools, HostContainer, makeHostImage } from './host.ts';
 import { FAULT_KINDS, type FaultKind, Nemesis } from './nemesis.ts';
 import { type PlantedBug, plant } from './planted.ts';
 import { Registers, VOLUME_BYTES } from './registers.ts';
@@ -35,7 +35,7 @@ export async function torture({ store: startStore, bug, kinds = FAULT_KINDS, ...
   await makeHostImage(atEnd);
   const store = await startStore(atEnd);
   const cluster = await prepareCluster(atEnd);
-  if (bug !== undefined) cluster.launcher = plant(bug, mkdtempSync(join(tmpdir(), 'planted-')));
+  if (bug !== undefined) cluster.launcher = plant(bug, atEnd);
   const hosts = await spread(cluster, store, options);
   await cluster.admin('n1').call('POST', '/v1/volumes', { name: VOLUME, size: VOLUME_BYTES });
 
@@ -46,7 +46,7 @@ export async function torture({ store: startStore, bug, kinds = FAULT_KINDS, ...
   const files = await HostedFiles.start(cluster, hosts, prng.fork(), ended.signal);
   const readdress = async (node: string) => files.moved(cluster.names.indexOf(node), await moveHost(cluster, hosts, node));
   const nemesis = new Nemesis({ cluster, hosts, kinds, volume: VOLUME, setFull: store.setFull, readdress, prng, signal });
-  const counts: Record<string, number> = Object.fromEntries(kinds.map((kind) => [kind, 0]));
+  const faults: FaultKind[] = [];
   let violations = 0;
   const clients = Promise.all([registers.run(), files.run()]);
   let areWell = true;
@@ -57,27 +57,31 @@ export async function torture({ store: startStore, bug, kinds = FAULT_KINDS, ...
     while (areWell && performance.now() < endMs && !signal.aborted) {
       const before = await epochOf(cluster);
       const kind = await nemesis.strike();
+      faults.push(kind);
       await cluster.ready();
-      await registers.judge((await epochOf(cluster)) !== before);
-      counts[kind] = (counts[kind] ?? 0) + 1;
-      note(`${kind}: ${registers.judged.length} requests explained`);
+      const requests = await registers.judge((await epochOf(cluster)) !== before);
+      note(`${kind}: ${requests} requests explained`);
     }
     ended.abort();
     await clients;
     await cluster.killAll();
     for (const name of cluster.names) await cluster.start(name);
     await cluster.ready();
+    await registers.audit();
     await files.judge();
   } catch (error) {
     note(cluster.logTails());
     if (!(error instanceof Violation)) throw error;
     violations++;
     const kept = join(tmpdir(), `history-${seed}.json`);
-    writeFileSync(kept, JSON.stringify(registers.judged));
-    note(`violation found by ${error.checker}, the whole history is in ${kept}: ${error.message}`);
+    writeFileSync(kept, JSON.stringify({ seed, rounds: registers.rounds.map((round, place) => ({ fault: faults[place], ...round })) }));
+    note(
+      `violation found by ${error.checker} with seed ${seed}, after ${faults.slice(-3).join(', ')}; the whole history is in ${kept}: ${error.message}`,
+    );
   } finally {
     ended.abort();
   }
+  const counts = Object.fromEntries(kinds.map((kind) => [kind, faults.filter((fault) => fault === kind).length]));
   const { answers, longestSilenceMs } = registers;
   return { ...counts, answers, files: files.changes, longestSilenceMs: Math.round(longestSilenceMs), violations };
 }
@@ -93,12 +97,12 @@ async function spread(cluster: Cluster, store: SharedStore, { atEnd }: SoakOptio
   const nodes = readFileSync(list);
   await cluster.down();
   writeFileSync(list, nodes);
-  const library = await buildClocks(atEnd);
+  const tools = await buildTools(atEnd);
   const hosts = new Map<string, HostContainer>();
   for (const [place, name] of cluster.names.entries()) {
     const mount = await store.mountFor(cluster, name);
-    const clocks = { library, rate: RATES[place % RATES.length] as number, jumpSeconds: store.jumpSeconds };
-    const host = await HostContainer.start(atEnd, { mount, clocks });
+    const clocks = { rate: RATES[place % RATES.length] as number, jumpSeconds: store.jumpSeconds };
+    const host = await HostContainer.start(atEnd, { tools, mount, clocks });
     hosts.set(name, host);
     cluster.surroundings.set(name, host.surroundings);
   }

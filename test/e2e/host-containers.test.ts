@@ -1,5 +1,8 @@
 /** Nodes on hosts of their own that are cut off, paused, killed and moved, for a tenth of what the soaks take; and mistakes that have to show there. */
+import { once } from 'node:events';
+import { connect } from 'node:net';
 import { expect, it } from 'vitest';
+import { bridgeAddress, buildTools, HostContainer, makeHostImage } from '../../chaos/containers/host.ts';
 import { BUGS, type PlantedBug } from '../../chaos/containers/planted.ts';
 import { glusterStore } from '../../chaos/containers/stores.ts';
 import { torture } from '../../chaos/containers/torture.ts';
@@ -22,6 +25,15 @@ suite('nodes on hosts of their own', () => {
     const { violations, answers } = await run(options(minutes / 10, notes));
     expect(violations, notes.join('\n')).toBe(0);
     expect(answers).toBeGreaterThan(1000);
+  });
+
+  it('are as far away as the proxy makes them', async () => {
+    await makeHostImage(atTestEnd);
+    const host = await HostContainer.start(atTestEnd, { tools: await buildTools(atTestEnd), mount: null, clocks: { rate: 1, jumpSeconds: 0 } });
+    await host.delay(300, [await bridgeAddress()]);
+    const beganMs = performance.now();
+    await expect(once(connect(1, host.address), 'connect')).rejects.toMatchObject({ code: 'ECONNREFUSED' });
+    expect(performance.now() - beganMs).toBeGreaterThan(290);
   });
 
   it.each(BUGS)('$mistake: that shows', async (bug: PlantedBug) => {
