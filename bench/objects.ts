@@ -12,6 +12,7 @@
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startCeph, stopCeph } from '../chaos/ceph/cluster.ts';
+import { forEachBounded } from '../src/base/index.ts';
 import { groupMembers } from '../src/node/cluster/processes.ts';
 import type { BenchResult } from './main.ts';
 import { cpuSeconds } from './support/cpu.ts';
@@ -25,6 +26,7 @@ import { type BenchCluster, inDirectory, sleep, withCluster } from './support/pr
 const SMALL = Buffer.alloc(4096, 'x');
 const LARGE = Buffer.alloc(64 << 20, 'x');
 const LISTED = 300;
+const PREPARED = 2000;
 const IDLE_MS = 5000;
 
 interface System {
@@ -48,6 +50,8 @@ interface Case {
   /** Of requests a second. */
   readonly besideRadosgw: Bar;
   readonly work: (system: System, place: number) => Promise<unknown>;
+  /** What has to be done for each place before, unmeasured: then a turn has `PREPARED` requests, however long they take. */
+  readonly before?: Case['work'];
 }
 
 const most = (limit: number): Bar => ({ of: 'ratio', limit });
@@ -73,6 +77,14 @@ const CASES: readonly Case[] = [
     besideSwift: { cpu: most(1 / 10) },
     besideRadosgw: least(1),
     work: ({ client, made }, place) => client.ask('HEAD', `small/${place % made}`),
+  },
+  {
+    name: 'DELETE',
+    parallel: 16,
+    besideSwift: { cpu: most(1 / 10) },
+    besideRadosgw: least(1),
+    before: ({ client }, place) => client.ask('PUT', `small/doomed ${place}`, SMALL),
+    work: ({ client }, place) => client.ask('DELETE', `small/doomed ${place}`),
   },
   {
     name: `list ${LISTED} names`,
@@ -185,7 +197,7 @@ async function prepare({ authUrl, key, pids }: Door): Promise<System> {
 }
 
 async function compare(
-  { name, parallel, work }: Case,
+  { name, parallel, before, work }: Case,
   bars: Bars,
   ours: System,
   peer: System,
@@ -193,11 +205,12 @@ async function compare(
   turns: number,
 ): Promise<BenchResult[]> {
   const measure = async (system: System) => {
+    if (before) await forEachBounded(Array(PREPARED).keys(), parallel, (place) => before(system, place));
     const usedBefore = usedSeconds(system.pids);
     const beganMs = performance.now();
     let done = 0;
     const worker = async () => {
-      while (performance.now() - beganMs < seconds * 1000) await work(system, done++);
+      while (before ? done < PREPARED : performance.now() - beganMs < seconds * 1000) await work(system, done++);
     };
     await Promise.all(Array.from({ length: parallel }, worker));
     if (name.startsWith('PUT 4')) system.made = Math.max(system.made, done);

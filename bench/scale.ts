@@ -2,8 +2,9 @@
  * Thousands of machines on three nodes: what each costs while it writes 4 KiB a second, and whether all go on when a node is drained, stands still or dies.
  *
  * First come as many disks, which are clones of one image, and more that no machine has, with what a clone, a list and a collection cost by then. Each machine has a
- * client at one of the nodes, in turns. All begin to write at once. Then one node is drained; of another one the data process stands still for a while, and of a third
- * both processes; and the first one is killed, after which its machines start again elsewhere. In the end the disks of a third of them are removed.
+ * client at one of the nodes, in turns. All begin to write at once, and for a while others saturate the disk.
+ * Then one node is drained; of another one the data process stands still for a while, and of a third both processes; and the first one is killed,
+ * after which its machines start again elsewhere. In the end the disks of a third of them are removed.
  *
  * Arguments: `--machines N` (default 2700); `--disks N` (default 10000); `--seconds N` of writing before each step (default 20).
  */
@@ -17,6 +18,7 @@ import { DATA_PID_FILE } from '../src/node/start-checks.ts';
 import type { BenchResult } from './main.ts';
 import { Farm, forEach } from './scale/farm.ts';
 import { type Host, Machines } from './scale/machines.ts';
+import { saturate } from './scale/saturation.ts';
 import { cpuSeconds } from './support/cpu.ts';
 import { figure, note, percentile } from './support/figures.ts';
 import { pssMib } from './support/memory.ts';
@@ -51,6 +53,7 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
   const volumes = farm.names.slice(0, count);
 
   const machines = new Machines(volumes, hosts);
+  const unusedKib = memoryKib();
   await machines.attach(ATTACHING);
   const idleKib = memoryKib();
   const lost = lossesOfLeases(cluster);
@@ -67,6 +70,12 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
   tell('a write, p99', percentile(machines.tookMs, 99), 'ms');
   tell('processor time of all nodes', (cpuMs() - from.cpuMs) / (performance.now() - from.ms), 'cores');
   tell('memory for a machine that writes', (memoryKib() - idleKib) / count, 'KiB', 100);
+  tell('the same, with what its open disk takes while it is idle', (memoryKib() - unusedKib) / count, 'KiB');
+
+  const { bytesPerSecond, changesMs } = await saturate(cluster, restMs / 1000);
+  tell('what greedy guests write beside them', bytesPerSecond / 2 ** 20, 'MiB/s');
+  tell('a change of the registry meanwhile, the slowest', Math.max(...changesMs), 'ms');
+  tell('leases lost, and elections', lost() + (await termOf(cluster)) - term, '', 0);
 
   const [first, second, third] = hosts as [Host, Host, Host];
   const { moved } = await cluster.admin(0).call<{ moved: number }>('POST', '/v1/node/drain', { node: second.name });

@@ -4,18 +4,19 @@
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { forEachBounded } from '../../../src/base/index.ts';
+import { crc32, forEachBounded } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { nodePaths } from '../../../src/node/cluster/layout.ts';
 import { readPidFile } from '../../../src/node/cluster/processes.ts';
+import { loadConfig } from '../../../src/node/config.ts';
 import { FileRequests } from '../../../src/node/objects/file-requests.ts';
 import { FILES_SOCKET } from '../../../src/node/objects/questions.ts';
 import { DATA_PID_FILE } from '../../../src/node/start-checks.ts';
 import type { BenchResult } from '../../main.ts';
 import { cpuSeconds } from '../cpu.ts';
-import { type Bar, figure } from '../figures.ts';
+import { type Bar, figure, percentile } from '../figures.ts';
 import { type BenchCluster, sleep } from '../processes.ts';
-import type { ObjectClient } from './client.ts';
+import { ObjectClient } from './client.ts';
 
 const SIZES = [10_000, 100_000, 1_000_000];
 /** So that no figure has what a program costs that has just begun. */
@@ -32,6 +33,7 @@ const CONTAINER = 'small';
 const SMALL = Buffer.alloc(4096, 'x');
 /** Beside the smallest table. */
 const SLOWER: Bar = { of: 'ratio', limit: 1.3 };
+const PAGE: Bar = { of: 'ours', limit: 50 };
 const MEMORY: Bar = { of: 'ours', limit: 350 };
 
 interface Costs {
@@ -43,13 +45,16 @@ interface Costs {
 export interface GrowthOptions {
   readonly cluster: BenchCluster;
   readonly account: string;
+  readonly user: string;
+  readonly key: string;
   /** Has signed in at the first node, and made the container. */
   readonly client: ObjectClient;
   /** Of all processes that serve. */
   readonly pids: () => readonly number[];
 }
 
-export async function growth({ cluster, account, client, pids }: GrowthOptions): Promise<BenchResult[]> {
+export async function growth(options: GrowthOptions): Promise<BenchResult[]> {
+  const { cluster, account, client, pids } = options;
   const directories = cluster.nodes.map(({ name }) => nodePaths(cluster.directory, name).directory);
   // Any of them may have the names.
   const dataPids = directories.map((directory) => readPidFile(join(directory, DATA_PID_FILE))!.pid);
@@ -90,6 +95,34 @@ export async function growth({ cluster, account, client, pids }: GrowthOptions):
       figure(`memory of the data process with ${size}`, Math.max(...dataPids.map(residentMib)), null, 'MiB', MEMORY),
     );
   }
+  return [...results, ...(await wholeLists(options))];
+}
+
+/** Page by page, at each node. */
+async function wholeLists({ cluster, user, key }: GrowthOptions): Promise<BenchResult[]> {
+  const results: BenchResult[] = [];
+  const sums = new Set<number>();
+  for (const { name } of cluster.nodes) {
+    const { host, port } = loadConfig(nodePaths(cluster.directory, name).config).objects!;
+    const client = new ObjectClient(1);
+    await client.signIn(`http://${host}:${port}/auth/v1.0`, user, key);
+    const tookMs: number[] = [];
+    let sum = 0;
+    for (let marker: string | undefined = ''; marker !== undefined; ) {
+      const beganMs = performance.now();
+      const { body } = await client.ask('GET', `${CONTAINER}?format=json&marker=${encodeURIComponent(marker)}`);
+      tookMs.push(performance.now() - beganMs);
+      sum = crc32(body, sum);
+      marker = (JSON.parse(body.toString()) as { name: string }[]).at(-1)?.name;
+    }
+    client.close();
+    sums.add(sum);
+    results.push(
+      figure(`a page of 10,000 at ${name}, p50`, percentile(tookMs, 50), null, 'ms', null),
+      figure(`a page of 10,000 at ${name}, p99`, percentile(tookMs, 99), null, 'ms', PAGE),
+    );
+  }
+  if (sums.size > 1) throw new Error('the nodes have different lists');
   return results;
 }
 
