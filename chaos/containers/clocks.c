@@ -3,6 +3,8 @@
  * wall clock jumps every few seconds, to at most CLOCK_JUMP seconds before or behind the right time.
  */
 #define _GNU_SOURCE
+#include <dlfcn.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <sys/time.h>
@@ -58,4 +60,17 @@ time_t time(time_t *now) {
   time_t seconds = shown(CLOCK_REALTIME) / SECOND;
   if (now != NULL) *now = seconds;
   return seconds;
+}
+
+/* The kernel takes a deadline by its own clocks. Left as it is, it would be over at once on a slow host, and the timers of librados would spin. */
+int pthread_cond_clockwait(pthread_cond_t *condition, pthread_mutex_t *mutex, clockid_t clock, const struct timespec *deadline) {
+  typeof(pthread_cond_clockwait) *wait = dlsym(RTLD_NEXT, "pthread_cond_clockwait");
+  __int128 ns = (__int128)deadline->tv_sec * SECOND + deadline->tv_nsec - shown(clock) + real(clock);
+  struct timespec by_kernel = {.tv_sec = ns / SECOND, .tv_nsec = ns % SECOND};
+  return wait(condition, mutex, clock, ns < 0 ? deadline : &by_kernel);
+}
+
+/* A condition does not tell its clock, but no host has been up for half as long as the wall clock has run. */
+int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex, const struct timespec *deadline) {
+  return pthread_cond_clockwait(condition, mutex, deadline->tv_sec > time(NULL) / 2 ? CLOCK_REALTIME : CLOCK_MONOTONIC, deadline);
 }
