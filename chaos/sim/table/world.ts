@@ -101,6 +101,8 @@ export class TableWorld {
   private isDigging = false;
   /** Somebody waits until much time has gone by. */
   private isHurried = false;
+  /** Files that go while a disk is made of them. Few owners die meanwhile, as the next one would begin anew with the ages of graves and maps. */
+  private losing = 0;
 
   constructor(options: TableWorldOptions) {
     this.options = options;
@@ -147,7 +149,7 @@ export class TableWorld {
     const { prng, options } = this;
     if (!this.isCalm) {
       if (prng.chance(0.4)) this.guard(this.act());
-      if (prng.chance(options.deaths)) this.replace(prng.below(NODES.length));
+      if (prng.chance(options.deaths / (this.losing > 0 ? 10 : 1))) this.replace(prng.below(NODES.length));
       if (prng.chance(0.01)) this.pick(this.gateways).isPaused = true;
       if (prng.chance(0.05)) this.pick(this.gateways).isPaused = false;
       if (prng.chance(0.004)) this.gateways[prng.below(GATEWAYS)] = this.startGateway();
@@ -397,7 +399,11 @@ export class TableWorld {
     const isLaidOut = object !== null && (await this.layOut(object, { ...place, reading: 'raw' }));
     const map = isLaidOut ? await this.ask('mapDisk', { ...place, reading: 'raw' }) : null;
     const isGone = this.prng.chance(0.4) && this.readers.size === 0 && !this.isDigging;
-    if (isGone) await this.loseFile(file);
+    if (isGone) {
+      this.losing++;
+      await this.loseFile(file);
+      this.losing--;
+    }
     file.isBusy = false;
     if (map === null || object === null) return;
     for (let turns = this.prng.below(isGone ? 2 : 20); turns > 0; turns--) await this.turn();
@@ -408,15 +414,19 @@ export class TableWorld {
   private async loseFile(file: File): Promise<void> {
     this.isDigging = this.prng.chance(0.5);
     await this.remove(file);
-    if (this.isDigging) await this.giveUpGraves();
-    else {
+    await (this.isDigging ? this.giveUpGraves() : this.outliveGraves());
+    if (this.collectors.length >= 2) return;
+    const collector = this.collect();
+    while (collector.outcome === null && this.collectors.includes(collector)) await this.turn();
+  }
+
+  /** Twice: the grave goes, and then the journal that speaks of it. */
+  private async outliveGraves(): Promise<void> {
+    for (let times = 2; times > 0; times--) {
       this.isHurried = true;
       while (this.isHurried) await this.turn();
       for (let turns = 20; turns > 0; turns--) await this.turn();
     }
-    if (this.collectors.length >= 2) return;
-    const collector = this.collect();
-    while (collector.outcome === null && this.collectors.includes(collector)) await this.turn();
   }
 
   /** As it is, or written out where its blocks are among those of others. False when the gateway died over that. */
