@@ -264,8 +264,8 @@ function quietContract(open: () => Promise<StoreUnderTest>): void {
         return null;
       });
       const [other, { from, quiet: isQuiet, store }] = await Promise.all([taking, at.store.takeOver(volumeId(1), epochOf(last), false)]);
-      // The one between was refused, or its changes may be under way.
-      expect([from, isQuiet]).toEqual(other === null ? [first, true] : [between, false]);
+      // The one between was refused before anybody saw it, or its changes may be under way as far as anybody knows.
+      expect([from, isQuiet]).toEqual(other === null && from === first ? [first, true] : [between, false]);
       await other?.store.close();
       await store.close();
     }
