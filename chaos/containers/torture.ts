@@ -18,8 +18,9 @@ import { Registers, VOLUME_BYTES } from './registers.ts';
 import type { SharedStore, StartStore } from './stores.ts';
 
 const VOLUME = 'registers';
-/** At each host. Here no cluster has it, and `start` asks this host what is free. */
+/** Below the ports that clusters take here: `start` asks this host what is free, at all of its addresses. */
 const FILES_PORT = 18_080;
+const FIRST_LINK_PORT = 18_081;
 /** The allowance is a twentieth of a lease; two of them differ by less. */
 const RATES = [0.985, 1, 1.015];
 
@@ -106,13 +107,12 @@ async function spread(cluster: Cluster, store: SharedStore, { atEnd }: SoakOptio
     hosts.set(name, host);
     cluster.surroundings.set(name, host.surroundings);
   }
-  // Each listens at ports of its own, by which they are told apart.
-  const listed = cluster.names.map((name) => ({ name, places: listenedAt(read(cluster, name)) }));
+  const links = [...hosts].flatMap(([name, host]) =>
+    listenedAt(read(cluster, name)).map((before, place) => ({ before, after: `"/ip4/${host.address}/tcp/${FIRST_LINK_PORT + place}"` })),
+  );
   for (const name of cluster.names) {
     let config = store.configured(read(cluster, name));
-    for (const { name: other, places } of listed) {
-      for (const { ip, port } of places) config = config.replaceAll(`/ip4/${ip}/tcp/${port}"`, `/ip4/${hosts.get(other)?.address}/tcp/${port}"`);
-    }
+    for (const { before, after } of links) config = config.replaceAll(before, after);
     // Others know it by the list of members.
     config = config.replaceAll(/^(listen|dataListen) = "\/ip4\/[\d.]+/gm, '$1 = "/ip4/0.0.0.0');
     write(cluster, name, config.replace(/(?<=^\[objects\]\nlisten = )".*"/m, `"0.0.0.0:${FILES_PORT}"\ninsecure = true`));
@@ -122,8 +122,9 @@ async function spread(cluster: Cluster, store: SharedStore, { atEnd }: SoakOptio
   return hosts;
 }
 
-function listenedAt(config: string): { readonly ip: string; readonly port: string }[] {
-  return [...config.matchAll(/^(?:listen|dataListen) = "\/ip4\/([\d.]+)\/tcp\/(\d+)"/gm)].map(([, ip = '', port = '']) => ({ ip, port }));
+/** With their quotes. */
+function listenedAt(config: string): string[] {
+  return config.match(/(?<=^(?:listen|dataListen) = )"\/ip4\/.*"/gm) ?? [];
 }
 
 /** The others find it by what it tells them, and not by their own files. Resolves to its new address. */
