@@ -48,10 +48,10 @@ async function judge(cluster: Cluster, loads: readonly Load[], results: readonly
     status === 0 ? [] : [`fio on ${loads[place]?.volume} ended with ${status}:\n${stderr}${stdout.slice(0, 2_000)}`],
   );
   for (const { volume } of loads) {
-    // A node that was killed last may not be reached yet.
+    // The last fault may still be under way: the owner is not reached, or dies before it answers.
     const { ok, problems: found } = await eventually(`${volume} is checked`, async () => {
       const { error, stderr, value } = await cluster.cli(['volume', 'check', volume]);
-      if (error?.code === 'unavailable') return null;
+      if (error?.code === 'unavailable' || error?.code === 'timeout') return null;
       if (value === null) throw new Error(`the check of ${volume} has failed: ${stderr}`);
       return value as { ok: boolean; problems?: string[] };
     });
