@@ -21,6 +21,7 @@ export { isOpenSince } from './locks.ts';
 export { FAILURES, IO_NAMES, type IoFigures, IoMeter } from './meter.ts';
 export { openTaken } from './opening.ts';
 export type { RemovedVolume, Resize } from './operations.ts';
+export { refuseClients } from './operations.ts';
 export { ClockedMergePace } from './serving/merge-pace.ts';
 export { readSnapshot } from './snapshot-reader.ts';
 export { type VolumeStats, Volumes } from './volumes.ts';

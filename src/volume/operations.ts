@@ -108,7 +108,7 @@ export function resizeVolume(
     const refusesClients = force === false && sizeBytes < volume.record.sizeBytes && volume.record.importer === null;
     if (refusesClients) await whenLeft(context, () => volume.clients + otherClients());
     return volume.whileStopped(served, async () => {
-      if (refusesClients) refuseClients(volume, otherClients(), 'detach them first; with --force they get errors beyond the new end');
+      if (refusesClients) refuseClients(volume.record, volume.clients + otherClients(), 'with --force they get errors beyond the new end');
       // Growing over space that a shrink has not dropped yet would bring old data back.
       await dropShrunkSpace(context, volume.record, served);
       await context.registry.propose<'resize'>({ type: 'resize', id, epoch, sizeBytes, shrink });
@@ -129,7 +129,7 @@ export function removeVolume(context: VolumeContext, volume: Volume, otherClient
   return volume.exclusively(async () => {
     const { id } = volume.record;
     const propose = async (epoch: Epoch): Promise<VolumeRecord> => {
-      refuseClients(volume, otherClients(), 'detach them first');
+      refuseClients(volume.record, volume.clients + otherClients());
       return context.registry.propose<'remove'>({ type: 'remove', id, epoch });
     };
     await whenLeft(context, () => volume.clients + otherClients());
@@ -154,10 +154,11 @@ async function whenLeft({ clock }: VolumeContext, clients: () => number): Promis
   while (clients() > 0 && clock.nowMs() < deadlineMs) await pause(clock, LOOK_MS);
 }
 
-function refuseClients(volume: Volume, elsewhere: number, hint: string): void {
-  const clients = volume.clients + elsewhere;
+/** For what is done only while no client is attached. */
+export function refuseClients({ kind, name }: VolumeRecord, clients: number, otherWay = '`archipelago volume disconnect` sends them away'): void {
   if (clients === 0) return;
-  throw new ArchipelagoError('in-use', `volume '${volume.record.name}' has ${clients} attached client${clients === 1 ? '' : 's'}`, { hint });
+  const hint = `detach them first; ${otherWay}`;
+  throw new ArchipelagoError('in-use', `${kind} '${name}' has ${clients} attached client${clients === 1 ? '' : 's'}`, { hint });
 }
 
 async function removeLogLater(context: VolumeContext, id: VolumeId, served: ServedVolume | null): Promise<void> {

@@ -33,6 +33,7 @@ import type {
 } from '../../gateway/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { type Command, checkSize, LATEST_LEVEL, propose, type Registry, suspendedCollection, type VolumeRecord } from '../../registry/index.ts';
+import { refuseClients } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
 import type { Answer, Ask, DataMethods, DataRequests, Given, NodeMethods } from '../protocol.ts';
 import { backupOf } from '../registry-copy/backup.ts';
@@ -270,10 +271,9 @@ export class NodeAdminService implements AdminService {
 
   /** Without opening it: its log, if it has one, collection removes. Null when it has got an owner meanwhile. */
   private async removeUnowned(record: VolumeRecord): Promise<VolumeView | null> {
-    const { id, epoch, kind, name } = record;
+    const { id, epoch } = record;
     const view = await this.lists.view(record);
-    if (view.clients > 0)
-      throw new ArchipelagoError('in-use', `${kind} '${name}' has ${view.clients} attached clients`, { hint: 'detach them first' });
+    refuseClients(record, view.clients);
     try {
       await propose<'remove'>(this.options.raft, { type: 'remove', id, epoch }, { timeoutMs: PROPOSE_TIMEOUT_MS });
       return view;

@@ -5,6 +5,7 @@
 import { ArchipelagoError, type Clock, pause, type VolumeId } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry, type VolumeRecord } from '../../registry/index.ts';
+import { refuseClients } from '../../volume/index.ts';
 
 const PROPOSE_TIMEOUT_MS = 10_000;
 /** For how long a client that has just gone may still be counted. */
@@ -57,9 +58,7 @@ async function attempt(options: RevertingOptions, record: VolumeRecord, snapshot
   const alive = members().filter((node) => registry.node(node)?.alive);
   const counts = await Promise.all(alive.map((node) => clientsAt(node, id)));
   const clients = counts.reduce((sum, count) => sum + count, 0);
-  if (clients > 0) {
-    throw new ArchipelagoError('in-use', `volume '${name}' has ${clients} attached client${clients === 1 ? '' : 's'}`, { hint: 'detach them first' });
-  }
+  refuseClients(record, clients);
   // Who attaches from here on makes a node the owner, under another epoch.
   if (owner !== null && registry.level >= 3) {
     await release(owner.node, id, TIMEOUT_MS);
