@@ -99,7 +99,8 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
   await stop(third, `the data process of ${third.name}`, data, 'SIGSTOP');
   await stop(first, first.name, -cluster.processOf(first.name).pid, 'SIGSTOP');
   await stop(second, second.name, -cluster.processOf(second.name).pid, 'SIGKILL');
-  tell('connections that were refused or cut', machines.refusals, '');
+  tell('clients that a living node has refused or cut off', machines.refusals.length, '', 0);
+  for (const reason of new Set(machines.refusals)) note(reason);
   await machines.end();
 
   const removed = volumes.filter((_, place) => place % hosts.length === 0);

@@ -21,7 +21,8 @@ export interface Host {
 class Machine {
   /** When it was asked for what was answered last. */
   askedMs = 0;
-  refusals = 0;
+  /** Why requests have failed at nodes that were up. */
+  readonly refusals: string[] = [];
   private readonly volume: string;
   private readonly hosts: readonly Host[];
   private host: number;
@@ -59,8 +60,8 @@ class Machine {
       try {
         if (this.client === null) await this.attach();
         return await this.client?.write(offset, WRITE);
-      } catch {
-        this.refusals++;
+      } catch (error) {
+        if (this.at.isUp) this.refusals.push(String(error));
         this.client = null;
         await sleep(RETRY_MS);
       }
@@ -94,8 +95,8 @@ export class Machines {
     for (const machine of this.machines) this.working.push(machine.work(isOver, took));
   }
 
-  get refusals(): number {
-    return this.machines.reduce((sum, { refusals }) => sum + refusals, 0);
+  get refusals(): string[] {
+    return this.machines.flatMap(({ refusals }) => refusals);
   }
 
   /** How many have had no answer to anything that they asked for since then; those at a host do not count. */

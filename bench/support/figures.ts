@@ -31,7 +31,9 @@ export function figure(name: string, ours: number, peer: number | null, unit: st
   const held = bar === null ? null : isHeld(bar, bar.of === 'ours' ? ours : (ratio as number));
   const compared = ratio === null || peer === null ? '' : `, ${ratio.toFixed(2)} × ${round(peer)}`;
   const judged =
-    bar === null ? '' : `   (${held ? 'held' : 'MISSED'}: at ${bar.atLeast ? 'least' : 'most'} ${bar.limit} ${bar.of === 'ours' ? unit : '×'})`;
+    bar === null
+      ? ''
+      : `   (${held ? 'held' : 'MISSED'}: at ${bar.atLeast ? 'least' : 'most'} ${round(bar.limit)} ${bar.of === 'ours' ? unit : '×'})`;
   process.stdout.write(`${name.padEnd(56)} ${round(ours)} ${unit}${compared}${judged}\n`);
   return { case: name, ours: round(ours), peer: peer === null ? null : round(peer), ratio: ratio === null ? null : round(ratio), unit };
 }

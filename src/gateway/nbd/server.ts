@@ -40,6 +40,7 @@ export class NbdServer {
   private readonly options: NbdServerOptions;
   private readonly pool = new BufferPool(MAX_FREE_BUFFER_BYTES);
   private readonly connections = new Set<Connection>();
+  private readonly maxConnections: number;
   private readonly limits: TransmissionLimits;
   private readonly shared = { heldBytes: 0 };
   private readonly handshakes = new Turns();
@@ -52,6 +53,7 @@ export class NbdServer {
   /** Use `listen`. */
   private constructor(options: NbdServerOptions) {
     this.options = options;
+    this.maxConnections = options.maxConnections ?? 1024;
     this.limits = { maxRequests: 256, maxBytes: 64 * MIB, maxSharedBytes: 256 * MIB, ...options.limits };
     this.silent = options.clock ? new SilentClients(options.clock, options.log) : null;
     this.early = options.waits === true ? [] : null;
@@ -139,7 +141,8 @@ export class NbdServer {
   private bind(address: NbdAddress): Promise<void> {
     return new Promise((resolve, reject) => {
       this.server.once('error', reject);
-      this.server.listen(address, () => {
+      // All clients of a node that died come at once, and beyond the backlog the kernel refuses them. Beside `fd`, Node takes it as an argument only.
+      this.server.listen(address, this.maxConnections, () => {
         this.server.removeListener('error', reject);
         resolve();
       });
@@ -163,7 +166,7 @@ export class NbdServer {
 
   private accept(accepted: Socket): void {
     const { log } = this.options;
-    const maxConnections = this.options.maxConnections ?? 1024;
+    const { maxConnections } = this;
     if (this.connections.size + (this.early?.length ?? 0) >= maxConnections) {
       log.warn({ maxConnections }, 'refused an NBD client: too many are connected');
       accepted.destroy();

@@ -1,4 +1,5 @@
 /** The server's side of the protocol where nothing goes wrong, its bounds, and how it stops. */
+import { once } from 'node:events';
 import { linkSync, statSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -307,6 +308,15 @@ describe('bounds', () => {
     await clients[0]!.closed();
     await turns(5);
     await new RawClient(path).attach('v');
+  });
+
+  it('as many as are allowed may connect before it has accepted one', async () => {
+    const maxConnections = 900;
+    const { path } = await serve({ v: new RamVolume(MIB) }, { maxConnections });
+    const sockets = Array.from({ length: maxConnections }, () => connect(path));
+    const greetings = await Promise.allSettled(sockets.map((socket) => once(socket, 'data')));
+    for (const socket of sockets) socket.destroy();
+    expect(greetings.filter(({ status }) => status === 'fulfilled')).toHaveLength(maxConnections);
   });
 
   it('a client that does not finish its handshake in time is sent away', async () => {
