@@ -16,7 +16,7 @@ import { nodePaths } from '../src/node/cluster/layout.ts';
 import { groupMembers, readPidFile } from '../src/node/cluster/processes.ts';
 import { DATA_PID_FILE } from '../src/node/start-checks.ts';
 import type { BenchResult } from './main.ts';
-import { Farm, forEach } from './scale/farm.ts';
+import { Fleet, forEach } from './scale/fleet.ts';
 import { type Host, Machines } from './scale/machines.ts';
 import { saturate } from './scale/saturation.ts';
 import { cpuSeconds } from './support/cpu.ts';
@@ -47,10 +47,11 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
   const memoryKib = () => pids().reduce((sum, pid) => sum + pssMib(pid) * 1024, 0);
   const hosts: Host[] = cluster.nodes.map(({ name }, place) => ({ name, uri: (volume) => cluster.uri(place, volume), isUp: true }));
 
-  const farm = new Farm(cluster, cpuMs);
-  await farm.makeImage();
-  for (const size of [...FIRST.filter((size) => size < count), count, disks]) if (size > farm.names.length) results.push(...(await farm.grow(size)));
-  const volumes = farm.names.slice(0, count);
+  const fleet = new Fleet(cluster, cpuMs);
+  await fleet.makeImage();
+  for (const size of [...FIRST.filter((size) => size < count), count, disks])
+    if (size > fleet.names.length) results.push(...(await fleet.grow(size)));
+  const volumes = fleet.names.slice(0, count);
 
   const machines = new Machines(volumes, hosts);
   const unusedKib = memoryKib();

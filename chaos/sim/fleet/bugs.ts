@@ -2,7 +2,7 @@
 import { wrap } from '../ownership/bugs/bug.ts';
 import type { WorldBug } from '../ownership/world/bugs/bug.ts';
 
-export const FARM_BUGS: readonly WorldBug[] = [
+export const FLEET_BUGS: readonly WorldBug[] = [
   {
     name: 'takeovers-in-one-turn',
     mistake: 'all volumes of a node that died are taken over at once, and meanwhile the process answers nobody',

@@ -20,7 +20,7 @@ const TAKEOVER_MS = 30;
 const WITHIN_MS = 20_000;
 const STEP_MS = 100;
 
-export class Farm extends Surroundings {
+export class Fleet extends Surroundings {
   private readonly machines: readonly Machine[];
   private readonly bug: WorldBug | null;
   /** Lives of nodes that have lost their lease. */
@@ -60,7 +60,7 @@ export class Farm extends Surroundings {
     const acknowledgedWrites = this.machines.reduce((sum, { writes }) => sum + writes, 0);
     return {
       totals: { events: this.events, crashes: 1, failovers: this.expired.size, handovers: this.handovers, acknowledgedWrites },
-      counts: { farms: 1 },
+      counts: { fleets: 1 },
     };
   }
 

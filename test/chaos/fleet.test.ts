@@ -2,14 +2,14 @@
 import { expect, it } from 'vitest';
 import { scenarioOf } from '../../chaos/sim/scenarios.ts';
 
-const farm = scenarioOf('farm');
+const fleet = scenarioOf('fleet');
 
 it('serves all when hosts are slow, one dies, and the others drain', async () => {
-  const { totals } = await farm.run(1, null);
+  const { totals } = await fleet.run(1, null);
   expect(totals).toMatchObject({ crashes: 1, failovers: 1 });
   expect(totals.handovers).toBeGreaterThan(500);
 });
 
-it.each(farm.bugs)('is found out with the bug $name', async ({ name }) => {
-  await expect(farm.run(1, name)).rejects.toMatchObject({ name: 'Stuck' });
+it.each(fleet.bugs)('is found out with the bug $name', async ({ name }) => {
+  await expect(fleet.run(1, name)).rejects.toMatchObject({ name: 'Stuck' });
 });

@@ -11,7 +11,7 @@ const SIZE = 1 << 30;
 const PARALLEL = 64;
 const LOOK_MS = 50;
 
-export class Farm {
+export class Fleet {
   readonly names: string[] = [];
   private readonly cluster: BenchCluster;
   /** Of all nodes, since they began. */

@@ -1,0 +1,10 @@
+/** Nodes with very many volumes: what each of these costs must not keep a node from saying that it lives. */
+import type { Scenario } from '../scenario.ts';
+import { FLEET_BUGS } from './bugs.ts';
+import { Fleet } from './world.ts';
+
+export const FLEET: Scenario = {
+  name: 'fleet',
+  bugs: FLEET_BUGS,
+  run: (seed, bug) => new Fleet(seed, FLEET_BUGS.find(({ name }) => name === bug) ?? null).run(),
+};
