@@ -11,6 +11,8 @@ import type { TransmissionLimits } from './transmission.ts';
 
 const MIB = 1024 * 1024;
 const MAX_FREE_BUFFER_BYTES = 32 * MIB;
+/** All clients of a node that died come at once. The kernel cuts this down to `net.core.somaxconn`, and refuses those beyond. */
+const BACKLOG = 65_535;
 
 /** `fd`: a socket that another process has bound, and keeps when this one ends. */
 export type NbdAddress = { readonly path: string } | { readonly host: string; readonly port: number } | { readonly fd: number };
@@ -40,7 +42,6 @@ export class NbdServer {
   private readonly options: NbdServerOptions;
   private readonly pool = new BufferPool(MAX_FREE_BUFFER_BYTES);
   private readonly connections = new Set<Connection>();
-  private readonly maxConnections: number;
   private readonly limits: TransmissionLimits;
   private readonly shared = { heldBytes: 0 };
   private readonly handshakes = new Turns();
@@ -53,7 +54,6 @@ export class NbdServer {
   /** Use `listen`. */
   private constructor(options: NbdServerOptions) {
     this.options = options;
-    this.maxConnections = options.maxConnections ?? 1024;
     this.limits = { maxRequests: 256, maxBytes: 64 * MIB, maxSharedBytes: 256 * MIB, ...options.limits };
     this.silent = options.clock ? new SilentClients(options.clock, options.log) : null;
     this.early = options.waits === true ? [] : null;
@@ -141,8 +141,8 @@ export class NbdServer {
   private bind(address: NbdAddress): Promise<void> {
     return new Promise((resolve, reject) => {
       this.server.once('error', reject);
-      // All clients of a node that died come at once, and beyond the backlog the kernel refuses them. Beside `fd`, Node takes it as an argument only.
-      this.server.listen(address, this.maxConnections, () => {
+      // Beside `fd`, Node takes the backlog as an argument only.
+      this.server.listen(address, BACKLOG, () => {
         this.server.removeListener('error', reject);
         resolve();
       });
@@ -166,7 +166,7 @@ export class NbdServer {
 
   private accept(accepted: Socket): void {
     const { log } = this.options;
-    const { maxConnections } = this;
+    const maxConnections = this.options.maxConnections ?? 1024;
     if (this.connections.size + (this.early?.length ?? 0) >= maxConnections) {
       log.warn({ maxConnections }, 'refused an NBD client: too many are connected');
       accepted.destroy();
