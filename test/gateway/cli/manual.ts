@@ -1,5 +1,6 @@
 /** docs/cli.md, made of the commands themselves. */
-import type { Argument, Command, Option } from 'commander';
+import type { Command, Option } from 'commander';
+import { describeOption, examplesOf, isCommon, leavesOf, sentence, usageOf } from '../../../scripts/package/command-tree.ts';
 import { makeProgram } from '../../../src/gateway/cli/program.ts';
 
 const INTRODUCTION = `# Commands
@@ -28,40 +29,13 @@ export function renderManual(): string {
   return `${[INTRODUCTION.trimEnd(), commonOptions, ...sections, `## Others\n\n${alone.map(entryOf).join('\n\n')}`].join('\n\n')}\n`;
 }
 
-/** Commands that do something, in the order of the help. */
-function leavesOf(command: Command): Command[] {
-  const shown = command.createHelp().visibleCommands(command);
-  return shown.length === 0 ? [command] : shown.flatMap(leavesOf);
-}
-
 function entryOf(command: Command): string {
   const own = command.options.filter((option) => !option.hidden && !isCommon(option));
-  const usage = `${pathOf(command)} ${command.registeredArguments.map((argument) => (argument.required ? `<${nameOf(argument)}>` : `[${nameOf(argument)}]`)).join(' ')}`;
   const examples = `\`\`\`sh\n${examplesOf(command)}\n\`\`\``;
-  return [`### \`${usage.trim()}\``, sentence(command.description()), ...(own.length > 0 ? [tableOf(own)] : []), examples].join('\n\n');
-}
-
-const nameOf = (argument: Argument) => `${argument.name()}${argument.variadic ? '...' : ''}`;
-const isCommon = ({ helpGroupHeading }: Option) => helpGroupHeading !== undefined;
-const sentence = (text: string) => (text.endsWith('.') ? text : `${text}.`);
-
-function pathOf(command: Command): string {
-  return command.parent?.parent == null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
+  return [`### \`${usageOf(command)}\``, sentence(command.description()), ...(own.length > 0 ? [tableOf(own)] : []), examples].join('\n\n');
 }
 
 function tableOf(options: readonly Option[]): string {
-  const rows = options.map(({ flags, description, defaultValue, argChoices }) => {
-    const values = argChoices === undefined ? '' : ` (${argChoices.join(', ')})`;
-    const usual = defaultValue === undefined ? '' : `; ${JSON.stringify(defaultValue)} by default`;
-    return `| \`${flags}\` | ${`${description}${values}${usual}`.replaceAll('|', '\\|')} |`;
-  });
+  const rows = options.map((option) => `| \`${option.flags}\` | ${describeOption(option).replaceAll('|', '\\|')} |`);
   return ['| option | |', '|---|---|', ...rows].join('\n');
-}
-
-/** They are text that follows the help. */
-function examplesOf(command: Command): string {
-  const help: string[] = [];
-  command.configureOutput({ writeOut: (text) => void help.push(text) }).outputHelp();
-  const [, examples = ''] = help.join('').split('\nExamples:\n');
-  return examples.trimEnd().replaceAll(/^ {2}/gm, '');
 }
