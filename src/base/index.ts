@@ -5,6 +5,7 @@ export type { Clock, Timer } from './clock.ts';
 export { forEachBounded, OneAtATime, SharedRounds, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export { assertCounter, type BlockIndex, type Epoch, type Generation, type LivenessEpoch, type PageRef, type VolumeId } from './ids.ts';
+export { type Installation, installation } from './installation.ts';
 export { type Log, silentLog } from './log.ts';
 export { isLoopback } from './loopback.ts';
 export { type Counter, type Gauge, type Metrics, noMetrics } from './metrics.ts';
