@@ -84,6 +84,14 @@ export async function createPool(confFile: string, pool: string): Promise<void> 
   await ceph(confFile, 'osd', 'pool', 'application', 'enable', pool, 'archipelago');
 }
 
+/** Two data chunks and one parity chunk, so it serves I/O only with three OSDs. */
+export async function createErasureCodedPool(confFile: string, pool: string, { overwrites }: { overwrites: boolean }): Promise<void> {
+  await ceph(confFile, 'osd', 'erasure-code-profile', 'set', 'archipelago', 'k=2', 'm=1', 'crush-failure-domain=osd');
+  await ceph(confFile, 'osd', 'pool', 'create', pool, PLACEMENT_GROUPS, PLACEMENT_GROUPS, 'erasure', 'archipelago');
+  if (overwrites) await ceph(confFile, 'osd', 'pool', 'set', pool, 'allow_ec_overwrites', 'true');
+  await ceph(confFile, 'osd', 'pool', 'application', 'enable', pool, 'archipelago');
+}
+
 async function makeUser(directory: string, confFile: string): Promise<void> {
   const objects = [MAPS_POOL, BLOCKS_POOL].map((pool) => `allow rw pool=${pool} namespace=${NAMESPACE_PREFIX}*`).join(', ');
   const key = await ceph(confFile, 'auth', 'get-or-create', `client.${USER}`, 'mon', 'allow r', 'osd', objects);

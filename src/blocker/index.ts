@@ -5,6 +5,8 @@ export type { FileStoreOptions } from './file/store.ts';
 export { checkFileStore } from './file/superblock.ts';
 export { type MemoryStoreOptions, openMemoryStore } from './memory.ts';
 export { ObjectNames } from './object-names.ts';
+export { type PoolReport, RadosInspector } from './rados/inspect.ts';
+export { findKeyring } from './rados/keyring.ts';
 export { openRadosStore, type RadosStoreOptions } from './rados/store.ts';
 export type {
   BlockObject,

@@ -5,7 +5,8 @@
  */
 import { headroomBytes, headroomObjects, type SpaceMeasurement } from '../upload-gate.ts';
 import type { RadosClient } from './client.ts';
-import { radosError } from './errors.ts';
+import { monitorCommand } from './monitors.ts';
+import { hasFlag, type PoolDetail, poolDetails } from './pools.ts';
 
 /** OSDs report to the manager every 5 seconds by default, and the manager to the monitors every 2. This leaves a margin. */
 export const STATISTICS_LAG_MS = 20_000;
@@ -13,13 +14,6 @@ export const STATISTICS_LAG_MS = 20_000;
 export interface PoolSpace extends SpaceMeasurement {
   /** Null without a manager, unless the pool is full. */
   readonly availableBytes: number | null;
-}
-
-interface PoolDetail {
-  readonly pool_name: string;
-  readonly flags_names: string;
-  readonly quota_max_bytes: number;
-  readonly quota_max_objects: number;
 }
 
 interface Usage {
@@ -32,8 +26,8 @@ interface Usage {
 
 /** The space is that of the pool of blocks, unless the pool of maps has run out. */
 export async function poolSpace(client: RadosClient, mapsPool: string, blocksPool: string): Promise<PoolSpace> {
-  const details = await command<readonly PoolDetail[]>(client, { prefix: 'osd pool ls', detail: 'detail' });
-  const usage = await command<Usage>(client, { prefix: 'df' });
+  const details = await poolDetails(client);
+  const usage = await monitorCommand<Usage>(client, { prefix: 'df' });
   const blocks = await spaceOf(client, blocksPool, details, usage);
   if (mapsPool === blocksPool) return blocks;
   const maps = await spaceOf(client, mapsPool, details, usage);
@@ -47,7 +41,7 @@ export async function poolSpace(client: RadosClient, mapsPool: string, blocksPoo
 async function spaceOf(client: RadosClient, pool: string, details: readonly PoolDetail[], usage: Usage): Promise<PoolSpace> {
   const detail = details.find(({ pool_name }) => pool_name === pool);
   const stats = usage.stats.total_bytes > 0 ? usage.pools.find(({ name }) => name === pool)?.stats : undefined;
-  const isFull = detail?.flags_names.split(',').includes('full') === true;
+  const isFull = detail !== undefined && hasFlag(detail, 'full');
   const full = { usedBytes: stats?.stored ?? 0, availableBytes: 0, spareBytes: -1 };
   if (detail === undefined || stats === undefined)
     return isFull ? full : { usedBytes: 0, availableBytes: null, spareBytes: Number.POSITIVE_INFINITY };
@@ -56,17 +50,10 @@ async function spaceOf(client: RadosClient, pool: string, details: readonly Pool
   if (isFull || freeObjects <= 0) return full;
   let [usedBytes, availableBytes] = [stats.stored, stats.max_avail];
   if (maxBytes > 0) {
-    const quota = await command<{ readonly current_num_bytes?: number }>(client, { prefix: 'osd pool get-quota', pool });
+    const quota = await monitorCommand<{ readonly current_num_bytes?: number }>(client, { prefix: 'osd pool get-quota', pool });
     usedBytes = quota.current_num_bytes ?? usedBytes;
     availableBytes = Math.max(0, Math.min(availableBytes, maxBytes - usedBytes));
   }
   const isShort = availableBytes === 0 || freeObjects < headroomObjects(maxObjects);
   return { usedBytes, availableBytes, spareBytes: isShort ? -1 : availableBytes - headroomBytes(usedBytes + availableBytes) };
-}
-
-async function command<Reply>(client: RadosClient, request: Readonly<Record<string, string>>): Promise<Reply> {
-  const json = JSON.stringify({ ...request, format: 'json' });
-  const { result, text } = await client.call((cluster, slot, binding) => binding.monitorCommand(cluster, slot, json));
-  if (result < 0) throw radosError(result, `the command '${request['prefix']}' to Ceph's monitors`);
-  return JSON.parse(text) as Reply;
 }

@@ -17,6 +17,7 @@ import { listLogs, listNames, removeNames } from './listing.ts';
 import { readNote, writeNote } from './notes.ts';
 import { immutableObject, writeBlock } from './objects.ts';
 import { type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
+import { requireOverwrites } from './pools.ts';
 import { Superblocks } from './superblock.ts';
 import { readHeader, readLog, readObject, removeLog, sealAndReadLog } from './volume-log.ts';
 import { RadosVolumeStore } from './volume-store.ts';
@@ -37,6 +38,7 @@ export async function openRadosStore(options: RadosStoreOptions): Promise<NodeSt
   const client = await RadosClient.connect(options, clock, log);
   const superblocks = new Superblocks(client, options);
   try {
+    await requireOverwrites(client, [options.mapsPool, options.blocksPool], log);
     await superblocks.check(options.mustExist);
   } catch (error) {
     await client.close();

@@ -1,0 +1,95 @@
+/** Read-only inspection of a store's pools, for checks of a node's setup. */
+import { ArchipelagoError, type Clock, silentLog } from '../../base/index.ts';
+import { BLOCK, GUARD, PAGE, STAMP } from './binding.ts';
+import { RadosClient, type RadosConnection } from './client.ts';
+import { MISSING, radosError } from './errors.ts';
+import { monitorCommand } from './monitors.ts';
+import { hasFlag, isErasureCoded, lacksOverwrites, poolDetails } from './pools.ts';
+import { type RadosPlace, Superblocks } from './superblock.ts';
+
+/** No generation gets this number. */
+const UNUSED_GENERATION = Number.MAX_SAFE_INTEGER;
+
+export interface PoolReport {
+  readonly name: string;
+  /** Replicas, or the chunks of an erasure-coded pool. */
+  readonly size: number;
+  readonly isErasureCoded: boolean;
+  readonly lacksOverwrites: boolean;
+  readonly isFull: boolean;
+  readonly quotas: readonly { readonly setting: 'max_bytes' | 'max_objects'; readonly limit: number; readonly used: number }[];
+}
+
+export class RadosInspector {
+  private readonly client: RadosClient;
+  private readonly place: RadosPlace;
+
+  private constructor(client: RadosClient, place: RadosPlace) {
+    this.client = client;
+    this.place = place;
+  }
+
+  /** Rejects as the opening of a store does. */
+  static async connect(options: RadosConnection & RadosPlace, clock: Clock): Promise<RadosInspector> {
+    return new RadosInspector(await RadosClient.connect(options, clock, silentLog), options);
+  }
+
+  async osdCount(): Promise<number> {
+    return (await monitorCommand<{ num_osds: number }>(this.client, { prefix: 'osd stat' })).num_osds;
+  }
+
+  async pools(): Promise<PoolReport[]> {
+    const names = [this.place.mapsPool, this.place.blocksPool];
+    const details = (await poolDetails(this.client)).filter(({ pool_name }) => names.includes(pool_name));
+    return Promise.all(
+      details.map(async (pool) => {
+        const usage = await this.quotaUsage(pool.pool_name);
+        const quotas = [
+          { setting: 'max_bytes', limit: pool.quota_max_bytes, used: usage.current_num_bytes ?? 0 },
+          { setting: 'max_objects', limit: pool.quota_max_objects, used: usage.current_num_objects ?? 0 },
+        ] as const;
+        return {
+          name: pool.pool_name,
+          size: pool.size,
+          isErasureCoded: isErasureCoded(pool),
+          lacksOverwrites: lacksOverwrites(pool),
+          isFull: hasFlag(pool, 'full'),
+          quotas: quotas.filter(({ limit }) => limit > 0),
+        };
+      }),
+    );
+  }
+
+  /** Empty without a manager, and then Ceph enforces no quota. */
+  private async quotaUsage(pool: string): Promise<{ current_num_bytes?: number; current_num_objects?: number }> {
+    try {
+      return await monitorCommand(this.client, { prefix: 'osd pool get-quota', pool });
+    } catch (error) {
+      if (error instanceof ArchipelagoError && error.code === 'not-found') return {};
+      throw error;
+    }
+  }
+
+  /** Rejects unless the user may read and write both pools, and they hold this cluster's store. Waits as long as the OSDs take. */
+  async checkAccess(): Promise<void> {
+    const { mapsPool, blocksPool, namespace } = this.place;
+    for (const [pool, kind] of [
+      [mapsPool, PAGE],
+      [blocksPool, BLOCK],
+    ] as const) {
+      // The OSD checks the capabilities first. The guard then fails on the missing object, so nothing is written.
+      const result = await this.client.run((operation) => {
+        operation.kind = kind;
+        operation.first = UNUSED_GENERATION;
+        operation.second = 0;
+        operation.steps = GUARD | STAMP;
+      });
+      if (result < 0 && result !== MISSING) throw radosError(result, `reading and writing in pool '${pool}', namespace '${namespace}',`);
+    }
+    await new Superblocks(this.client, this.place).check(true);
+  }
+
+  close(): Promise<void> {
+    return this.client.close();
+  }
+}

@@ -1,0 +1,10 @@
+/** Read-only commands to Ceph's monitors. Each times out after 10 seconds. */
+import type { RadosClient } from './client.ts';
+import { radosError } from './errors.ts';
+
+export async function monitorCommand<Reply>(client: RadosClient, request: Readonly<Record<string, string>>): Promise<Reply> {
+  const json = JSON.stringify({ ...request, format: 'json' });
+  const { result, text } = await client.call((cluster, slot, binding) => binding.monitorCommand(cluster, slot, json));
+  if (result < 0) throw radosError(result, `the command '${request['prefix']}' to Ceph's monitors`);
+  return JSON.parse(text) as Reply;
+}
