@@ -1,10 +1,13 @@
 /** Volumes as block devices of this host, by the driver that needs no module of the kernel. */
-import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
 import type { VolumeInfoView, VolumeView } from '../../src/gateway/admin.ts';
-import type { MappedDevice } from '../../src/gateway/index.ts';
+import { format } from '../../src/gateway/host-device/formatting.ts';
+import type { Ask } from '../../src/gateway/host-device/temporary-volumes.ts';
+import { AdminClient, type MappedDevice, openHostDevices } from '../../src/gateway/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
+import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
 import { type Cluster, startCluster } from './support/cluster.ts';
@@ -180,6 +183,28 @@ suite('a mapped volume', () => {
     expect((await mountAt('crashed')).error).toBeNull();
     expect(await readAt(cluster, 'crashed', 15 * MIB, 6)).not.toBe('copied');
     expect(await volumeNames(cluster)).toEqual(['crashed', 'failed', 'first']);
+  });
+
+  stories('with the formatting label of version 0.3.0 loses no cached write, and none that follows its snapshot', async () => {
+    const cluster = await startWithDevices(1);
+    await cluster.createVolume('disk', '16M');
+    await writeAt(cluster, 'disk', MIB, 'remains');
+    const { device } = await map(cluster, 'disk');
+    await cluster.json('volume', 'label', 'disk', 'archipelago/formatting=ext4');
+    const descriptor = openSync(device, 'r+');
+    atTestEnd(async () => closeSync(descriptor));
+    writeSync(descriptor, 'cached', 2 * MIB);
+    const admin = new AdminClient(cluster.node('n1').adminSocket, systemClock);
+    const ask: Ask = async <Value>(...request: Parameters<Ask>) => {
+      const response = await admin.call<Value>(...request);
+      if (request[1].endsWith('/snapshot')) await writeAt(cluster, 'disk', 3 * MIB, 'later');
+      return response;
+    };
+    const formatted = format(ask, openHostDevices({ admin, clock: systemClock }), { volume: await cluster.info('disk'), device }, 'ext4');
+    await expect(formatted).rejects.toThrow('has data');
+    expect(await readAt(cluster, 'disk', 3 * MIB, 5)).toBe('later');
+    const [snapshot = ''] = await volumeNames(cluster);
+    expect([snapshot, await readAt(cluster, snapshot, 2 * MIB, 6)]).toEqual([expect.stringMatching(/^before-format-/), 'cached']);
   });
 
   stories('is mounted for writing by one host at a time, and unmapped by its current name', async () => {

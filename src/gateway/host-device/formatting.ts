@@ -79,14 +79,22 @@ function templateName({ id }: Pick<VolumeView, 'id'>): string {
 }
 
 async function eraseInterruptedAttempt(ask: Ask, { volume }: FormatTarget, client: NbdClient, file: FileHandle): Promise<void> {
-  const template = await findVolume(ask, templateName(volume));
-  if (template !== null) await withClient(ask, template.id, (source) => refuseData(volume, client, source));
-  else if (await mayBeOldAttempt(volume, client)) {
-    // The label does not say which data is from mkfs, so a snapshot keeps all of it.
-    await ask('POST', volumePath(`id:${volume.id}`, 'snapshot'), { name: `before-format-${volume.id}-${randomUUID().slice(0, 8)}` });
-  } else return refuseData(volume, client, null);
-  for await (const { offsetBytes, data } of pagesWithData(client)) await write(file, { offsetBytes, data: ZEROS.subarray(0, data.length) });
+  // A program that has the device open may have data in the host's page cache.
   await file.sync();
+  const attempt = (await findVolume(ask, templateName(volume))) ?? (await snapshotOldAttempt(ask, volume, client));
+  if (attempt === null) return refuseData(volume, client, null);
+  await withClient(ask, attempt.id, async (source) => {
+    await refuseData(volume, client, source);
+    // Only the pages of the attempt: data that a client writes elsewhere meanwhile stays, and stops the formatting.
+    for await (const { offsetBytes, data } of pagesWithData(source)) await write(file, { offsetBytes, data: ZEROS.subarray(0, data.length) });
+  });
+  await file.sync();
+}
+
+/** The label of version 0.3.0 does not say which data is from mkfs, so a snapshot keeps all of it. Null if the data cannot be from such an attempt. */
+async function snapshotOldAttempt(ask: Ask, volume: FormatTarget['volume'], client: NbdClient): Promise<VolumeView | null> {
+  if (!(await mayBeOldAttempt(volume, client))) return null;
+  return ask<VolumeView>('POST', volumePath(`id:${volume.id}`, 'snapshot'), { name: `before-format-${volume.id}-${randomUUID().slice(0, 8)}` });
 }
 
 /** mkfs.ext4 writes the first page last, so data in that page is not from an interrupted run. */
