@@ -119,9 +119,9 @@ export interface Device extends DeviceDescription {
 export interface DeviceDirectory {
   /**
    * Attaches a client. Fails with `not-found`, or `unavailable` when nobody can serve the volume in time. With an `opening` it is `not-found` too where this
-   * node has not had the volume open ever since.
+   * node has not had the volume open ever since. A host device is refused as `unavailable` while the volume is being removed.
    */
-  attach(name: string, opening?: number | null): Promise<Device>;
+  attach(name: string, opening?: number | null, isHostDevice?: boolean): Promise<Device>;
   /** For a client that another process of this node had attached. Its I/O waits until somebody serves the volume. Throws `not-found`. */
   reattach(attachment: Attachment): Device;
   /** What a device of that name would be, for who only looks: nobody becomes an owner, and no owner is waited for. Fails as `attach`. */

@@ -17,7 +17,7 @@ export {
 export type { DiffPage, DiffRequest } from './diff.ts';
 export type { HandOverResult } from './handover.ts';
 export { NodeLease, OwnershipLease } from './lease.ts';
-export { isOpenSince } from './locks.ts';
+export { isOpenSince, refusesHostDevices } from './locks.ts';
 export { FAILURES, IO_NAMES, type IoFigures, IoMeter } from './meter.ts';
 export { type RemovedVolume, type Resize, refuseClients } from './operations.ts';
 export { openOwnedLog, openTaken } from './owned-log.ts';

@@ -12,6 +12,16 @@ export function isOpenSince({ hold }: Pick<VolumeRecord, 'hold'>, node: string, 
   return hold?.holders.some((holder) => holder.node === node && holder.opening === opening) ?? false;
 }
 
+/**
+ * A host device reconnects at once, so disconnecting it does not help a removal. While a volume has this label, only nodes that have it open serve host
+ * devices. The Ganeti provider sets it.
+ */
+export const REMOVING_LABEL = 'archipelago/removing';
+
+export function refusesHostDevices({ labels, hold }: Pick<VolumeRecord, 'labels' | 'hold'>, node: string): boolean {
+  return labels[REMOVING_LABEL] !== undefined && !hold?.holders.some((holder) => holder.node === node);
+}
+
 /** Why clients of `node` may not change the volume, or null. */
 export function changeRefusal({ name, hold, fenced }: VolumeRecord, node: string): ArchipelagoError | null {
   if (fenced.includes(node)) {

@@ -22,7 +22,7 @@ import {
 import { type DiffPage, type DiffRequest, diffPage } from './diff.ts';
 import { SessionServer } from './forwarding/session-server.ts';
 import { type HandOverResult, handOverVolume } from './handover.ts';
-import { isOpenSince } from './locks.ts';
+import { isOpenSince, REMOVING_LABEL, refusesHostDevices } from './locks.ts';
 import type { IoMeter } from './meter.ts';
 import { type RemovedVolume, type Resize, releaseVolume, removeVolume, resizeVolume, snapshotVolume } from './operations.ts';
 import { ServedVolume } from './serving/served-volume.ts';
@@ -116,9 +116,14 @@ export class Volumes implements DeviceDirectory {
     return [...this.records.values()].filter(({ name, importer }) => !isHidden(name) && importer === null).map(({ name }) => name);
   }
 
-  async attach(name: string, opening: number | null = null): Promise<Device> {
+  async attach(name: string, opening: number | null = null, isHostDevice = false): Promise<Device> {
     const record = this.usable(name);
     this.checkOpening(record.id, opening);
+    if (isHostDevice && refusesHostDevices(record, this.context.node)) {
+      throw new ArchipelagoError('unavailable', `${record.kind} '${record.name}' is being removed: it has the label ${REMOVING_LABEL}`, {
+        hint: 'if the removal was interrupted, remove the label',
+      });
+    }
     if (record.kind === 'snapshot') return this.attachSnapshot(record);
     const volume = this.volumeById(record.id);
     if (!volume) throw notFound(name);

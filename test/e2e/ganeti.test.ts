@@ -1,6 +1,6 @@
 /** The ExtStorage provider under the classes of Ganeti that run it. Each node of the cluster is a host, with a node daemon of Ganeti. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
-import { globSync, mkdirSync, statSync } from 'node:fs';
+import { globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
@@ -206,6 +206,50 @@ suite("Ganeti's disks", () => {
     await host('n1').do('Open', disk, false, true);
     await host('n1').do('Remove', disk);
     expect((await cluster().cli(['volume', 'info', 'cleaned-up'])).error?.code).toBe('not-found');
+  });
+
+  it('can be removed while another host has a device that was never closed, but not under a guest or another client', async () => {
+    const disk = newDisk('forgotten', 16);
+    const [n1, n2] = [host('n1'), host('n2')];
+    await n1.do('Create', disk);
+    const at2 = await n2.do('Find', disk);
+    await n2.do('Open', disk, false, true);
+    const guest = await NbdClient.connect(cluster().uri('forgotten', 'n3'));
+    expect((await n1.try('Remove', disk)).error).toMatch(/has 2 attached clients.*node n2, n3/s);
+    await guest.close();
+    await throughDevice(at2, 'write -P 7 0 4k');
+    expect((await cluster().info('forgotten')).labels).toEqual({ 'ganeti.volume': disk.volume });
+
+    // As after an interrupted removal.
+    await cluster().json('volume', 'label', 'forgotten', 'archipelago/removing=ganeti');
+    await throughDevice(await n1.do('Find', disk), 'read -P 7 0 4k');
+    // A failover from an offline host sends that host no `close`.
+    await n1.do('Open', disk, false, true);
+    await n1.do('Remove', disk);
+    expect((await cluster().cli(['volume', 'info', 'forgotten'])).error?.code).toBe('not-found');
+  });
+
+  it('keep the data of an adopted volume in a snapshot on a node that cannot see whether Ganeti wipes disks', async () => {
+    const settings = join(folder('n2'), 'providers/archipelago/settings');
+    const original = readFileSync(settings, 'utf8');
+    atTestEnd(async () => writeFileSync(settings, original));
+    const state = temporaryDirectory();
+    writeFileSync(settings, original.replace(/^ganetiConfig .*$/m, `ganetiConfig ${encodeURIComponent(join(state, 'config.data'))}`));
+    writeFileSync(join(state, 'ssconf_cluster_name'), 'test');
+    await cluster().json('volume', 'create', 'wiped', '--size', '16M');
+    await run('qemu-io', ['-f', 'raw', '-c', 'write -P 7 0 1M', cluster().uri('wiped', 'n2')]);
+    const snapshotOf = async ({ volume }: Disk) => `before-adoption-${(await info('wiped')).id}-${volume}`;
+
+    const disk = newDisk('wiped', 16, { reuse_data: 'true' });
+    await throughDevice(await host('n2').do('Create', disk), 'write -P 0 0 1M');
+    await host('n2').do('Create', disk);
+    await host('n2').do('Remove', disk);
+    await run('qemu-io', ['-r', '-f', 'raw', '-c', 'read -P 7 0 1M', cluster().uri(await snapshotOf(disk), 'n2')]);
+
+    writeFileSync(join(state, 'config.data'), '{"cluster":{"prealloc_wipe_disks":false}}');
+    const onCandidate = newDisk('wiped', 16, { reuse_data: 'true' });
+    await host('n2').do('Create', onCandidate);
+    expect((await cluster().cli(['volume', 'info', await snapshotOf(onCandidate)])).error?.code).toBe('not-found');
   });
 
   it('boot a guest by the rules of Ganeti 3.1, and take it along to a host with those of 3.0', async () => {

@@ -17,6 +17,8 @@ ACCOUNT_LABEL = "archipelago/account"
 INFO_LABEL = "ganeti.info"
 # Marks a volume that reuse_data took. The value is JSON: the labels that the adoption replaced, with their earlier values.
 ADOPTED_LABEL = "ganeti.adopted"
+# While a volume has it, nodes that do not have the volume open disconnect the devices of their hosts.
+REMOVING_LABEL = "archipelago/removing"
 MAX_ANSWER = 16 << 20
 # For how long a device that was detached may still count as a client.
 LEAVING = 5
@@ -245,6 +247,18 @@ def refuse_wiping():
         raise Failure("conflict", "Ganeti would overwrite the data of disk %s with zeros: prealloc_wipe_disks is on" % disk(), hint)
 
 
+def knows_wiping():
+    """False on a Ganeti node that is no master candidate: it has the ssconf files, but not the configuration."""
+    path = settings["ganetiConfig"]
+    return os.path.exists(path) or not os.path.exists(os.path.join(os.path.dirname(path), "ssconf_cluster_name"))
+
+
+def keep_before_adoption(there):
+    name = "before-adoption-%s-%s" % (there["id"], variable("VOL_NAME"))
+    ask("POST", volume("id:" + there["id"]) + "/snapshot?ifMissing=true", {"name": name})
+    print("archipelago: create: this node cannot read prealloc_wipe_disks, so snapshot '%s' keeps the data" % name, file=sys.stderr)
+
+
 def make(name, size):
     origin = given.get("EXTP_ORIGIN")
     body = {"name": name, "size": size}
@@ -282,6 +296,8 @@ def reuse(name, size):
     if labels.get(LABEL) != own:
         import json
 
+        if not knows_wiping():
+            keep_before_adoption(there)
         changes[ADOPTED_LABEL] = json.dumps({key: labels.get(key) for key in changes}, separators=(",", ":"))
     ask("POST", volume("id:" + there["id"]) + "/labels", changes)
 
@@ -291,6 +307,9 @@ def attach():
     if text is None:
         raise Failure("not-found", "there is no volume for the disk %s" % disk(), "it was removed, or never created")
     own, uri = field(text, "id"), field(text, "uri")
+    # An interrupted `remove` has left it.
+    if field(text, REMOVING_LABEL) is not None:
+        ask("POST", volume("id:" + own) + "/labels", {REMOVING_LABEL: None})
     server = decoded(uri.partition("?socket=")[2])
     record = device_of(own)
     # What is there for reading only may be right, as for a snapshot, or not: that is told when it is mapped again.
@@ -348,6 +367,22 @@ def give_back(path, labels):
 
 
 def delete(path):
+    try:
+        return ask("DELETE", path + "?ifExists=true")
+    except Failure as failure:
+        if failure.code != "in-use":
+            raise
+    # Ganeti attaches a disk on hosts where it never closes or detaches it, for example before a migration that fails.
+    ask("POST", path + "/labels", {REMOVING_LABEL: "ganeti"})
+    try:
+        return delete_when_unused(path)
+    except Failure as failure:
+        if failure.code == "in-use":
+            ask("POST", path + "/labels", {REMOVING_LABEL: None})
+        raise
+
+
+def delete_when_unused(path):
     deadline = time.monotonic() + LEAVING
     while True:
         try:
@@ -359,7 +394,7 @@ def delete(path):
                 there = ask_value("GET", path)
                 nodes = ", ".join(sorted({client["node"] for client in there["attached"]}))
                 if nodes:
-                    failure.hint = "if no guest uses it, run `archipelago volume unmap id:%s` on the host of node %s" % (there["id"], nodes)
+                    failure.hint = "stop its clients on the host of node %s; for a device, run `archipelago volume unmap id:%s` there" % (nodes, there["id"])
                 raise
             time.sleep(0.1)
 

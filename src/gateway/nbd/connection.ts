@@ -19,6 +19,7 @@ export interface NbdClient {
   readonly address: string;
   /** It may stay as long as its node has the volume open since then; null: always. */
   readonly opening: number | null;
+  readonly isHostDevice: boolean;
   /** Ends its connection. When this returns, what it has asked for and has not begun counts as abandoned. */
   disconnect(): void;
 }
@@ -110,6 +111,10 @@ export class Connection implements LateReader, NbdClient {
 
   get opening(): number | null {
     return openingIn(this.handshake?.attaching ?? this.exportName);
+  }
+
+  get isHostDevice(): boolean {
+    return isHostDevice(this.handshake?.attaching ?? this.exportName);
   }
 
   uses(volume: { readonly id: VolumeId; readonly name: string }): boolean {

@@ -4,7 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { ArchipelagoError, concatBytes, type Log, type Turns } from '../../base/index.ts';
 import type { Device, DeviceDescription, DeviceDirectory } from '../../volume/index.ts';
 import { clientMessage } from './client-message.ts';
-import { openingIn, volumeOf } from './host-devices.ts';
+import { isHostDevice, openingIn, volumeOf } from './host-devices.ts';
 import type { Intake } from './intake.ts';
 import * as nbd from './protocol.ts';
 
@@ -190,7 +190,7 @@ export class Handshake {
     checkExportName(name);
     this.attaching = name;
     try {
-      return await this.directory.attach(volumeOf(name), openingIn(name));
+      return await this.directory.attach(volumeOf(name), openingIn(name), isHostDevice(name));
     } catch (error) {
       this.attaching = null;
       throw error;

@@ -15,8 +15,8 @@ export class CurrentNames implements DeviceDirectory {
     this.barrier = barrier;
   }
 
-  attach(name: string, opening: number | null = null): Promise<Device> {
-    return this.find(name, () => this.directory.attach(name, opening));
+  attach(name: string, opening: number | null = null, isHostDevice = false): Promise<Device> {
+    return this.find(name, () => this.directory.attach(name, opening, isHostDevice));
   }
 
   describe(name: string): Promise<DeviceDescription> {

@@ -2,7 +2,7 @@
 import { isAddressOf, type VolumeId } from '../../base/index.ts';
 import type { NbdClient } from '../../gateway/nbd/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
-import { isOpenSince } from '../../volume/index.ts';
+import { isOpenSince, refusesHostDevices } from '../../volume/index.ts';
 
 export class Disconnects {
   /** What the registry has said last of each volume whose clients were ever sent away. */
@@ -18,6 +18,7 @@ export class Disconnects {
   /** To be called with each record before its volume hears of it: whoever is sent away must not find the next owner. */
   update(record: VolumeRecord): void {
     this.endOpenings(record);
+    if (refusesHostDevices(record, this.node)) for (const client of this.clientsOf(record)) if (client.isHostDevice) client.disconnect();
     const { id, disconnected } = record;
     const before = this.heardOf(id);
     if (disconnected === undefined || disconnected.count === before) return;
