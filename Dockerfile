@@ -1,5 +1,6 @@
 # One Archipelago daemon, or its command line. BASE is an image with Node 24, npm and a shell; where none can be pulled,
 # scripts/base-image.sh makes one.
+# The image supports only the `file` store: it has no RADOS binding, and no tools for host devices or file systems. The Kubernetes manifests do not use it.
 ARG BASE=node:24-bookworm-slim
 FROM ${BASE}
 LABEL org.opencontainers.image.title="Archipelago" \
