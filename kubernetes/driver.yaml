@@ -100,7 +100,8 @@ subjects:
     name: controller
     namespace: archipelago
 ---
-# Answers for the whole cluster. Two, of which one works, on different hosts.
+# Serves the whole cluster. Two pods on different hosts elect a leader. The driver exits when its host's node has been down for 20 seconds, and the
+# sidecars exit with their connection and lose the lease. A liveness probe would do the same, but restart the waiting driver with a backoff of minutes.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

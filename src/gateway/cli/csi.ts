@@ -7,7 +7,8 @@ export function addCsiCommand(program: Command, session: CliSession, version: st
   addLeaf<Pick<DriverOptions, 'endpoint' | 'mode'>>(program, session, {
     usage: 'csi',
     summary: 'Serve volumes to Kubernetes',
-    details: 'Runs in the foreground, beside a node of the cluster, as the manifests in `kubernetes/` start it: docs/kubernetes.md.',
+    details:
+      'Runs in the foreground, beside a node of the cluster, as the manifests in `kubernetes/` start it: docs/kubernetes.md. With --mode controller it exits when its node has been down for 20 seconds, so that another controller takes over.',
     options: [
       new Option('--endpoint <address>', 'the socket to serve on').env('CSI_ENDPOINT').default('unix:///csi/csi.sock'),
       new Option('--mode <mode>', 'what to serve: requests about all nodes, about this host, or both')
@@ -19,9 +20,11 @@ export function addCsiCommand(program: Command, session: CliSession, version: st
       // Other commands have no use for gRPC.
       const { startDriver } = await import('../csi/server.ts');
       const note = (line: string) => void process.stderr.write(`${new Date(clock.wallMs()).toISOString()} ${line}\n`);
-      const stop = await startDriver({ endpoint, mode, version, clock, client, note });
+      const ended = Promise.withResolvers<unknown>();
+      const stop = await startDriver({ endpoint, mode, version, clock, client, note, onNodeLost: ended.reject });
       note(`serving ${mode === 'both' ? 'controller and node' : mode} at ${endpoint}`);
-      await new Promise((resolve) => process.once('SIGTERM', resolve).once('SIGINT', resolve));
+      process.once('SIGTERM', ended.resolve).once('SIGINT', ended.resolve);
+      await ended.promise;
       await stop();
       return null;
     },

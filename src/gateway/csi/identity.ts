@@ -1,11 +1,11 @@
 /** Who this driver is, and what it can do. */
 import { type Methods, PLUGIN_CAPABILITY } from './messages.ts';
-import type { Ask } from './volume-ids.ts';
+import type { NodeWatch } from './node-watch.ts';
 
 /** As `provisioner` of a StorageClass has it. */
 export const DRIVER_NAME = 'csi.archipelago';
 
-export function identityService(ask: Ask, version: string): Methods<'Identity'> {
+export function identityService(watch: NodeWatch, version: string): Methods<'Identity'> {
   return {
     GetPluginInfo: async () => ({ name: DRIVER_NAME, vendorVersion: version }),
     GetPluginCapabilities: async () => ({
@@ -16,11 +16,6 @@ export function identityService(ask: Ask, version: string): Methods<'Identity'> 
       ],
     }),
     /** A restart of the driver would not help a node that does not answer, so that is no failure. */
-    Probe: async () => ({
-      ready: await ask('GET', '/readyz').then(
-        () => ({ value: true }),
-        () => ({ value: false }),
-      ),
-    }),
+    Probe: async () => ({ ready: { value: await watch.isReady() } }),
   };
 }

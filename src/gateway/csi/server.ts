@@ -10,6 +10,7 @@ import { identityService } from './identity.ts';
 import { InOrder } from './in-order.ts';
 import { SERVICES } from './messages.ts';
 import { nodeService } from './node.ts';
+import { NODE_DOWN_LIMIT_MS, NodeWatch } from './node-watch.ts';
 import type { Message } from './protobuf.ts';
 import { failureOf } from './refusal.ts';
 
@@ -24,10 +25,13 @@ export interface DriverOptions {
   readonly client: () => Promise<AdminClient>;
   /** A line for each call that changes something, and for each that fails. */
   readonly note: (line: string) => void;
+  /** In mode `controller`, the driver has closed its socket and all connections because its node is down. */
+  readonly onNodeLost?: (error: ArchipelagoError) => void;
 }
 
 /** Longer than a node takes over anything that is asked here: who asks has given up by then, and comes again. */
 const ASK_TIMEOUT_MS = 150_000;
+const READY_TIMEOUT_MS = 5_000;
 /** Calls that change nothing wait for no other, and make no line. */
 const LOOKS = /Get|List|Validate|Probe/;
 
@@ -44,10 +48,11 @@ export async function startDriver(options: DriverOptions): Promise<() => Promise
   const path = socketPath(options.endpoint);
   const ask: AdminClient['call'] = async (method, path, body) => (await client()).call(method, path, body, { timeoutMs: ASK_TIMEOUT_MS });
   const devices = openHostDevices({ admin: { call: ask }, clock });
+  const watch = new NodeWatch(async () => (await client()).call('GET', '/readyz', undefined, { timeoutMs: READY_TIMEOUT_MS }), clock);
   const grpc = new Server();
   const calls = new InOrder();
   const add = (service: keyof typeof SERVICES, handlers: Handlers) => grpc.addService(definitionOf(service), implement(handlers, calls, options));
-  add('Identity', identityService(ask, version));
+  add('Identity', identityService(watch, version));
   if (mode !== 'node') add('Controller', controllerService(ask, devices));
   if (mode !== 'controller') add('Node', nodeService({ ask, clock, devices }));
   // The library could listen by itself, but neither keep others out from the first moment on nor replace what a killed driver has left.
@@ -61,7 +66,17 @@ export async function startDriver(options: DriverOptions): Promise<() => Promise
       }),
     { group: null, mode: 0o600 },
   );
+  const stopped = new AbortController();
+  const endIfLost = (isLost: boolean) => {
+    if (!isLost) return;
+    server.close();
+    grpc.forceShutdown();
+    const hint = "the controller of another host takes over; start this host's node";
+    options.onNodeLost?.(new ArchipelagoError('unavailable', `the node has not been ready for ${NODE_DOWN_LIMIT_MS / 1000} seconds`, { hint }));
+  };
+  if (mode === 'controller') void watch.waitForLoss(stopped.signal).then(endIfLost);
   return async () => {
+    stopped.abort();
     server.close();
     await new Promise<void>((resolve) => grpc.tryShutdown(() => resolve()));
   };

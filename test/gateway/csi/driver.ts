@@ -2,11 +2,10 @@
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { Client, credentials, type ServiceError } from '@grpc/grpc-js';
+import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll } from 'vitest';
 import type { VolumeInfoView } from '../../../src/gateway/admin.ts';
-import { SERVICES, type VolumeCapability } from '../../../src/gateway/csi/messages.ts';
-import type { Message } from '../../../src/gateway/csi/protobuf.ts';
+import type { VolumeCapability } from '../../../src/gateway/csi/messages.ts';
 import { type DriverOptions, startDriver } from '../../../src/gateway/csi/server.ts';
 import type { Ask } from '../../../src/gateway/csi/volume-ids.ts';
 import { AdminClient, volumePath } from '../../../src/gateway/http/client.ts';
@@ -16,6 +15,7 @@ import { prepareDirectory } from '../../../src/node/cluster/directory.ts';
 import { down } from '../../../src/node/cluster/down.ts';
 import { up } from '../../../src/node/cluster/up.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
+import { callsOf } from './calls.ts';
 
 export const MIB = 2 ** 20;
 
@@ -30,28 +30,8 @@ export const fileSystem = (mode = MODE.writer, fsType = '', mountFlags: string[]
 });
 export const range = (requiredBytes: number, limitBytes = 0) => ({ requiredBytes, limitBytes });
 
-type Service = keyof typeof SERVICES;
-type Calls<S extends Service> = {
-  readonly [M in keyof (typeof SERVICES)[S]]: (typeof SERVICES)[S][M] extends { request: Message<infer Request>; response: Message<infer Response> }
-    ? (request?: Partial<Request>) => Promise<Response>
-    : never;
-};
-
-function callsOf<S extends Service>(client: Client, service: S): Calls<S> {
-  const calls: [string, { request: Message<unknown>; response: Message<unknown> }][] = Object.entries(SERVICES[service]);
-  const entries = calls.map(([method, { request, response }]) => [
-    method,
-    (fields: object = {}) =>
-      new Promise((resolve, reject) => {
-        const done = (error: ServiceError | null, value: unknown) => (error ? reject(error) : resolve(value));
-        client.makeUnaryRequest(`/csi.v1.${service}/${method}`, request.encode, response.decode, fields, done);
-      }),
-  ]);
-  return Object.fromEntries(entries) as Calls<S>;
-}
-
 /** `ask` stands between the driver and the admin API. */
-export async function serveDriver(ask: Ask, mode: DriverOptions['mode'] = 'both') {
+export async function serveDriver(ask: Ask, mode: DriverOptions['mode'] = 'both', options: Partial<DriverOptions> = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'arch-csi-'));
   const socket = join(directory, 'csi.sock');
   const notes: string[] = [];
@@ -63,6 +43,7 @@ export async function serveDriver(ask: Ask, mode: DriverOptions['mode'] = 'both'
     clock: systemClock,
     client,
     note: (line) => notes.push(line),
+    ...options,
   });
   const grpc = new Client(`unix:${socket}`, credentials.createInsecure());
   return {

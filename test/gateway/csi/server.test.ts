@@ -2,6 +2,7 @@
 import { statSync } from 'node:fs';
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type ErrorCode, nextTurn } from '../../../src/base/index.ts';
 import { InOrder } from '../../../src/gateway/csi/in-order.ts';
 import { list } from '../../../src/gateway/csi/lists.ts';
@@ -17,8 +18,8 @@ import { serveDriver } from './driver.ts';
 const noNode = () => Promise.reject(new ArchipelagoError('unavailable', 'no node', { hint: 'start one' }));
 const idOf = (number: number) => `${'a'.repeat(32)}-${number}`;
 
-async function serve(ask: Ask = noNode, mode?: DriverOptions['mode']) {
-  const driver = await serveDriver(ask, mode);
+async function serve(ask: Ask = noNode, mode?: DriverOptions['mode'], options?: Partial<DriverOptions>) {
+  const driver = await serveDriver(ask, mode, options);
   onTestFinished(driver.stop);
   return driver;
 }
@@ -73,6 +74,53 @@ describe('the driver', () => {
       'DeleteVolume unknown: done',
       'GetCapacity : failed with 14: no node (start one)',
     ]);
+  });
+});
+
+describe('a driver whose node is down', () => {
+  async function watched(mode: DriverOptions['mode']) {
+    const clock = new ManualClock();
+    const node = { isReady: false };
+    const losses: string[] = [];
+    const ask: Ask = async <Value>() => (node.isReady ? ({} as Value) : noNode());
+    const { identity } = await serve(ask, mode, { clock, onNodeLost: ({ message }) => losses.push(message) });
+    const pass = async (seconds: number, isReady: boolean) => {
+      node.isReady = isReady;
+      for (let second = 0; second < seconds; second++) {
+        clock.advance(1000);
+        await nextTurn();
+      }
+    };
+    return { identity, node, losses, pass };
+  }
+
+  it('ends as a controller, but not before the node was first ready, nor during a restart', async () => {
+    const { identity, losses, pass } = await watched('controller');
+    await pass(60, false);
+    for (let restart = 0; restart < 3; restart++) {
+      await pass(4, true);
+      await pass(16, false);
+    }
+    expect([losses, await identity.Probe()]).toEqual([[], { ready: { value: false } }]);
+    await pass(6, false);
+    expect(losses).toEqual(['the node has not been ready for 20 seconds']);
+    await expect(identity.Probe()).rejects.toMatchObject({ code: expect.toBeOneOf([status.UNAVAILABLE, status.CANCELLED]) });
+  });
+
+  it("ends as a controller if only a sidecar's Probe has found the node ready", async () => {
+    const { identity, node, losses, pass } = await watched('controller');
+    node.isReady = true;
+    await identity.Probe();
+    await pass(22, false);
+    expect(losses).toHaveLength(1);
+  });
+
+  it.each(['node', 'both'] as const)('keeps serving in mode %s, because unmounting needs no node', async (mode) => {
+    const { identity, node, losses, pass } = await watched(mode);
+    node.isReady = true;
+    await identity.Probe();
+    await pass(60, false);
+    expect([losses, await identity.Probe()]).toEqual([[], { ready: { value: false } }]);
   });
 });
 
