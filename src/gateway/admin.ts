@@ -257,6 +257,8 @@ export interface AdoptionView {
   doubtful?: { id: string; name: string; kind: 'volume' | 'snapshot' | 'table'; reason: string }[];
   /** Changed by a backup that is newer than the recovered state. Absent before version 0.4.0. */
   users?: { account: string; name: string; change: 'added' | 'key' | 'removed' }[];
+  /** Whether that backup brings a newer token signing secret. Absent before version 0.4.0. */
+  secretRotated?: boolean;
   /** Whether collection runs again. */
   collects: boolean;
 }
@@ -456,10 +458,17 @@ export interface NewUser extends Omit<UserView, 'keyChangedAt'> {
 }
 
 /** `key` null: one is made. */
+export interface RotationView {
+  /** False for a cluster that never had a user, which has no secret. */
+  rotated: boolean;
+}
+
 export interface UserService {
   add(request: NewUser): Promise<KeyView>;
   list(): Promise<UserView[]>;
   /** The key before, and all that was signed in with it, is worth nothing from then on. */
   changeKey(account: string, user: string, key: string | null): Promise<KeyView>;
   remove(account: string, user: string): Promise<UserView>;
+  /** Replaces the token signing secret. When it resolves, no node accepts an earlier token. */
+  rotateSecret(): Promise<RotationView>;
 }

@@ -30,6 +30,7 @@ export type {
   OpenInvitation,
   OpenRequest,
   PurgeView,
+  RotationView,
   SnapshotRequest,
   TransferView,
   UriView,

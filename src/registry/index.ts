@@ -15,4 +15,5 @@ export { incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';
 export type { RegistryChange, StoredEntry } from './state.ts';
 export { keptName, keptUnder, TABLE_NAME } from './tables.ts';
+export { ROTATION_LEVEL } from './users.ts';
 export { ACCOUNT_LABEL } from './volumes.ts';

@@ -9,6 +9,7 @@ import { ACCOUNT_LABEL, volumeCommands } from './volumes.ts';
 
 /** The level that brings them. */
 const LEVEL = 3;
+export const ROTATION_LEVEL = 4;
 const KEY_HASH = /^[!-~]{1,255}$/;
 const HEX_256 = /^[0-9a-f]{64}$/;
 
@@ -23,7 +24,7 @@ export const userCommands = {
       checkUserName('account', user.account);
       checkUserName('user', user.name);
       checkKeyHash(user.keyHash);
-      if (!HEX_256.test(tokenSecret)) throw refusal('invalid-argument', 'the secret for tokens is not 64 hexadecimal digits');
+      checkTokenSecret(tokenSecret);
       if (state.user(user) !== undefined) {
         throw refusal(
           'exists',
@@ -50,6 +51,19 @@ export const userCommands = {
 
   removeUser: command(identity, userRecord, (state, user) => state.removeUser(userOf(state, user)), LEVEL),
 
+  /** Invalidates all tokens. A cluster that never had a user has no secret, and gets none. */
+  rotateSecret: command(
+    { tokenSecret: z.string() },
+    z.strictObject({ rotated: z.boolean() }),
+    (state, { tokenSecret }) => {
+      checkTokenSecret(tokenSecret);
+      const rotated = state.tokenSecret !== null;
+      if (rotated) state.putTokenSecret(tokenSecret);
+      return { rotated };
+    },
+    ROTATION_LEVEL,
+  ),
+
   /** As `clone`, but the volume belongs to `account` from the start, never to the account of its snapshot. */
   cloneForAccount: command(
     { ...volumeCommands.clone.fields, account: z.string() },
@@ -67,6 +81,10 @@ function userOf(state: State, { account, name }: Pick<User, 'account' | 'name'>)
   const user = state.user({ account, name });
   if (user !== undefined) return user;
   throw refusal('not-found', `there is no user ${quote(name)} in account ${quote(account)}`, 'list them with `archipelago account ls`');
+}
+
+function checkTokenSecret(secret: string): void {
+  if (!HEX_256.test(secret)) throw refusal('invalid-argument', 'the secret for tokens is not 64 hexadecimal digits');
 }
 
 function checkKeyHash(hash: string): void {

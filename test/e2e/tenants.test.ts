@@ -56,4 +56,18 @@ requireTools(['curl', 'qemu-img', 'qemu-io'])('an account', () => {
     expect(await cluster().json('account', 'ls', '--all')).toMatchObject([{ account: 'other', user: null, volumes: 1 }]);
     await cluster().json('account', 'create', 'demo');
   });
+
+  it('loses its tokens at every node when the secret is rotated, and keeps its key', async () => {
+    const made = await cluster().jsonVia<{ key: string; authUrl: string }>('n1', 'account', 'create', 'rotating');
+    const urlOf = async (node: string) => (await cluster().jsonVia<{ authUrl: string }>(node, 'account', 'create', `at-${node}`)).authUrl;
+    const urls = [made.authUrl, await urlOf('n2'), await urlOf('n3')];
+    for (const url of urls) await eventually('objects are served', () => answers(url));
+    const signInEverywhere = () => urls.map((url) => signIn(url, 'rotating:admin', made.key));
+    const before = signInEverywhere();
+    expect(before.map((client) => client.status('', '-I'))).toEqual(['204', '204', '204']);
+
+    expect(await cluster().jsonVia('n2', 'cluster', 'rotate-secret')).toEqual({ rotated: true });
+    expect(before.map((client) => client.status('', '-I'))).toEqual(['401', '401', '401']);
+    expect(signInEverywhere().map((client) => client.status('', '-I'))).toEqual(['204', '204', '204']);
+  });
 });

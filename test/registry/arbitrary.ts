@@ -138,6 +138,7 @@ export const anyCommand = fc.oneof(
     tokenSecret: text,
   }),
   shape({ type: fc.constant('changeKey'), account: text, name: text, keyHash: text, changedAtMs: counter }),
+  shape({ type: fc.constant('rotateSecret'), tokenSecret: text }),
   shape({ type: fc.constant('removeUser'), account: text, name: text }),
   shape({ type: fc.constant('createTable'), createdAt: text }),
   shape({ type: fc.constant('keepSnapshot'), ...held, snapshotId: volume, createdAt: text }),
@@ -218,6 +219,7 @@ const TYPES: [Command['type'], number][] = [
   ['addUser', 4],
   ['changeKey', 4],
   ['removeUser', 2],
+  ['rotateSecret', 1],
   ['createTable', 2],
   ['openUploads', 8],
   ['closeGenerations', 8],
@@ -363,6 +365,8 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     }
     case 'changeKey':
       return { type, account: node, name, keyHash: `k${intent.size}`, changedAtMs: intent.size };
+    case 'rotateSecret':
+      return { type, tokenSecret: hashOf(name) };
     case 'removeUser':
       return { type, account: node, name };
     case 'createTable':

@@ -50,6 +50,20 @@ it('refuses what is there, what is not, and what is no name', () => {
   story.refuse({ ...adding({ name: 'bob' }), tokenSecret: 'short' }, 'invalid-argument', /secret/);
 });
 
+it('rotates the token signing secret from level 4 on, if there is one', () => {
+  const story = atLevel3();
+  const rotation = { type: 'rotateSecret', tokenSecret: hashOf('rotated') } as const;
+  story.refuse(rotation, 'conflict', /needs feature level 4/);
+  story.do({ type: 'raiseLevel', level: 4 });
+  expect(story.do(rotation)).toEqual({ rotated: false });
+  expect(story.registry.tokenSecret).toBeNull();
+  story.do(adding());
+  story.refuse({ ...rotation, tokenSecret: 'short' }, 'invalid-argument', /secret/);
+  expect(story.do(rotation)).toEqual({ rotated: true });
+  expect(story.registry.tokenSecret).toBe(hashOf('rotated'));
+  expect(story.registry.user('demo', 'anna')).toEqual(anna);
+});
+
 it('needs level 3', () => {
   const story = new Story();
   story.startNode('a');

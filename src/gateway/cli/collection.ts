@@ -62,7 +62,7 @@ function addAdopt(gc: Command, session: CliSession): void {
   });
 }
 
-function adoptionReport({ copy, problems, adopted, changed, gone, doubtful = [], users = [], collects }: AdoptionView): string {
+function adoptionReport({ copy, problems, adopted, changed, gone, doubtful = [], users = [], secretRotated, collects }: AdoptionView): string {
   const taken = (name: string, was: string) => (name === was ? 'taken in' : `taken in; it was '${was}'`);
   const rows = [
     ...adopted.map(({ name, was, kind, size, from }) => [
@@ -80,6 +80,7 @@ function adoptionReport({ copy, problems, adopted, changed, gone, doubtful = [],
     ...gone.map(({ name, kind, reason }) => [name, kind, '-', `given up: ${reason}`]),
     ...doubtful.map(({ name, kind, reason }) => [name, kind, '-', `kept, not served: ${reason}`]),
     ...users.map(({ account, name, change }) => [`${account}:${name}`, 'user', '-', change === 'key' ? 'has its newer key' : change]),
+    ...(secretRotated ? [['token signing secret', 'secret', '-', 'has its newer value']] : []),
   ];
   return [
     ...problems.map((problem) => `Not used: ${visible(problem)}`),

@@ -15,6 +15,7 @@ import { addMemberCommands } from './members.ts';
 import { addObjectCommands } from './objects.ts';
 import { printError, watchOutput } from './output.ts';
 import { addRestoreCommand } from './restore.ts';
+import { addRotateSecretCommand } from './rotate-secret.ts';
 import { addTransferCommands } from './transfer-commands.ts';
 import { addVolumeCommands } from './volume.ts';
 
@@ -71,6 +72,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addMemberCommands(cluster, session, handlers);
   addBackupCommand(cluster, session);
   addRestoreCommand(cluster, session, handlers.restore);
+  addRotateSecretCommand(cluster, session);
   addCollectionCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Accounts for files, and their users'), session);
   addObjectCommands(program, session);

@@ -517,6 +517,14 @@ const otherRoutes: readonly Route[] = [
     response: s.upgradeView,
     handle: ({ service }) => service.finishUpgrade(),
   }),
+  route({
+    method: 'POST',
+    path: '/v1/cluster/rotate-secret',
+    operationId: 'rotateSecret',
+    summary: 'Replace the token signing secret, which invalidates the tokens of all object users',
+    response: s.rotationView,
+    handle: ({ service }) => service.users.rotateSecret(),
+  }),
 ];
 
 export const ROUTES: readonly Route[] = [...volumeRoutes, ...otherRoutes];

@@ -237,7 +237,11 @@ export const adoptionView = z.object({
   gone: z.array(z.object({ id: z.string(), name: z.string(), kind, reason: z.string() })),
   doubtful: z.array(z.object({ id: z.string(), name: z.string(), kind, reason: z.string() })).optional(),
   users: z.array(z.object({ account: z.string(), name: z.string(), change: z.enum(['added', 'key', 'removed']) })).optional(),
+  secretRotated: z.boolean().optional(),
   collects: z.boolean(),
+});
+export const rotationView = z.object({
+  rotated: z.boolean().meta({ description: 'false for a cluster that never had a user, which has no secret' }),
 });
 export const backupView = z.object({
   clusterId: z.string(),

@@ -11,6 +11,7 @@ import {
   logOf,
   propose,
   Registry,
+  ROTATION_LEVEL,
   type VolumeRecord,
 } from '../../registry/index.ts';
 import type { Ask, DataMethods } from '../protocol.ts';
@@ -18,8 +19,8 @@ import type { UserChange } from '../registry-copy/newer-changes.ts';
 import { bare } from '../registry-copy/update-known.ts';
 
 export interface Step {
-  readonly command: Extract<Command, { type: 'adopt' | 'remove' | 'label' }> | UserChange;
-  /** The log that the volume has after the command in the plan; null for a command about a user. */
+  readonly command: Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' }> | UserChange;
+  /** The log that the volume has after the command in the plan; null for a command that is not about a volume. */
   readonly expected: VolumeId | null;
 }
 
@@ -32,7 +33,7 @@ export interface Plan {
   readonly marks: Step[];
   /** Data that is given up although nothing proves that it had been removed. The operator must accept these. */
   readonly losses: string[];
-  readonly outcome: Required<Pick<AdoptionView, 'adopted' | 'changed' | 'gone' | 'doubtful' | 'users'>>;
+  readonly outcome: Required<Pick<AdoptionView, 'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated'>>;
 }
 
 export interface PlannerOptions {
@@ -51,7 +52,7 @@ export class AdoptionDraft {
     additions: [],
     marks: [],
     losses: [],
-    outcome: { adopted: [], changed: [], gone: [], doubtful: [], users: [] },
+    outcome: { adopted: [], changed: [], gone: [], doubtful: [], users: [], secretRotated: false },
   };
   private readonly options: PlannerOptions;
 
@@ -78,6 +79,15 @@ export class AdoptionDraft {
 
   reportUser(user: Plan['outcome']['users'][number]): void {
     this.result.outcome.users.push(user);
+  }
+
+  /** The recovered secret must not stay in use, because it may have been replaced after a leak. */
+  async rotateSecret(tokenSecret: string): Promise<void> {
+    if (this.registry.level < ROTATION_LEVEL) {
+      return this.risk('the token signing secret had been rotated, and stays the old one unless `archipelago cluster upgrade --finish` runs first');
+    }
+    await this.change<'rotateSecret'>({ type: 'rotateSecret', tokenSecret });
+    this.result.outcome.secretRotated = true;
   }
 
   /** Something may be lost, which the operator must accept. */

@@ -22,7 +22,7 @@ import {
 } from '../../registry/index.ts';
 import type { MapReport } from '../data/left-logs.ts';
 import { planAdoption } from '../registry-copy/adoption-plan.ts';
-import { labelChanges, type States, type UserChange, userChanges } from '../registry-copy/newer-changes.ts';
+import { labelChanges, newerSecret, type States, type UserChange, userChanges } from '../registry-copy/newer-changes.ts';
 import { updateKnown } from '../registry-copy/update-known.ts';
 import { AdoptionDraft, type Plan, type PlannerOptions } from './adoption-draft.ts';
 import { USERS_LOST_LABEL } from './lost-users.ts';
@@ -83,6 +83,8 @@ export class AdoptionPlanner {
       const record = await this.draft.change<'label'>(command);
       this.draft.reportChange(record.name, record);
     }
+    const secret = newerSecret(states);
+    if (secret !== null) await this.draft.rotateSecret(secret);
     for (const command of userChanges(states)) {
       const { account, name } = await this.draft.change<UserChange['type']>(command);
       this.draft.reportUser({ account, name, change: USER_CHANGES[command.type] });

@@ -49,7 +49,16 @@ export async function adopt(options: AdoptionOptions, { dryRun, acceptsLoss }: A
   return { ...view, collects: true };
 }
 
-const NOTHING = { copy: null, problems: [], adopted: [], changed: [], gone: [], doubtful: [], users: [] } satisfies Partial<AdoptionView>;
+const NOTHING = {
+  copy: null,
+  problems: [],
+  adopted: [],
+  changed: [],
+  gone: [],
+  doubtful: [],
+  users: [],
+  secretRotated: false,
+} satisfies Partial<AdoptionView>;
 
 function backupsIn(parts: readonly StoredPart[], { registry, clusterId }: AdoptionOptions): Backups & Pick<AdoptionView, 'copy' | 'problems'> {
   const earlierIn = (some: readonly StoredPart[]) => {

@@ -102,7 +102,7 @@ export class ObjectChild {
       return user === null || registry.tokenSecret === null ? null : { user, tokenSecret: registry.tokenSecret };
     },
     hasUsers: async ({ account }) => (await this.current()).registry.users().some((user) => user.account === account),
-    tokenSecret: () => this.options.registry.tokenSecret,
+    tokenSecret: async () => (await this.current()).registry.tokenSecret,
     snapshots: async ({ account }) => {
       const { registry } = await this.current();
       const rows: SnapshotRow[] = [];

@@ -1,9 +1,9 @@
 /** Users of files, as an administrator adds and removes them. */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { KeyView, NewUser, UserView } from '../../gateway/index.ts';
-import { hashGeneratedKey, hashKey, newKey } from '../../gateway/objects/index.ts';
+import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import type { KeyView, NewUser, RotationView, UserView } from '../../gateway/index.ts';
+import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS } from '../../gateway/objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry, type User } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
@@ -39,8 +39,7 @@ export class Users {
     const { given, keyHash } = await this.keyAndHash(key);
     await this.options.removal.prepareForUser(account, reuse);
     const user = { account, name, role, keyHash, changedAtMs: this.now() } as const;
-    const tokenSecret = randomBytes(SECRET_BYTES).toString('hex');
-    return this.withKey(await propose<'addUser'>(this.options.raft, { type: 'addUser', user, tokenSecret }, PROPOSE), given);
+    return this.withKey(await propose<'addUser'>(this.options.raft, { type: 'addUser', user, tokenSecret: newSecret() }, PROPOSE), given);
   }
 
   async list(): Promise<UserView[]> {
@@ -57,6 +56,13 @@ export class Users {
   async remove(account: string, name: string): Promise<UserView> {
     await beforeUserRemoval(this.options.raft, this.options.registry);
     return userView(await propose<'removeUser'>(this.options.raft, { type: 'removeUser', account, name }, PROPOSE));
+  }
+
+  async rotateSecret(): Promise<RotationView> {
+    const view = await propose<'rotateSecret'>(this.options.raft, { type: 'rotateSecret', tokenSecret: newSecret() }, PROPOSE);
+    // The object gateways cache verified tokens.
+    if (view.rotated) await pause(this.options.clock, REVOCATION_MS);
+    return view;
   }
 
   private async keyAndHash(key: string | null): Promise<{ given: string; keyHash: string }> {
@@ -80,6 +86,8 @@ export class Users {
     return { ...userView(user), key, authUrl: authUrl(this.options.config.objects) };
   }
 }
+
+const newSecret = () => randomBytes(SECRET_BYTES).toString('hex');
 
 function userView({ account, name, role, changedAtMs }: User): UserView {
   return { account, user: name, operator: role === 'operator', member: role === 'member', keyChangedAt: new Date(changedAtMs).toISOString() };

@@ -1,4 +1,4 @@
-/** The changes of users and labels that a backup has beyond the state that was recovered. What was changed again since the recovery stays. */
+/** The changes of users, labels and the token secret that a backup has beyond the state that was recovered. What was changed again since the recovery stays. */
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../../base/index.ts';
 import type { Command, Registry } from '../../registry/index.ts';
@@ -27,6 +27,12 @@ export function userChanges({ base, newer, current }: States): UserChange[] {
     assert(tokenSecret !== null, 'a registry with users has a token secret');
     return [...(now ? [removal] : []), { type: 'addUser', user: wanted, tokenSecret }];
   });
+}
+
+/** The token signing secret that was rotated in after the base; null if there is none, or if the secret was rotated again since the recovery. */
+export function newerSecret({ base, newer, current }: States): string | null {
+  const wasRotated = base.tokenSecret !== null && newer.tokenSecret !== base.tokenSecret;
+  return wasRotated && current.tokenSecret === base.tokenSecret ? newer.tokenSecret : null;
 }
 
 /** A key such as `constructor` must not find what objects inherit. */

@@ -185,7 +185,7 @@ describe('completion', () => {
     [['cluster', 'transfer-leader', 'n2'], ['n2']],
     [
       ['cluster', ''],
-      ['status', 'invite', 'invitations', 'revoke', 'join', 'remove', 'upgrade', 'transfer-leader', 'backup', 'restore'],
+      ['status', 'invite', 'invitations', 'revoke', 'join', 'remove', 'upgrade', 'transfer-leader', 'backup', 'restore', 'rotate-secret'],
     ],
     [
       ['up', '--store', ''],

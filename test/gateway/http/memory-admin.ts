@@ -241,6 +241,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
       list: async () => [anna],
       changeKey: async (account, user, key) => ({ ...anna, account, user, key: key ?? 'made', authUrl: 'http://127.0.0.1:8080/auth/v1.0' }),
       remove: async (account, user) => ({ ...anna, account, user }),
+      rotateSecret: async () => ({ rotated: true }),
     },
     listAccounts: async () => [{ account: anna.account, users: 1, volumes: 0, containers: 1, objects: 2, bytes: 3072, unpackedBytes: 0 }],
     objects: { check: async () => NO_INDEX_REPORT, repair: async () => NO_INDEX_REPORT, progress: async () => null },

@@ -1,5 +1,5 @@
 /** `gc adopt` over a real registry, real maps and a store in memory: what a copy cannot tell, or tells wrongly. */
-import { expect, it, vi } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { NodeStore } from '../../../src/blocker/index.ts';
 import { OpenTable, PageCache, type TableEntry } from '../../../src/mapper/index.ts';
@@ -52,6 +52,11 @@ class Lost {
     this.here.startNode('z', { version: '0.3.0' });
     this.here.do({ type: 'raiseLevel', level: 3 });
     this.here.do({ type: 'recover', incarnation: 1 });
+  }
+
+  finishUpgrade(): void {
+    for (const { name } of this.here.registry.nodes()) this.here.startNode(name, { version: '0.4.0' });
+    this.here.do({ type: 'raiseLevel', level: 4 });
   }
 
   /** The registry of this moment is the one that the cluster is later recovered from. */
@@ -462,6 +467,39 @@ it('applies the users and labels of a newer backup, except those that were chang
   const now = after.registry.users().map(({ name, role, keyHash }) => `${name} ${role} ${keyHash}`);
   expect(now).toEqual(['changed owner new', 'demoted member old', 'made owner old', 'twice owner newest']);
   expect(after.volume(id).labels).toEqual({ constructor: 'new', twice: 'newest' });
+});
+
+describe('a token signing secret that was rotated after the recovered state', () => {
+  const [LEAKED, ROTATED, NEWEST] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [string, string, string];
+
+  /** The recovered cluster is at level 3. */
+  async function lostAfterRotation(): Promise<Lost> {
+    const lost = new Lost();
+    const before = lost.story.registry;
+    before.do({ type: 'addUser', user: { account: 'demo', name: 'anna', role: 'owner', keyHash: 'k', changedAtMs: 0 }, tokenSecret: LEAKED });
+    await lost.backUpAsBase();
+    before.do({ type: 'raiseLevel', level: 4 });
+    before.do({ type: 'rotateSecret', tokenSecret: ROTATED });
+    await lost.copy();
+    lost.goOn();
+    return lost;
+  }
+
+  it('replaces the recovered one, or needs the consent of the operator below level 4', async () => {
+    const lost = await lostAfterRotation();
+    await expect(lost.adopt()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('cluster upgrade --finish') });
+    lost.finishUpgrade();
+    expect(await lost.adoptAsPlanned()).toMatchObject({ secretRotated: true });
+    expect(lost.here.registry.tokenSecret).toBe(ROTATED);
+  });
+
+  it('does not replace one that was rotated since the recovery', async () => {
+    const lost = await lostAfterRotation();
+    lost.finishUpgrade();
+    lost.here.do({ type: 'rotateSecret', tokenSecret: NEWEST });
+    expect(await lost.adoptAsPlanned()).toMatchObject({ secretRotated: false });
+    expect(lost.here.registry.tokenSecret).toBe(NEWEST);
+  });
 });
 
 it.each(['journal', 'checkpoint'])('finds the snapshot of an object that was copied after the last backup, in the %s', async (place) => {
