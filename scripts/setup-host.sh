@@ -16,7 +16,7 @@ packages=(
   curl openssl                    # what docs/operating.md types
   ceph-mon ceph-osd ceph-mgr ceph-common # a Ceph cluster for development (`npm run ceph`)
   librados-dev g++                # what the store `rados` is built with
-  systemd udev                    # hosts that tests boot in namespaces of their own
+  systemd udev systemd-container mmdebstrap apt-utils # hosts that tests boot in containers
   glusterfs-server                # a directory that several hosts share
   docker.io docker-compose        # the image, and docker-compose.yml
   python3-bitarray python3-openssl python3-psutil python3-pycurl python3-pyinotify python3-simplejson # what Ganeti's classes import
@@ -40,6 +40,9 @@ command -v promtool >/dev/null || unpack prometheus ./usr/bin/promtool /usr/loca
 if ! compgen -G '/usr/share/ganeti/3.*' >/dev/null && ! compgen -G '/usr/local/share/ganeti/3.*' >/dev/null; then
   unpack "$(apt-cache search --names-only '^ganeti-3\.[0-9]+$' | cut -d ' ' -f 1 | sort -V | tail -n 1)" ./usr/share/ganeti /usr/local/share
 fi
+
+# The packages of those hosts. The first test that boots one builds their root file system, without network.
+"${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download
 
 # What the Linux guests of tests boot from (chaos/process/qemu/linux.ts). The directory gets its name only when it is complete.
 guest=/usr/local/share/archipelago-guest

@@ -1,11 +1,14 @@
 /** Does what docs/operating.md says, in its own words: each block of commands runs on the host that its first line names. One cluster lives through all of it. */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ClusterStatus } from '../../chaos/process/cluster.ts';
+import { Ending } from '../../chaos/process/ending.ts';
 import { filesBelow } from '../../chaos/process/store-files.ts';
 import { requireTools } from '../support/tools.ts';
-import { shareHosts } from './support/hosts.ts';
+import type { Host } from './support/host.ts';
+import { HOST_TOOLS, Hosts } from './support/hosts.ts';
+import { run } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
 const SECTIONS = new Map(
@@ -22,9 +25,6 @@ interface Block {
 }
 
 const HOSTS = 5;
-/** Asks the node of each service that was started. Whoever follows the guide looks whether a step has worked before the next one. */
-const READY =
-  'for name in $(ls | sed -n "s/^archipelago@\\(.*\\).pid$/\\1/p"); do curl --silent --fail --unix-socket archipelago-data/$name/admin.sock http://node/readyz; done';
 
 /** The commands of a section, in order. */
 function blocksOf(text: string): Block[] {
@@ -35,18 +35,29 @@ function blocksOf(text: string): Block[] {
   });
 }
 
-requireTools(['root', 'ip', 'nsenter', 'curl', 'openssl', 'promtool', 'qemu-io'])('the guide', () => {
-  const hosts = shareHosts(HOSTS);
+requireTools([...HOST_TOOLS, 'promtool'])('the guide', () => {
+  const ending = new Ending();
+  const hosts: Host[] = [];
   const done = new Set<string>();
+  let store = '';
 
-  const on = async (host: number, script: string): Promise<string> => {
-    const { status, stdout, stderr } = await hosts.run(host, script);
-    if (status !== 0) throw new Error(`on 10.0.0.${host}, with status ${status}:\n${script}\n${stdout}${stderr}`);
-    return stdout;
-  };
+  beforeAll(async () => {
+    const network = await Hosts.create(ending.add);
+    store = network.directory('store');
+    const promtool = (await run('which', ['promtool'])).trim();
+    const nspawn = [
+      `--bind=${store}:/mnt/archipelago`,
+      `--bind=${network.directory('backup')}:/mnt/backup`,
+      `--bind-ro=${promtool}:/usr/local/bin/promtool`,
+    ];
+    while (hosts.length < HOSTS) hosts.push(await network.add({ npm: true, directory: '/srv', nspawn }));
+  }, 600_000);
+  afterAll(() => ending.run());
+
+  const on = (host: number, script: string) => hosts[host - 1]!.run(script);
   const untilUp = (host: number, ...names: readonly string[]) =>
     eventually(`${names.join(', ')} are the cluster, and up`, async () => {
-      const { stdout } = await hosts.run(host, `curl --silent --unix-socket archipelago-data/*/admin.sock http://node/v1/cluster`);
+      const { stdout } = await hosts[host - 1]!.try(`curl --silent --unix-socket archipelago-data/*/admin.sock http://node/v1/cluster`);
       const nodes = stdout === '' ? [] : (JSON.parse(stdout) as ClusterStatus).nodes;
       return nodes.length === names.length && names.every((name) => nodes.some((node) => node.name === name && node.lease && node.role === 'voter'));
     });
@@ -56,14 +67,10 @@ requireTools(['root', 'ip', 'nsenter', 'curl', 'openssl', 'promtool', 'qemu-io']
     done.add(title);
     for (const { hosts: where, script } of blocksOf(SECTIONS.get(title)!)) {
       const lines = script.split('\n').map((line) => (fails.includes(line) ? `if ${line}; then exit 99; fi` : line));
-      for (const host of where) {
-        await on(host, lines.join('\n'));
-        await eventually(`what runs on 10.0.0.${host} is ready`, async () => (await hosts.run(host, READY)).status === 0);
-      }
+      for (const host of where) await on(host, lines.join('\n'));
     }
   }
-  /** A host without power. */
-  const cut = (host: number) => on(host, 'kill -KILL $(cat *.pid); while kill -0 $(cat *.pid) 2>/dev/null; do sleep 0.1; done; rm *.pid');
+  const cut = (host: number) => hosts[host - 1]!.cutPower();
 
   it('makes a cluster of three hosts', async () => {
     await follow('Three hosts');
@@ -87,7 +94,7 @@ requireTools(['root', 'ip', 'nsenter', 'curl', 'openssl', 'promtool', 'qemu-io']
       'curl --silent --fail --header "authorization: Bearer $(ssh 10.0.0.1 "cat /srv/archipelago-data/token")" http://10.0.0.1:7003/metrics';
     expect(await on(2, scrape)).toContain('archipelago_cluster_voters_up 3');
     const [, config = ''] = /^```yaml\n([\s\S]*?)^```$/m.exec(SECTIONS.get('Watching')!)!;
-    const here = config.replace(/\/\S+\/docs\/alerts.yml/, `${process.cwd()}/docs/alerts.yml`).replace('/etc/prometheus/archipelago-token', 'token');
+    const here = config.replace('/etc/prometheus/archipelago-token', 'token');
     await on(1, `cat > prometheus.yml <<'YAML'\n${here}YAML\ntouch token && promtool check config prometheus.yml`);
   });
 
@@ -102,7 +109,7 @@ requireTools(['root', 'ip', 'nsenter', 'curl', 'openssl', 'promtool', 'qemu-io']
     await on(1, 'archipelago volume create disk --size 64M');
     await io('disk', 'write -P 1 0 4M');
     await on(1, 'archipelago volume snapshot disk monday');
-    const blocks = join(hosts.folder, 'store/blocks');
+    const blocks = join(store, 'blocks');
     const files = () => filesBelow(blocks);
     const before = new Set(files());
     await io('disk', 'write -P 2 8M 4M');

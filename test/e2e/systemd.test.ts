@@ -2,18 +2,24 @@
 import { expect, it } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { waitFor } from '../support/wait.ts';
-import { SystemdHost } from './support/systemd-host.ts';
+import type { Host } from './support/host.ts';
+import { HOST_TOOLS, Hosts } from './support/hosts.ts';
 
-async function hostWithCluster(nodes: number): Promise<SystemdHost> {
-  const host = await SystemdHost.create();
-  await host.run(`archipelago up --nodes ${nodes} --detach; archipelago down`);
+const INSTALLED = '/usr/local/lib/node_modules/archipelago';
+
+/** A root installation by npm. */
+async function hostWithCluster(nodes: number): Promise<Host> {
+  const host = await (await Hosts.create()).add({ npm: true, directory: '/srv' });
+  await host.run(`
+    cp ${INSTALLED}/systemd/*.service /etc/systemd/system; systemctl daemon-reload
+    archipelago up --nodes ${nodes} --detach; archipelago down`);
   return host;
 }
 
 /** Runs until the shutdown has begun and systemd has stopped everything else that it can. A node that does not wait for it has stopped by then. */
 const UNTIL_LAST = `until journalctl --unit=archipelago-host --output=cat | grep -q "Waiting for.*$1" || ! systemctl is-active --quiet archipelago@n1; do sleep 0.2; done`;
 
-requireTools(['root', 'systemctl', 'udevadm', 'perl', 'losetup', 'mkfs.ext4', 'mkfs.xfs'])('a host with systemd', () => {
+requireTools(HOST_TOOLS)('a host with systemd', () => {
   it('keeps a mount through restarts of the node, and loses no closed file in a shutdown', async () => {
     const host = await hostWithCluster(1);
     // No retry: the node serves when its start returns.
@@ -62,7 +68,7 @@ END
     expect(JSON.parse(await host.run('archipelago volume mapped --json'))).toMatchObject([{ name: 'pod' }]);
 
     const probe = () => host.run('udevadm test --action=change "/sys/block/$(basename "$(findmnt --noheadings --output SOURCE /srv/pod)")"');
-    await host.run('cp /opt/archipelago/udev/*.rules /etc/udev/rules.d');
+    await host.run(`cp ${INSTALLED}/udev/*.rules /etc/udev/rules.d`);
     expect(await probe(), 'udev does not probe a volume').not.toContain('ID_FS_TYPE');
     await host.run('rm /etc/udev/rules.d/*');
     expect(await probe(), 'without the rule').toContain('ID_FS_TYPE=xfs');
@@ -71,8 +77,7 @@ END
   it('allows login and answers on the admin socket while its node waits for a quorum', async () => {
     const host = await hostWithCluster(3);
     await host.run('systemctl enable archipelago@n1 archipelago-map@first');
-    await host.shutDown();
-    await host.boot();
+    await host.reboot();
     await waitFor(async () => expect(await host.run('systemctl show --value --property=StatusText archipelago@n1')).toMatch(/^Waiting for a quorum/));
     await host.run('archipelago cluster status --node n1');
     const states = () => Promise.all(['systemd-user-sessions', 'archipelago-front@n1', 'archipelago@n1'].map((unit) => host.state(unit)));

@@ -14,6 +14,7 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   // Its classes for disks, wherever they were unpacked.
   ganeti: ['sh', '-c', 'ls /usr/share/ganeti/3.* || ls /usr/local/share/ganeti/3.*'],
   'guest-packages': ['test', '-d', GUEST_PACKAGES],
+  'host-packages': ['test', '-d', '/var/cache/archipelago-hosts/packages'],
   // Without its daemon it can do nothing.
   docker: ['docker', 'version'],
   // Namespaces are for root.

@@ -1,71 +1,74 @@
 /**
- * Hosts that exist for one suite: processes, network and mounts of their own on this machine, with the addresses 10.0.0.1 and so on, `archipelago` on the PATH,
- * and directories that all of them mount. Needs root.
+ * Clean Debian hosts under real systemd, in containers of systemd-nspawn. The hosts of a test are 10.0.0.1, 10.0.0.2 and so on, on a bridge with no route out.
+ * Root can `ssh` between them, and apt installs from a local directory. hosts/debian lists their packages.
  */
 import { spawn } from 'node:child_process';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { afterAll, beforeAll } from 'vitest';
+import { join } from 'node:path';
+import { type AtEnd, Ending } from '../../../chaos/process/ending.ts';
 import { LEAVE_DEVICES } from '../../../chaos/process/hosts.ts';
-import { type Ended, LAUNCHER, runToEnd } from './processes.ts';
+import { childOf, Host, type HostOptions, type Network, SCRIPTS } from './host.ts';
+import { atTestEnd, run } from './processes.ts';
 import { eventually } from './wait.ts';
 
-const PROGRAMS = join(import.meta.dirname, 'hosts');
+/** For `requireTools`. */
+export const HOST_TOOLS = ['root', 'systemd-nspawn', 'mmdebstrap', 'apt-ftparchive', 'host-packages', 'ip'];
+
+const BRIDGE_ADDRESS = '10.0.0.254';
+const CEPH = join(import.meta.dirname, '../../../chaos/ceph/cluster.ts');
 
 export class Hosts {
-  readonly folder = mkdtempSync(join(tmpdir(), 'hosts-'));
-  private readonly count: number;
-  /** Of the first process, as this machine counts. */
-  private first = 0;
-  private end: () => Promise<unknown> = async () => undefined;
+  private readonly network: Network;
+  private readonly ending: Ending;
+  private count = 0;
 
-  constructor(count: number) {
-    this.count = count;
+  private constructor(network: Network, ending: Ending) {
+    this.network = network;
+    this.ending = ending;
   }
 
-  async begin(): Promise<void> {
-    const programs = join(this.folder, 'bin');
-    for (const folder of ['bin', 'store', 'backup']) mkdirSync(join(this.folder, folder));
-    writeFileSync(join(programs, 'archipelago'), `#!/bin/sh\nexec '${process.execPath}' '${LAUNCHER}' "$@"\n`);
-    // As after `npm install --global`.
-    mkdirSync(join(this.folder, 'modules'));
-    symlinkSync(dirname(dirname(LAUNCHER)), join(this.folder, 'modules/archipelago'));
-    writeFileSync(join(programs, 'npm'), `#!/bin/sh\n[ "$*" = 'root --global' ] && echo '${this.folder}/modules'\n`);
-    for (const program of ['archipelago', 'npm']) chmodSync(join(programs, program), 0o755);
-    const flags = ['--net', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child'];
-    const begin = ['sh', '-c', `${LEAVE_DEVICES}; exec "$@"`, 'sh', join(PROGRAMS, 'begin')];
-    const namespaces = spawn('unshare', [...flags, ...begin, this.folder, String(this.count)], {
-      stdio: ['ignore', 'ignore', 'inherit'],
+  /** A network without hosts. The first call on a machine builds the root file system, which takes a minute or two. */
+  static async create(atEnd: AtEnd = atTestEnd): Promise<Hosts> {
+    const root = (await run(join(SCRIPTS, 'debian'), ['root'])).trim();
+    const folder = mkdtempSync(join(tmpdir(), 'hosts-'));
+    const ending = new Ending();
+    atEnd(() => ending.run());
+    const holder = spawn(join(SCRIPTS, 'network'), [folder], { stdio: ['pipe', 'ignore', 'inherit'], env: { ...process.env, LEAVE_DEVICES } });
+    const closed = once(holder, 'close');
+    ending.add(() => {
+      holder.stdin.end();
+      return closed;
     });
-    const ended = new Promise((resolve) => namespaces.once('close', resolve));
-    this.end = () => {
-      namespaces.kill('SIGKILL');
-      return ended;
-    };
-    const hosts = Array.from({ length: this.count }, (_, place) => join(this.folder, String(place + 1), 'pid'));
-    await eventually('all hosts are there', () => hosts.every((pid) => existsSync(pid)));
-    this.first = Number(readFileSync(`/proc/${namespaces.pid}/task/${namespaces.pid}/children`, 'utf8').trim());
+    await eventually('the network exists', () => {
+      if (holder.exitCode !== null) throw new Error(`hosts/network ended with ${holder.exitCode}`);
+      return existsSync(join(folder, 'ready'));
+    });
+    const enter = [`--target=${childOf(childOf(holder.pid!))}`, '--net', '--mount', '--pid'];
+    return new Hosts({ folder, root, enter }, ending);
   }
 
-  /** Runs a script on a host, as root in /srv. It ends at the first command that fails. */
-  run(host: number, script: string): Promise<Ended> {
-    const environment = { HOSTS: this.folder, PATH: `${join(this.folder, 'bin')}:${PROGRAMS}:${process.env['PATH']}` };
-    const enter = ['--target', String(this.first), '--mount', '--pid', '--net', 'nsenter'];
-    const pid = readFileSync(join(this.folder, String(host), 'pid'), 'utf8').trim();
-    return runToEnd('nsenter', [...enter, '--target', pid, '--mount', 'bash', '-euo', 'pipefail', '-c', `cd /srv\n${script}`], { environment });
+  /** Boots the next host. */
+  async add(options: HostOptions = {}): Promise<Host> {
+    const host = new Host(this.network, ++this.count, options);
+    this.ending.add(() => host.cutPower());
+    await host.boot();
+    return host;
   }
 
-  async stop(): Promise<void> {
-    await this.end();
-    rmSync(this.folder, { recursive: true, force: true });
+  /** A directory of this machine that is removed with the hosts, for `binds`. */
+  directory(name: string): string {
+    const path = join(this.network.folder, 'directories', name);
+    mkdirSync(path, { recursive: true });
+    return path;
   }
-}
 
-/** For the tests of a suite together: to be called in its body. */
-export function shareHosts(count: number): Hosts {
-  const hosts = new Hosts(count);
-  beforeAll(() => hosts.begin());
-  afterAll(() => hosts.stop());
-  return hosts;
+  /** Starts a Ceph cluster of chaos/ceph on the bridge. Resolves to its directory, which has `ceph.conf` and `keyring`. */
+  async startCeph(): Promise<string> {
+    const options = { directory: this.directory('ceph'), osds: 1, address: BRIDGE_ADDRESS };
+    const program = `await (await import(${JSON.stringify(CEPH)})).startCeph(${JSON.stringify(options)})`;
+    await run('nsenter', [...this.network.enter, process.execPath, '--input-type=module', '--eval', program]);
+    return options.directory;
+  }
 }
