@@ -17,6 +17,7 @@ packages=(
   ceph-mon ceph-osd ceph-mgr ceph-common # a Ceph cluster for development (`npm run ceph`)
   librados-dev g++                # what the store `rados` is built with
   systemd udev systemd-container mmdebstrap apt-utils # hosts that tests boot in containers
+  dpkg-dev binutils lintian man-db # the Debian package and its checks
   glusterfs-server                # a directory that several hosts share
   docker.io docker-compose        # the image, and docker-compose.yml
   python3-bitarray python3-openssl python3-psutil python3-pycurl python3-pyinotify python3-simplejson # what Ganeti's classes import
