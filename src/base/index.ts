@@ -6,6 +6,7 @@ export { forEachBounded, OneAtATime, SharedRounds, takeAll } from './concurrency
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
 export { assertCounter, type BlockIndex, type Epoch, type Generation, type LivenessEpoch, type PageRef, type VolumeId } from './ids.ts';
 export { type Installation, installation } from './installation.ts';
+export { isJournal, JOURNAL_PREFIXES } from './journal.ts';
 export { type Log, silentLog } from './log.ts';
 export { isLoopback } from './loopback.ts';
 export { type Counter, type Gauge, type Metrics, noMetrics } from './metrics.ts';
@@ -26,8 +27,10 @@ export {
   volumeIdIn,
   volumeNameProblem,
 } from './names.ts';
+export { permissionHint } from './permissions.ts';
 export { Prng } from './prng.ts';
 export { readAhead } from './read-ahead.ts';
+export { abbreviate, escapeJsonControls } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingFigures, Timings } from './timings.ts';
 export { nextTurn, Turns } from './turns.ts';
 export { pause, withTimeout } from './waiting.ts';

@@ -1,0 +1,17 @@
+/** Limits on untrusted text in errors, logs and JSON output. */
+
+/** The characters that `JSON.stringify` leaves unescaped although a terminal interprets or hides them: DEL, C1, format characters and line separators. */
+const UNESCAPED_CONTROLS = /[\x7f-\x9f\p{Cf}\u2028\u2029]/gu;
+
+/** Returns equivalent JSON that is safe to print on a terminal. */
+export function escapeJsonControls(json: string): string {
+  const escapeUnit = (unit: string) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return json.replace(UNESCAPED_CONTROLS, (character) => character.split('').map(escapeUnit).join(''));
+}
+
+/** Removes the middle of a longer text: an error message usually begins with its subject and ends with its cause. */
+export function abbreviate(text: string, maxLength: number): string {
+  if (text.length <= maxLength) return text;
+  const half = Math.floor((maxLength - 1) / 2);
+  return `${text.slice(0, half)}…${text.slice(-half)}`.toWellFormed();
+}
