@@ -7,8 +7,23 @@ export function element(kind: string, values: Fields): string {
   return `<${kind}>${inner.join('')}</${kind}>`;
 }
 
-const ENTITIES: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '>': '&gt;', '"': '&quot;', "'": '&apos;' };
+const ENTITIES: Readonly<Record<string, string>> = {
+  '&': '&amp;',
+  '<': '&lt;',
+  '>': '&gt;',
+  '"': '&quot;',
+  "'": '&apos;',
+  // Parsers normalize these characters unless they are references.
+  '\t': '&#9;',
+  '\n': '&#10;',
+  '\r': '&#13;',
+};
 
+/** Everything outside XML 1.0's `Char`. Not even a character reference can represent it. */
+export const NOT_IN_XML = /[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;
+const SPECIAL = new RegExp(`[&<>"'\\t\\n\\r]|${NOT_IN_XML.source}`, 'gu');
+
+/** Replaces forbidden characters with U+FFFD, so that one name does not make a whole listing unreadable. */
 export function escaped(text: string): string {
-  return text.replace(/[&<>"']/g, (character) => ENTITIES[character] ?? '');
+  return text.replace(SPECIAL, (character) => ENTITIES[character] ?? '\ufffd');
 }
