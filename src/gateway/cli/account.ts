@@ -8,6 +8,7 @@ import { addLeaf, type Call, type CliSession } from './leaf.ts';
 import { type Result, sheet, table } from './output.ts';
 import { progressOf } from './progress.ts';
 import { formatSize } from './sizes.ts';
+import { quoted } from './text.ts';
 
 const FIRST_USER = 'admin';
 const NAMING = 'A user is ACCOUNT:USER, or either of both where that leaves no doubt.';
@@ -145,11 +146,13 @@ function keyFrom(file: string | undefined): string | null {
 }
 
 function keySheet({ account, user, key, authUrl }: KeyView): string {
-  return sheet([
+  const credentials = sheet([
     ['user', `${account}:${user}`],
     ['key', key],
     ['sign in at', authUrl ?? 'no address: this node has no objects.listen in node.toml'],
   ]);
+  if (authUrl === null) return credentials;
+  return `${credentials}\n\nexport ST_AUTH=${quoted(authUrl)} ST_USER=${quoted(`${account}:${user}`)} ST_KEY=${quoted(key)}`;
 }
 
 /** A user with the usage of the whole account, or an account that has no user. */

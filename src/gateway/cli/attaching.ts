@@ -1,6 +1,7 @@
 /** How each program is told to attach to a volume, and to come back when the node restarts. */
-import { crc32 } from '../../base/index.ts';
+import { ArchipelagoError, crc32, escapeJsonControls } from '../../base/index.ts';
 import { parseNbdUri } from '../nbd/uri.ts';
+import { NOT_IN_XML } from '../objects/xml.ts';
 
 export const ATTACH_FORMATS = ['uri', 'qemu', 'libvirt', 'ganeti'] as const;
 export type AttachFormat = (typeof ATTACH_FORMATS)[number];
@@ -28,12 +29,18 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
   // QEMU wants a name of at most 31 plain characters for each, and no name twice.
   if (format === 'qemu') {
     const name = `volume-${crc32(Buffer.from(target.exportName)).toString(16).padStart(8, '0')}`;
-    return JSON.stringify({ 'node-name': name, ...node });
+    return escapeJsonControls(JSON.stringify({ 'node-name': name, ...node }));
   }
   // Ganeti makes it the value of `file=`, where a comma is written twice.
-  return `json:${JSON.stringify({ driver: 'raw', file: node })}`.replaceAll(',', ',,');
+  return `json:${escapeJsonControls(JSON.stringify({ driver: 'raw', file: node }))}`.replaceAll(',', ',,');
 }
 
 function xml(text: string): string {
-  return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
+  const forbidden = NOT_IN_XML.exec(text)?.[0];
+  if (forbidden !== undefined) {
+    const code = `U+${forbidden.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
+    const hint = 'for a volume, give its id instead of its name, as id:42; `archipelago volume info` shows the id';
+    throw new ArchipelagoError('invalid-argument', `'${text}' contains ${code}, which libvirt's XML cannot represent`, { hint });
+  }
+  return text.replace(/[&<>"'\p{Cc}]/gu, (character) => `&#${character.charCodeAt(0)};`);
 }

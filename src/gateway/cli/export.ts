@@ -65,7 +65,7 @@ async function copyOut(
   signal: AbortSignal,
 ): Promise<void> {
   signal.throwIfAborted();
-  const dataBytes = allocatedBytes ?? from.size;
+  const dataBytes = Math.min(allocatedBytes ?? from.size, from.size);
   const { uri } = await client.call<{ uri: string }>('GET', volumePath(from.name, 'uri'));
   const progress = progressOf(`Exporting ${name}`, clock, form);
   const onProgress = ({ doneBytes, totalBytes }: CopyProgress) => progress.update(doneBytes, totalBytes);

@@ -9,7 +9,7 @@ import type { HostDeviceDriver } from '../host-device/record.ts';
 import type { Ask } from '../host-device/temporary-volumes.ts';
 import { volumePath } from '../http/client.ts';
 import { addLeaf, type Call, type CliSession } from './leaf.ts';
-import { type Result, table } from './output.ts';
+import { printDiagnostic, type Result, table } from './output.ts';
 import { visible } from './text.ts';
 import { checkedName } from './volume-names.ts';
 
@@ -99,7 +99,7 @@ async function unmap(call: Call<object>): Promise<Result> {
     await releaseMapped(devices, target.id, call.clock, found === undefined ? briefly(call) : null).catch((error: unknown) => {
       const { message } = ArchipelagoError.from(error, 'releasing the volume');
       const remedy = `run \`archipelago volume unmap id:${target.id}\` again when the node is up`;
-      process.stderr.write(`warning: other hosts may still be unable to mount '${visible(name)}': ${message}; ${remedy}\n`);
+      printDiagnostic(`warning: other hosts may still be unable to mount '${visible(name)}': ${message}; ${remedy}`, 'warn');
     });
   }
   return {

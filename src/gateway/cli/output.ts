@@ -1,6 +1,6 @@
 /** What commands print: one JSON value, or tables for eyes; errors in their two forms. */
-import { ArchipelagoError } from '../../base/index.ts';
-import { visible, visibleLines } from './text.ts';
+import { ArchipelagoError, escapeJsonControls, isJournal, JOURNAL_PREFIXES } from '../../base/index.ts';
+import { visible, visibleLines, width, withoutControls } from './text.ts';
 
 /** What a command has to say, for programs and for people. */
 export interface Result {
@@ -11,7 +11,7 @@ export interface Result {
 }
 
 export function printResult({ json, text }: Result, asJson: boolean): void {
-  const line = asJson ? JSON.stringify(json) : text;
+  const line = asJson ? escapeJsonControls(JSON.stringify(json)) : withoutControls(text);
   if (line !== '') process.stdout.write(`${line}\n`);
 }
 
@@ -35,13 +35,19 @@ export function watchOutput(): () => Promise<void> {
 
 export function printError(error: ArchipelagoError, asJson: boolean): void {
   if (asJson) {
-    process.stderr.write(`${JSON.stringify({ error: error.toBody() })}\n`);
+    printDiagnostic(escapeJsonControls(JSON.stringify({ error: error.toBody() })), 'error');
     return;
   }
-  process.stderr.write(`error: ${visibleLines(error.message)}\n`);
-  if (error.hint !== null) process.stderr.write(`hint: ${visibleLines(error.hint)}\n`);
+  printDiagnostic(`error: ${visibleLines(error.message)}`, 'error');
+  if (error.hint !== null) printDiagnostic(`hint: ${visibleLines(error.hint)}`, 'error');
   // A bug of ours is worth its stack; whoever reports it has it at hand.
-  if (error.code === 'internal' && error.cause instanceof Error) process.stderr.write(`${error.cause.stack}\n`);
+  if (error.code === 'internal' && error.cause instanceof Error) printDiagnostic(String(error.cause.stack), 'error');
+}
+
+/** Prints lines on standard error, with their priority if that is the systemd journal. */
+export function printDiagnostic(text: string, level: keyof typeof JOURNAL_PREFIXES): void {
+  const prefix = isJournal(2) ? JOURNAL_PREFIXES[level] : '';
+  process.stderr.write(`${prefix}${withoutControls(text).replaceAll('\n', `\n${prefix}`)}\n`);
 }
 
 /** Columns padded to their widest cell. Numbers of any kind are to be given with `right`. */
@@ -63,9 +69,4 @@ export function table(header: readonly string[], cells: readonly (readonly strin
 export function sheet(entries: readonly (readonly [string, string])[]): string {
   const widest = Math.max(...entries.map(([key]) => key.length));
   return entries.map(([key, value]) => `${`${key}:`.padEnd(widest + 2)}${visible(value)}`.trimEnd()).join('\n');
-}
-
-/** Code points, near enough for the alignment of names. */
-function width(text: string): number {
-  return [...text].length;
 }

@@ -4,6 +4,7 @@
  */
 import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
 import { formatSize } from './sizes.ts';
+import { visible } from './text.ts';
 
 const EVERY_MS = 1_000;
 const UPDATES_A_SECOND = 8;
@@ -34,7 +35,7 @@ interface Display {
 /** `formatAmount` is for work that is not measured in bytes. */
 export function progressOf(title: string, clock: Clock, form: ProgressForm, formatAmount: (amount: number) => string = formatSize): Progress {
   if (form === 'none' || (form === 'bar' && !process.stderr.isTTY)) return { update() {}, stop() {} };
-  const display = form === 'json' ? lines() : bar(title, formatAmount);
+  const display = form === 'json' ? lines() : bar(visible(title), formatAmount);
   const samples = [{ atMs: clock.nowMs(), doneBytes: 0 }];
   let latest = { doneBytes: 0, totalBytes: null as number | null };
   const state = (): State => {

@@ -1,7 +1,8 @@
 /** Text that users typed, where others read it: it stays text, and two names that differ look different. */
+import stringWidth from 'fast-string-width';
 
 /** What a terminal acts upon or does not show: control characters, marks of direction, and characters without a width. */
-const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\u115f\u1160\u3164\uffa0]/gu;
+const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Noncharacter_Code_Point}\u115f\u1160\u3164\uffa0]/gu;
 /** Letters of Greek and Cyrillic that fonts draw as Latin ones, and these. */
 const LOOKALIKES = ['αаοоеесрухіјѕԁһΑАΒВЕЕΗНΙІΚКΜМΝΟОΡРΤТΧХΥСЅЈ', 'aaooeecpyxijsdhAABBEEHHIIKKMMNOOPPTTXXYCSJ'] as const;
 const LATIN = new Map([...LOOKALIKES[0]].map((letter, place) => [letter, LOOKALIKES[1][place]!]));
@@ -14,6 +15,18 @@ export function visible(text: string): string {
 /** As many lines as it has. Those after the first are indented, so that no text passes for a line of ours. */
 export function visibleLines(text: string): string {
   return text.split('\n').map(visible).join('\n  ');
+}
+
+/** For output that is laid out already: escapes control characters except line feeds and tabs. */
+export function withoutControls(text: string): string {
+  return text.replace(/[^\P{Cc}\n\t]/gu, visible);
+}
+
+/** The terminal columns of visible text. */
+export function width(text: string): number {
+  // The library counts each jamo of a decomposed Hangul syllable, and no spacing marks.
+  const composed = text.normalize('NFC');
+  return stringWidth(composed) + (composed.match(/\p{Mc}/gu)?.length ?? 0);
 }
 
 /** Equal for names that a reader takes for the same. */

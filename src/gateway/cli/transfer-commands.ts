@@ -6,6 +6,7 @@ import { addLeaf, type CliSession } from './leaf.ts';
 import type { ProgressForm } from './progress.ts';
 import { formatSize, parseBlockSize, parseSize } from './sizes.ts';
 import { visible } from './text.ts';
+import { allocatedText } from './views.ts';
 import { blockSizeOption, sizeField } from './volume.ts';
 import { checkedName } from './volume-names.ts';
 
@@ -53,7 +54,7 @@ export function addTransferCommands(volume: Command, session: CliSession): void 
       };
       const { importVolume } = await import('./import.ts');
       const made = await importVolume(request, { client: await client(), clock, progress: progressForm(options, asJson) });
-      const allocated = made.allocatedBytes === null ? '' : `, ${formatSize(made.allocatedBytes)} allocated`;
+      const allocated = made.allocatedBytes === null ? '' : `, ${allocatedText(made, formatSize)} allocated`;
       return { json: made, text: `Imported '${visible(made.name)}', ${formatSize(made.size)}${allocated}.` };
     },
   });

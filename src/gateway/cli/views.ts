@@ -6,6 +6,8 @@ import { formatSize } from './sizes.ts';
 import { visible } from './text.ts';
 
 const NOTHING = '-';
+/** A whole PeerId would make the status table wider than 100 columns. Their first characters are all alike. */
+const PEER_ID_SUFFIX = 8;
 /** A copy that is behind for less than this is being written. */
 const COPY_BEHIND_MS = 10_000;
 
@@ -16,7 +18,7 @@ export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): st
     volume.name,
     volume.kind,
     formatSize(volume.size),
-    volume.allocatedBytes === null ? NOTHING : formatSize(volume.allocatedBytes),
+    allocatedText(volume, formatSize),
     volume.owner?.node ?? NOTHING,
     String(volume.clients),
     volume.origin ?? NOTHING,
@@ -33,7 +35,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['kind', volume.kind],
     ['size', exactSize(volume.size)],
     ['block size', formatSize(volume.blockSize)],
-    ['allocated', volume.allocatedBytes === null ? NOTHING : exactSize(volume.allocatedBytes)],
+    ['allocated', allocatedText(volume, exactSize)],
     ['origin', volume.origin ?? (volume.originId ? `id:${volume.originId}, which was removed` : NOTHING)],
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
     ['clients', [volume.clients, ...(volume.attached ?? []).map(clientText)].join(', ')],
@@ -85,7 +87,7 @@ export function checkReport({ name, ok, blocks, pages, problems }: CheckView): s
   const read = `${blocks} blocks and ${pages} pages read`;
   return ok
     ? `'${visible(name)}' is sound: ${read}.`
-    : [`'${visible(name)}' is damaged (${read}):`, ...problems.map((problem) => `  ${problem}`)].join('\n');
+    : [`'${visible(name)}' is damaged (${read}):`, ...problems.map((problem) => `  ${visible(problem)}`)].join('\n');
 }
 
 /** The first line says how it stands. */
@@ -110,7 +112,7 @@ export function clusterReport(view: ClusterView): string {
     node.clients ? `${node.clients.attached} of ${node.clients.limit}` : NOTHING,
     node.version,
     [node.pids.control, ...node.pids.data].filter((pid) => pid !== null).join(' ') || NOTHING,
-    node.peerId,
+    node.peerId.length > PEER_ID_SUFFIX ? `…${node.peerId.slice(-PEER_ID_SUFFIX)}` : node.peerId,
   ]);
   return `${healthLines(view).join('\n')}\n\n${head}\n\n${table(['NODE', 'ROLE', 'UP', 'LEASE', 'VOLUMES', 'CLIENTS', 'VERSION', 'PIDS', 'PEER ID'], rows, ['VOLUMES', 'CLIENTS'])}`;
 }
@@ -122,6 +124,11 @@ export function upgradeReport({ nodes, level, latestLevel }: ClusterView): strin
       ? `The cluster is at feature level ${level}, and ${latestLevel} is there. When all nodes have the new version:\n  archipelago cluster upgrade --finish`
       : `The cluster is at feature level ${level}, the newest.`;
   return `${table(['NODE', 'UP', 'VERSION'], rows, [])}\n\n${next}`;
+}
+
+/** `allocatedBytes` counts whole blocks, also a last block that extends beyond the end of the volume. */
+export function allocatedText({ allocatedBytes, size }: VolumeView, format: (bytes: number) => string): string {
+  return allocatedBytes === null ? NOTHING : format(Math.min(allocatedBytes, size));
 }
 
 function exactSize(bytes: number): string {

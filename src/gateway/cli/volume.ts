@@ -6,6 +6,7 @@ import { type AdminClient, condition, volumePath } from '../http/client.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText } from './attaching.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { addLockCommands } from './locks.ts';
+import { printDiagnostic } from './output.ts';
 import { parseBlockSize, parseSize } from './sizes.ts';
 import { appearance, visible } from './text.ts';
 import { checkReport, cloneLine, disconnectLine, migrationLine, resizeLine, volumeLine, volumeSheet, volumeTable } from './views.ts';
@@ -85,7 +86,7 @@ function addMaking(volume: Command, session: CliSession): void {
           ? await ask<CloneView>('POST', `${snapshotPath(args[0]!, options)}${condition('ifMissing', options.ifMissing)}`, body)
           : await ask<CloneView>('POST', `/v1/files/clone${condition('ifMissing', options.ifMissing)}`, { ...body, file, format: options.format });
       // A node of an older version sends no warnings.
-      if (!asJson) for (const warning of made.warnings ?? []) process.stderr.write(`warning: ${visible(warning)}\n`);
+      if (!asJson) for (const warning of made.warnings ?? []) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
       return { json: made, text: cloneLine(madeVerb(options), made) };
     },
   });
@@ -121,7 +122,7 @@ async function warnOfLookalike(name: string, client: AdminClient): Promise<void>
     throw error;
   });
   const like = volumes.find((volume) => volume.name !== name && appearance(volume.name) === appearance(name));
-  if (like !== undefined) process.stderr.write(`warning: '${visible(name)}' looks like '${visible(like.name)}', which is another ${like.kind}\n`);
+  if (like !== undefined) printDiagnostic(`warning: '${visible(name)}' looks like '${visible(like.name)}', which is another ${like.kind}`, 'warn');
 }
 
 function addShowing(volume: Command, session: CliSession): void {

@@ -1,4 +1,5 @@
 /** The output of the account commands, and of a clone's account. */
+import { execFileSync } from 'node:child_process';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { serve } from '../http/serve.ts';
 import { cli } from './run.ts';
@@ -19,6 +20,13 @@ it('lists the usage, accounts without users, and counts that are unknown', async
   expect(stdout).toMatch(/ anna .* 2 +3K +0 +0\ngone +- +- +- +\? +\? +\? +2\n/);
   expect((await run('account', 'ls', '--json')).json).toMatchObject([{ user: 'anna', bytes: 3072 }]);
   expect((await run('account', 'ls', '--json', '--all')).json).toMatchObject([{ user: 'anna' }, { account: 'gone', user: null }]);
+});
+
+it('prints the credentials as a line for the shell, whatever the key contains', async () => {
+  const key = `it's $HOME "x"`;
+  const { stdout } = await cli(['account', 'key', 'demo:anna', '--key-file', '-'], { socket: node.socketPath, input: key });
+  const script = `${/^export .*/m.exec(stdout)?.[0]}; printenv ST_AUTH ST_USER ST_KEY`;
+  expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(`http://127.0.0.1:8080/auth/v1.0\ndemo:anna\n${key}\n`);
 });
 
 it('purges in steps, and only by the name of an account', async () => {

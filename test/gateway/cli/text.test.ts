@@ -1,7 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
-import { describe, expect, it } from 'vitest';
-import { table } from '../../../src/gateway/cli/output.ts';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { ArchipelagoError } from '../../../src/base/index.ts';
+import { printError, printResult, table } from '../../../src/gateway/cli/output.ts';
 import { appearance, quoted, visible } from '../../../src/gateway/cli/text.ts';
 
 describe('text of users', () => {
@@ -11,6 +12,34 @@ describe('text of users', () => {
     expect(visible('gnp.\u202eexe')).toBe('gnp.\\u{202e}exe');
     expect(visible('Größe Ω 磁盘 🖴')).toBe('Größe Ω 磁盘 🖴');
     expect(table(['NAME', 'KIND'], [['x\u009bA', 'volume']])).toBe('NAME      KIND\nx\\u{9b}A  volume');
+  });
+
+  it.each([
+    ['磁盘', 4],
+    ['ＡＢ', 4],
+    ['ｱｲ', 2],
+    ['cafe\u0301', 4],
+    ['q\u0323\u0307', 1],
+    ['한글'.normalize('NFD'), 4],
+    ['हिन्दी', 5],
+    ['🚀', 2],
+  ])('is aligned in a table: %s takes %i columns', (name, columns) => {
+    expect(table(['LONG NAME', 'KIND'], [[name, 'volume']])).toBe(`LONG NAME  KIND\n${name}${' '.repeat(11 - columns)}volume`);
+  });
+
+  it('reaches the terminal without control characters in results and errors, and unchanged in JSON', () => {
+    const printed: string[] = [];
+    for (const stream of [process.stdout, process.stderr]) {
+      const write = vi.spyOn(stream, 'write').mockImplementation((text) => printed.push(String(text)) > 0);
+      onTestFinished(() => write.mockRestore());
+    }
+    const text = 'a\x1b\x7f\x9b\r';
+    for (const asJson of [true, false]) {
+      printResult({ json: text, text }, asJson);
+      printError(new ArchipelagoError('internal', text, { cause: new Error(text) }), asJson);
+    }
+    expect(printed.join('').replaceAll('\n', '')).not.toMatch(/\p{Cc}/u);
+    expect(printed.slice(0, 2).map((line) => JSON.parse(line))).toMatchObject([text, { error: { message: text } }]);
   });
 
   it.each([
