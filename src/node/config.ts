@@ -4,8 +4,9 @@ import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
-import { ArchipelagoError, isLoopback, nodeNameProblem } from '../base/index.ts';
+import { ArchipelagoError, abbreviate, isLoopback, nodeNameProblem } from '../base/index.ts';
 import type { SocketAccess } from '../gateway/index.ts';
+import { describeIssue } from './config-errors.ts';
 
 /** Renewals of a lease that fit into it: two may be lost before it ends. */
 const RENEWALS_A_LEASE = 3;
@@ -15,6 +16,7 @@ const MIN_DRIFT_PART = 1 / 50;
 const DEFAULT_DRIFT_PART = 1 / 20;
 /** An election must outlast this many heartbeats, or the loss of one deposes a leader. */
 const HEARTBEATS_AN_ELECTION = 3;
+const MAX_ERROR_CHARACTERS = 2_000;
 
 export const nodeName = z.string().refine((name) => nodeNameProblem(name) === null, { error: ({ input }) => nodeNameProblem(String(input))?.hint });
 export const tcpAddress = z.string().regex(/^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d{1,5}$/, 'must be a multiaddr as /ip4/127.0.0.1/tcp/7001');
@@ -228,7 +230,8 @@ export function loadConfig(file: string): NodeConfig {
 /** `file` is what messages name, and where relative paths begin. */
 export function parseConfig(text: string, file: string): NodeConfig {
   const invalid = (message: string, cause?: unknown) =>
-    new ArchipelagoError('invalid-argument', `${file}: ${message}`, { hint: 'see docs/configuration.md', cause });
+    new ArchipelagoError('invalid-argument', `${file}: ${abbreviate(message, MAX_ERROR_CHARACTERS)}`, { hint: 'see docs/configuration.md', cause });
+  if (text.includes('\0')) throw invalid('the file is not UTF-8 text');
   let table: unknown;
   try {
     table = parse(text);
@@ -237,7 +240,7 @@ export function parseConfig(text: string, file: string): NodeConfig {
     throw invalid(`not valid TOML at line ${error.line}, column ${error.column}: ${error.message.split('\n')[0]}`, error);
   }
   const result = nodeFileSchema.safeParse(table);
-  if (!result.success) throw invalid(result.error.issues.map((issue) => describeIssue(issue, table)).join('; '));
+  if (!result.success) throw invalid(result.error.issues.map((issue) => describeIssue(issue, nodeFileSchema, table)).join('; '));
   const problem = relationProblem(result.data);
   if (problem !== null) throw invalid(problem);
   return resolved(result.data, resolve(file));
@@ -316,8 +319,8 @@ function relationProblem({ raft, lease, nbd, http, objects, bootstrap, join, nam
   if (driftMs < durationMs * MIN_DRIFT_PART) return `'lease.driftMs' must be at least a ${1 / MIN_DRIFT_PART}th of 'lease.durationMs'`;
   if (nbd.listen !== undefined && !nbd.insecure) return "'nbd.listen' needs TLS, which is not there yet, or 'nbd.insecure = true'";
   if (http.listen !== undefined && http.tokenFile === undefined) return "'http.listen' needs 'http.tokenFile'";
-  if ((http.cert === undefined) !== (http.key === undefined)) return "'http.cert' and 'http.key' belong together";
-  if ((objects.cert === undefined) !== (objects.key === undefined)) return "'objects.cert' and 'objects.key' belong together";
+  if ((http.cert === undefined) !== (http.key === undefined)) return "'http.cert' and 'http.key' belong together: set both or neither";
+  if ((objects.cert === undefined) !== (objects.key === undefined)) return "'objects.cert' and 'objects.key' belong together: set both or neither";
   if (objects.publicUrl !== undefined && objects.listen === undefined) return "'objects.publicUrl' needs 'objects.listen'";
   const filesHost = hostPort(objects.listen)?.host ?? 'localhost';
   if (!isLoopback(filesHost) && objects.cert === undefined && !objects.insecure) {
@@ -331,48 +334,4 @@ function relationProblem({ raft, lease, nbd, http, objects, bootstrap, join, nam
   if (!names.includes(name)) return `'${table}.members' lacks this node, '${name}'`;
   if (store.kind === 'memory' && names.length > 1) return "the store 'memory' takes one node only";
   return null;
-}
-
-function describeIssue(issue: z.core.$ZodIssue, table: unknown): string {
-  const where = issue.path.map(String).join('.');
-  if (issue.code === 'unrecognized_keys') {
-    const unknown = issue.keys.map((key) => `'${where === '' ? key : `${where}.${key}`}'`).join(', ');
-    const known = knownKeys(issue.path, table).join(', ');
-    return `unknown key ${unknown}; ${where === '' ? 'the file' : `'${where}'`} may have ${known}`;
-  }
-  if (issue.code === 'invalid_type' && valueAt(table, issue.path) === undefined) return `the key '${where}' is missing`;
-  return `'${where}': ${issue.message}`;
-}
-
-function valueAt(table: unknown, path: readonly PropertyKey[]): unknown {
-  return path.reduce<unknown>((value, key) => (value as Record<PropertyKey, unknown> | undefined)?.[key], table);
-}
-
-/** The keys of the table at `path`, found by walking the schema along it. */
-function knownKeys(path: readonly PropertyKey[], table: unknown): string[] {
-  let schema: z.core.$ZodType = nodeFileSchema;
-  let value = table;
-  for (const key of path) {
-    schema = memberOf(schema, key, value);
-    value = valueAt(value, [key]);
-  }
-  const object = plain(schema, value);
-  return object instanceof z.ZodObject ? Object.keys(object.shape) : [];
-}
-
-function memberOf(schema: z.core.$ZodType, key: PropertyKey, value: unknown): z.core.$ZodType {
-  const object = plain(schema, value);
-  if (object instanceof z.ZodObject) return object.shape[String(key)] as z.core.$ZodType;
-  if (object instanceof z.ZodArray) return object.element as z.core.$ZodType;
-  return object;
-}
-
-/** Without defaults and options; of a union the member of the value's kind. */
-function plain(schema: z.core.$ZodType, value: unknown): z.core.$ZodType {
-  if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault || schema instanceof z.ZodPrefault) return plain(schema.unwrap(), value);
-  if (schema instanceof z.ZodDiscriminatedUnion) {
-    const kind = valueAt(value, ['kind']);
-    return plain(schema.options.find((option) => (option as z.ZodObject).shape['kind']?.safeParse(kind).success) ?? schema.options[0]!, value);
-  }
-  return schema;
 }

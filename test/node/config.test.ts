@@ -87,6 +87,11 @@ describe('node.toml', () => {
     expect(bootstrap?.members.map(({ name }) => name)).toEqual(['n1', 'n2']);
   });
 
+  it('limits the length of its error', () => {
+    const keys = Array.from({ length: 10_000 }, (_, index) => `key${index} = 1\n`).join('');
+    expect(() => read(keys + TOP + STORE)).toThrow(/^.{1,2100} the file may have name, .{1,200}$/);
+  });
+
   it.each([
     ['unknown key', `colour = 1\n${TOP}${STORE}`, "unknown key 'colour'; the file may have name, clusterId, dataDirectory, listen,"],
     ['unknown table', `${TOP}${STORE}[storage]\nx = 1`, "unknown key 'storage'"],
@@ -106,6 +111,17 @@ describe('node.toml', () => {
     ['no store', TOP, "the key 'store' is missing"],
     ['no directory', `${TOP}[store]\nkind = "file"`, "the key 'store.directory' is missing"],
     ['unknown store', `${TOP}[store]\nkind = "zfs"`, "'store.kind': "],
+    ['a store in capitals', `${TOP}[store]\nkind = "File"`, `'store.kind': must be "file", "memory" or "rados", not "File"`],
+    ['a store without a kind', `${TOP}[store]\ndirectory = "d"`, `the key 'store.kind' is missing: it must be "file", "memory" or "rados"`],
+    ['a text for a table', `store = "file"\n${TOP}`, 'write a table, [store], not "file"'],
+    ['an unknown log level', `logLevel = "warning"\n${TOP}${STORE}`, `'logLevel': must be "debug", "info", "warn" or "error", not "warning"`],
+    ['a top-level key at the end', `${TOP}${STORE}logLevel = "warn"`, "a top-level 'logLevel' must come before the first table"],
+    ['a time with a unit', `${TOP}${STORE}[lease]\ndurationMs = "2s"`, 'write a whole number without quotes or a unit, not "2s"'],
+    ['a boolean in quotes', `${TOP}${STORE}[nbd]\ninsecure = "true"`, 'write true or false without quotes, not "true"'],
+    ['a mode without quotes', `${TOP}${STORE}[nbd]\nmode = 660`, 'write text in quotes, not 660'],
+    ['a text for a list', `${TOP}${STORE}[objects]\ntrustedProxies = "10.0.0.1"`, 'write a list in brackets, not "10.0.0.1"'],
+    ['an address without a host', `${TOP}${STORE}[nbd]\nlisten = "10809"`, 'must have the form HOST:PORT (the file has "10809")'],
+    ['UTF-16', Buffer.from(TOP + STORE, 'utf16le').toString(), 'the file is not UTF-8 text'],
     ['a number for a text', `${TOP.replace('"n1"', '1')}${STORE}`, "'name': Invalid input: expected string, received number"],
     ['a bad name', `${TOP.replace('"n1"', '"a/b"')}${STORE}`, "'name': a node name is 1 to 63 of"],
     ['a bad address', `${TOP.replace('/ip4/127.0.0.1/tcp/7001', '127.0.0.1:7001')}${STORE}`, "'listen': must be a multiaddr"],
