@@ -1,6 +1,7 @@
 /** Logging of a daemon: JSON lines on standard output, which `up` and systemd keep. */
-import { pino } from 'pino';
-import type { Log } from '../base/index.ts';
+import { isatty } from 'node:tty';
+import { type DestinationStream, pino } from 'pino';
+import { escapeJsonControls, isJournal, JOURNAL_PREFIXES, type Log } from '../base/index.ts';
 import type { NodeConfig } from './config.ts';
 
 /**
@@ -9,12 +10,34 @@ import type { NodeConfig } from './config.ts';
  */
 const UNHURRIED = { sync: false, maxLength: 4 << 20 };
 
+/** pino begins each line with `{"level":` and a number of two digits. */
+const LEVEL_OFFSET = '{"level":'.length;
+
 export function openLog(config: Pick<NodeConfig, 'name' | 'logLevel'>, role: 'control' | 'data' | 'front' | 'objects'): Log {
+  const streamWrite = isJournal(1) ? (line: string) => journalPrefix(line) + escapeJsonControls(line) : escapeJsonControls;
   const logger = pino(
-    { level: config.logLevel, base: { node: config.name, role }, timestamp: pino.stdTimeFunctions.isoTime },
-    pino.destination(role === 'control' ? UNHURRIED : { sync: true }),
+    { level: config.logLevel, base: { node: config.name, role }, timestamp: pino.stdTimeFunctions.isoTime, hooks: { streamWrite } },
+    openDestination(role === 'control' ? UNHURRIED : { sync: true }),
   );
   return logger as Log;
+}
+
+function journalPrefix(line: string): string {
+  const level = pino.levels.labels[Number(line.slice(LEVEL_OFFSET, LEVEL_OFFSET + 2))];
+  return JOURNAL_PREFIXES[level as keyof typeof JOURNAL_PREFIXES];
+}
+
+/** After a terminal hangup, lines are dropped: the failed writes would prevent a clean stop. */
+function openDestination(options: { sync: boolean }): DestinationStream {
+  const destination = pino.destination(options);
+  if (!isatty(1)) return destination;
+  let isOpen = true;
+  destination.on('error', () => {
+    isOpen = false;
+    // Otherwise pino would retry the write for ever when the process exits.
+    destination.destroy();
+  });
+  return { write: (line) => isOpen && isatty(1) && destination.write(line) };
 }
 
 /**

@@ -104,7 +104,8 @@ export class Front {
     const child = fork(new URL(entry), [], {
       execPath,
       execArgv: [...execArgv],
-      env,
+      // The data process writes to the output of this process, not to that of the control process.
+      env: { ...env, JOURNAL_STREAM: process.env['JOURNAL_STREAM'] },
       stdio: ['ignore', 'inherit', 'inherit', 'ipc', socket, ...this.nbd.descriptors],
     });
     const { pid } = child;
