@@ -1,6 +1,6 @@
 /** The token file of the admin API on TCP. */
 import { readFileSync, statSync } from 'node:fs';
-import { ArchipelagoError, type Log } from '../base/index.ts';
+import { ArchipelagoError, type Log, permissionHint } from '../base/index.ts';
 import type { NodeConfig } from './config.ts';
 
 /** Runs before anything is started, so that a node without a usable token fails at once. */
@@ -10,7 +10,10 @@ export function checkTokenFile({ listen, tokenFile }: Pick<NodeConfig['http'], '
   try {
     token = readFileSync(tokenFile, 'utf8');
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, `cannot read 'http.tokenFile', ${tokenFile}`);
+    const context = `cannot read 'http.tokenFile', ${tokenFile}`;
+    const remedy = permissionHint(error);
+    if (remedy !== null) throw new ArchipelagoError('forbidden', `${context}: permission denied`, { cause: error, hint: remedy });
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, context);
     const hint = 'write a long random token into it, for example with: openssl rand -hex 32';
     throw new ArchipelagoError('not-found', `there is no file ${tokenFile}, which 'http.tokenFile' names`, { cause: error, hint });
   }
@@ -22,17 +25,23 @@ export function checkTokenFile({ listen, tokenFile }: Pick<NodeConfig['http'], '
   }
 }
 
-/** Reads the file at each call, so that a new token needs no restart. An unreadable file gives the empty token, which admits no client. */
+/**
+ * Reads the file at each call, so that a new token needs no restart. An unusable file gives the empty token, which admits no client: removing the file
+ * revokes the token.
+ */
 export function tokenReader(tokenFile: string, log: Log): () => string {
-  let wasReadable = true;
+  let wasUsable = true;
   return () => {
     try {
       const token = readFileSync(tokenFile, 'utf8').trim();
-      wasReadable = true;
+      if (token === '') throw new Error('the file is empty');
+      if (/[\0\r\n\ufffd]/.test(token)) throw new Error('the file is not one line of UTF-8 text');
+      wasUsable = true;
       return token;
     } catch (error) {
-      if (wasReadable) log.warn({ tokenFile, error: String(error) }, "cannot read 'http.tokenFile': the admin API refuses all requests on TCP");
-      wasReadable = false;
+      const fields = { tokenFile, error: String(error), hint: permissionHint(error) ?? undefined };
+      if (wasUsable) log.warn(fields, "cannot use 'http.tokenFile': the admin API refuses all requests on TCP");
+      wasUsable = false;
       return '';
     }
   };

@@ -1,11 +1,11 @@
 /** The sockets of the HTTP server: the Unix socket that file permissions guard, and TCP behind a bearer token. */
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
-import type { Server as SecureServer } from 'node:https';
 import type { AddressInfo, ListenOptions } from 'node:net';
 import { ArchipelagoError, type Log } from '../../base/index.ts';
 import { bindUnixSocket, type SocketAccess } from '../unix-socket.ts';
+import { type ReloadableServer, type TlsFiles, tlsServer } from './certificates.ts';
+import { limitConnections } from './connection-limit.ts';
 import { createServer } from './node-http.ts';
 
 export interface TcpListen {
@@ -15,11 +15,6 @@ export interface TcpListen {
   token: string | (() => string);
   /** Missing: in the clear. */
   tls?: TlsFiles | null;
-}
-
-export interface TlsFiles {
-  certFile: string;
-  keyFile: string;
 }
 
 /** Strangers may connect, so there is an end to how many do at a time, and to how long one may take to say what it wants. */
@@ -38,10 +33,11 @@ export async function listenOnTcp(
   { host, port, token, tls }: TcpListen,
   listener: RequestListener,
   log: Log,
-): Promise<{ server: Server; url: string }> {
+): Promise<ReloadableServer & { url: string }> {
   const logRefusal = refusalLog(log);
   const guarded: RequestListener = (request, response) => {
     if (hasToken(request.headers.authorization, typeof token === 'string' ? token : token())) {
+      protect(request.socket);
       listener(request, response);
       return;
     }
@@ -52,10 +48,11 @@ export async function listenOnTcp(
     const headers = { 'content-type': 'application/json', 'www-authenticate': 'Bearer', connection: 'close' };
     response.writeHead(error.httpStatus, headers).end(JSON.stringify({ error: error.toBody() }));
   };
-  const server = tls == null ? createServer(TCP_LIMITS, guarded) : tlsServer('http', tls, TCP_LIMITS, guarded);
-  server.maxConnections = MAX_TCP_CONNECTIONS;
+  const { server, reload } =
+    tls == null ? { server: createServer(TCP_LIMITS, guarded), reload() {} } : tlsServer('http', tls, TCP_LIMITS, guarded, log);
+  const protect = limitConnections(server, MAX_TCP_CONNECTIONS);
   const bound = await listenAt(server, { host, port }, 'http.listen');
-  return { server, url: `${tls == null ? 'http' : 'https'}://${host.includes(':') ? `[${host}]` : host}:${bound}` };
+  return { server, reload, url: `${tls == null ? 'http' : 'https'}://${host.includes(':') ? `[${host}]` : host}:${bound}` };
 }
 
 /** Resolves to the port. `key` of node.toml is where it was given. */
@@ -68,55 +65,6 @@ export async function listenAt(server: Server, { host, port }: { host: string; p
     throw new ArchipelagoError('in-use', `port ${port} on ${host} is in use`, { hint, cause: error });
   }
   return (server.address() as AddressInfo).port;
-}
-
-export interface HeaderLimits {
-  headersTimeout: number;
-  connectionsCheckingInterval: number;
-}
-
-/** `table` of node.toml names the files. They are read again when they have changed, so a new certificate needs no restart. */
-export function tlsServer(table: string, files: TlsFiles, limits: HeaderLimits, listener: RequestListener): Server {
-  const { certFile, keyFile } = files;
-  try {
-    const known = stampOf(files);
-    // Commands load this file too, and have no use for TLS.
-    const server = process
-      .getBuiltinModule('node:https')
-      .createServer({ ...limits, handshakeTimeout: limits.headersTimeout, ...pairIn(files) }, listener);
-    renewFor(server, files, known);
-    return server;
-  } catch (error) {
-    const message = `the files of '${table}.cert' and '${table}.key', ${certFile} and ${keyFile}, cannot be used: ${(error as Error).message}`;
-    throw new ArchipelagoError('invalid-argument', message, { cause: error, hint: 'both are in PEM, and belong together' });
-  }
-}
-
-function pairIn({ certFile, keyFile }: TlsFiles): { cert: Buffer; key: Buffer } {
-  return { cert: readFileSync(certFile), key: readFileSync(keyFile) };
-}
-
-/** Another one when a file was changed or replaced. */
-function stampOf({ certFile, keyFile }: TlsFiles): string {
-  return [certFile, keyFile]
-    .map((file) => statSync(file))
-    .map(({ ino, mtimeMs, size }) => `${ino} ${mtimeMs} ${size}`)
-    .join();
-}
-
-/** Looks at the files before each handshake. */
-function renewFor(server: SecureServer, files: TlsFiles, known: string): void {
-  let used = known;
-  server.prependListener('connection', () => {
-    try {
-      const stamp = stampOf(files);
-      if (stamp === used) return;
-      server.setSecureContext(pairIn(files));
-      used = stamp;
-    } catch {
-      // One of the two is still the old one, or being written: the former pair is good until both fit, and the next client looks again.
-    }
-  });
 }
 
 /** Compares in a time that tells nothing of how much of the token was right. */

@@ -2,7 +2,7 @@
 import type { Server, ServerResponse } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
-import { ArchipelagoError, isLoopback, type Log } from '../../base/index.ts';
+import { ArchipelagoError, abbreviate, isLoopback, type Log } from '../../base/index.ts';
 import type { AdminService } from '../admin.ts';
 import type { SocketAccess } from '../unix-socket.ts';
 import { Imports } from './imports.ts';
@@ -11,8 +11,8 @@ import type { Route } from './routes.ts';
 
 /** Of a body, in the log. */
 const MAX_NOTED_CHARACTERS = 500;
-/** An error message quotes unknown keys, of which a body may have tens of thousands. */
-const MAX_PROBLEM_CHARACTERS = 2_000;
+/** Error messages and hints quote parts of the request, such as tens of thousands of unknown keys. */
+const MAX_ERROR_CHARACTERS = 2_000;
 const MAX_BODY_BYTES = 1024 * 1024;
 /** Three characters for each byte of a percent-encoded name. */
 const MAX_PARAMETER_LENGTH = 3 * 255;
@@ -33,6 +33,8 @@ export interface HttpServerOptions {
 export interface HttpServer {
   /** Null without TCP. */
   url: string | null;
+  /** Reloads the TLS certificate, if there is one. */
+  reload(): void;
   /** Stops listening, aborts the imports that are open and cuts what is still under way. */
   close(): Promise<void>;
 }
@@ -71,7 +73,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
         "the admin API is on the network without TLS, and its token can be read there: set 'http.cert' and 'http.key'",
       );
     }
-    return { url: tcp?.url ?? null, close: () => closeAll(app, servers, imports) };
+    return { url: tcp?.url ?? null, reload: () => tcp?.reload(), close: () => closeAll(app, servers, imports) };
   } catch (error) {
     await closeAll(app, servers, imports);
     throw error;
@@ -159,9 +161,7 @@ function parsed(schema: z.ZodType, value: unknown, place: string): unknown {
     const where = path.length === 0 ? place : `'${path.map(String).join('.')}' in ${place}`;
     return `${where}: ${message}`;
   });
-  const text = problems.join('; ');
-  const shortened = text.length > MAX_PROBLEM_CHARACTERS ? `${text.slice(0, MAX_PROBLEM_CHARACTERS)}…` : text;
-  throw new ArchipelagoError('invalid-argument', shortened, { hint: 'see /v1/openapi.json' });
+  throw new ArchipelagoError('invalid-argument', problems.join('; '), { hint: 'see /v1/openapi.json' });
 }
 
 function answerError(thrown: unknown, request: FastifyRequest, reply: FastifyReply, log: Log): void {
@@ -169,10 +169,12 @@ function answerError(thrown: unknown, request: FastifyRequest, reply: FastifyRep
   if (reply.raw.destroyed) return;
   const error = asCoded(thrown);
   if (error.code === 'internal') log.error({ err: thrown, method: request.method, url: request.url }, 'a request failed');
+  const { code, message, hint } = error;
+  const body = { code, message: abbreviate(message, MAX_ERROR_CHARACTERS), hint: hint && abbreviate(hint, MAX_ERROR_CHARACTERS) };
   void reply
     .status(error.httpStatus)
     .header('content-type', 'application/json')
-    .send(JSON.stringify({ error: error.toBody() }));
+    .send(JSON.stringify({ error: body }));
 }
 
 /** Errors of fastify itself are about the request: bad JSON, a wrong media type, a body too large. */

@@ -2,7 +2,9 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Log } from '../../base/index.ts';
-import { listenAt, type TlsFiles, tlsServer } from '../http/listeners.ts';
+import { type TlsFiles, tlsServer } from '../http/certificates.ts';
+import { limitConnections } from '../http/connection-limit.ts';
+import { listenAt } from '../http/listeners.ts';
 import { createServer } from '../http/node-http.ts';
 import { Connections } from './connections.ts';
 import { type Answer, decodePath, split, text } from './exchange.ts';
@@ -10,8 +12,8 @@ import { createClientResolver, type ProxyOptions } from './proxies.ts';
 import type { Swift } from './swift.ts';
 
 const MAX_CONNECTIONS = 1024;
-/** With those that have not got as far as to ask: of TLS they need some time for it. */
-const MAX_SOCKETS = 2 * MAX_CONNECTIONS;
+/** With TLS, this multiple of the connection limit includes the sockets that have not completed their handshake. */
+const SOCKETS_PER_CONNECTION = 2;
 /** For the headers of a request. */
 const HEADERS_TIMEOUT_MS = 10_000;
 /** Without a byte in either direction. */
@@ -43,6 +45,8 @@ export interface ObjectServerOptions extends ProxyOptions {
 
 export interface ObjectServer {
   readonly port: number;
+  /** Reloads the TLS certificate, if there is one. */
+  reload(): void;
   /** Ends what is under way too. */
   close(): Promise<void>;
 }
@@ -94,17 +98,19 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
       });
   };
   const listener = (request: IncomingMessage, response: ServerResponse) => serve(request, response, false);
-  const server = tls === null ? createServer(LIMITS, listener) : tlsServer('objects', tls, LIMITS, listener);
-  const connections = new Connections(server, tls === null ? 'connection' : 'secureConnection', maxConnections);
+  const { server, reload } =
+    tls === null ? { server: createServer(LIMITS, listener), reload() {} } : tlsServer('objects', tls, LIMITS, listener, log);
+  const established = tls === null ? 'connection' : 'secureConnection';
+  const connections = new Connections(server, established, maxConnections);
   server.on('checkContinue', (request, response) => serve(request, response, true));
   server.on('clientError', (error, socket) => {
     // Else the client would take this for the answer to what it has asked before.
     if (unanswered.get(socket)?.complete) broken.add(socket);
     else refuseBroken(error, socket);
   });
-  server.maxConnections = MAX_SOCKETS;
+  if (tls !== null) server.on(established, limitConnections(server, SOCKETS_PER_CONNECTION * maxConnections));
   server.setTimeout(IDLE_TIMEOUT_MS, (socket) => (paused.has(socket) ? socket.setTimeout(IDLE_TIMEOUT_MS) : socket.destroy()));
-  return { port: await listenAt(server, { host, port }, 'objects.listen'), close: () => close(server) };
+  return { port: await listenAt(server, { host, port }, 'objects.listen'), reload, close: () => close(server) };
 }
 
 /** The account of a storage URL, with its prefix. Null for other URLs: authentication has its own limits. */

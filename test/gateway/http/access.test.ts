@@ -3,27 +3,15 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, it, onTestFinished } from 'vitest';
-import type { Log } from '../../../src/base/index.ts';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { ArchipelagoError } from '../../../src/base/index.ts';
 import { tokenReader } from '../../../src/node/http-access.ts';
+import { memoryLog } from '../../support/memory-log.ts';
 import { waitFor } from '../../support/wait.ts';
 import { ask, serve } from './serve.ts';
 
 const tcp = { host: '127.0.0.1', port: 0, token: 'secret' };
 const authorization = 'Bearer secret';
-
-interface Line {
-  readonly level: string;
-  readonly fields: Record<string, unknown>;
-  readonly message: string;
-}
-
-function memoryLog(): { log: Log; lines: Line[] } {
-  const lines: Line[] = [];
-  const at = (level: string) => (fields: object, message: string) => void lines.push({ level, fields: { ...fields }, message });
-  const log: Log = { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), child: () => log };
-  return { log, lines };
-}
 
 it('warns where the token can be read on the way', async () => {
   const { log, lines } = memoryLog();
@@ -85,6 +73,35 @@ it('uses a new token without a restart, and admits no client while the token fil
   rmSync(file);
   expect(await statuses()).toEqual([403, 403, 403]);
   expect(lines).toMatchObject([{ level: 'warn', fields: { tokenFile: file } }]);
+});
+
+it.each([
+  ['is empty', '\n'],
+  ['is not one line', 'one\ntwo\n'],
+  ['is not one line of UTF-8', Buffer.from('secret', 'utf16le')],
+])('logs that the token file %s', (reason, content) => {
+  const { log, lines } = memoryLog();
+  const directory = mkdtempSync(join(tmpdir(), 'token-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  writeFileSync(join(directory, 'token'), content);
+  expect(tokenReader(join(directory, 'token'), log)()).toBe('');
+  expect(lines).toMatchObject([{ level: 'warn', fields: { error: expect.stringContaining(reason) } }]);
+});
+
+it('limits the length of every error, and keeps its beginning and its end', async () => {
+  const served = await serve();
+  onTestFinished(() => served.stop());
+  const long = 'x'.repeat(500_000);
+  vi.spyOn(served.admin, 'createVolume').mockRejectedValue(new ArchipelagoError('not-found', `node '${long}' does not exist`, { hint: long }));
+  const create = (body: object) => ask(served.socketPath, 'POST', '/v1/volumes', body);
+  const refused = await create({ name: 'disk', size: 512 });
+  expect(refused.json.error.message).toMatch(/^node 'x+…x+' does not exist$/);
+  const unknownKeys = await create(Object.fromEntries(Array.from({ length: 70_000 }, (_, index) => [`k${index}`, 1])));
+  const unknownPath = await ask(served.socketPath, 'GET', `/${long.slice(0, 10_000)}`);
+  expect([unknownKeys.status, unknownPath.status]).toEqual([400, 404]);
+  for (const { json } of [refused, unknownKeys, unknownPath]) {
+    expect(Math.max(json.error.message.length, json.error.hint.length)).toBeLessThanOrEqual(2_000);
+  }
 });
 
 it.each([
