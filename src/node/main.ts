@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { type CliHandlers, runCli } from '../gateway/cli/index.ts';
 import { systemClock } from './clock.ts';
 import type { Executable } from './cluster/commands.ts';
+import { stopOnlyAtTerminalHangup } from './hangup.ts';
 import { CONTROL_NODE_FLAGS } from './runtime.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as { version: string };
@@ -24,6 +25,7 @@ let hasFailedToStart = false;
 
 const handlers: CliHandlers = {
   async front(configFile) {
+    stopOnlyAtTerminalHangup();
     const [{ loadConfig }, { runFront }] = await Promise.all([import('./config.ts'), import('./front/main.ts')]);
     try {
       await runFront(loadConfig(configFile));
@@ -33,6 +35,7 @@ const handlers: CliHandlers = {
     }
   },
   async start(configFile, options) {
+    stopOnlyAtTerminalHangup();
     const [{ loadConfig }, { checkTokenFile }, { openLog }, { runControlProcess }] = await Promise.all([
       import('./config.ts'),
       import('./http-access.ts'),

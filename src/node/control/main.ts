@@ -76,8 +76,9 @@ export async function runControlProcess(config: NodeConfig, options: StartOption
   const signal = new Promise<string>((resolve) => {
     for (const name of ['SIGTERM', 'SIGINT'] as const) process.on(name, () => resolve(name));
   });
-  const node = await ControlProcess.start(config, log, options);
   dieOnBugs(log);
+  const node = await ControlProcess.start(config, log, options);
+  process.on('SIGHUP', () => node.reload());
   void notifyWhenReady(() => node.ready, systemClock, log);
   await raiseDiskPriority(log);
   log.info({ signal: await signal }, 'stopping: handing volumes over');
@@ -365,6 +366,16 @@ class ControlProcess {
     });
   }
 
+  /** Certificates and the token only: a change of node.toml needs a restart. */
+  reload(): void {
+    const { config, log } = this;
+    log.info({ signal: 'SIGHUP' }, 'reloading certificates and the token');
+    this.http.reload();
+    this.files.reload();
+    // Each request reads the token. This call only logs an unusable file.
+    if (config.http.listen !== null && config.http.tokenFile !== null) tokenReader(config.http.tokenFile, log)();
+  }
+
   /** Serves, and may answer for what it owns. */
   get ready(): boolean {
     return this.child.channel !== null && this.leases?.valid === true;
@@ -400,10 +411,10 @@ class ControlProcess {
     this.life.end();
     const { config } = this;
     const started = await channel.request('start', { config, bootId: bootId(), storeExists: this.storeExists }).catch((error: unknown) => {
-      const { code, message } = ArchipelagoError.from(error, 'starting the data process');
+      const { code, message, hint } = ArchipelagoError.from(error, 'starting the data process');
       // Another data process would be refused as well.
       if (!HOPELESS.includes(code)) throw error;
-      this.log.error({ code, error: message }, 'stopping: the store cannot be used');
+      this.log.error({ code, error: message, hint }, 'stopping: the store cannot be used');
       process.exit(1);
     });
     if (this.wasDrained) channel.notify('avoidIndex', {});

@@ -89,6 +89,11 @@ export class ObjectChild {
     this.restartMs = Math.min(this.restartMs * 2, MAX_RESTART_MS);
   }
 
+  /** Makes the object gateway reload its certificate. */
+  reload(): void {
+    this.channel?.notify('reload', {});
+  }
+
   stop(): void {
     this.stopping = true;
     this.retry?.cancel();

@@ -76,9 +76,10 @@ control.on('disconnect', () => {
 });
 // Nor does it outlive its parent, who has its clients meanwhile.
 process.on('disconnect', () => process.exit(0));
-// Ctrl-C reaches the whole process group; the control process decides what happens then.
+// Ctrl-C and a terminal hangup reach the whole process group; the control process decides what happens then.
 process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
+process.on('SIGHUP', () => undefined);
 
 async function start({ config, bootId, storeExists }: StartData): Promise<DataStarted> {
   const log = openLog(config, 'data');

@@ -25,7 +25,13 @@ const UPLOAD_BYTES = 128 << 20;
 
 /** Somebody may ask for a disk before there is a store. */
 const disks = Promise.withResolvers<DiskLayouts>();
-const channel = new Channel<ObjectOrders, ObjectQuestions>(process, { start, layOut: async (query) => (await disks.promise).layOut(query) });
+/** Does nothing until the server listens, which reads the certificate anyway. */
+let reload = () => {};
+const channel = new Channel<ObjectOrders, ObjectQuestions>(process, {
+  start,
+  reload: () => reload(),
+  layOut: async (query) => (await disks.promise).layOut(query),
+});
 
 // Guests wait for the data process, and go before clients of files where processors are scarce. On Linux each thread has a priority of its own.
 const priority = Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL);
@@ -36,6 +42,7 @@ process.on('disconnect', () => process.exit(0));
 // Ctrl-C reaches the whole process group; the control process decides what happens then.
 process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
+process.on('SIGHUP', () => reload());
 
 async function start(config: NodeConfig): Promise<{ port: number }> {
   const log = openLog(config, 'objects');
@@ -62,6 +69,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const swift = new Swift({ authentication: new Authentication(users, systemClock), reader, store, clock: systemClock, version });
   const objects = config.objects!;
   const server = await startObjectServer({ ...objects, swift, log });
+  reload = server.reload;
   log.info({ host: objects.host, port: server.port }, 'serving files');
   return { port: server.port };
 }

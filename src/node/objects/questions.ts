@@ -32,6 +32,8 @@ export interface FileQuestions {
 export interface ObjectOrders {
   /** First of all. */
   start(config: NodeConfig): { port: number };
+  /** Reloads the TLS certificate. */
+  reload(): void;
   /** Has the owner of the files keep the disk that is in one. */
   layOut(request: LayoutRequest): null;
 }
