@@ -4,6 +4,19 @@ export { isAddressOf, tcpAddress } from './client-address.ts';
 export type { Clock, Timer } from './clock.ts';
 export { forEachBounded, OneAtATime, SharedRounds, takeAll } from './concurrency.ts';
 export { ArchipelagoError, ERROR_CODES, type ErrorBody, type ErrorCode } from './errors.ts';
+export {
+  frontUnitOf,
+  HOST_DIRECTORY,
+  type HostPaths,
+  hasSystemd,
+  hostPaths,
+  serviceNodeOf,
+  serviceNodes,
+  serviceStartCommand,
+  startHint,
+  UNIT_DIRECTORY,
+  unitOf,
+} from './host-nodes.ts';
 export { assertCounter, type BlockIndex, type Epoch, type Generation, type LivenessEpoch, type PageRef, type VolumeId } from './ids.ts';
 export { type Installation, installation } from './installation.ts';
 export { isJournal, JOURNAL_PREFIXES } from './journal.ts';

@@ -38,7 +38,8 @@ export function encodeToken(token: Token): string {
 export function decodeToken(text: string): Token {
   const damaged = (cause?: unknown) =>
     new ArchipelagoError('invalid-argument', 'the token is damaged, or cut off', { cause, hint: 'copy all of what `cluster invite` has printed' });
-  const trimmed = text.trim();
+  // Mail wraps long lines, and quotes them with '>'.
+  const trimmed = text.replace(/[\s>]/g, '');
   if (trimmed.length > MAX_TOKEN_CHARACTERS || !/^[A-Za-z0-9_-]+$/.test(trimmed)) throw damaged();
   const bytes = Buffer.from(trimmed, 'base64url');
   if (bytes.byteLength <= 1 + CRC_BYTES) throw damaged();

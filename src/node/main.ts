@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { type CliHandlers, runCli } from '../gateway/cli/index.ts';
 import { systemClock } from './clock.ts';
 import type { Executable } from './cluster/commands.ts';
+import type { NodeConfig } from './config.ts';
 import { stopOnlyAtTerminalHangup } from './hangup.ts';
 import { CONTROL_NODE_FLAGS } from './runtime.ts';
 
@@ -23,12 +24,20 @@ const executable: Executable = {
 
 let hasFailedToStart = false;
 
+/** For commands that write into the node's directory or its store. */
+async function loadAsNodeUser(configFile: string): Promise<NodeConfig> {
+  const [{ loadConfig }, { becomeNodeUser }] = await Promise.all([import('./config.ts'), import('./host/users.ts')]);
+  const config = loadConfig(configFile);
+  becomeNodeUser(config);
+  return config;
+}
+
 const handlers: CliHandlers = {
   async front(configFile) {
     stopOnlyAtTerminalHangup();
-    const [{ loadConfig }, { runFront }] = await Promise.all([import('./config.ts'), import('./front/main.ts')]);
+    const { runFront } = await import('./front/main.ts');
     try {
-      await runFront(loadConfig(configFile));
+      await runFront(await loadAsNodeUser(configFile));
     } catch (error) {
       hasFailedToStart = true;
       throw error;
@@ -36,14 +45,13 @@ const handlers: CliHandlers = {
   },
   async start(configFile, options) {
     stopOnlyAtTerminalHangup();
-    const [{ loadConfig }, { checkTokenFile }, { openLog }, { runControlProcess }] = await Promise.all([
-      import('./config.ts'),
+    const [{ checkTokenFile }, { openLog }, { runControlProcess }] = await Promise.all([
       import('./http-access.ts'),
       import('./log.ts'),
       import('./control/main.ts'),
     ]);
     try {
-      const config = loadConfig(configFile);
+      const config = await loadAsNodeUser(configFile);
       checkTokenFile(config.http, openLog(config, 'control'));
       await runControlProcess(config, options);
     } catch (error) {
@@ -63,13 +71,26 @@ const handlers: CliHandlers = {
     const { joinCommand } = await import('./cluster/join.ts');
     await joinCommand(options, output, { clock: systemClock, version });
   },
-  async recover(configFile, acceptsLoss) {
-    const [{ loadConfig }, { recover }] = await Promise.all([import('./config.ts'), import('./recovery/recover.ts')]);
-    return recover(loadConfig(configFile), acceptsLoss, { clock: systemClock, version });
+  async init(options, output) {
+    const { initCommand } = await import('./host/init.ts');
+    await initCommand(options, output, { clock: systemClock, note: output.note });
   },
-  async restore(configFile, file) {
-    const [{ loadConfig }, { restore }] = await Promise.all([import('./config.ts'), import('./recovery/restore.ts')]);
-    return restore(loadConfig(configFile), file, { clock: systemClock, version });
+  async enable(options, output) {
+    const { enableCommand } = await import('./host/enable.ts');
+    await enableCommand(options, output, { clock: systemClock, note: output.note });
+  },
+  async recover(configFile, acceptsLoss) {
+    const { recover } = await import('./recovery/recover.ts');
+    return recover(await loadAsNodeUser(configFile), acceptsLoss, { clock: systemClock, version });
+  },
+  async restore(configFile, file, user) {
+    const [{ loadConfig }, { restore }, { prepareRestoredNode }] = await Promise.all([
+      import('./config.ts'),
+      import('./recovery/restore.ts'),
+      import('./host/enable.ts'),
+    ]);
+    const config = loadConfig(configFile);
+    return restore(config, file, { clock: systemClock, version, prepare: () => prepareRestoredNode(config, user, systemClock) });
   },
 };
 

@@ -29,6 +29,10 @@ describe('a token', () => {
     expect(decodeToken(`${text}\n`)).toEqual(token);
   });
 
+  it.each(['\n', '\r\n', ' \n  ', '\n> '])('that mail has wrapped with %j is accepted', (separator) => {
+    expect(decodeToken(encodeToken(token).replace(/.{72}/g, `$&${separator}`))).toEqual(token);
+  });
+
   it('that lost or changed any character is refused', () => {
     const text = encodeToken(token);
     fc.assert(

@@ -2,22 +2,17 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ClusterView } from '../admin.ts';
 import { parseTimeout } from './durations.ts';
+import { type CliOutput, outputFor } from './handler-output.ts';
+import { addEnable, addInit, type CephFlags, cephOf, cephOptions, type GatewayOptions, type InitOptions, type ServiceOptions } from './host-setup.ts';
 import { addPrepareShutdown } from './host-shutdown.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
-import { printResult } from './output.ts';
 import { addRecover, type Recover } from './recover.ts';
 import type { Restore } from './restore.ts';
 import { clusterReport } from './views.ts';
 
 const DEFAULT_DIRECTORY = './archipelago-data';
 
-/** Where handlers put what they have to say. */
-export interface CliOutput {
-  /** The one result: JSON for programs, text for people. */
-  result(json: unknown, text: string): void;
-  /** A line for people, on standard error; silent with --json. */
-  note(line: string): void;
-}
+export type { CliOutput };
 
 /** Where the store `rados` is; null where the command line says nothing. */
 export interface CephOptions {
@@ -44,15 +39,10 @@ export interface UpOptions {
 }
 
 /** As commander calls the options. */
-interface UpFlags {
+interface UpFlags extends CephFlags {
   nodes?: number;
   data: string;
   store?: string;
-  cephConf?: string;
-  cephUser?: string;
-  cephMapsPool?: string;
-  cephBlocksPool?: string;
-  cephNamespace?: string;
   listen?: string;
   storeDirectory?: string;
   detach?: true;
@@ -60,14 +50,16 @@ interface UpFlags {
   timeout?: string;
 }
 
-export interface JoinOptions {
+export interface JoinOptions extends Partial<ServiceOptions> {
   /** `-` for standard input. */
   token: string;
   name: string;
-  directory: string;
+  /** Null without --data. */
+  directory: string | null;
   listen: string | null;
   dataListen: string | null;
   storeDirectory: string | null;
+  objects?: GatewayOptions | null;
 }
 
 export interface StartOptions {
@@ -85,6 +77,8 @@ export interface CliHandlers {
   up(options: UpOptions, output: CliOutput): Promise<void>;
   down(directory: string, output: CliOutput): Promise<void>;
   join(options: JoinOptions, output: CliOutput): Promise<void>;
+  init(options: InitOptions, output: CliOutput): Promise<void>;
+  enable(options: ServiceOptions & { name: string }, output: CliOutput): Promise<void>;
   readonly recover: Recover;
   readonly restore: Restore;
 }
@@ -93,6 +87,7 @@ export interface CliHandlers {
 export function addClusterCommands(program: Command, session: CliSession, handlers: CliHandlers): Command {
   addStarting(program, session, handlers);
   const cluster = addGroup(program, 'cluster', 'The cluster as a whole');
+  addInit(cluster, session, handlers);
   addLeaf(cluster, session, {
     usage: 'status',
     summary: 'Show nodes, leader, quorum and store',
@@ -132,6 +127,7 @@ export function addClusterCommands(program: Command, session: CliSession, handle
       return null;
     },
   });
+  addEnable(node, session, handlers);
   addPrepareShutdown(node, session);
   addRecover(node, session, handlers.recover);
   addLeaf(node, session, {
@@ -149,7 +145,7 @@ export function addClusterCommands(program: Command, session: CliSession, handle
 
 const configOption = () => new Option('--config <file>', 'its node.toml; see docs/configuration.md').makeOptionMandatory();
 
-export const dataOption = () => new Option('--data <dir>', 'the directory of the cluster').default(DEFAULT_DIRECTORY);
+const dataOption = () => new Option('--data <dir>', 'the directory of the cluster').default(DEFAULT_DIRECTORY);
 
 function addStarting(program: Command, session: CliSession, handlers: CliHandlers): void {
   addLeaf<UpFlags>(program, session, {
@@ -157,18 +153,14 @@ function addStarting(program: Command, session: CliSession, handlers: CliHandler
     summary: 'Start a cluster on this host, or go on with one',
     details:
       'The first run creates the directory and a cluster at the newest feature level. A slow start prints its progress on standard error. Without ' +
-      '--detach it runs until Ctrl-C.',
+      '--detach it runs until Ctrl-C. For a node that systemd runs, use `cluster init`.',
     options: [
       new Option('--nodes <count>', '1, 3, 5 or 7 (default: 3)').argParser(wholeNumber),
       dataOption(),
       new Option('--store <kind>', 'file, memory (one node only) or rados (default: file)').choices(['file', 'memory', 'rados']),
       new Option('--store-directory <dir>', 'where the store `file` is (default: in the data directory)'),
       new Option('--listen <multiaddr>', 'for a first node that others of other hosts join: where they reach it, as /ip4/10.0.0.1/tcp/7001'),
-      new Option('--ceph-conf <file>', "Ceph's configuration, for --store rados"),
-      new Option('--ceph-user <name>', 'the Ceph user, as client.NAME (default: client.admin)'),
-      new Option('--ceph-maps-pool <pool>', 'the pool of maps and journals (default: maps)'),
-      new Option('--ceph-blocks-pool <pool>', 'the pool of blocks (default: blocks)'),
-      new Option('--ceph-namespace <name>', "the namespace in both pools (default: the cluster's id)"),
+      ...cephOptions("Ceph's configuration, for --store rados"),
       new Option('--detach', 'return as soon as the cluster has a leader and every node answers'),
       new Option(
         '--timeout <time>',
@@ -187,9 +179,7 @@ function addStarting(program: Command, session: CliSession, handlers: CliHandler
     local: true,
     async run({ options, asJson }) {
       const { nodes = null, store = null, listen = null, storeDirectory = null, detach = false, keepLevel = false, data } = options;
-      const { cephConf: conf = null, cephUser: user = null, cephNamespace: namespace = null } = options;
-      const { cephMapsPool: mapsPool = null, cephBlocksPool: blocksPool = null } = options;
-      const ceph = { conf, user, mapsPool, blocksPool, namespace };
+      const ceph = cephOf(options);
       const timeoutMs = options.timeout === undefined ? null : parseTimeout(options.timeout);
       await handlers.up({ directory: data, nodes, store, ceph, listen, storeDirectory, detach, keepLevel, timeoutMs }, outputFor(asJson));
       return null;
@@ -207,15 +197,6 @@ function addStarting(program: Command, session: CliSession, handlers: CliHandler
       return null;
     },
   });
-}
-
-export function outputFor(asJson: boolean): CliOutput {
-  return {
-    result: (json, text) => printResult({ json, text }, asJson),
-    note(line) {
-      if (!asJson) process.stderr.write(`${line}\n`);
-    },
-  };
 }
 
 function wholeNumber(text: string): number {

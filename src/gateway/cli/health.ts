@@ -1,13 +1,21 @@
 /** What is wrong with a cluster and what to type about it, the worst first. */
+import { hostPaths, serviceNodes, unitOf } from '../../base/index.ts';
 import type { ClusterView } from '../admin.ts';
 import { formatSize } from './sizes.ts';
 
 /** Of the store, below which it is said. */
 const SCARCE_PART = 0.15;
 
-/** At least one line. */
-export function healthLines(view: ClusterView): string[] {
-  const lines = [...quorumLines(view), ...nodeLines(view), ...clientLines(view), ...storeLines(view), ...upgradeLines(view)];
+/** At least one line. `isService`: systemd runs the node of this host, and so probably the others. */
+export function healthLines(view: ClusterView, isService = serviceNodes(hostPaths()).length > 0): string[] {
+  // A node that has joined gets the list of voters with the leader's log, and knows nothing about the cluster before.
+  if (votersOf(view).all === 0) {
+    return [
+      'THIS NODE IS STARTING: it has joined, and waits for the log from the leader. Another node reports the state of the cluster.',
+      '  If this lasts, check that the other nodes can reach its address.',
+    ];
+  }
+  const lines = [...quorumLines(view, isService), ...nodeLines(view), ...clientLines(view), ...storeLines(view), ...upgradeLines(view)];
   if (lines.length > 0) return lines;
   const { up, spare } = votersOf(view);
   const next = spare === 0 ? 'It is the only one that votes, so the cluster stops with it.' : `${spare} of the ${up} that vote may fail.`;
@@ -21,7 +29,7 @@ function votersOf({ nodes }: ClusterView) {
   return { all: voters.length, up, needed, spare: up - needed };
 }
 
-function quorumLines(view: ClusterView): string[] {
+function quorumLines(view: ClusterView, isService: boolean): string[] {
   if (view.quorum) return [];
   const { all, up, needed } = votersOf(view);
   if (up >= needed)
@@ -29,7 +37,7 @@ function quorumLines(view: ClusterView): string[] {
   const down = view.nodes.filter((node) => node.role !== 'learner' && !node.up).map(({ name }) => name);
   return [
     `NO QUORUM: ${up} of ${count(all, 'voter')} up, and ${needed} are needed. Clients wait, and no volume can be made, changed or moved.`,
-    `  Start ${down.join(' or ')}: archipelago node start --config FILE`,
+    `  Start ${down.join(' or ')}: ${isService ? `systemctl start ${unitOf(down.length === 1 ? down[0]! : 'NODE')}, on its host` : 'archipelago node start --config FILE'}`,
     '  Only if they are gone for good: archipelago node recover --help',
   ];
 }

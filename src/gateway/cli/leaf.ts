@@ -55,7 +55,7 @@ export function jsonOption(): Option {
 
 export function nodeOptions(): Option[] {
   return [
-    new Option('--socket <path>', "the node's admin socket; else $ARCHIPELAGO_SOCKET, ./archipelago-data, /run/archipelago").helpGroup(COMMON),
+    new Option('--socket <path>', "the node's admin socket; else $ARCHIPELAGO_SOCKET, ./archipelago-data, the node of this host").helpGroup(COMMON),
     new Option('--node <name>', 'the node to use, where there are several; else the first that answers').helpGroup(COMMON),
   ];
 }

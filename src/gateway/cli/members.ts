@@ -1,15 +1,18 @@
 /** `archipelago cluster invite`, `invitations`, `revoke`, `join`, `remove`, `transfer-leader` and `upgrade`. */
 import { type Command, Option } from 'commander';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, hostPaths, serviceNodes } from '../../base/index.ts';
 import type { ClusterView, InvitationView, MembersView, OpenInvitation, TransferView } from '../admin.ts';
-import { type CliHandlers, dataOption, outputFor } from './cluster.ts';
+import type { CliHandlers } from './cluster.ts';
 import { parseDuration } from './durations.ts';
+import { outputFor } from './handler-output.ts';
+import { type GatewayFlags, gatewayOf, gatewayOptions, type ServiceFlags, serviceOf, serviceOptions } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { table } from './output.ts';
 import { upgradeReport } from './views.ts';
 
 export function addMemberCommands(cluster: Command, session: CliSession, handlers: CliHandlers): void {
-  addJoining(cluster, session, handlers);
+  addInvitations(cluster, session);
+  addJoin(cluster, session, handlers);
   addLeaf<{ force?: true }>(cluster, session, {
     usage: 'remove <node>',
     summary: 'Remove a node for good',
@@ -66,7 +69,7 @@ function olderNode(): ArchipelagoError {
   return new ArchipelagoError('conflict', 'the node that answers has an older version', { hint: 'upgrade it, or ask another one with --node NAME' });
 }
 
-function addJoining(cluster: Command, session: CliSession, handlers: CliHandlers): void {
+function addInvitations(cluster: Command, session: CliSession): void {
   addLeaf<{ expires?: string }>(cluster, session, {
     usage: 'invite',
     summary: 'Print a token with which one more node may join',
@@ -78,7 +81,7 @@ function addJoining(cluster: Command, session: CliSession, handlers: CliHandlers
       const view = await ask<InvitationView>('POST', '/v1/invitations', { expiresMs });
       // Not on standard output, which holds the token alone: it is made to be handed on.
       if (!asJson) {
-        const join = 'archipelago cluster join - --name NAME --data DIR';
+        const join = `archipelago cluster join - --name NAME ${serviceNodes(hostPaths()).length > 0 ? '--listen ADDRESS' : '--data DIR'}`;
         process.stderr.write(`Good once, until ${view.expiresAt}. On the new node, with the token on standard input:\n  ${join}\n\n`);
       }
       return { json: view, text: view.token };
@@ -104,24 +107,46 @@ function addJoining(cluster: Command, session: CliSession, handlers: CliHandlers
       return { json: view, text: `Nobody can join with invitation ${view.id} any more.` };
     },
   });
-  addLeaf<{ name: string; data: string; listen?: string; dataListen?: string; storeDirectory?: string }>(cluster, session, {
+}
+
+interface JoinFlags extends ServiceFlags, GatewayFlags {
+  name: string;
+  data?: string;
+  listen?: string;
+  dataListen?: string;
+  storeDirectory?: string;
+}
+
+function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): void {
+  addLeaf<JoinFlags>(cluster, session, {
     usage: 'join <token>',
     summary: 'Make a new node that is a member of the cluster of a token',
     details:
-      'Makes DIR/NAME with its identity and node.toml; no daemon has to run. In the directory of a cluster made by `up`, the next `up` starts ' +
-      'the node and `down` stops it. With - the token is read from standard input; as an argument, every user of this host can see it.',
+      'With the Debian package and without --data, it sets the node up as a service, as `cluster init` does, and returns when the node serves. ' +
+      'Otherwise it only creates DIR/NAME with an identity and a node.toml; in the directory of a cluster made by `up`, the next `up` starts the node. ' +
+      'With - the token is read from standard input; as an argument, every user of this host can see it.',
     options: [
       new Option('--name <name>', "the new node's name; one that was never used in the cluster").makeOptionMandatory(),
-      dataOption(),
-      new Option('--listen <multiaddr>', 'where other nodes reach it, as /ip4/10.0.0.4/tcp/7001; needed when the others are on other hosts'),
-      new Option('--data-listen <multiaddr>', 'the same for its data process (default: the next port)'),
+      new Option('--data <dir>', 'the directory of the cluster (default: /srv/archipelago-data with the Debian package, else ./archipelago-data)'),
+      new Option(
+        '--listen <address>',
+        'where other nodes reach it: IP, IP:PORT or a multiaddr (default port: 7001); needed when they are on other hosts',
+      ),
+      new Option('--data-listen <address>', 'the same for its data process (default: the next port)'),
       new Option('--store-directory <dir>', 'where the store of the cluster is on this host (default: as on the node that invited)'),
+      ...gatewayOptions(),
+      ...serviceOptions(),
     ],
-    examples: ['cluster join - --name n4 < token', 'cluster join - --name n4 --data /var/lib/archipelago --listen /ip4/10.0.0.4/tcp/7001'],
+    examples: [
+      'ssh 10.0.0.1 archipelago cluster invite | archipelago cluster join - --name n2 --listen 10.0.0.2',
+      'cluster join - --name n4 < token',
+      'cluster join - --name n4 --data /var/lib/archipelago --listen /ip4/10.0.0.4/tcp/7001',
+    ],
     local: true,
     async run({ args, options, asJson }) {
-      const { name, data: directory, listen = null, dataListen = null, storeDirectory = null } = options;
-      await handlers.join({ token: args[0]!, name, directory, listen, dataListen, storeDirectory }, outputFor(asJson));
+      const { name, data: directory = null, listen = null, dataListen = null, storeDirectory = null } = options;
+      const node = { name, directory, listen, dataListen, storeDirectory, objects: gatewayOf(options) };
+      await handlers.join({ token: args[0]!, ...node, ...serviceOf(options) }, outputFor(asJson));
       return null;
     },
   });

@@ -3,6 +3,7 @@ import { type Command, Option } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { table } from './output.ts';
+import { startCommand } from './start-command.ts';
 
 export interface Recovery {
   readonly node: string;
@@ -30,7 +31,10 @@ export function addRecover(node: Command, session: CliSession, recover: Recover)
       new Option('--config <file>', 'its node.toml').makeOptionMandatory(),
       new Option('--i-accept-loss', 'do it; what only the others knew is lost'),
     ],
-    examples: ['node recover --config /etc/archipelago/node.toml', 'node recover --config /etc/archipelago/node.toml --i-accept-loss'],
+    examples: [
+      'node recover --config /srv/archipelago-data/n1/node.toml',
+      'node recover --config /srv/archipelago-data/n1/node.toml --i-accept-loss',
+    ],
     local: true,
     async run({ options, asJson }) {
       const found = await recover(options.config, options.iAcceptLoss === true);
@@ -62,7 +66,7 @@ function nextSteps(found: Recovery, configFile: string): string {
     `${found.node} is the whole cluster now, and ${lackOf(found)}.`,
     '',
     'What to type next:',
-    `  archipelago node start --config ${configFile}`,
+    `  ${startCommand(configFile)}`,
     '  archipelago gc adopt              what only the store knows; nothing is collected before',
     '  archipelago cluster invite        for each new node',
   ].join('\n');

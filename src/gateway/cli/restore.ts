@@ -1,8 +1,10 @@
 /** `cluster restore`: what it tells people. */
 import { type Command, Option } from 'commander';
+import { userOption } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { sheet } from './output.ts';
 import { formatSize } from './sizes.ts';
+import { startCommand } from './start-command.ts';
 import { visible } from './text.ts';
 
 export interface Restoration {
@@ -24,24 +26,24 @@ export interface Restoration {
   readonly removed: readonly string[];
 }
 
-/** `file` null: from the copy that the store has. */
-export type Restore = (configFile: string, file: string | null) => Promise<Restoration>;
+/** `file` null: from the copy that the store has. `user` is the value of --user. */
+export type Restore = (configFile: string, file: string | null, user: string | null) => Promise<Restoration>;
 
 export function addRestoreCommand(cluster: Command, session: CliSession, restore: Restore): void {
-  addLeaf<{ config: string }>(cluster, session, {
+  addLeaf<{ config: string; user?: string }>(cluster, session, {
     usage: 'restore [file]',
     summary: 'Restore a cluster that has lost all its nodes from a registry backup',
     details:
       'For a new node that has never run, on a host that reaches the store; its node.toml names the cluster and the store. It restores the registry backup ' +
       'in the store, or the file if that is newer. All nodes of before are removed for good.',
-    options: [new Option('--config <file>', "the new node's node.toml").makeOptionMandatory()],
+    options: [new Option('--config <file>', "the new node's node.toml").makeOptionMandatory(), userOption()],
     examples: [
-      'cluster restore --config /etc/archipelago/node.toml',
+      'cluster restore --config /srv/archipelago-data/n6/node.toml',
       'cluster restore /mnt/backup/archipelago.gz --config /etc/archipelago/node.toml',
     ],
     local: true,
     async run({ args, options }) {
-      const done = await restore(options.config, args[0] ?? null);
+      const done = await restore(options.config, args[0] ?? null, options.user ?? null);
       return { json: done, text: report(done, options.config) };
     },
   });
@@ -62,7 +64,7 @@ function report({ node, savedAt, newerAt, source, problems, volumes, snapshots, 
     ...problems.flatMap((problem) => ['', `Not used, and possibly newer than the restored state: ${visible(problem)}`]),
     '',
     'What to type next:',
-    `  archipelago node start --config ${configFile}`,
+    `  ${startCommand(configFile)}`,
     '  archipelago gc adopt              what was made since then; collection is off until it is done',
     '  archipelago cluster invite        for each further node',
   ].join('\n');

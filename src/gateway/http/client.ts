@@ -1,6 +1,6 @@
 /** The other end of the admin socket, for the CLI and for `up`. Imports nothing heavy: each run of the CLI pays for it. */
 import type { ClientRequest, IncomingMessage } from 'node:http';
-import { ArchipelagoError, type Clock, type ErrorBody } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type ErrorBody, startHint } from '../../base/index.ts';
 import type { VolumeView } from '../admin.ts';
 import { request as httpRequest } from './node-http.ts';
 
@@ -162,11 +162,11 @@ function connectionError(error: Error, asked: Asked): ArchipelagoError {
   if (code === 'EACCES' || code === 'EPERM') {
     return new ArchipelagoError('forbidden', `no permission for ${socketPath}`, {
       cause: error,
-      hint: 'use the user or the group that runs the node',
+      hint: 'use sudo, or the user or the group that runs the node',
     });
   }
   if (syscall === 'connect') {
-    return new ArchipelagoError('unavailable', `no node answers at ${socketPath}`, { cause: error, hint: 'start one with `archipelago up`' });
+    return new ArchipelagoError('unavailable', `no node answers at ${socketPath}`, { cause: error, hint: startHint() });
   }
   const message = `the node at ${socketPath} ended the connection`;
   if (method === 'GET') return new ArchipelagoError('unavailable', message, { cause: error, hint: 'it may have been stopped; try again' });

@@ -1,6 +1,6 @@
 /** `up` and `down` as the CLI runs them: options in, results and words for people out. */
 import { relative, resolve } from 'node:path';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, installation } from '../../base/index.ts';
 import { type CliHandlers, type CliOutput, quoted } from '../../gateway/index.ts';
 import { STOP_TIMEOUT_MS, type Stopped } from './daemons.ts';
 import { down, watch } from './down.ts';
@@ -51,6 +51,7 @@ function describeUp(directory: string, { cluster, leader, shape, started, madeFi
   const inside = relative('', directory) || '.';
   const place = inside.startsWith('..') ? directory : inside;
   const isDefault = resolve('archipelago-data') === directory;
+  const program = installation().kind === 'checkout' ? 'npx archipelago' : 'archipelago';
   const lines = [
     `${count === 1 ? 'One node is' : `${count} nodes are`} up in ${place}, store ${shape.store}, leader ${leader}.`,
     ...(started.length === 0 && madeFirstVolume ? ['The nodes were already running; finished the interrupted setup.'] : []),
@@ -60,13 +61,13 @@ function describeUp(directory: string, { cluster, leader, shape, started, madeFi
     '',
     'What to type next:',
     ...(isDefault ? [] : [`  export ARCHIPELAGO_SOCKET=${quoted(cluster.nodes[0]!.adminSocket)}`]),
-    '  npx archipelago cluster status',
-    '  npx archipelago volume ls',
-    `  qemu-img info "$(npx archipelago volume uri ${FIRST_VOLUME.name})"`,
-    '  npx archipelago --help',
+    `  ${program} cluster status`,
+    `  ${program} volume ls`,
+    `  qemu-img info "$(${program} volume uri ${FIRST_VOLUME.name})"`,
+    `  ${program} --help`,
     '',
     detached
-      ? `\`npx archipelago down${isDefault ? '' : ` --data ${quoted(place)}`}\` stops it and keeps its data.`
+      ? `\`${program} down${isDefault ? '' : ` --data ${quoted(place)}`}\` stops it and keeps its data.`
       : 'Ctrl-C stops it and keeps its data.',
   ];
   return lines.join('\n');

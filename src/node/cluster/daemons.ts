@@ -5,7 +5,7 @@ import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
 import { endFront, frontAnswers } from '../front/link.ts';
 import { type DirectoryFile, type NodePaths, presentNodes } from './layout.ts';
-import { isFree } from './ports.ts';
+import { isFree, listeners } from './ports.ts';
 import * as processes from './processes.ts';
 
 const POLL_MS = 20;
@@ -125,32 +125,17 @@ async function clearLeftovers({ paths, config }: Node, { clock, note }: ClusterE
 
 /** So that the message names the key and the node, before anything was started. */
 async function checkPorts({ paths, config }: Node, clock: Clock, timeoutMs: number, hasFront: boolean): Promise<void> {
-  const control = multiaddrPort(config.listen);
-  const data = multiaddrPort(config.dataListen);
-  const wanted = [
-    { key: 'listen', where: control },
-    { key: 'dataListen', where: data },
-    { key: 'nbd.listen', where: hasFront ? null : config.nbd.listen },
-    { key: 'http.listen', where: config.http.listen },
-    { key: 'objects.listen', where: config.objects },
-  ];
-  for (const { key, where } of wanted) {
-    if (where === null || where.port === 0) continue;
+  for (const { key, host, port } of listeners(config)) {
+    if (port === 0 || (hasFront && key === 'nbd.listen')) continue;
     const deadline = clock.nowMs() + timeoutMs;
-    while (!(await isFree(where.host, where.port))) {
+    while (!(await isFree(host, port))) {
       if (clock.nowMs() >= deadline) {
         const hint = `stop the program that has it, or change '${key}' in ${paths.config}`;
-        throw new ArchipelagoError('in-use', `port ${where.port} of node ${config.name} ('${key}') is in use`, { hint });
+        throw new ArchipelagoError('in-use', `port ${port} of node ${config.name} ('${key}') is in use`, { hint });
       }
       await pause(clock, POLL_MS);
     }
   }
-}
-
-/** Null for names, which the daemon itself resolves. */
-function multiaddrPort(address: string): { host: string; port: number } | null {
-  const [, kind, host, , port] = address.split('/');
-  return kind === 'ip4' || kind === 'ip6' ? { host: host!, port: Number(port) } : null;
 }
 
 /** Asks all to stop at once, and kills those that have not after the time allowed. */

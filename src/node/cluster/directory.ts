@@ -75,9 +75,14 @@ function cephOptions(ceph: CephOptions) {
   );
 }
 
+/** The `[store]` table of node.toml. */
+export function cephTable(ceph: CephOptions): object {
+  return { kind: 'rados', ...Object.fromEntries(cephOptions(ceph).map(({ key, asked }) => [key, asked])) };
+}
+
 /** Refuses places other than those that the directory was made with, which its first node has. */
 export function refuseOtherPlaces(directory: string, { listen, storeDirectory }: WantedShape, config: NodeConfig): void {
-  if (listen !== null && listen !== config.listen) throw differs(directory, '--listen', config.listen, listen);
+  if (listen !== null && checkedAddress(listen, '--listen') !== config.listen) throw differs(directory, '--listen', config.listen, listen);
   if (storeDirectory === null) return;
   if (config.store.kind !== 'file') throw notForStore('--store-directory', config.store.kind);
   if (storeDirectory !== config.store.directory) throw differs(directory, '--store-directory', config.store.directory, storeDirectory);
@@ -92,7 +97,7 @@ export function refuseOtherCeph(directory: string, ceph: CephOptions, store: Nod
   }
 }
 
-function notForStore(option: string, store: string): ArchipelagoError {
+export function notForStore(option: string, store: string): ArchipelagoError {
   return new ArchipelagoError('invalid-argument', `the store ${store} has no ${option}`, { hint: 'add --store rados, or leave it out' });
 }
 
@@ -182,7 +187,7 @@ function nodeToml(directory: string, shape: ClusterShape, { clusterId, ...keys }
       ...(shape.listen !== null && { sharedDirectory: true }),
     },
     memory: { kind: 'memory' },
-    rados: { kind: 'rados', ...Object.fromEntries(cephOptions(shape.ceph).map(({ key, asked }) => [key, asked])) },
+    rados: cephTable(shape.ceph),
   };
   const content = {
     name: self.name,

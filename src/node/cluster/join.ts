@@ -1,74 +1,176 @@
 /**
- * `archipelago cluster join`: makes the directory of a new node and has the cluster take it in. No daemon runs meanwhile. Whatever happens in
- * between, the same command can be given again: until node.toml is there, nothing but the identity is, and the cluster knows that.
+ * `archipelago cluster join`: makes the directory of a new node and has the cluster take it in. Whatever happens in between, the same command can be
+ * given again: until node.toml is there, nothing but the identity is, and the cluster knows that. On a packaged host it then starts the node as a service.
  */
-import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { stringify } from 'smol-toml';
-import { ArchipelagoError, type Clock, nodeNameProblem, pause, refuseProblem } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, HOST_DIRECTORY, installation, nodeNameProblem, refuseProblem, serviceStartCommand } from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
-import { type CliOutput, checkSocketPath, type JoinOptions } from '../../gateway/index.ts';
-import { askAsGuest, type Identity, loadOrCreateIdentity } from '../../net/index.ts';
+import { type CliOutput, checkSocketPath, closedDirectory, type JoinOptions, quoted } from '../../gateway/index.ts';
+import { loadOrCreateIdentity } from '../../net/index.ts';
+import { checkStoreOwner, withStoreHint } from '../access-check/files.ts';
 import { bootId } from '../boot-id.ts';
-import { type FirstMember, parseConfig } from '../config.ts';
-import { askToJoin, decodeToken, type Joined, type Token } from '../joining.ts';
+import { type FirstMember, loadConfig, type NodeConfig, parseConfig } from '../config.ts';
+import { checkAccess } from '../host/access.ts';
+import { userForStore } from '../host/enable.ts';
+import { checkHost, checkStore, chooseUser, hostNodes, makeHostDirectory, serviceLine, serviceResult, startService } from '../host/service.ts';
+import { requireServiceHost } from '../host/systemd.ts';
+import { giveDirectory, isRoot, ROOT, type SystemUser } from '../host/users.ts';
+import { decodeToken, type Joined, type Token } from '../joining.ts';
 import { lackingKey } from '../shared-key.ts';
+import { refuseRemoved } from '../start-checks.ts';
 import { checkedAddress, nextPort } from './addresses.ts';
-import { type DirectoryFile, nodeNames, nodePaths, readDirectoryFile, writeAtomically, writeDirectoryFile } from './layout.ts';
+import { askMembers, type JoinEnvironment } from './ask-members.ts';
+import { type DirectoryFile, type NodePaths, nodeNames, nodePaths, readDirectoryFile, writeAtomically, writeDirectoryFile } from './layout.ts';
 import { lockDirectory } from './lock.ts';
+import { objectsTable, refuseOtherSettings, refuseUsed } from './new-node.ts';
 import { freePorts } from './ports.ts';
 
+const DEFAULT_DIRECTORY = 'archipelago-data';
 /** What `archipelago up` gives the nodes of a cluster. */
 const LOOPBACK = /^\/ip4\/(127\.[\d.]+)\//;
-const ASK_TIMEOUT_MS = 15_000;
-/** Members may just elect a leader. */
-const JOIN_TIMEOUT_MS = 30_000;
-const RETRY_MS = 500;
-/** Tells a refusal that no other member would take back. */
-const FINAL = ['exists', 'conflict', 'removed', 'invalid-argument', 'unsupported-version', 'not-found'];
-
-export interface JoinEnvironment {
-  clock: Clock;
-  /** The program's. */
-  version: string;
-}
 
 interface Addresses {
   control: string;
   data: string;
 }
 
+/** A node that has not joined yet. */
+interface Plan {
+  readonly token: Token;
+  readonly directory: string;
+  readonly paths: NodePaths;
+  /** Checked before the cluster is asked, so that the node is not a member that cannot be started. */
+  readonly config: NodeConfig;
+  toml(joined: Joined): string;
+}
+
 export async function joinCommand(options: JoinOptions, output: CliOutput, environment: JoinEnvironment): Promise<void> {
-  // Not at once: whoever makes the token may not have done so yet.
-  const token = decodeToken(options.token === '-' ? await text(process.stdin) : options.token);
+  const token = await readToken(options.token);
   refuseProblem(`the node name '${options.name}'`, nodeNameProblem(options.name));
-  const directory = resolve(options.directory);
-  const paths = nodePaths(directory, options.name);
-  for (const socket of ['admin.sock', 'nbd.sock']) checkSocketPath(join(paths.directory, socket));
-  const store = await storeFor(token, options.storeDirectory);
-  mkdirSync(directory, { recursive: true });
-  const unlock = await lockDirectory(directory);
+  const isService = isForService(options, token);
+  if (isService) requireServiceHost('cluster join', 'with --data DIR it only creates the files of the node');
+  const plan = await planNode(options, token, isService ? HOST_DIRECTORY : resolve(options.directory ?? DEFAULT_DIRECTORY));
+  const unlock = await lockDirectory(plan.directory);
   try {
-    const shape = readDirectoryFile(directory);
-    if (shape !== null) checkCluster(directory, shape, token, options.name);
-    refuseUsed(paths.directory);
-    mkdirSync(paths.directory, { recursive: true, mode: 0o750 });
-    const addresses = await addressesFor(options, token);
-    const identity = await loadOrCreateIdentity(paths.identity);
-    const self: FirstMember = { name: options.name, peerId: identity.peerId, ...addresses };
-    const file = (joined: Joined) => nodeToml(paths.config, self, token, store, joined);
-    // What the file will say is checked before the cluster is asked, so that the node is not a member that cannot be started.
-    parseConfig(file({ members: [self], raft: {}, lease: {} }), paths.config);
-    const joined = await askMembers(token, identity, self, environment);
-    writeAtomically(paths.config, file(joined));
-    if (shape !== null) writeDirectoryFile(directory, { ...shape, joined: [...shape.joined, options.name] });
-    const members = joined.members.map(({ name }) => name).sort();
-    const json = { name: options.name, peerId: identity.peerId, directory: paths.directory, config: paths.config, members };
-    output.result(json, describe(options.name, paths.config, members, shape === null ? null : directory));
+    await (isService ? joinAsService : joinOnly)(plan, options, output, environment);
   } finally {
     await unlock();
   }
+}
+
+async function readToken(argument: string): Promise<Token> {
+  // Not at once: whoever makes the token may not have done so yet.
+  const given = argument === '-' ? await text(process.stdin) : argument;
+  if (given.trim() !== '') return decodeToken(given);
+  throw new ArchipelagoError('invalid-argument', argument === '-' ? 'there is no token on standard input' : 'the token is empty', {
+    hint: 'the command that should print it has probably failed: run `archipelago cluster invite` on a host of the cluster',
+  });
+}
+
+/** A cluster that `up` made in the current directory gets further nodes there, also on a packaged host. */
+function isForService({ directory, listen }: JoinOptions, token: Token): boolean {
+  if (directory !== null || installation().kind !== 'deb') return false;
+  return listen !== null || readDirectoryFile(resolve(DEFAULT_DIRECTORY))?.clusterId !== token.cluster;
+}
+
+async function planNode(options: JoinOptions, token: Token, directory: string): Promise<Plan> {
+  const { name } = options;
+  const paths = nodePaths(directory, name);
+  for (const socket of ['admin.sock', 'nbd.sock']) checkSocketPath(join(paths.directory, socket));
+  const store = storeFor(token, options.storeDirectory);
+  const { control, data } = await addressesFor(options, token);
+  const inside = store.kind === 'file' && store.directory.startsWith(`${directory}/`);
+  const own = {
+    name,
+    clusterId: token.cluster,
+    listen: control,
+    dataListen: data,
+    store: inside ? { ...store, directory: relative(paths.directory, store.directory) } : store,
+    ...objectsTable(options.objects),
+  };
+  const toml = ({ raft, lease, members }: Joined) =>
+    `# Written by \`archipelago cluster join\`; all keys are explained in docs/configuration.md.\n\n${stringify({ ...own, raft, lease, join: { members } })}`;
+  const config = parseConfig(toml({ members: [{ name, peerId: 'unknown', control, data }], raft: {}, lease: {} }), paths.config);
+  return { token, directory, paths, config, toml };
+}
+
+async function joinOnly(plan: Plan, options: JoinOptions, output: CliOutput, environment: JoinEnvironment): Promise<void> {
+  const { token, directory, paths } = plan;
+  const user = await checkPlainNode(plan.config, options.user ?? null, environment.clock);
+  const shape = readDirectoryFile(directory);
+  if (shape !== null) checkCluster(directory, shape, token, paths.name);
+  const config = await redeem(plan, environment);
+  if (user !== null) {
+    giveDirectory(paths.directory, user);
+    const closed = closedDirectory(paths.config, String(user.gid));
+    output.note(`The node runs as ${user.name}, the owner of the store${closed === null ? '' : `. That user must be able to enter ${closed}`}.`);
+  }
+  if (shape !== null) writeDirectoryFile(directory, { ...shape, joined: [...shape.joined, paths.name] });
+  output.result(
+    joinResult(config),
+    describe(config, ['What to type next:', `  ${startCommand(config, directory, shape)}`, '  archipelago cluster status']),
+  );
+}
+
+/** Returns the user that gets the node's directory; null leaves it to the caller. */
+async function checkPlainNode(config: NodeConfig, wanted: string | null, clock: Clock): Promise<SystemUser | null> {
+  const { store, clusterId } = config;
+  const user = isRoot() && (installation().kind === 'deb' || wanted !== null) ? userForStore(config, wanted, false) : null;
+  if (user !== null && user.uid !== 0) {
+    await checkAccess(config, user, false, clock);
+    return user;
+  }
+  if (store.kind !== 'file') return null;
+  // A directory that is no store of the cluster would be made one, and every block in it would be missing.
+  await checkFileStore(store.directory, clusterId).catch((error: unknown) => Promise.reject(withStoreHint(error)));
+  if (isRoot()) checkStoreOwner(store.directory, ROOT);
+  return null;
+}
+
+async function joinAsService(plan: Plan, options: JoinOptions, output: CliOutput, environment: JoinEnvironment): Promise<void> {
+  const services = { clock: environment.clock, note: output.note };
+  const existing = joinedBefore(plan, options.listen !== null);
+  const planned = existing ?? plan.config;
+  const user = chooseUser(planned, options.user ?? null);
+  await checkHost(planned, user);
+  await checkStore(planned, user, false, services);
+  makeHostDirectory();
+  if (existing === null) output.note('Joining the cluster.');
+  const config = existing ?? (await redeem(plan, environment));
+  await startService(config, user, options.timeoutMs ?? null, services);
+  output.result({ ...joinResult(config), ...serviceResult(config, user) }, describe(config, [serviceLine(config, user)]));
+}
+
+/** The node of an earlier run of this command, or null. Without --listen each run picks other ports, so the settings cannot be compared. */
+function joinedBefore({ token, paths, config }: Plan, isComparable: boolean): NodeConfig | null {
+  const foreign = hostNodes().find(({ clusterId }) => clusterId !== token.cluster);
+  if (foreign !== undefined) {
+    throw new ArchipelagoError('conflict', `this host already has the node ${foreign.name} of another cluster`, {
+      hint: 'a host serves one cluster; docs/systemd.md describes how to remove a node from a host',
+    });
+  }
+  refuseRemoved(config);
+  const existing = existsSync(paths.config) ? loadConfig(paths.config) : null;
+  if (existing === null || existing.join === null || existing.clusterId !== token.cluster) {
+    refuseUsed(paths.directory);
+    return null;
+  }
+  if (isComparable) refuseOtherSettings(existing, config);
+  return existing;
+}
+
+/** Uses the invitation up, and writes node.toml. */
+async function redeem({ token, paths, directory, config, toml }: Plan, environment: JoinEnvironment): Promise<NodeConfig> {
+  refuseUsed(paths.directory);
+  mkdirSync(directory, { recursive: true });
+  mkdirSync(paths.directory, { recursive: true, mode: 0o750 });
+  const identity = await loadOrCreateIdentity(paths.identity);
+  const self: FirstMember = { name: config.name, peerId: identity.peerId, control: config.listen, data: config.dataListen };
+  writeAtomically(paths.config, toml(await askMembers(token, identity, self, environment)));
+  return loadConfig(paths.config);
 }
 
 /** The directory of a cluster made by `up` takes nodes of that cluster only. */
@@ -81,31 +183,13 @@ function checkCluster(directory: string, shape: DirectoryFile, token: Token, nam
   }
 }
 
-/** Only the identity may be there, of a join that did not come to its end. */
-function refuseUsed(home: string): void {
-  const found = existsSync(home) ? readdirSync(home).filter((entry) => entry !== 'identity.key') : [];
-  if (found.length === 0) return;
-  throw new ArchipelagoError('conflict', `${home} is not empty: it has ${found.slice(0, 3).join(', ')}`, {
-    hint: 'a node that joins begins with nothing; choose another --name or --data',
-  });
-}
-
-/** A directory that is no store of the cluster would be made one, and every block in it would be missing: it has to be there. */
-async function storeFor(token: Token, given: string | null): Promise<Token['store']> {
+function storeFor(token: Token, given: string | null): Token['store'] {
   if (token.store.kind !== 'file') {
     if (given !== null) throw new ArchipelagoError('invalid-argument', `--store-directory is for the store file, not ${token.store.kind}`);
     return token.store;
   }
   if (token.host !== undefined && token.host !== bootId()) throw lackingKey();
-  const directory = given === null ? token.store.directory : resolve(given);
-  try {
-    await checkFileStore(directory, token.cluster);
-  } catch (error) {
-    if (!(error instanceof ArchipelagoError)) throw error;
-    const hint = 'the node needs the store of the cluster; say with --store-directory where it is on this host';
-    throw new ArchipelagoError(error.code, error.message, { cause: error, hint });
-  }
-  return { ...token.store, directory };
+  return given === null ? token.store : { ...token.store, directory: resolve(given) };
 }
 
 async function addressesFor({ listen, dataListen }: JoinOptions, token: Token): Promise<Addresses> {
@@ -117,81 +201,32 @@ async function addressesFor({ listen, dataListen }: JoinOptions, token: Token): 
   const hosts = token.members.flatMap(({ addresses }) => addresses.map((address) => LOOPBACK.exec(address)?.[1]));
   const [host] = hosts;
   if (host === undefined || hosts.includes(undefined)) {
-    const hint = 'for example --listen /ip4/10.0.0.4/tcp/7001';
+    const hint = 'for example --listen 10.0.0.4';
     throw new ArchipelagoError('invalid-argument', 'the cluster spans hosts: say with --listen where this node can be reached', { hint });
   }
   const [control, data] = await freePorts(2, host);
   return { control: `/ip4/${host}/tcp/${control}`, data: `/ip4/${host}/tcp/${data}` };
 }
 
-/** One member after another, until one has taken this node in or has said no for all. */
-async function askMembers(token: Token, identity: Identity, self: FirstMember, { clock, version }: JoinEnvironment): Promise<Joined> {
-  const { cluster, invitation, secret, members } = token;
-  const { name, control, data } = self;
-  const question = { ask: 'join', cluster, invitation, secret, name, control, data, version } as const;
-  const deadlineMs = clock.nowMs() + JOIN_TIMEOUT_MS;
-  for (;;) {
-    const failures: ArchipelagoError[] = [];
-    for (const { peerId, addresses } of members) {
-      try {
-        const ask = (bytes: Uint8Array) => askAsGuest(identity, 'control', { peerId, addresses, question: bytes, timeoutMs: ASK_TIMEOUT_MS }, clock);
-        return await askToJoin(ask, question);
-      } catch (error) {
-        const failure = ArchipelagoError.from(error, 'joining');
-        if (FINAL.includes(failure.code) || failure.code === 'internal') throw failure;
-        failures.push(failure);
-      }
-    }
-    // Whoever invited is the first in the token, and knows of the invitation if it is still good.
-    const refused = failures.find(({ code }) => code === 'forbidden');
-    if (refused !== undefined) throw notLetIn(refused, token);
-    if (clock.nowMs() >= deadlineMs) throw nobodyAnswered(failures, members.length);
-    await pause(clock, RETRY_MS);
-  }
+function joinResult({ name, dataDirectory, file, join }: NodeConfig) {
+  const { members } = join!;
+  const { peerId } = members.find((member) => member.name === name)!;
+  return { name, peerId, directory: dataDirectory, config: file, members: members.map((member) => member.name).sort() };
 }
 
-function notLetIn(refused: ArchipelagoError, { expiresAt }: Token): ArchipelagoError {
-  if (refused.hint !== null) return refused;
-  return new ArchipelagoError('forbidden', `the cluster lets nobody in: the token was used, or has expired (it was good until ${expiresAt})`, {
-    cause: refused,
-    hint: 'make another one with `archipelago cluster invite`',
-  });
+function startCommand({ file }: NodeConfig, directory: string, shape: DirectoryFile | null): string {
+  const service = serviceStartCommand(file);
+  if (service !== null && (shape === null || hostNodes().length > 0)) return service;
+  if (shape === null) return `archipelago node start --config ${quoted(file)}`;
+  return `archipelago up${resolve(DEFAULT_DIRECTORY) === directory ? '' : ` --data ${quoted(directory)}`} --detach`;
 }
 
-function nobodyAnswered(failures: readonly ArchipelagoError[], count: number): ArchipelagoError {
-  const [first] = failures;
-  return new ArchipelagoError('unavailable', `none of ${count} members could take this node in: ${first?.message}`, {
-    cause: first,
-    hint: 'see that a majority of the nodes runs and can be reached from here; then give the same command again',
-  });
-}
-
-function nodeToml(path: string, self: FirstMember, token: Token, store: Token['store'], joined: Joined): string {
-  const home = resolve(path, '..');
-  const inside = store.kind === 'file' && store.directory.startsWith(`${resolve(home, '..')}/`);
-  const content = {
-    name: self.name,
-    clusterId: token.cluster,
-    listen: self.control,
-    dataListen: self.data,
-    store: inside ? { ...store, directory: relative(home, store.directory) } : store,
-    raft: joined.raft,
-    lease: joined.lease,
-    join: { members: joined.members },
-  };
-  return `# Written by \`archipelago cluster join\`; all keys are explained in docs/configuration.md.\n\n${stringify(content)}`;
-}
-
-function describe(name: string, config: string, members: readonly string[], upDirectory: string | null): string {
-  const isDefault = upDirectory !== null && resolve('archipelago-data') === upDirectory;
-  const start =
-    upDirectory === null ? `archipelago node start --config ${config}` : `archipelago up${isDefault ? '' : ` --data ${upDirectory}`} --detach`;
+function describe(config: NodeConfig, more: readonly string[]): string {
+  const { name, members } = joinResult(config);
   return [
     `${name} is a member of the cluster, with ${members.filter((each) => each !== name).join(', ')}.`,
     'It is a learner until it has caught up, and votes when the number of members allows.',
     '',
-    'What to type next:',
-    `  ${start}`,
-    '  archipelago cluster status',
+    ...more,
   ].join('\n');
 }

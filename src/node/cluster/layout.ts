@@ -6,8 +6,8 @@
  *   DIR/store/             the `file` store
  *   DIR/<name>/            one node: node.toml, identity.key, raft/, admin.sock, nbd.sock, node.log, node.pid; `removed` once it was removed
  */
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { ArchipelagoError } from '../../base/index.ts';
 
@@ -122,6 +122,11 @@ export function writeClusterFile(directory: string, cluster: ClusterFile): void 
 
 export function removeClusterFile(directory: string): void {
   rmSync(clusterFile(directory), { force: true });
+}
+
+/** Resolves symbolic links in as much of an absolute path as exists. */
+export function resolvedPath(path: string): string {
+  return existsSync(path) ? realpathSync(path) : join(resolvedPath(dirname(path)), basename(path));
 }
 
 /** Readers see the old content or the new, also after a power failure. */

@@ -1,6 +1,7 @@
 /** Addresses for the nodes of one host, chosen once and kept in node.toml. */
 import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
+import type { HostPort, NodeConfig } from '../config.ts';
 
 /** Below the range from which the system takes the ports of outgoing connections, so that none of those has ours when a node starts again. */
 const FIRST_PORT = 20_000;
@@ -23,6 +24,24 @@ export async function freePorts(count: number, host: string): Promise<number[]> 
     if (await isFree(host, port)) found.add(port);
   }
   return [...found];
+}
+
+/** The TCP ports of a node, each with its key in node.toml. */
+export function listeners(config: NodeConfig): (HostPort & { key: string })[] {
+  const places = {
+    listen: multiaddrPort(config.listen),
+    dataListen: multiaddrPort(config.dataListen),
+    'nbd.listen': config.nbd.listen,
+    'http.listen': config.http.listen,
+    'objects.listen': config.objects,
+  };
+  return Object.entries(places).flatMap(([key, place]) => (place === null ? [] : [{ key, host: place.host, port: place.port }]));
+}
+
+/** Null for names, which the daemon itself resolves. */
+function multiaddrPort(address: string): HostPort | null {
+  const [, kind, host, , port] = address.split('/');
+  return kind === 'ip4' || kind === 'ip6' ? { host: host!, port: Number(port) } : null;
 }
 
 export function isFree(host: string, port: number): Promise<boolean> {

@@ -1,11 +1,21 @@
 /** `archipelago up`: from a directory that may be empty to a cluster that answers. */
 import { mkdirSync } from 'node:fs';
-import { ArchipelagoError } from '../../base/index.ts';
+import { ArchipelagoError, hostPaths, serviceNodes, startHint } from '../../base/index.ts';
 import { checkSocketPath } from '../../gateway/index.ts';
 import { type ClusterEnvironment, type Daemon, inspect, type Node, startDaemon, stopDaemons } from './daemons.ts';
 import { type MakeIdentity, prepareDirectory, refuseOtherCeph, refuseOtherPlaces, type WantedShape } from './directory.ts';
 import { finishUpgrade, raiseNewCluster } from './feature-level.ts';
-import { type ClusterFile, type DirectoryFile, NODE_COUNTS, nodeNames, nodePaths, writeClusterFile, writeDirectoryFile } from './layout.ts';
+import {
+  type ClusterFile,
+  type DirectoryFile,
+  NODE_COUNTS,
+  nodeNames,
+  nodePaths,
+  readDirectoryFile,
+  resolvedPath,
+  writeClusterFile,
+  writeDirectoryFile,
+} from './layout.ts';
 import { lockDirectory } from './lock.ts';
 import { groupActivity, groupMembers, signalProcess } from './processes.ts';
 import { StartMonitor } from './start-monitor.ts';
@@ -49,6 +59,7 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
     });
   }
   checkSocketPaths(directory, request.nodes ?? 1);
+  refuseServiceDirectory(directory);
   mkdirSync(directory, { recursive: true });
   const unlock = await lockDirectory(directory);
   try {
@@ -64,6 +75,15 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
   } finally {
     await unlock();
   }
+}
+
+/** A new cluster would overwrite the node.toml of a node that has not started yet. */
+function refuseServiceDirectory(directory: string): void {
+  const host = hostPaths();
+  if (host === null || resolvedPath(directory) !== resolvedPath(host.data)) return;
+  const [node] = serviceNodes(host);
+  if (node === undefined || readDirectoryFile(directory) !== null) return;
+  throw new ArchipelagoError('conflict', `${directory} has the node ${node}, which systemd runs`, { hint: startHint(host) });
 }
 
 function checkSocketPaths(directory: string, count: number): void {

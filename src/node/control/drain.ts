@@ -72,6 +72,6 @@ export async function drainWhole(ask: () => Promise<Answer<NodeMethods, 'drain'>
 function undrained(node: string, moved: number, left: number): ArchipelagoError {
   const volumes = left === 1 ? 'a volume' : `${left} volumes`;
   return new ArchipelagoError('unavailable', `node ${node} still has ${volumes}; ${moved} were moved`, {
-    hint: 'see whether other nodes are up, with `archipelago cluster status`, and why they took no more, in its node.log',
+    hint: 'see whether other nodes are up, with `archipelago cluster status`, and why they took no more, in its log',
   });
 }

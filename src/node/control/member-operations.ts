@@ -1,5 +1,5 @@
 /** Removing a node, choosing the leader, and ending an upgrade, as an operator asks for it on any node. */
-import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, frontUnitOf, hostPaths, pause, serviceNodes, unitOf } from '../../base/index.ts';
 import type { MembersView, TransferView } from '../../gateway/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { LATEST_LEVEL, propose, type Registry } from '../../registry/index.ts';
@@ -79,7 +79,8 @@ export class MemberOperations {
   private async byAnother(name: string, force: boolean): Promise<MembersView> {
     const { raft, registry, links, self } = this.options;
     if (links.memberNames().length === 1) {
-      throw new ArchipelagoError('conflict', `node ${name} is the last one`, { hint: '`archipelago down` stops it' });
+      const stop = serviceNodes(hostPaths()).includes(name) ? `systemctl disable --now ${unitOf(name)} ${frontUnitOf(name)}` : 'archipelago down';
+      throw new ArchipelagoError('conflict', `node ${name} is the last one`, { hint: `\`${stop}\` stops it` });
     }
     const others = links.memberNames().filter((each) => each !== self && links.isConnected(each));
     const { leader } = raft.status();

@@ -23,8 +23,13 @@ import { goOnAlone, type Identity, type Other } from './go-on-alone.ts';
 import { checkNobodyRuns, readNotes } from './other-nodes.ts';
 import type { RecoveryEnvironment } from './recover.ts';
 
+export interface RestoreEnvironment extends RecoveryEnvironment {
+  /** Runs after the backup file was read and before the first write. It may give up the permissions of root. */
+  readonly prepare?: () => Promise<void>;
+}
+
 /** `file` null: from the copy in the store. */
-export async function restore(config: NodeConfig, file: string | null, environment: RecoveryEnvironment): Promise<Restoration> {
+export async function restore(config: NodeConfig, file: string | null, environment: RestoreEnvironment): Promise<Restoration> {
   refuseRemoved(config);
   const { name, raftDirectory, dataDirectory } = config;
   if (config.store.kind === 'memory') {
@@ -36,6 +41,7 @@ export async function restore(config: NodeConfig, file: string | null, environme
     });
   }
   const given = file === null ? null : savedIn(file, config.clusterId);
+  await environment.prepare?.();
   mkdirSync(dataDirectory, { recursive: true });
   const unlock = await lockDirectory(dataDirectory);
   const store = await (environment.openStore ?? openStore)(config, true, silentLog).catch(async (error: unknown) => {

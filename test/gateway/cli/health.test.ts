@@ -16,10 +16,10 @@ const node = (name: string, fields: Partial<NodeView> = {}): NodeView => ({
 });
 const down = { up: false, lease: false };
 
-function health(fields: Partial<ClusterView>): string {
+function health(fields: Partial<ClusterView>, isService = false): string {
   const nodes = [node('n1'), node('n2'), node('n3')];
   const store = { kind: 'file', location: '/mnt', usedBytes: 80, availableBytes: 20 };
-  return healthLines({ leader: 'n1', term: 1, quorum: true, nodes, level: 3, latestLevel: 3, volumes: 0, store, ...fields }).join('\n');
+  return healthLines({ leader: 'n1', term: 1, quorum: true, nodes, level: 3, latestLevel: 3, volumes: 0, store, ...fields }, isService).join('\n');
 }
 
 it.each<[string, Partial<ClusterView>, string]>([
@@ -48,6 +48,20 @@ it.each<[string, Partial<ClusterView>, string]>([
   ['the end of an upgrade', { level: 2 }, 'The upgrade is not finished: archipelago cluster upgrade'],
 ])('missing: %s', (_, fields, start) => {
   expect(health(fields).slice(0, start.length)).toBe(start);
+});
+
+it('a node that has joined and has no log yet reports only that it is starting', () => {
+  const nodes = [node('n1', { ...down, role: 'learner' }), node('n2', { role: 'learner', lease: false })];
+  const store = { kind: 'file', location: '', usedBytes: 0, availableBytes: null, silent: true } as const;
+  const text = health({ quorum: false, leader: null, level: 1, nodes, store });
+  expect(text).toMatch(/^THIS NODE IS STARTING/);
+  expect(text).not.toMatch(/QUORUM|recover|STORE|upgrade/);
+});
+
+it('names the unit of a stopped voter on a host with a service node', () => {
+  const fields = { quorum: false, leader: null, nodes: [node('n1'), node('n2', down)] };
+  expect(health(fields, true)).toContain('Start n2: systemctl start archipelago@n2, on its host');
+  expect(health(fields, false)).toContain('Start n2: archipelago node start --config FILE');
 });
 
 it('says all that is wrong, the worst first', () => {

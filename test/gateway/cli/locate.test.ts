@@ -3,7 +3,8 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { connect, type LocateOptions, locate } from '../../../src/gateway/cli/locate.ts';
+import { startHint } from '../../../src/base/index.ts';
+import { connect, dataDirectories, type LocateOptions, locate, surroundings } from '../../../src/gateway/cli/locate.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { type Served, serve } from '../http/serve.ts';
 
@@ -86,6 +87,50 @@ describe('without cluster.json', () => {
     writeFileSync(join(cwd, 'archipelago-data', 'cluster.json'), '{"nodes":');
     expect(() => find({})).toThrow(expect.objectContaining({ code: 'corrupt' }));
   });
+});
+
+describe('on a host with a service node', () => {
+  const host = () => ({ data: join(cwd, 'srv'), units: join(cwd, 'units') });
+  const around = () => ({ env: { ARCHIPELAGO_RUN_DIR: systemDirectory }, cwd, host: host() });
+  const put = (path: string, content = '') => {
+    mkdirSync(join(cwd, path, '..'), { recursive: true });
+    writeFileSync(join(cwd, path), content);
+  };
+
+  it('it is found from any directory, also before it runs, at the socket that its node.toml names', () => {
+    put('srv/n2/node.toml', 'name = "n2"');
+    expect(locate({}, around())).toEqual([{ name: 'n2', socketPath: join(cwd, 'srv/n2/admin.sock') }]);
+    put('srv/n2/node.toml', '[http]\nsocket = "/elsewhere/admin.sock"');
+    expect(locate({ node: 'n2' }, around())).toEqual([{ name: 'n2', socketPath: '/elsewhere/admin.sock' }]);
+  });
+
+  it('a cluster in the current directory comes first, and a removed node does not count', () => {
+    for (const path of ['n2/node.toml', 'n2/removed', 'n5/node.toml']) put(`srv/${path}`);
+    expect(locate({}, around()).map(({ name }) => name)).toEqual(['n5']);
+    cluster(join(cwd, 'archipelago-data'), { n1: '/d/n1/admin.sock' });
+    expect(locate({}, around()).map(({ name }) => name)).toEqual(['n1']);
+  });
+
+  it('--node with a node of another host says where to run the command', () => {
+    put('srv/n2/node.toml');
+    const expected = {
+      code: 'not-found',
+      message: "node 'n3' is not on this host, which has n2",
+      hint: expect.stringContaining('on the host of n3'),
+    };
+    expect(() => locate({ node: 'n3' }, around())).toThrow(expect.objectContaining(expected));
+  });
+
+  it('the hint for a stopped node fits the way that it is run and installed', () => {
+    expect(startHint(host(), 'npm')).toBe('start a cluster with `archipelago up`');
+    expect(startHint(host(), 'deb')).toContain('`archipelago cluster init` or `archipelago cluster join`');
+    for (const path of ['srv/n1/node.toml', 'srv/archipelago.json']) put(path);
+    expect(startHint(host(), 'deb')).toContain(`archipelago up --data ${host().data}`);
+    put('units/multi-user.target.wants/archipelago@n1.service');
+    expect(startHint(host(), 'npm')).toMatch(/^start the node with `systemctl start archipelago@n1`/);
+  });
+
+  it("tests do not see this machine's nodes", () => expect(dataDirectories(surroundings()).slice(1)).toEqual([process.env['ARCHIPELAGO_RUN_DIR']]));
 });
 
 describe('of several nodes', () => {

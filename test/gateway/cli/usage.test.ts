@@ -14,7 +14,7 @@ import { cli, LAUNCHER } from './run.ts';
 const refuse = () => Promise.reject(new Error('not here'));
 const program = makeProgram(
   { clock: systemClock, exitStatus: 0 },
-  { start: refuse, front: refuse, up: refuse, down: refuse, join: refuse, recover: refuse, restore: refuse },
+  { start: refuse, front: refuse, up: refuse, down: refuse, join: refuse, init: refuse, enable: refuse, recover: refuse, restore: refuse },
   '1.2.3',
 );
 
@@ -185,7 +185,7 @@ describe('completion', () => {
     [['cluster', 'transfer-leader', 'n2'], ['n2']],
     [
       ['cluster', ''],
-      ['status', 'invite', 'invitations', 'revoke', 'join', 'remove', 'upgrade', 'transfer-leader', 'backup', 'restore', 'rotate-secret'],
+      ['init', 'status', 'invite', 'invitations', 'revoke', 'join', 'remove', 'upgrade', 'transfer-leader', 'backup', 'restore', 'rotate-secret'],
     ],
     [
       ['up', '--store', ''],

@@ -28,3 +28,12 @@ it("refuses to join from another host as long as the store's directory is for on
   });
   expect(existsSync(directory)).toBe(false);
 });
+
+it.each(['', ' \n'])('an empty token, as a failed ssh leaves it, is not called damaged: %j', async (token) => {
+  const options = { token, name: 'n4', directory: null, listen: null, dataListen: null, storeDirectory: null };
+  await expect(joinCommand(options, {} as never, { clock: systemClock, version: '0.4.0' })).rejects.toMatchObject({
+    code: 'invalid-argument',
+    message: 'the token is empty',
+    hint: expect.stringContaining('has probably failed'),
+  });
+});

@@ -1,0 +1,151 @@
+/** `archipelago cluster init` and `node enable`, and the options that they share with `cluster join` and `up`. */
+import { type Command, Option } from 'commander';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { CephOptions, CliHandlers } from './cluster.ts';
+import { parseTimeout } from './durations.ts';
+import { outputFor } from './handler-output.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
+
+export interface ServiceOptions {
+  /** The system user of a new node; null for the default. */
+  user: string | null;
+  /** How long to wait for the node to serve; null for the default. */
+  timeoutMs: number | null;
+}
+
+export interface GatewayOptions {
+  listen: string;
+  cert: string | null;
+  key: string | null;
+  insecure: boolean;
+}
+
+export interface InitOptions extends ServiceOptions {
+  name: string;
+  listen: string;
+  dataListen: string | null;
+  store: string;
+  storeDirectory: string | null;
+  ceph: CephOptions;
+  objects: GatewayOptions | null;
+}
+
+/** The types `…Flags` have the options as commander names them. */
+export interface ServiceFlags {
+  user?: string;
+  timeout?: string;
+}
+
+export interface GatewayFlags {
+  objects?: string;
+  objectsCert?: string;
+  objectsKey?: string;
+  objectsInsecure?: true;
+}
+
+export interface CephFlags {
+  cephConf?: string;
+  cephUser?: string;
+  cephMapsPool?: string;
+  cephBlocksPool?: string;
+  cephNamespace?: string;
+}
+
+interface InitFlags extends ServiceFlags, GatewayFlags, CephFlags {
+  name: string;
+  listen: string;
+  dataListen?: string;
+  store: string;
+  storeDirectory?: string;
+}
+
+export function addInit(cluster: Command, session: CliSession, handlers: CliHandlers): void {
+  addLeaf<InitFlags>(cluster, session, {
+    usage: 'init',
+    summary: 'Create a cluster, with its first node as a service of this host',
+    details:
+      'Needs root and systemd. It checks access to the store, creates the node in /srv/archipelago-data, enables and starts its units, and returns when ' +
+      'the node serves. It is safe to repeat, also after an interruption. See docs/systemd.md.',
+    options: [
+      new Option('--listen <address>', 'where other nodes reach this one: IP, IP:PORT or a multiaddr (default port: 7001)').makeOptionMandatory(),
+      new Option('--data-listen <address>', 'the same for its data process (default: the next port)'),
+      new Option('--name <name>', 'the name of the node').default('n1'),
+      new Option('--store <kind>', 'the kind of store').choices(['file', 'rados']).default('file'),
+      new Option('--store-directory <dir>', 'an empty or new directory that all hosts mount, for the store `file`'),
+      ...cephOptions("Ceph's configuration, for --store rados (default: /etc/ceph/ceph.conf)"),
+      ...gatewayOptions(),
+      ...serviceOptions(),
+    ],
+    examples: [
+      'cluster init --listen 10.0.0.1 --store-directory /mnt/archipelago',
+      'cluster init --listen 10.0.0.1 --store rados --ceph-user client.archipelago --ceph-namespace prod',
+      'cluster init --listen 10.0.0.1 --store-directory /mnt/archipelago --objects 10.0.0.1:443 --objects-cert cert.pem --objects-key key.pem',
+    ],
+    local: true,
+    async run({ options, asJson }) {
+      const { name, listen, dataListen = null, store, storeDirectory = null } = options;
+      const node = { name, listen, dataListen, store, storeDirectory, ceph: cephOf(options), objects: gatewayOf(options) };
+      await handlers.init({ ...node, ...serviceOf(options) }, outputFor(asJson));
+      return null;
+    },
+  });
+}
+
+export function addEnable(node: Command, session: CliSession, handlers: CliHandlers): void {
+  addLeaf<ServiceFlags>(node, session, {
+    usage: 'enable <node>',
+    summary: 'Run a node of /srv/archipelago-data as a service',
+    details:
+      'Needs root and systemd. It checks access to the store, writes the drop-ins, enables and starts the units, and returns when the node serves. ' +
+      '`cluster init` and `cluster join` do this themselves; repeat it after changing paths or ports in node.toml. A node that has run keeps its user.',
+    options: serviceOptions(),
+    examples: ['node enable n1'],
+    local: true,
+    async run({ args, options, asJson }) {
+      await handlers.enable({ name: args[0]!, ...serviceOf(options) }, outputFor(asJson));
+      return null;
+    },
+  });
+}
+
+export const userOption = () =>
+  new Option('--user <user>', 'the system user of a new node; root is unconfined (default: archipelago with the Debian package, else root)');
+
+export function serviceOptions(): Option[] {
+  return [userOption(), new Option('--timeout <time>', 'how long to wait for the node: seconds, or a number with s, m, h or d (default: 5m)')];
+}
+
+export function serviceOf({ user, timeout }: ServiceFlags): ServiceOptions {
+  return { user: user ?? null, timeoutMs: timeout === undefined ? null : parseTimeout(timeout) };
+}
+
+export function gatewayOptions(): Option[] {
+  return [
+    new Option('--objects <host:port>', 'run the object gateway there (default: no gateway)'),
+    new Option('--objects-cert <file>', 'its TLS certificate chain, in PEM'),
+    new Option('--objects-key <file>', 'its private key, in PEM'),
+    new Option('--objects-insecure', 'serve objects to other hosts without TLS'),
+  ];
+}
+
+export function gatewayOf({ objects, objectsCert, objectsKey, objectsInsecure }: GatewayFlags): GatewayOptions | null {
+  if (objects !== undefined) return { listen: objects, cert: objectsCert ?? null, key: objectsKey ?? null, insecure: objectsInsecure === true };
+  if ((objectsCert ?? objectsKey ?? objectsInsecure) === undefined) return null;
+  throw new ArchipelagoError('invalid-argument', '--objects-cert, --objects-key and --objects-insecure need --objects HOST:PORT');
+}
+
+export function cephOptions(confDescription: string): Option[] {
+  return [
+    new Option('--ceph-conf <file>', confDescription),
+    new Option('--ceph-user <name>', 'the Ceph user, as client.NAME (default: client.admin)'),
+    new Option('--ceph-maps-pool <pool>', 'the pool of maps and journals (default: maps)'),
+    new Option('--ceph-blocks-pool <pool>', 'the pool of blocks (default: blocks)'),
+    new Option('--ceph-namespace <name>', "the namespace in both pools (default: the cluster's id)"),
+  ];
+}
+
+export function cephOf(flags: CephFlags): CephOptions {
+  const { cephConf: conf = null, cephUser: user = null, cephNamespace: namespace = null } = flags;
+  const { cephMapsPool: mapsPool = null, cephBlocksPool: blocksPool = null } = flags;
+  return { conf, user, mapsPool, blocksPool, namespace };
+}

@@ -1,0 +1,7 @@
+import { serviceStartCommand } from '../../base/index.ts';
+import { quoted } from './text.ts';
+
+/** The command line that starts the node of a configuration file. */
+export function startCommand(configFile: string): string {
+  return serviceStartCommand(configFile) ?? `archipelago node start --config ${quoted(configFile)}`;
+}

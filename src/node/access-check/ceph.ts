@@ -1,0 +1,41 @@
+/** Checks connection, pools, capabilities and superblocks of a Ceph store without writing to it. */
+import { ArchipelagoError } from '../../base/index.ts';
+import { RadosInspector } from '../../blocker/index.ts';
+import { systemClock } from '../clock.ts';
+import type { NodeConfig } from '../config.ts';
+
+type RadosStore = Extract<NodeConfig['store'], { kind: 'rados' }>;
+
+export async function checkCeph(store: RadosStore, clusterId: string, isNewCluster: boolean): Promise<void> {
+  const { cephConf: confFile, client, mapsPool, blocksPool, namespace = clusterId } = store;
+  const user = client.replace(/^client\./, '');
+  const connection = { confFile, user, mapsPool, blocksPool, namespace, clusterId, shutOut: () => undefined };
+  const inspector = await RadosInspector.connect(connection, systemClock).catch((error: unknown) => {
+    if (!(error instanceof ArchipelagoError) || error.hint !== null) throw error;
+    throw new ArchipelagoError(error.code, error.message, { hint: 'create the pools and the Ceph user as docs/rados.md describes' });
+  });
+  const pool = (await inspector.pools()).find(({ lacksOverwrites }) => lacksOverwrites)?.name;
+  if (pool !== undefined) {
+    throw new ArchipelagoError('conflict', `Ceph's pool '${pool}' is erasure-coded and lacks allow_ec_overwrites`, {
+      hint: `ceph osd pool set ${pool} allow_ec_overwrites true`,
+    });
+  }
+  try {
+    await inspector.checkAccess();
+  } catch (error) {
+    const { code, message } = ArchipelagoError.from(error, 'checking the pools');
+    if (code === 'forbidden') throw new ArchipelagoError(code, message, { hint: capabilitiesHint(store, user) });
+    if (!isNewCluster) throw error;
+    if (code === 'not-found') return;
+    if (code !== 'conflict') throw error;
+    throw new ArchipelagoError(code, `the namespace '${namespace}' already holds the store of a cluster`, {
+      hint: 'join that cluster with `archipelago cluster join`, restore it with `archipelago cluster restore`, or use another --ceph-namespace',
+    });
+  }
+}
+
+function capabilitiesHint({ mapsPool, blocksPool, namespace }: RadosStore, user: string): string {
+  const osd = [mapsPool, blocksPool].map((pool) => `allow rw pool=${pool}${namespace === undefined ? '' : ` namespace=${namespace}`}`).join(', ');
+  const limited = namespace === undefined ? '; a user that is limited to a namespace needs --ceph-namespace' : '';
+  return `client.${user} needs the capabilities mon 'allow r' osd '${osd}'${limited}`;
+}

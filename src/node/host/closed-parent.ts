@@ -1,0 +1,25 @@
+/** Finds the directory that keeps this process from a path. */
+import { accessSync, constants, existsSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { ArchipelagoError } from '../../base/index.ts';
+import { quoted } from '../../gateway/index.ts';
+
+export function refuseClosedParent(path: string, user: { name: string }): void {
+  const parent = dirname(path);
+  if (parent === path) return;
+  refuseClosedParent(parent, user);
+  if (canEnter(parent) || !existsSync(parent)) return;
+  throw new ArchipelagoError('forbidden', `the user ${user.name} cannot enter ${parent}`, {
+    hint: `use a path outside it, or: setfacl -m u:${user.name}:x ${quoted(parent)}`,
+  });
+}
+
+export function canEnter(directory: string): boolean {
+  try {
+    accessSync(directory, constants.X_OK);
+    return true;
+  } catch {
+    // Absent or closed; the callers tell those apart.
+    return false;
+  }
+}

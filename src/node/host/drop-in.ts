@@ -1,0 +1,92 @@
+/** The drop-in for both units of a node: the mounts that it needs and, unless it runs as root, its user and its sandbox. */
+import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { ArchipelagoError, frontUnitOf, UNIT_DIRECTORY, unitOf } from '../../base/index.ts';
+import { resolvedPath, writeAtomically } from '../cluster/layout.ts';
+import { listeners } from '../cluster/ports.ts';
+import type { NodeConfig } from '../config.ts';
+import { configuredFiles } from './configured-files.ts';
+import type { SystemUser } from './users.ts';
+
+/** Sorts before the override.conf of `systemctl edit`. */
+const FILE = '10-node.conf';
+const FIRST_UNPRIVILEGED_PORT = 1024;
+
+/** Not MemoryDenyWriteExecute, which breaks the JIT compiler, and not ProcSubset, which hides the boot id. */
+const SANDBOX = `UMask=0077
+NoNewPrivileges=yes
+PrivateDevices=yes
+ProtectClock=yes
+ProtectControlGroups=yes
+ProtectHostname=yes
+ProtectKernelLogs=yes
+ProtectKernelModules=yes
+ProtectKernelTunables=yes
+ProtectProc=invisible
+LockPersonality=yes
+RemoveIPC=yes
+RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
+RestrictNamespaces=yes
+RestrictRealtime=yes
+RestrictSUIDSGID=yes
+SystemCallArchitectures=native
+SystemCallFilter=@system-service
+SystemCallErrorNumber=EPERM`;
+
+/** Returns whether a file has changed. */
+export function writeDropIns(config: NodeConfig, user: SystemUser): boolean {
+  const text = dropInText(config, user);
+  const files = [unitOf, frontUnitOf].map((unit) => join(UNIT_DIRECTORY, `${unit(config.name)}.service.d`, FILE));
+  const outdated = files.filter((file) => !existsSync(file) || readFileSync(file, 'utf8') !== text);
+  for (const file of outdated) {
+    mkdirSync(dirname(file), { recursive: true });
+    writeAtomically(file, text);
+    chmodSync(file, 0o644);
+  }
+  return outdated.length > 0;
+}
+
+export function dropInText(config: NodeConfig, user: SystemUser): string {
+  const directories = withTargets([config.dataDirectory, ...(config.store.kind === 'file' ? [config.store.directory] : [])]);
+  const lines = [
+    `# Written by \`archipelago node enable ${config.name}\`, which replaces this file. Make changes with \`systemctl edit\`.`,
+    '[Unit]',
+    `RequiresMountsFor=${directories.map(quotedPath).join(' ')}`,
+    ...(user.uid === 0 ? [] : ['', '[Service]', ...confinement(config, user, directories)]),
+  ];
+  return `${lines.join('\n')}\n`;
+}
+
+function confinement(config: NodeConfig, user: SystemUser, directories: readonly string[]): string[] {
+  const written = [...directories, ...withTargets([config.nbd.socket, config.http.socket])];
+  const used = [...written, ...withTargets(configuredFiles(config))];
+  const anyBelow = (paths: readonly string[], ...roots: string[]) => paths.some((path) => roots.some((root) => `${path}/`.startsWith(`${root}/`)));
+  const hasLowPort = listeners(config).some(({ port }) => port > 0 && port < FIRST_UNPRIVILEGED_PORT);
+  // CAP_SYS_NICE gives the Raft log priority at its disk.
+  const capabilities = ['CAP_SYS_NICE', ...(hasLowPort ? ['CAP_NET_BIND_SERVICE'] : [])].join(' ');
+  return [
+    `User=${user.name}`,
+    '# systemd would give all of /run/archipelago to the user. The records of mapped volumes must stay with root.',
+    'RuntimeDirectory=',
+    'ExecStartPre=+/usr/bin/install -d -m 0700 /run/archipelago/mapped /run/archipelago/preparing',
+    `ExecStartPre=+/usr/bin/install -d -m 1775 -g ${user.gid} /run/archipelago`,
+    `CapabilityBoundingSet=${capabilities}`,
+    `AmbientCapabilities=${capabilities}`,
+    // Not `strict`: its ReadWritePaths would pin the store's mount, and a store that is mounted again would stay stale in the unit.
+    `ProtectSystem=${anyBelow(written, '/usr', '/etc', '/boot', '/efi') ? 'no' : 'full'}`,
+    `ProtectHome=${anyBelow(used, '/home', '/root', '/run/user') ? 'no' : 'yes'}`,
+    `PrivateTmp=${anyBelow(used, '/tmp', '/var/tmp') ? 'no' : 'yes'}`,
+    SANDBOX,
+  ];
+}
+
+/** Each path, and what it resolves to through symbolic links. */
+export function withTargets(paths: readonly string[]): string[] {
+  return [...new Set(paths.flatMap((path) => [path, resolvedPath(path)]))];
+}
+
+/** Throws for a path that a unit file cannot hold. */
+function quotedPath(path: string): string {
+  if (/\p{Cc}/u.test(path)) throw new ArchipelagoError('invalid-argument', `the path ${JSON.stringify(path)} has a control character`);
+  return `"${path.replace(/[\\"]/g, '\\$&').replaceAll('%', '%%')}"`;
+}
