@@ -221,7 +221,7 @@ export function loadConfig(file: string): NodeConfig {
     text = readFileSync(file, 'utf8');
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, `cannot read ${file}`);
-    const hint = '`archipelago up` writes one for each node';
+    const hint = 'it is the node.toml in the directory of a node; see docs/configuration.md';
     throw new ArchipelagoError('not-found', `there is no configuration file ${file}`, { cause: error, hint });
   }
   return parseConfig(text, resolve(file));

@@ -12,7 +12,7 @@ export function healthLines(view: ClusterView, isService = serviceNodes(hostPath
   if (votersOf(view).all === 0) {
     return [
       'THIS NODE IS STARTING: it has joined, and waits for the log from the leader. Another node reports the state of the cluster.',
-      '  If this lasts, check that the other nodes can reach its address.',
+      '  If this lasts, check that the other nodes can reach its address, and that it can reach the store.',
     ];
   }
   const lines = [...quorumLines(view, isService), ...nodeLines(view), ...clientLines(view), ...storeLines(view), ...upgradeLines(view)];

@@ -1,6 +1,6 @@
 /** `archipelago cluster invite`, `invitations`, `revoke`, `join`, `remove`, `transfer-leader` and `upgrade`. */
 import { type Command, Option } from 'commander';
-import { ArchipelagoError, hostPaths, serviceNodes } from '../../base/index.ts';
+import { ArchipelagoError, HOST_DIRECTORY, hostPaths, installation, serviceNodes } from '../../base/index.ts';
 import type { ClusterView, InvitationView, MembersView, OpenInvitation, TransferView } from '../admin.ts';
 import type { CliHandlers } from './cluster.ts';
 import { parseDuration } from './durations.ts';
@@ -81,7 +81,7 @@ function addInvitations(cluster: Command, session: CliSession): void {
       const view = await ask<InvitationView>('POST', '/v1/invitations', { expiresMs });
       // Not on standard output, which holds the token alone: it is made to be handed on.
       if (!asJson) {
-        const join = `archipelago cluster join - --name NAME ${serviceNodes(hostPaths()).length > 0 ? '--listen ADDRESS' : '--data DIR'}`;
+        const join = `archipelago cluster join - --name NAME ${joinOptionsHint()}`;
         process.stderr.write(`Good once, until ${view.expiresAt}. On the new node, with the token on standard input:\n  ${join}\n\n`);
       }
       return { json: view, text: view.token };
@@ -107,6 +107,11 @@ function addInvitations(cluster: Command, session: CliSession): void {
       return { json: view, text: `Nobody can join with invitation ${view.id} any more.` };
     },
   });
+}
+
+function joinOptionsHint(): string {
+  if (serviceNodes(hostPaths()).length === 0) return '--data DIR';
+  return installation().kind === 'deb' ? '--listen ADDRESS' : `--listen ADDRESS --data ${HOST_DIRECTORY}`;
 }
 
 interface JoinFlags extends ServiceFlags, GatewayFlags {

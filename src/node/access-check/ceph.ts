@@ -25,6 +25,8 @@ export async function checkCeph(store: RadosStore, clusterId: string, isNewClust
   } catch (error) {
     const { code, message } = ArchipelagoError.from(error, 'checking the pools');
     if (code === 'forbidden') throw new ArchipelagoError(code, message, { hint: capabilitiesHint(store, user) });
+    // A full pool does not keep a node from starting.
+    if (code === 'no-space' && !isNewCluster) return;
     if (!isNewCluster) throw error;
     if (code === 'not-found') return;
     if (code !== 'conflict') throw error;

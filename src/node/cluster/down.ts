@@ -1,7 +1,7 @@
 /** `archipelago down`, and the end of an `up` in the foreground. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArchipelagoError, pause } from '../../base/index.ts';
+import { ArchipelagoError, frontUnitOf, hostPaths, pause, serviceNodes } from '../../base/index.ts';
 import { type ClusterEnvironment, endFronts, inspect, runningDaemon, type Stopped, stopDaemons } from './daemons.ts';
 import { presentNodes, readDirectoryFile, removeClusterFile, wasRemoved } from './layout.ts';
 import { lockDirectory } from './lock.ts';
@@ -12,7 +12,11 @@ const LOCK_TIMEOUT_MS = 60_000;
 /** Stops what runs; nothing running is no failure. */
 export async function down(directory: string, environment: ClusterEnvironment): Promise<Stopped[]> {
   const shape = existsSync(directory) ? readDirectoryFile(directory) : null;
-  if (shape === null) throw new ArchipelagoError('not-found', `${directory} holds no cluster`, { hint: 'name its directory with --data' });
+  if (shape === null) {
+    const units = serviceNodes(hostPaths()).map(frontUnitOf).join(' ');
+    const service = units === '' ? '' : `; \`systemctl stop ${units}\` stops the node of this host`;
+    throw new ArchipelagoError('not-found', `${directory} holds no cluster`, { hint: `name its directory with --data${service}` });
+  }
   const unlock = await lockDirectory(directory);
   try {
     const nodes = inspect(directory, shape);

@@ -6,7 +6,17 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { stringify } from 'smol-toml';
-import { ArchipelagoError, type Clock, HOST_DIRECTORY, installation, nodeNameProblem, refuseProblem, serviceStartCommand } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  HOST_DIRECTORY,
+  hasSystemd,
+  installation,
+  nodeNameProblem,
+  refuseProblem,
+  serviceStartCommand,
+  unitOf,
+} from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
 import { type CliOutput, checkSocketPath, closedDirectory, type JoinOptions, quoted } from '../../gateway/index.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
@@ -15,7 +25,7 @@ import { bootId } from '../boot-id.ts';
 import { type FirstMember, loadConfig, type NodeConfig, parseConfig } from '../config.ts';
 import { checkAccess } from '../host/access.ts';
 import { userForStore } from '../host/enable.ts';
-import { checkHost, checkStore, chooseUser, hostNodes, makeHostDirectory, serviceLine, serviceResult, startService } from '../host/service.ts';
+import { checkHost, checkStore, chooseUser, hostNodes, serviceLine, serviceResult, startService } from '../host/service.ts';
 import { requireServiceHost } from '../host/systemd.ts';
 import { giveDirectory, isRoot, ROOT, type SystemUser } from '../host/users.ts';
 import { decodeToken, type Joined, type Token } from '../joining.ts';
@@ -109,10 +119,10 @@ async function joinOnly(plan: Plan, options: JoinOptions, output: CliOutput, env
     output.note(`The node runs as ${user.name}, the owner of the store${closed === null ? '' : `. That user must be able to enter ${closed}`}.`);
   }
   if (shape !== null) writeDirectoryFile(directory, { ...shape, joined: [...shape.joined, paths.name] });
-  output.result(
-    joinResult(config),
-    describe(config, ['What to type next:', `  ${startCommand(config, directory, shape)}`, '  archipelago cluster status']),
-  );
+  const next = ['What to type next:', `  ${startCommand(config, directory, shape)}`, '  archipelago cluster status'];
+  const isElsewhere = shape === null && options.listen !== null && directory !== HOST_DIRECTORY && hasSystemd();
+  const asService = `To run it as the unit ${unitOf(paths.name)} instead, move ${paths.directory} into ${HOST_DIRECTORY} and type \`archipelago node enable ${paths.name}\`.`;
+  output.result(joinResult(config), describe(config, isElsewhere ? [...next, '', asService] : next));
 }
 
 /** Returns the user that gets the node's directory; null leaves it to the caller. */
@@ -137,7 +147,6 @@ async function joinAsService(plan: Plan, options: JoinOptions, output: CliOutput
   const user = chooseUser(planned, options.user ?? null);
   await checkHost(planned, user);
   await checkStore(planned, user, false, services);
-  makeHostDirectory();
   if (existing === null) output.note('Joining the cluster.');
   const config = existing ?? (await redeem(plan, environment));
   await startService(config, user, options.timeoutMs ?? null, services);

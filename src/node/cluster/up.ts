@@ -59,7 +59,7 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
     });
   }
   checkSocketPaths(directory, request.nodes ?? 1);
-  refuseServiceDirectory(directory);
+  checkServiceNodes(directory, environment);
   mkdirSync(directory, { recursive: true });
   const unlock = await lockDirectory(directory);
   try {
@@ -77,13 +77,15 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
   }
 }
 
-/** A new cluster would overwrite the node.toml of a node that has not started yet. */
-function refuseServiceDirectory(directory: string): void {
+/** In the host's directory, a new cluster would overwrite the node.toml of a node that has not started yet. Elsewhere it may be a mistake. */
+function checkServiceNodes(directory: string, { note }: UpEnvironment): void {
   const host = hostPaths();
-  if (host === null || resolvedPath(directory) !== resolvedPath(host.data)) return;
   const [node] = serviceNodes(host);
-  if (node === undefined || readDirectoryFile(directory) !== null) return;
-  throw new ArchipelagoError('conflict', `${directory} has the node ${node}, which systemd runs`, { hint: startHint(host) });
+  if (host === null || node === undefined || readDirectoryFile(directory) !== null) return;
+  if (resolvedPath(directory) === resolvedPath(host.data)) {
+    throw new ArchipelagoError('conflict', `${directory} has the node ${node}, which systemd runs`, { hint: startHint(host) });
+  }
+  note(`This creates a separate cluster in ${directory}. The node ${node} of this host is run by systemd, and is not part of it.`);
 }
 
 function checkSocketPaths(directory: string, count: number): void {

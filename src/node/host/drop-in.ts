@@ -12,7 +12,7 @@ import type { SystemUser } from './users.ts';
 const FILE = '10-node.conf';
 const FIRST_UNPRIVILEGED_PORT = 1024;
 
-/** Not MemoryDenyWriteExecute, which breaks the JIT compiler, and not ProcSubset, which hides the boot id. */
+/** Left out: MemoryDenyWriteExecute breaks the JIT compiler, ProcSubset hides the boot id, and RemoveIPC would delete a store in /dev/shm. */
 const SANDBOX = `UMask=0077
 NoNewPrivileges=yes
 PrivateDevices=yes
@@ -24,7 +24,6 @@ ProtectKernelModules=yes
 ProtectKernelTunables=yes
 ProtectProc=invisible
 LockPersonality=yes
-RemoveIPC=yes
 RestrictAddressFamilies=AF_UNIX AF_INET AF_INET6 AF_NETLINK
 RestrictNamespaces=yes
 RestrictRealtime=yes

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
-import { ArchipelagoError, HOST_DIRECTORY, nodeNameProblem, refuseProblem } from '../../base/index.ts';
+import { ArchipelagoError, HOST_DIRECTORY, installation, nodeNameProblem, refuseProblem } from '../../base/index.ts';
 import { AdminClient, type CliHandlers, type CliOutput, type ClusterView, checkSocketPath } from '../../gateway/index.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import { checkedAddress, nextPort } from '../cluster/addresses.ts';
@@ -17,17 +17,7 @@ import { objectsTable, refuseOtherSettings, refuseUsed } from '../cluster/new-no
 import { loadConfig, type NodeConfig, parseConfig } from '../config.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { prepareStoreDirectory } from './new-store.ts';
-import {
-  checkHost,
-  checkStore,
-  chooseUser,
-  hostNodes,
-  makeHostDirectory,
-  type ServiceEnvironment,
-  serviceLine,
-  serviceResult,
-  startService,
-} from './service.ts';
+import { checkHost, checkStore, chooseUser, hostNodes, type ServiceEnvironment, serviceLine, serviceResult, startService } from './service.ts';
 import { requireServiceHost } from './systemd.ts';
 import type { SystemUser } from './users.ts';
 
@@ -134,7 +124,6 @@ async function createNode(
     rollBack?.();
     throw error;
   });
-  makeHostDirectory();
   mkdirSync(paths.directory, { recursive: true, mode: 0o750 });
   const { peerId } = await loadOrCreateIdentity(paths.identity);
   writeAtomically(join(paths.directory, UNFINISHED_FILE), '');
@@ -150,12 +139,14 @@ async function finish({ http, dataDirectory }: NodeConfig, { clock }: ServiceEnv
 }
 
 function describe(config: NodeConfig, user: SystemUser, created: boolean): string {
+  const isPackaged = installation().kind === 'deb';
   return [
     created ? `Created the cluster ${config.clusterId}.` : `This host already has the cluster ${config.clusterId}.`,
     serviceLine(config, user),
     '',
     'On each further host:',
-    `  ssh ${config.listen.split('/')[2]} archipelago cluster invite | archipelago cluster join - --name NAME --listen ADDRESS`,
+    `  ssh ${config.listen.split('/')[2]} archipelago cluster invite | archipelago cluster join - --name NAME --listen ADDRESS${isPackaged ? '' : ` --data ${HOST_DIRECTORY}`}`,
+    ...(isPackaged ? [] : ['  archipelago node enable NAME']),
     'A first volume:',
     '  archipelago volume create disk1 --size 10G',
   ].join('\n');

@@ -32,7 +32,7 @@ export function prepareStoreDirectory(directory: string, user: SystemUser): () =
 }
 
 /** From the outermost to the directory itself. */
-export function missingDirectories(directory: string): string[] {
+function missingDirectories(directory: string): string[] {
   return existsSync(directory) ? [] : [...missingDirectories(dirname(directory)), directory];
 }
 

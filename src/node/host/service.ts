@@ -1,5 +1,5 @@
 /** The steps that make a node a systemd service: check the host, install, start. `cluster init`, `cluster join` and `node enable` share them. */
-import { chmodSync, mkdirSync } from 'node:fs';
+import { chmodSync, existsSync, statSync } from 'node:fs';
 import { ArchipelagoError, type Clock, frontUnitOf, HOST_DIRECTORY, hostPaths, pause, serviceNodes, unitOf } from '../../base/index.ts';
 import { AdminClient, type ClusterView } from '../../gateway/index.ts';
 import { nodePaths } from '../cluster/layout.ts';
@@ -7,7 +7,6 @@ import { isFree, listeners } from '../cluster/ports.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
 import { checkAccess } from './access.ts';
 import { dropInText, withTargets, writeDropIns } from './drop-in.ts';
-import { missingDirectories } from './new-store.ts';
 import { installUnits, isServiceRunning, journalTail, refuseUnmounted, systemctl, unitProperties } from './systemd.ts';
 import { giveDirectory, newNodeUser, nodeUser, type SystemUser } from './users.ts';
 
@@ -33,7 +32,10 @@ export function chooseUser(config: NodeConfig, wanted: string | null): SystemUse
 
 /** The configurations of this host's service nodes. */
 export function hostNodes(): NodeConfig[] {
-  return serviceNodes(hostPaths({})).map((name) => loadConfig(nodePaths(HOST_DIRECTORY, name).config));
+  return serviceNodes(hostPaths({}))
+    .map((name) => nodePaths(HOST_DIRECTORY, name).config)
+    .filter((file) => existsSync(file))
+    .map((file) => loadConfig(file));
 }
 
 /** Everything but access to the store. Changes nothing. */
@@ -41,7 +43,14 @@ export async function checkHost(config: NodeConfig, user: SystemUser): Promise<v
   // Throws for a path that a unit cannot hold.
   dropInText(config, user);
   if (config.store.kind === 'file') for (const path of withTargets([config.store.directory])) await refuseUnmounted(path);
-  if (await isServiceRunning(config.name)) return;
+  if (!(await isServiceRunning(config.name))) return checkPorts(config);
+  if (existsSync(config.file)) return;
+  throw new ArchipelagoError('in-use', `an earlier node ${config.name} still runs, although its directory is gone`, {
+    hint: `systemctl stop ${frontUnitOf(config.name)}`,
+  });
+}
+
+async function checkPorts(config: NodeConfig): Promise<void> {
   const seen = new Set<string>();
   for (const { key, host, port } of listeners(config).filter((each) => each.port !== 0)) {
     const isAvailable = await isFree(host, port).catch((error: unknown) => {
@@ -63,20 +72,11 @@ export function checkStore(config: NodeConfig, user: SystemUser, isNewCluster: b
   return checkAccess(config, user, isNewCluster, clock);
 }
 
-/** The node's user must get through it, whatever the administrator's umask is. */
-export function makeHostDirectory(): void {
-  for (const path of missingDirectories(HOST_DIRECTORY)) {
-    mkdirSync(path, { recursive: true });
-    chmodSync(path, 0o755);
-  }
-}
-
 /** Gives a new node's directory to its user and writes the drop-ins. Returns whether they have changed. */
 export async function installService(config: NodeConfig, user: SystemUser): Promise<boolean> {
-  if (nodeUser(config) === null) {
-    chmodSync(config.dataDirectory, 0o750);
-    giveDirectory(config.dataDirectory, user);
-  }
+  if (nodeUser(config) === null) giveDirectory(config.dataDirectory, user);
+  // It may have been created under a strict umask.
+  if (user.uid !== 0) chmodSync(HOST_DIRECTORY, statSync(HOST_DIRECTORY).mode | 0o055);
   await installUnits(config.name);
   const hasChanged = writeDropIns(config, user);
   await systemctl('daemon-reload');

@@ -51,6 +51,8 @@ export async function installUnits(node: string): Promise<void> {
 
 /** A store that is created below an unmounted mount point would disappear when the unit mounts it. */
 export async function refuseUnmounted(directory: string): Promise<void> {
+  // Triggers an automount.
+  existsSync(`${directory}/.`);
   for (let path = directory; path !== '/' && !path.startsWith('/dev/'); path = dirname(path)) {
     const { LoadState, ActiveState } = await unitProperties(path, 'LoadState', 'ActiveState');
     if (LoadState !== 'loaded' || ActiveState === 'active') continue;

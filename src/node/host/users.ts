@@ -1,8 +1,8 @@
 /** The system user that runs a node: the owner of the node's directory. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, lchownSync, readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
-import { ArchipelagoError, installation } from '../../base/index.ts';
+import { chmodSync, chownSync, existsSync, lchownSync, readdirSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { ArchipelagoError, HOST_DIRECTORY, installation } from '../../base/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { refuseClosedParent } from './closed-parent.ts';
 
@@ -61,10 +61,19 @@ export function nodeUser({ dataDirectory, raftDirectory }: NodeDirectories): Sys
 }
 
 /** Only for a node that has never run. The directory comes last: until then, the user cannot replace an entry with a link. */
-export function giveDirectory(directory: string, { uid, gid }: SystemUser): void {
+export function giveDirectory(directory: string, { name, uid, gid }: SystemUser): void {
   if (uid === 0) return;
-  for (const entry of readdirSync(directory)) lchownSync(join(directory, entry), uid, gid);
-  lchownSync(directory, uid, gid);
+  const entries = readdirSync(directory);
+  // A node.toml may lie in a directory that has other uses, such as a home directory.
+  const foreign = dirname(directory) === HOST_DIRECTORY ? undefined : entries.find((entry) => !/^(node\.toml|identity\.key)/.test(entry));
+  if (foreign !== undefined) {
+    throw new ArchipelagoError('conflict', `${directory} must belong to the user ${name}, but it also holds ${foreign}`, {
+      hint: `give the node a directory of its own, such as ${HOST_DIRECTORY}/NODE`,
+    });
+  }
+  for (const entry of entries) lchownSync(join(directory, entry), uid, gid);
+  chmodSync(directory, 0o750);
+  chownSync(directory, uid, gid);
 }
 
 /** Irreversible. */

@@ -7,7 +7,7 @@ const INTRODUCTION = `# Commands
 
 \`archipelago COMMAND --help\` shows the same in a terminal. Exit status: 0 done, 1 failed, 2 usage, 3 not found, 4 conflict, 5 unavailable.
 
-\`$ARCHIPELAGO_RUN_DIR\` replaces \`/run/archipelago\` as the last place where a command looks for a node.
+\`$ARCHIPELAGO_RUN_DIR\` replaces \`/run/archipelago\` and \`/srv/archipelago-data\` as the last place where a command looks for a node.
 
 This page is made of the commands in \`src/gateway/cli\`; a test keeps the two equal.
 `;
