@@ -1,5 +1,7 @@
 /** Text that users typed, where others read it: it stays text, and two names that differ look different. */
-import stringWidth from 'fast-string-width';
+import { createRequire } from 'node:module';
+
+const require = createRequire(import.meta.url);
 
 /** What a terminal acts upon or does not show: control characters, marks of direction, and characters without a width. */
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Noncharacter_Code_Point}\u115f\u1160\u3164\uffa0]/gu;
@@ -24,6 +26,9 @@ export function withoutControls(text: string): string {
 
 /** The terminal columns of visible text. */
 export function width(text: string): number {
+  if (/^[ -~…]*$/.test(text)) return text.length;
+  // Loading the library takes about 7 ms, which most commands do not need to spend.
+  const { default: stringWidth } = require('fast-string-width') as typeof import('fast-string-width');
   // The library counts each jamo of a decomposed Hangul syllable, and no spacing marks.
   const composed = text.normalize('NFC');
   return stringWidth(composed) + (composed.match(/\p{Mc}/gu)?.length ?? 0);
