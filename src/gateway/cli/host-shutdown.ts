@@ -2,6 +2,7 @@
 import type { Command } from 'commander';
 import type { MappedDevice } from '../host-device/host-devices.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
+import { printDiagnostic } from './output.ts';
 import { visible } from './text.ts';
 
 export function addPrepareShutdown(node: Command, session: CliSession): void {
@@ -21,8 +22,8 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
         import('../host-device/programs.ts'),
       ]);
       if (!(await isShuttingDown())) return { json: { shuttingDown: false, failed: [] }, text: 'The host is not shutting down: nothing to do.' };
-      const report = (line: string) => void process.stderr.write(`${visible(line)}\n`);
-      await waitForStopJobs(clock, report);
+      await waitForStopJobs(clock, (line) => printDiagnostic(visible(line), 'info'));
+      const report = (line: string) => printDiagnostic(visible(line), 'warn');
       const devices = await openHostDevices({ admin: { call: ask }, clock }).list();
       const unmap = ({ device }: MappedDevice) => run(process.execPath, process.argv[1]!, 'volume', 'unmap', device);
       const failed = await releaseDevices(devices, { unmap, clock, report });

@@ -11,6 +11,7 @@ const UNMOUNT_ATTEMPTS = 5;
 export interface ReleaseOptions {
   readonly unmap: (device: MappedDevice) => Promise<unknown>;
   readonly clock: Clock;
+  /** Takes warnings. */
   readonly report: (line: string) => void;
 }
 
