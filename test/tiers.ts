@@ -26,7 +26,7 @@ const LONG_ONLY = [
   ...files(
     'e2e/faults-{commands,data-process,killed-cluster,migration,node}',
     'e2e/{bad-input,first-writes,host-device-drivers,images,membership,operating,platforms,reconnecting,restored-nodes,shared-directory,systemd}',
-    'e2e/readme',
+    'e2e/{journal,readme}',
     'blocker/file-variants',
     'raft/catch-up',
     'volume/random-operations',
