@@ -11,6 +11,7 @@ import type { FrontLink } from '../front/link.ts';
 import type { LinePort } from '../line-port.ts';
 import type { Answer, ControlMethods, DataMethods, Given, Served } from '../protocol.ts';
 import { BYTES_ENVIRONMENT, DATA_NODE_FLAGS } from '../runtime.ts';
+import { exitIfUpgraded } from '../upgrade-guard.ts';
 
 const POLL_MS = 10;
 /** Pause before a data process that died at its start is tried again; it doubles up to the second one. */
@@ -144,7 +145,9 @@ export class DataChild {
 
   private launchLater(): void {
     this.options.clock.setTimer(this.restartMs, () => {
-      if (!this.stopping) this.launch().catch(() => undefined); // told in the log; the next try follows
+      if (this.stopping) return;
+      exitIfUpgraded(this.options.log);
+      this.launch().catch(() => undefined); // told in the log; the next try follows
     });
     this.restartMs = Math.min(this.restartMs * 2, MAX_RESTART_MS);
   }

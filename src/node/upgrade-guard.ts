@@ -1,0 +1,21 @@
+/** An upgrade replaces the program's files under a running node. A child process that it starts from then on is of another version, and may speak another protocol. */
+import { statSync } from 'node:fs';
+import { join } from 'node:path';
+import { installation, type Log } from '../base/index.ts';
+
+const MANIFEST = join(installation().directory, 'package.json');
+
+/** dpkg and npm both replace the file, even with the same version. */
+function identify(): string {
+  const stats = statSync(MANIFEST, { throwIfNoEntry: false });
+  return `${stats?.ino} ${stats?.mtimeMs}`;
+}
+
+const atStart = identify();
+
+/** Call it before restarting a child process. Without systemd, which restarts the whole node, trying the new files is better than exiting. */
+export function exitIfUpgraded(log: Log): void {
+  if (!process.env['NOTIFY_SOCKET'] || identify() === atStart) return;
+  log.error({}, 'stopping: a child process has ended after an upgrade; systemd restarts the node with the new version');
+  process.exit(1);
+}
