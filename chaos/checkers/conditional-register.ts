@@ -16,6 +16,8 @@ export type ConditionalRequest =
   | { readonly kind: 'put'; readonly etag: string; readonly metadata: string; readonly match?: string; readonly isNew?: boolean }
   | { readonly kind: 'post'; readonly metadata: string; readonly match?: string }
   | { readonly kind: 'delete'; readonly match?: string }
+  /** A copy of a range onto its own source. It gives the object a new ETag, and keeps the metadata. */
+  | { readonly kind: 'truncate'; readonly etag: string; readonly match: string }
   /** The source of a copy. */
   | { readonly kind: 'test'; readonly match: string }
   | { readonly kind: 'get'; readonly seen: Version };
@@ -103,6 +105,8 @@ function apply(request: ConditionalRequest, version: Version): [Outcome, Version
       return request.isNew && version !== null ? ['unmet', version] : ['done', { etag: request.etag, metadata: request.metadata }];
     case 'post':
       return ['done', { etag: version!.etag, metadata: request.metadata }];
+    case 'truncate':
+      return ['done', { etag: request.etag, metadata: version!.metadata }];
     case 'delete':
       return ['done', null];
     case 'test':

@@ -30,6 +30,7 @@ export class ConditionalLog {
 }
 
 export interface ConditionalClientOptions {
+  /** The names of all clients begin with the same letter. */
   readonly name: string;
   readonly service: FileService;
   /** The place of its node. */
@@ -59,12 +60,13 @@ export class ConditionalClient {
     const [key, metadata] = [pick(), `${name}-${++this.writes}`];
     const etagOf = (of: string) => log.etags.get(of) ?? md5('none');
     const condition = prng.chance(0.8) ? { match: etagOf(key) } : {};
-    const draw = prng.below(10);
+    const draw = prng.below(11);
     if (draw < 2) return this.get(key);
     if (draw < 4) return this.change('PUT', key, { kind: 'put', etag: md5(metadata), metadata, ...condition });
     if (draw < 5) return this.change('PUT', key, { kind: 'put', etag: md5(metadata), metadata, isNew: true });
     if (draw < 7) return this.change('POST', key, { kind: 'post', metadata, ...condition });
     if (draw < 9) return this.change('DELETE', key, { kind: 'delete', ...condition });
+    if (draw < 10) return this.truncate(key, etagOf(key));
     const source = pick();
     return source === key || prng.chance(0.3) ? this.copyIfNew(key, metadata) : this.copyIfMatch(source, etagOf(source), key, metadata);
   }
@@ -76,7 +78,7 @@ export class ConditionalClient {
     return this.record(key, { kind: 'get', seen }, { ...exchange, outcome: 'done' });
   }
 
-  private async change(method: string, key: string, request: Exclude<ConditionalRequest, { kind: 'get' | 'test' }>): Promise<boolean> {
+  private async change(method: string, key: string, request: Exclude<ConditionalRequest, { kind: 'get' | 'test' | 'truncate' }>): Promise<boolean> {
     const headers = {
       ...(request.kind !== 'delete' && { [METADATA]: request.metadata }),
       ...(request.match !== undefined && { 'if-match': request.match }),
@@ -87,6 +89,14 @@ export class ConditionalClient {
       request,
       await this.send(key, { method, headers, ...(request.kind === 'put' && { body: Buffer.from(request.metadata) }) }),
     );
+  }
+
+  /** Copies the first byte of the object onto the object. */
+  private async truncate(key: string, match: string): Promise<boolean> {
+    const headers = { destination: `${CONTAINER}/${key}`, range: 'bytes=0-0', 'if-match': match };
+    // Every other content begins with the name of a client.
+    const etag = md5([md5(TEMPLATE), md5(TEMPLATE[0]!)].includes(match) ? TEMPLATE[0]! : this.options.name[0]!);
+    return this.record(key, { kind: 'truncate', etag, match }, await this.send(key, { method: 'COPY', headers }));
   }
 
   /** The source cannot fail a condition, so the outcome is about the target. */
@@ -107,7 +117,7 @@ export class ConditionalClient {
     const { history, etags } = this.options.log;
     if (!wasSent) return false;
     history.push({ key, request, outcome, call, return: end });
-    const etag = request.kind === 'get' ? request.seen?.etag : request.kind === 'put' ? request.etag : undefined;
+    const etag = request.kind === 'get' ? request.seen?.etag : 'etag' in request ? request.etag : undefined;
     if (outcome === 'done' && etag !== undefined) etags.set(key, etag);
     return outcome !== 'unknown';
   }

@@ -4,6 +4,7 @@ import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
 import type { UsageCalls } from './account-usage.ts';
 import type { Conditions } from './core/conditions.ts';
+import type { MetadataChange } from './core/copies.ts';
 import type { Place } from './core/keys.ts';
 import type { ListQuery } from './core/listing.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
@@ -62,6 +63,15 @@ export interface Commit extends Place {
   /** Under which its blocks are named, or would be if it had any. */
   readonly generation: Generation;
   readonly conditions: Conditions;
+  /** Sent from feature level 4. It replaces `conditions`, and the metadata of the request. */
+  readonly inPlace?: InPlaceCopy;
+}
+
+/** A copy onto its own source, whose data the gateway has read. The owner applies the change to the metadata that the object has when it commits. */
+export interface InPlaceCopy extends MetadataChange {
+  /** Of the data that was read. */
+  readonly etag: string;
+  readonly fromConditions: Conditions;
 }
 
 export interface UploadCommit extends Commit {
@@ -74,17 +84,9 @@ export interface UploadCommit extends Commit {
   readonly contentType: string;
 }
 
-export interface CopyCommit extends Commit {
-  /** Added to those of the source; an empty value takes one of them away. */
-  readonly headers: Headers;
-  /** Null: as the source does. */
-  readonly deleteAt: number | null;
+export interface CopyCommit extends Commit, MetadataChange {
   readonly from: Place;
   readonly fromConditions: Conditions;
-  /** Null: as the source has it. */
-  readonly contentType: string | null;
-  /** The source's headers are not taken along, nor when it deletes itself. */
-  readonly isFresh: boolean;
 }
 
 /** A copy of a snapshot of the registry: the object has what that has, whatever becomes of it. */

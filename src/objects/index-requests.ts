@@ -1,6 +1,6 @@
 /** The gateway's side of exactly-once requests: it gives each change an id, and sends the same id with every attempt. `receipts.ts` is the owner's side. */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
-import { type AskFiles, type Change, type FileCalls, isChange, type ObjectChange, type ObjectRemoval } from './calls.ts';
+import { type AskFiles, type Change, type Commit, type FileCalls, isChange, type ObjectChange, type ObjectRemoval } from './calls.ts';
 import type { Conditions } from './core/conditions.ts';
 import { receiptExpired } from './receipts.ts';
 
@@ -70,7 +70,9 @@ class ChangeRequest implements IndexRequest {
   }
 
   private async sendWithoutId(): Promise<unknown> {
-    const { name, request } = this;
+    const { name } = this;
+    // That field needs feature level 4. The conditions of the request guard the copy instead.
+    const { inPlace: _, ...request } = this.request as Partial<Commit>;
     try {
       return await this.ask(name, (this.isRetry ? request : withoutTombstoneCheck(name, request)) as never);
     } catch (error) {

@@ -1,8 +1,8 @@
 export { ACCOUNT_USAGE_LEVEL } from './account-usage.ts';
 export {
   type AskFiles,
+  type Commit,
   type Committed,
-  type CopyCommit,
   type DiskLayout,
   type DiskMap,
   type DiskQuery,
@@ -21,6 +21,7 @@ export {
 } from './calls.ts';
 export { snapshotTag } from './codec.ts';
 export { type Conditions, judge } from './core/conditions.ts';
+export { copiedMetadata, type Metadata, type MetadataChange } from './core/copies.ts';
 export { HEADER_LIMITS, headersProblem } from './core/headers.ts';
 export type { Place } from './core/keys.ts';
 export { type ListQuery, listed, type Subdirectory } from './core/listing.ts';

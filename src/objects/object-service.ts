@@ -45,6 +45,7 @@ import {
 } from './codec.ts';
 import { recounted } from './core/changes.ts';
 import { type Conditions, judge } from './core/conditions.ts';
+import { copiedMetadata } from './core/copies.ts';
 import { headersProblem, merged } from './core/headers.ts';
 import {
   accountKey,
@@ -241,11 +242,10 @@ export class ObjectService implements ObjectCalls {
       if (judge(fromConditions, source) !== 'met') return refusal('unmet');
       // Each object has a snapshot of its own.
       if (source.snapshot !== null) throw new ArchipelagoError('conflict', 'the file has become a copy of a snapshot', { hint: 'copy it again' });
-      const all = merged(isFresh ? {} : source.headers, headers);
-      if (headersProblem(all) !== null) return refusal('too-many-headers');
+      const metadata = copiedMetadata({ isFresh, contentType, headers, deleteAt }, source);
+      if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
       this.options.admit?.(0);
-      const expiry = isFresh ? deleteAt : (deleteAt ?? source.deleteAt);
-      return { ...source, upload, deleteAt: expiry, headers: all, contentType: contentType ?? source.contentType, modifiedAtMs };
+      return { ...source, ...metadata, upload, modifiedAtMs };
     });
   }
 
@@ -291,7 +291,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   private make(
-    { upload, generation, conditions, ...place }: Commit,
+    { upload, generation, conditions, inPlace, ...place }: Commit,
     attempt: Attempt | null,
     from: Place | null,
     recordOf: (modifiedAtMs: number, source: ObjectRecord | null) => ObjectRecord | Refused,
@@ -305,9 +305,12 @@ export class ObjectService implements ObjectCalls {
       if (done !== null) return { result: committed(done) };
       if (!this.options.isOpen(generation)) return { result: refusal('closed') };
       if (container === null) return { result: refusal('no-container') };
-      if (judge(conditions, object) !== 'met') return { result: refusal('unmet') };
-      const after = recordOf(this.options.clock.wallMs(), this.living(objectOf(source)));
-      return 'refused' in after ? { result: after } : { result: committed(after), after };
+      if (inPlace !== undefined && object?.etag !== inPlace.etag) return { result: refusal('unmet') };
+      if (judge(inPlace?.fromConditions ?? conditions, object) !== 'met') return { result: refusal('unmet') };
+      const metadata = inPlace && copiedMetadata(inPlace, object!);
+      if (metadata && headersProblem(metadata.headers) !== null) return { result: refusal('too-many-headers') };
+      const made = recordOf(this.options.clock.wallMs(), this.living(objectOf(source)));
+      return 'refused' in made ? { result: made } : { result: committed(made), after: { ...made, ...metadata } };
     });
   }
 

@@ -1,19 +1,29 @@
 /** Copies on the server: `COPY` to a `Destination`, and `PUT` with `X-Copy-From`, which say the same from either end. */
-import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
-import { type Committed, type CopyCommit, type Headers, judge, type Place, type Refused } from '../../objects/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import {
+  type Commit,
+  type Committed,
+  type Conditions,
+  copiedMetadata,
+  headersProblem,
+  judge,
+  type Metadata,
+  type MetadataChange,
+  type Place,
+  type Refused,
+} from '../../objects/index.ts';
 import { type ByteRange, rangesOf, type StoredObject } from './contents.ts';
 import { ACCOUNT_PREFIX, type Answer, conditionsOf, decoded, isTrue, nothing, one, pathOf, refused, text } from './exchange.ts';
 import { deletionOf, keptHeaders } from './kept-headers.ts';
 import type { Visit } from './swift.ts';
 import { committedHeaders, type ObjectStore, refusalOf } from './uploads.ts';
 
-/** For a copy onto its own source, which other clients keep replacing. */
+/** For a source that other clients keep replacing. */
 const MOST_ATTEMPTS = 5;
 
 export interface Source {
   readonly object: StoredObject;
-  /** Of the client; the object's own say more. */
-  readonly headers: Headers;
+  readonly metadata: Metadata;
   /** False for what has no blocks that another object could have too: its bytes are copied. */
   readonly isStored: boolean;
 }
@@ -40,17 +50,18 @@ export async function answerCopy(visit: Visit, place: Place, store: ObjectStore,
     const answer = 'status' in target ? target : await copy(target, from, to, source, store);
     if (answer !== null) return answer;
   }
-  throw new ArchipelagoError('unavailable', 'the object was replaced during each attempt to copy it onto itself', { hint: 'try again' });
+  throw new ArchipelagoError('unavailable', 'the source was replaced during each attempt to copy it', { hint: 'try again' });
 }
 
-/** Returns null if the target is the source, and was replaced after it had been read. Nothing was changed then. */
+/** Returns null if the source changed after it had been read, and the copy must start again. Nothing was changed then. */
 async function copy(target: Visit, from: Place, to: Place, source: Source, store: ObjectStore): Promise<Answer | null> {
   const { request, wallMs } = target;
   const { headers } = request;
   // That nothing is there yet is asked of the target, all else of the source.
   const { noneMatch, ...others } = conditionsOf(headers);
   const isFirst = noneMatch?.includes('*') === true;
-  const wanted: Wanted = {
+  const wanted: CopyRequest = {
+    from,
     to,
     conditions: isFirst ? { noneMatch: ['*'] } : {},
     fromConditions: noneMatch === undefined || isFirst ? others : { ...others, noneMatch },
@@ -66,20 +77,9 @@ async function copy(target: Visit, from: Place, to: Place, source: Source, store
   const [range] = ranges;
   if (range === undefined || ranges.length > 1) return text(416, 'One range can be copied, of what is there.');
   const isWhole = range.start === 0 && range.end === object.bytes;
-  const snapshotId = isWhole ? object.snapshotId : undefined;
-  let copied: Refused | Committed;
-  if (isWhole && source.isStored && snapshotId === undefined) {
-    copied = await store.data.copy((names) => store.objects.copy({ ...wanted, ...to, ...names, from }));
-  } else {
-    // The owner does not see the source of these copies. If it is the target too, a condition must protect a newer upload.
-    if (judge(wanted.fromConditions, object) !== 'met') return refused('unmet');
-    const isGuarded = !isFirst && from.account === to.account && from.container === to.container && from.name === to.name;
-    const guarded = isGuarded ? { ...wanted, conditions: { match: [object.etag] } } : wanted;
-    copied = await (snapshotId === undefined
-      ? copyBytes(guarded, source, range, store, target.tenant)
-      : copySnapshot(guarded, source, snapshotId, store));
-    if (isGuarded && 'refused' in copied && copied.refused === 'unmet') return null;
-  }
+  const sharesBlocks = isWhole && source.isStored && object.snapshotId === undefined;
+  const copied = await (sharesBlocks ? copyAtOwner(wanted, store) : copyAtGateway(wanted, source, range, store, target.tenant));
+  if (copied === null) return null;
   if ('refused' in copied) return refused(copied.refused);
   return nothing(201, {
     ...committedHeaders(copied),
@@ -89,29 +89,54 @@ async function copy(target: Visit, from: Place, to: Place, source: Source, store
   });
 }
 
-interface Wanted extends Pick<CopyCommit, 'conditions' | 'fromConditions' | 'headers' | 'contentType' | 'deleteAt' | 'isFresh'> {
+interface CopyRequest extends MetadataChange {
+  readonly from: Place;
   readonly to: Place;
+  /** On the target. */
+  readonly conditions: Conditions;
+  readonly fromConditions: Conditions;
 }
 
-function copyBytes(
-  wanted: Wanted,
-  source: Source,
+/** The owner reads the source and writes the target in one step. */
+async function copyAtOwner({ to, ...request }: CopyRequest, { objects, data }: ObjectStore): Promise<Refused | Committed | null> {
+  try {
+    return await data.copy((names) => objects.copy({ ...request, ...to, ...names }));
+  } catch (error) {
+    // The source has become a copy of a snapshot.
+    if (error instanceof ArchipelagoError && error.code === 'conflict') return null;
+    throw error;
+  }
+}
+
+/** The owner does not read the source of a range or a snapshot, so the source may have changed by the time of the commit. */
+async function copyAtGateway(
+  { from, to, conditions, fromConditions, ...change }: CopyRequest,
+  { object, metadata, isStored }: Source,
   { start, end }: ByteRange,
   { objects, data }: ObjectStore,
   tenant: Visit['tenant'],
-): Promise<Refused | Committed> {
-  const copy = copyOf(wanted, source);
-  return data.write<Committed>(source.object.read(start, end), end - start, (written) => objects.commit({ ...copy, ...written }), tenant);
+): Promise<Refused | Committed | null> {
+  const isInPlace = from.account === to.account && from.container === to.container && from.name === to.name;
+  if (judge(fromConditions, object) !== 'met' || (isInPlace && judge(conditions, object) !== 'met')) return { refused: 'unmet' };
+  const copy = { ...to, ...copiedMetadata(change, metadata), conditions, ...(isInPlace && inPlaceGuard(object, change, fromConditions)) };
+  if (headersProblem(copy.headers) !== null) return { refused: 'too-many-headers' };
+  const snapshotId = end - start === object.bytes ? object.snapshotId : undefined;
+  const copied = await (snapshotId === undefined
+    ? data.write<Committed>(object.read(start, end), end - start, (written) => objects.commit({ ...copy, ...written }), tenant)
+    : data.copy((names) => objects.copySnapshot({ ...copy, ...names, snapshotId })));
+  const refusal = 'refused' in copied ? copied.refused : null;
+  // The snapshot of a replaced object is dropped with its tombstone.
+  return (isInPlace && refusal === 'unmet') || (isStored && refusal === 'no-object') ? null : copied;
 }
 
-function copySnapshot(wanted: Wanted, source: Source, snapshotId: VolumeId, { objects, data }: ObjectStore): Promise<Refused | Committed> {
-  const copy = copyOf(wanted, source);
-  return data.copy((names) => objects.copySnapshot({ ...copy, ...names, snapshotId }));
-}
-
-function copyOf({ to, conditions, deleteAt, isFresh, ...wanted }: Wanted, { object, headers }: Source) {
-  const contentType = wanted.contentType ?? object.contentType;
-  return { ...to, conditions, headers: { ...(isFresh ? {} : headers), ...wanted.headers }, contentType, deleteAt };
+/** Keeps a copy onto its own source from undoing a concurrent upload or POST. */
+function inPlaceGuard(
+  { etag, modifiedAtMs }: StoredObject,
+  change: MetadataChange,
+  fromConditions: Conditions,
+): Pick<Commit, 'conditions' | 'inPlace'> {
+  // The conditions count below feature level 4. With the fraction, the time is never taken for an HTTP date.
+  return { inPlace: { ...change, etag, fromConditions }, conditions: { match: [etag], unmodifiedSinceMs: modifiedAtMs + 0.5 } };
 }
 
 function otherPlace({ account }: Place, path: string | undefined, other: string | undefined): Place | null {

@@ -55,7 +55,8 @@ export async function fileAt(reader: ObjectReader, { account, container, name }:
   const refusal = refusalOf(account, identity);
   if (refusal !== null) return refusal;
   const object = await reader.object(account, container, name, identity!);
-  return object === null ? refused('no-object') : { object, headers: {}, isStored: false };
+  if (object === null) return refused('no-object');
+  return { object, metadata: { headers: {}, contentType: object.contentType, deleteAt: null }, isStored: false };
 }
 
 function refusalOf(account: string, identity: Identity | null): Answer | null {

@@ -237,9 +237,7 @@ export class Swift {
         const visit = await entered(place, 'GET');
         if ('status' in visit) return visit;
         const { object } = visit.found;
-        return object === null
-          ? refused('no-object')
-          : { object: storedObject(object, place.name, store.data), headers: object.headers, isStored: true };
+        return object === null ? refused('no-object') : { object: storedObject(object, place.name, store.data), metadata: object, isStored: true };
       },
     };
   }

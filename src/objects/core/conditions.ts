@@ -6,6 +6,7 @@ export interface Conditions {
   readonly match?: readonly string[];
   readonly noneMatch?: readonly string[];
   readonly modifiedSinceMs?: number;
+  /** An HTTP date is a whole second, and includes all of that second. Any other time is compared exactly. */
   readonly unmodifiedSinceMs?: number;
   /** When it is to delete itself. */
   readonly deleteAt?: number;
@@ -22,7 +23,11 @@ export function judge(
   if (match !== undefined && !isNamed(match)) return 'unmet';
   if (deleteAt !== undefined && object?.deleteAt !== deleteAt) return 'unmet';
   // Swift asks this beside `match`, where HTTP leaves it out.
-  if (unmodifiedSinceMs !== undefined && modifiedAtMs !== null && modifiedAtMs > unmodifiedSinceMs) return 'unmet';
+  if (unmodifiedSinceMs !== undefined && object !== null && isModifiedAfter(object.modifiedAtMs, unmodifiedSinceMs)) return 'unmet';
   if (noneMatch !== undefined) return isNamed(noneMatch) ? 'known' : 'met';
   return modifiedSinceMs !== undefined && modifiedAtMs !== null && modifiedAtMs <= modifiedSinceMs ? 'known' : 'met';
+}
+
+function isModifiedAfter(modifiedAtMs: number, sinceMs: number): boolean {
+  return sinceMs % 1000 === 0 ? modifiedAtMs >= sinceMs + 1000 : modifiedAtMs > sinceMs;
 }

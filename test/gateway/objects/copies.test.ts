@@ -1,6 +1,6 @@
 /** Server-side copies: conditions, ranges and metadata, for each of the three ways in which the handler copies. */
 import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { ObjectService } from '../../../src/objects/index.ts';
+import { type AskFiles, IndexRequests, ObjectService } from '../../../src/objects/index.ts';
 import type { RequestHeaders } from './client.ts';
 import { contentOf, newTenants, SNAPSHOT_CONTENT, type Tenants } from './tenants.ts';
 
@@ -105,4 +105,83 @@ describe.each([
     expect((await copy(IMAGE, { destination: 'box/image', 'if-match': etag, ...headers })).status).toBe(412);
     expect(String((await get(IMAGE)).body)).toBe('newer');
   });
+});
+
+describe.each([
+  ['a copy of a snapshot', 'copySnapshot', {}],
+  ['a range', 'commit', { range: 'bytes=0-2' }],
+] as const)('a copy of %s', (_, call, range) => {
+  const IMAGE = 'demo/box/image';
+  const post = (headers: RequestHeaders) => tenants.asOperator({ method: 'POST', path: IMAGE, headers });
+  const copyInPlace = async (headers: RequestHeaders = {}) => (await copy(IMAGE, { destination: 'box/image', ...range, ...headers })).status;
+  const metadata = (prefix: string, count: number) =>
+    Object.fromEntries(Array.from({ length: count }, (_, at) => [`x-object-meta-${prefix}${at}`, '1']));
+
+  /** Runs `meanwhile` before each commit reaches the owner. */
+  function beforeCommit(meanwhile: () => Promise<unknown>): void {
+    const original = ObjectService.prototype[call];
+    const spy = vi.spyOn(ObjectService.prototype, call).mockImplementation(async function (this: ObjectService, request: unknown) {
+      await meanwhile();
+      return original.call(this, request as never);
+    });
+    onTestFinished(() => spy.mockRestore());
+  }
+
+  beforeEach(async () => {
+    await copy('demo/snapshots/demo-disk', { destination: 'box/image', 'x-object-meta-old': '1' });
+  });
+
+  it('onto itself keeps a concurrent POST, however many there are', async () => {
+    const posted = { 'x-object-meta-posted': '1', 'content-type': 'text/x-posted', 'x-delete-at': '9000000000' };
+    beforeCommit(() => post(posted));
+    expect(await copyInPlace({ 'x-object-meta-copied': '1' })).toBe(201);
+    const { headers } = await get(IMAGE);
+    expect(headers).toMatchObject({ ...posted, 'x-object-meta-copied': '1' });
+    expect(headers).not.toHaveProperty('x-object-meta-old');
+  });
+
+  it('onto itself keeps a POST of the same second below feature level 4', async () => {
+    const original = ObjectService.prototype[call];
+    const spy = vi.spyOn(ObjectService.prototype, call).mockImplementationOnce(async function (this: ObjectService, request: unknown) {
+      tenants.clock.advance(1);
+      await post({ 'x-object-meta-posted': '1' });
+      const ask = async (name: string, sent: never) => {
+        expect(sent).not.toHaveProperty('inPlace');
+        return name === 'stamp' ? null : original.call(this, sent);
+      };
+      return new IndexRequests(ask as AskFiles, tenants.clock, 'gateway').begin(call, request).send() as never;
+    });
+    onTestFinished(() => spy.mockRestore());
+    expect(await copyInPlace()).toBe(201);
+    expect((await get(IMAGE)).headers).toMatchObject({ 'x-object-meta-posted': '1' });
+  });
+
+  it('onto itself does not bring back an object that was deleted meanwhile', async () => {
+    beforeCommit(() => tenants.asOperator({ method: 'DELETE', path: IMAGE }));
+    expect(await copyInPlace({ 'if-none-match': '*' })).toBe(412);
+    expect(await copyInPlace()).toBe(404);
+    expect((await get(IMAGE)).status).toBe(404);
+  });
+
+  it('keeps the expiry of its source', async () => {
+    await post({ 'x-delete-at': '9000000000' });
+    await copy(IMAGE, { destination: 'private/report', ...range });
+    expect((await get(TARGET)).headers['x-delete-at']).toBe('9000000000');
+  });
+
+  it('cannot exceed the limits of metadata', async () => {
+    beforeCommit(() => post(metadata('a', 50)));
+    expect(await copyInPlace(metadata('b', 50))).toBe(400);
+    expect((await copy(IMAGE, { destination: 'private/report', ...range, ...metadata('b', 50) })).status).toBe(400);
+  });
+});
+
+it('a copy starts again if its source has become a copy of a snapshot', async () => {
+  const spy = vi.spyOn(ObjectService.prototype, 'copy').mockImplementationOnce(async function (this: ObjectService, request) {
+    await copy('demo/snapshots/demo-disk', { destination: 'box/report' });
+    return this.copy(request);
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect((await copy('demo/box/report', { destination: 'private/report' })).status).toBe(201);
+  expect(String((await get(TARGET)).body)).toBe(SNAPSHOT_CONTENT);
 });
