@@ -61,7 +61,8 @@ export class AccountRemoval {
     const { raft, clock } = this.options;
     await raft.readBarrier(BARRIER);
     const users = resume ? [] : this.usersOf(account);
-    if (users.length > 0) await beforeUserRemoval(raft, this.options.registry);
+    // Also without users: the remains of an interrupted purge must not pass for an account whose users a recovery has lost.
+    if (users.length > 0 || (await this.recordOf(account)) !== null) await beforeUserRemoval(raft, this.options.registry);
     for (const name of users) await ignoreMissing(propose<'removeUser'>(raft, { type: 'removeUser', account, name }, PROPOSE));
     if (!resume) {
       // Until then, gateways may still accept requests of users who were removed by this call or just before it.

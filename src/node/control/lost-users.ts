@@ -1,6 +1,6 @@
 /**
  * A recovery without the store's registry backup loses the users that were added after the restored state. Nobody has removed them, so their accounts get a
- * user again without `--reuse`. A label on the object index says since when users are lost. It goes before any user is removed, because from then on an
+ * user again without `--reuse`. A label on the object index says since when users are lost. It goes before any user is removed or account purged, because from then on an
  * account without users may be a closed one.
  */
 import type { RaftNode } from '../../raft/index.ts';

@@ -263,6 +263,28 @@ describe('after a recovery that has lost users', () => {
     await expect(cluster.addUser('demo:bob')).rejects.toMatchObject({ code: 'exists' });
   });
 
+  it('requires `reuse` for the remains of an interrupted purge of an account without users', async () => {
+    await loseUsers(-1000);
+    cluster.calls.fail('removeAll');
+    await expect(purge()).rejects.toMatchObject({ code: 'io-error' });
+    await expect(cluster.addUser('demo:bob')).rejects.toMatchObject({ code: 'exists' });
+  });
+
+  it('requires `reuse` for the remains of an interrupted purge that has removed users', async () => {
+    await loseUsers(-1000);
+    await cluster.addUser('demo:anna');
+    cluster.calls.fail('look');
+    await expect(purge()).rejects.toMatchObject({ code: 'io-error' });
+    expect(cluster.registry.users()).toEqual([]);
+    await expect(cluster.addUser('demo:bob')).rejects.toMatchObject({ code: 'exists' });
+  });
+
+  it('is not affected by the purge of an account that does not exist', async () => {
+    await loseUsers(-1000);
+    await expect(purge('typo')).rejects.toMatchObject({ code: 'not-found' });
+    await cluster.addUser('demo:anna');
+  });
+
   it('protects an account that already had no user in the recovered state', async () => {
     await loseUsers(1000);
     await expect(cluster.addUser('demo:bob')).rejects.toMatchObject({ code: 'exists' });
