@@ -12,8 +12,9 @@ import { startFile } from '../../../src/node/notes/start-file.ts';
 import { goOnAlone } from '../../../src/node/recovery/go-on-alone.ts';
 import { readNotes } from '../../../src/node/recovery/other-nodes.ts';
 import { LevelStorage, Survivor } from '../../../src/raft/index.ts';
-import { LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
+import { doubtOf, LATEST_LEVEL, LOG_IS_MISSING, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
+import { Story } from '../../registry/story.ts';
 
 const identity = (name: string) => ({ name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: versionOf(LATEST_LEVEL) });
 
@@ -67,4 +68,25 @@ it.each<[string, (store: NodeStore, storage: LevelStorage) => void]>([
   expect(registry.nodes().map(({ name }) => name)).toEqual(['n1']);
   expect(registry.level, 'recovery needs level 3 and does not finish an upgrade').toBe(3);
   await admit(raftDirectory, store);
+});
+
+it.each([3, 4])('marks the volumes whose log is missing, and no other, at level %i', async (level) => {
+  const root = mkdtempSync(join(tmpdir(), 'recovery-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const raftDirectory = join(root, 'raft');
+  const [story, store] = [new Story(), openMemoryStore()];
+  story.do({ type: 'raiseLevel', level });
+  story.startNode('n1');
+  story.create('unused');
+  for (const name of ['lost', 'intact']) {
+    const { id, epoch } = story.acquire(story.create(name).id, 'n1').record;
+    if (level >= 4) story.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
+    story.do({ type: 'release', id, epoch });
+    if (name === 'intact') await (await store.takeOver(id, epoch, true)).store.writeHeader(new Uint8Array(8));
+  }
+  const storage = await LevelStorage.open({ id: 'n1', directory: raftDirectory, bootstrap: [], log: silentLog });
+  await Survivor.plant(storage, 'n1', [...story.registry.entries()], { index: 100, term: 1 }).finally(() => storage.close());
+  const registry = await recover(raftDirectory, store);
+  const marks = Object.fromEntries(Array.from(registry.volumes(), (record) => [record.name, doubtOf(record)]));
+  expect(marks).toEqual({ unused: null, lost: LOG_IS_MISSING, intact: null });
 });
