@@ -232,6 +232,8 @@ export interface BlockStore {
    * @param clean the owner before has drained and told this node its unsynced objects; else `sync` has to cover all it may have left.
    */
   takeOver(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover>;
+  /** Rejects with `no-space` if the store is too full for a takeover of this log. Absent where a takeover needs no space. */
+  expectTakeoverSpace?(volume: VolumeId): Promise<void>;
   /** A block object of a generation that is closed to writing. */
   immutableObject(generation: Generation, index: number): BlockObject;
   /**

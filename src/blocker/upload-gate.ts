@@ -14,6 +14,7 @@ const MEASUREMENT_WAIT_MS = 2000;
 const COMMIT_BYTES = 256 << 10;
 /** The part of the spare space that one process may have in flight. Other processes are using the same measurement. */
 const IN_FLIGHT_PART = 1 / 4;
+const FULL_HINT = 'delete objects, volumes or snapshots and run `archipelago gc run --now`, or enlarge the store';
 
 export interface SpaceMeasurement {
   readonly usedBytes: number;
@@ -39,11 +40,8 @@ export function headroomObjects(capacity: number): number {
 }
 
 /** The message reaches clients, so it names no path. */
-export function storeFull(cause?: unknown): ArchipelagoError {
-  return new ArchipelagoError('no-space', 'the store has no space left', {
-    cause,
-    hint: 'delete objects, volumes or snapshots and run `archipelago gc run --now`, or enlarge the store',
-  });
+export function storeFull(cause?: unknown, hint = FULL_HINT): ArchipelagoError {
+  return new ArchipelagoError('no-space', 'the store has no space left', { cause, hint });
 }
 
 export class UploadGate {

@@ -23,6 +23,9 @@ import { dropShrunkSpace } from './shrink.ts';
 import { stateOf, type VolumeState } from './state.ts';
 import { MAX_RETRY_MS, Steps } from './steps.ts';
 
+/** How long a command waits for a volume that lacks the space to open. Other takeovers return what they have used of the reserve meanwhile. */
+const NO_SPACE_WAIT_MS = 5000;
+
 export class Volume {
   record: VolumeRecord;
   /** Set when the registry has removed the volume. */
@@ -157,7 +160,8 @@ export class Volume {
    * record says of earlier epochs is out of date, as the caller knows from elsewhere.
    */
   async own(timeoutMs: number, from = 0 as Epoch): Promise<ServedVolume> {
-    const deadlineMs = this.context.clock.nowMs() + timeoutMs;
+    const beganMs = this.context.clock.nowMs();
+    const deadlineMs = beganMs + timeoutMs;
     this.wanted++;
     try {
       for (let asked = false; ; asked = true) {
@@ -173,6 +177,7 @@ export class Volume {
         if (!asked) this.steps.want();
         await this.signal.next(deadlineMs);
         if (this.hopeless) throw this.hopeless;
+        if (this.lastError?.code === 'no-space' && this.context.clock.nowMs() - beganMs >= NO_SPACE_WAIT_MS) throw this.lastError;
       }
     } finally {
       this.wanted--;

@@ -105,6 +105,13 @@ export class Reserve implements IndexReserve {
     return this.measure();
   }
 
+  /** Whether a takeover can write so many bytes, with all pieces released. */
+  async fitsTakeover(bytes: number): Promise<boolean> {
+    const { freeBytes, freeInodes, names } = await this.measure();
+    const pieces = piecesAmong(names);
+    return freeBytes + bytesOf(pieces) >= bytes && freeInodes + pieces.length >= SLACK_INODES;
+  }
+
   /** Whether a guest may allocate so many bytes. Without a deficit the file system decides, because it counts exactly. */
   async admitsGrowth(bytes: number): Promise<boolean> {
     const { missing, availableBytes } = await this.measure();

@@ -39,6 +39,7 @@ import { onServer } from './shared-files.ts';
 import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
 import { type TakenLog, takeLogOver } from './takeover.ts';
+import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
 import { UnsyncedFiles } from './unsynced-files.ts';
 import { FileVolumeStore, type VolumeStoreObserver } from './volume-store.ts';
 import { WholeBlocks } from './whole-blocks.ts';
@@ -185,6 +186,13 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     const from = taken.predecessor?.epoch ?? null;
     const isKnown = lost?.objects !== null || from === epoch;
     return { store, header, segments, from, quiet: quiet && isKnown, isCacheLost, lost };
+  }
+
+  async expectTakeoverSpace(volume: VolumeId): Promise<void> {
+    const { reserve } = this.parts;
+    if (!reserve?.isTight) return;
+    const neededBytes = takeoverBytes(this.parts, volume);
+    if (!(await reserve.fitsTakeover(neededBytes))) throw noSpaceForTakeover(neededBytes);
   }
 
   /** Of our own owners we know when the last operation has ended; of those of another store in this process, nothing. */

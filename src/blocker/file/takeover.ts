@@ -39,6 +39,7 @@ import {
   sumOf,
   type TrustedLog,
 } from './stored-logs.ts';
+import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
 import { writeWholeSync } from './transfer.ts';
 import { failedSyncs } from './whole-syncs.ts';
 
@@ -103,6 +104,7 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     // On a full store, a partial copy would keep the space that the takeovers of other volumes need.
     if (ArchipelagoError.from(error, directory).code === 'no-space') {
       files.rmSync(`${directory}/${hex16(epoch)}${TEMPORARY}`, { recursive: true, force: true });
+      throw noSpaceForTakeover(takeoverBytes(parts, volume), error);
     }
     // A later owner may have removed what we were reading.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') refuseStale(files.readdirSync(directory), volume, epoch);

@@ -53,6 +53,8 @@ import { Pace } from './pace.ts';
 /** How long the cycle waits for an owner that has yet to take the log over, and for a snapshot that is being made. */
 const WAIT_TIMEOUT_MS = 10 * 60_000;
 const WAIT_STEP_MS = 100;
+/** Each time it has waited this long for an owner, the cycle ends if the store is too full for the takeover. */
+const SPACE_CHECK_MS = 5000;
 /** A log that is read while its owner appends can look damaged. It counts as damaged when it does so this many times in a row. */
 const DAMAGED_READS = 3;
 /** What reading one log costs, in operations. */
@@ -209,6 +211,8 @@ export class Collection {
     volumes: readonly VolumeRecord[],
   ): Promise<{ settled: readonly VolumeRecord[]; superseded: Superseded }> {
     const deadlineMs = this.deadlineMs();
+    const { clock, store } = this.options;
+    let spaceCheckMs: number | null = null;
     const logs = new Map<VolumeId, ReadLog>();
     const epochOf = (record: VolumeRecord) => logs.get(logOf(record))?.epoch;
     let unread: readonly VolumeRecord[] = volumes;
@@ -223,6 +227,11 @@ export class Collection {
       if (unread.length === 0) return { settled: records, superseded: supersededBy(logs.values()) };
       this.counts.phase = 'waiting';
       this.expectBefore(deadlineMs, `volume '${unread[0]?.name}' was not opened by its owner`);
+      spaceCheckMs ??= clock.nowMs() + SPACE_CHECK_MS;
+      if (clock.nowMs() >= spaceCheckMs) {
+        spaceCheckMs = null;
+        for (const record of unread) await store.expectTakeoverSpace?.(logOf(record));
+      }
       for (const record of unread) if (record.owner === null && (epochOf(record) ?? 0) < logEpochOf(record)) await this.options.takeOver(record.id);
       await this.pause(WAIT_STEP_MS);
     }
