@@ -18,13 +18,14 @@ interface HexObject {
 
 export class SweptRados implements SweptStore {
   readonly isExact = true;
+  readonly namespace = NAMESPACE_PREFIX + randomUUID();
   private readonly place;
   /** The `rados` command would take longer for each object than a case does. */
   private readonly helper;
   private readonly responses: AsyncIterator<string>;
 
   constructor({ confFile, user, mapsPool, blocksPool }: CephCluster) {
-    const namespace = NAMESPACE_PREFIX + randomUUID();
+    const { namespace } = this;
     this.place = { confFile, user, mapsPool, blocksPool, namespace, clusterId: CLUSTER_ID };
     const script = join(import.meta.dirname, 'rados-objects.py');
     this.helper = spawn('/usr/bin/python3', [script, confFile, user, namespace, mapsPool, blocksPool], { stdio: ['pipe', 'pipe', 'inherit'] });
