@@ -1,11 +1,15 @@
 /** Mistakes that the model scenario must find. Each replaces a method of the product for one run. */
 import type { Epoch } from '../../../src/base/index.ts';
 import { Collection, OpenMap } from '../../../src/mapper/index.ts';
+import { AccountRemoval } from '../../../src/node/control/account-removal.ts';
 import { NodeAdminService } from '../../../src/node/control/admin-service.ts';
 import { AdoptionPlanner } from '../../../src/node/control/adoption-planner.ts';
+import { USERS_LOST_LABEL } from '../../../src/node/control/lost-users.ts';
 import { findCopies, type StoredPart } from '../../../src/node/registry-copy/reader.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
+import { Findings } from '../../../src/objects/repair/findings.ts';
 import { Survivor } from '../../../src/raft/index.ts';
+import { encodeCommand } from '../../../src/registry/codec.ts';
 import { COMMANDS } from '../../../src/registry/commands.ts';
 import { logEpochOf, logOf } from '../../../src/registry/generations.ts';
 import type { PlantedBug } from '../scenario.ts';
@@ -37,7 +41,7 @@ const COLLECTION_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-trusts-damaged-log',
     mistake: "garbage collection takes the journal records that parse, without an owner's checks",
-    seed: 18,
+    seed: 12,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(collector, collector['readLog'], async function (original, record) {
@@ -47,7 +51,7 @@ const COLLECTION_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-trusts-missing-log',
     mistake: 'garbage collection takes a missing log for an empty one',
-    seed: 3,
+    seed: 1,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(collector, collector['readLog'], async function (original, record) {
@@ -58,7 +62,7 @@ const COLLECTION_BUGS: readonly ModelBug[] = [
   {
     name: 'owner-trusts-missing-log',
     mistake: 'an owner serves a volume whose log is missing as a new one',
-    seed: 10,
+    seed: 12,
     caughtBy: 'correct-or-error',
     plant: () => replace(OpenMap, OpenMap.open, (original, options) => original({ ...options, expected: null })),
   },
@@ -75,7 +79,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-applies-older-backup',
     mistake: '`gc adopt` goes by the outdated backup of an earlier leader',
-    seed: 1,
+    seed: 4,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(admin, admin.adopt, function (original, request) {
@@ -101,7 +105,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-removes-unattached-clones',
     mistake: 'with a damaged backup in the store, `gc adopt` takes a clone that has no log yet for one that has no data',
-    seed: 1,
+    seed: 8,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(planner, planner['planCopied'], async function (original, copied, mayBeOutdated) {
@@ -115,7 +119,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-revert',
     mistake: '`gc adopt` leaves a volume with the log that it had before a revert',
-    seed: 11,
+    seed: 65,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(COMMANDS.adopt, COMMANDS.adopt.execute, (original, state, { volume }, term) => {
@@ -126,14 +130,14 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-snapshot-objects',
     mistake: '`gc adopt` does not search the object index for copies of snapshots that no registry backup has',
-    seed: 47,
+    seed: 81,
     caughtBy: 'nothing-removed',
     plant: () => replace(planner, planner['referencesOfIndex'], async () => null),
   },
   {
     name: 'dry-run-inspects-nothing',
     mistake: '`gc adopt --dry-run` skips the inspection of maps that the real run makes',
-    seed: 12,
+    seed: 85,
     caughtBy: 'dry-run-is-the-plan',
     plant: () =>
       replace(admin, admin.adopt, (original, request) => {
@@ -153,17 +157,47 @@ const RECEIPT_BUGS: readonly ModelBug[] = [
   {
     name: 'tombstone-taken-for-receipt',
     mistake: 'a DELETE takes the tombstone that another request has left for proof of its own success, although it has a request id',
-    seed: 15,
+    seed: 8,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.remove, (original, request) => original(request, null)),
   },
   {
     name: 'bulk-delete-has-no-receipt',
     mistake: 'a retried bulk delete is carried out again',
-    seed: 7,
+    seed: 8,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.removeAll, (original, request) => original(request, null)),
   },
 ];
 
-export const BUGS: readonly ModelBug[] = [...COLLECTION_BUGS, ...RECOVERY_BUGS, ...RECEIPT_BUGS];
+const REPAIR_BUGS: readonly ModelBug[] = [
+  {
+    name: 'repair-hides-lost-range',
+    mistake: '`objects repair` drops a page without printing its key range',
+    seed: 4,
+    caughtBy: 'correct-or-error',
+    plant: () =>
+      replace(Findings.prototype, Findings.prototype.losePage, function (_original, { reason }) {
+        this.note(reason);
+      }),
+  },
+  {
+    name: 'purge-keeps-users-lost-label',
+    mistake: 'a purge leaves the label by which `account create` takes an account without `--reuse`',
+    seed: 20,
+    caughtBy: 'closed-account-stays-closed',
+    plant: () =>
+      replace(AccountRemoval.prototype, AccountRemoval.prototype.purge, function (original, account, request) {
+        const options = this['options'];
+        const keepsLabel = (command: Uint8Array) => Buffer.from(command).includes(USERS_LOST_LABEL);
+        const propose: typeof options.raft.propose = (command, ...rest) => {
+          const id = options.registry.table()?.id;
+          return options.raft.propose(id && keepsLabel(command) ? encodeCommand({ type: 'label', id, labels: {} }) : command, ...rest);
+        };
+        Reflect.set(this, 'options', { ...options, raft: { ...options.raft, propose } });
+        return original(account, request).finally(() => Reflect.set(this, 'options', options));
+      }),
+  },
+];
+
+export const BUGS: readonly ModelBug[] = [...COLLECTION_BUGS, ...RECOVERY_BUGS, ...RECEIPT_BUGS, ...REPAIR_BUGS];

@@ -39,6 +39,14 @@ export interface StoredObject {
 
 export type Objects = ReadonlyMap<string, StoredObject>;
 
+/** An account with a record in the object index. */
+interface Account {
+  /** The registry position at which the record was created. */
+  readonly createdAt: number;
+  /** A recovery went back to before that, so `account create` must take the name without `--reuse`. */
+  readonly isLost: boolean;
+}
+
 export class Model {
   /** Volumes and snapshots. */
   disks = new Map<VolumeId, Disk>();
@@ -49,6 +57,9 @@ export class Model {
   hasContainer = false;
   /** Key hashes by `ACCOUNT:USER`. */
   users = new Map<string, string>();
+  readonly accounts = new Map<string, Account>();
+  /** A recovery had no registry backup in the store, and no user was removed and no account purged since. */
+  mayHaveLostUsers = false;
 
   addDisk(disk: Omit<Disk, 'logId'>, cells: Cells): void {
     this.disks.set(disk.id, { ...disk, logId: disk.id });

@@ -18,6 +18,10 @@ export type Property =
   | 'dry-run-is-the-plan'
   /** Concurrent and retried object requests take effect once, in some order. */
   | 'exactly-once'
+  /** A check finds no problem in a sound index, and a repair loses only the key ranges that it prints. */
+  | 'repair-loses-only-damage'
+  /** What an account without users has left passes to a new user only with `--reuse`, unless a recovery has lost its users. */
+  | 'closed-account-stays-closed'
   /** A request fails only because of a fault. */
   | 'available';
 

@@ -13,10 +13,13 @@ const EVENTS = [
   ...['missing registry backup', 'damaged registry backup', 'store refuses registry backups', 'a newer registry backup turns up'],
   ...['clients attach before gc adopt', 'interrupted gc adopt', 'gc adopt --i-accept-loss', 'volume found by its log', 'volume accept'],
   ...['missing log', 'damaged journal', 'damaged log header', 'store is full'],
+  ...['objects check', 'objects repair of a sound index', 'lost index page', 'lost index header', 'objects repair that rewrote the index'],
+  ...['account create without --reuse', 'account create for lost users', 'purge account without users'],
 ];
 
-it('25 seeds agree with the model, and every kind of operation and disaster occurs', async () => {
-  const counts = await sumCleanRuns(MODEL, seedRange(1, 25));
+it('26 seeds agree with the model, and every kind of operation and disaster occurs', async () => {
+  // Few runs accept a doubtful volume.
+  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 44]);
   expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
 });
 

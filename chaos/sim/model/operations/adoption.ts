@@ -24,7 +24,8 @@ export async function interruptAdoption(run: Run): Promise<void> {
   await run.succeed(cluster.restart(name));
 }
 
-export async function adopt(run: Run): Promise<void> {
+/** Returns whether the store had a registry backup that a leader wrote. */
+export async function adopt(run: Run): Promise<boolean> {
   const { admin } = run.anyNode();
   run.note('gc adopt');
   const before = [...run.registry.volumes(), ...run.registry.users()];
@@ -44,6 +45,7 @@ export async function adopt(run: Run): Promise<void> {
   const gone = before.filter((record) => 'id' in record && run.registry.byId(record.id) === null);
   const unreported = gone.find(({ name }) => !plan.gone.some((entry) => entry.name === name));
   if (unreported !== undefined) run.violate('dry-run-is-the-plan', `the adoption has removed ${unreported.name}, which its plan does not list`);
+  return plan.copy !== null;
 }
 
 /** Removes again what users had removed or reverted, accepts other doubtful disks, and grows volumes to the size that they had. */

@@ -8,6 +8,7 @@ import { adopt, finishRecovery, interruptAdoption } from './adoption.ts';
 import { collect, wait } from './maintenance.ts';
 import { download, upload } from './objects.ts';
 import { damageStoredBackups, keepStoredBackups, newestStoredState } from './stored-backups.ts';
+import { checkClosedAccounts, noteLostUsers, purgeAccount } from './users.ts';
 import { read, write } from './volumes.ts';
 
 /** Starts one node of a new incarnation, and returns the registry state that the operator supplied: a survivor's or a file's. */
@@ -51,12 +52,14 @@ async function disaster(run: Run, event: string, recovery: Recovery): Promise<vo
   run.remark(stored === null ? 'the store has no registry backup' : `the newest registry backup in the store is of #${stored.position}`);
   const supplied = await recovery(run, lostNodes, stored !== null);
   let newest = isNewer(stored, supplied) ? stored : supplied!;
+  const recovered = newest;
   const rollback = new Rollback(run, newest);
   checkRegistry(run);
 
   run.isRecovering = true;
   if (random.chance(0.5)) await attachClients(run, rollback);
-  if (cluster.faults.fullFor === null && random.chance(0.15)) await loseAgain(run, newest);
+  const isLostAgain = cluster.faults.fullFor === null && random.chance(0.15);
+  if (isLostAgain) await loseAgain(run, newest);
   if (isNewer(intact.state, newest) && random.chance(0.6)) {
     newest = intact.state;
     run.note('a newer registry backup turns up', `of #${newest.position}`);
@@ -64,14 +67,18 @@ async function disaster(run: Run, event: string, recovery: Recovery): Promise<vo
     rollback.turnUp(newest);
   }
   if (random.chance(0.15)) await interruptAdoption(run);
-  await adopt(run);
+  const hadStoredBackup = await adopt(run);
   run.isRecovering = false;
   rollback.compare();
+  const hasOnlyFile = recovery === restoreOnNewNode && stored === null && newest === recovered && !isLostAgain && cluster.faults.fullFor === null;
+  noteLostUsers(run, [recovered, newest], hadStoredBackup && stored !== null, hasOnlyFile ? recovered : null);
 
   discardFilesAfter(run, newest);
   await finishRecovery(run, rollback);
   await run.succeed(cluster.start(cluster.newName()));
   run.joinedAt = run.position;
+  await checkClosedAccounts(run);
+  if (run.model.mayHaveLostUsers && random.chance(0.5)) await purgeAccount(run);
   if (random.chance(0.5)) await collect(run);
   if (random.chance(0.7)) await checkEverything(run);
 }

@@ -1,6 +1,6 @@
 /** `objects check` and `objects repair`: of a sound object index, and of one that has lost a page or its header for good. */
 
-import type { VolumeId } from '../../../../src/base/index.ts';
+import type { ArchipelagoError, VolumeId } from '../../../../src/base/index.ts';
 import type { IndexCheckView } from '../../../../src/gateway/index.ts';
 import { decodeHeader } from '../../../../src/mapper/index.ts';
 import { CONTAINER, checkEverything, checkObject, OBJECT_NAMES } from '../checks.ts';
@@ -17,10 +17,19 @@ function nodeForRepair(run: Run): Node {
   return owner !== null && run.registry.level < 4 ? run.cluster.nodes.get(owner.node)! : run.anyNode();
 }
 
+function repair(run: Run): Promise<IndexCheckView> {
+  const send = () => nodeForRepair(run).admin.objects.repair({ acceptLoss: true });
+  return send().catch((error: ArchipelagoError) => {
+    // Another node has acquired the index meanwhile, and the error names it.
+    if (error.code !== 'conflict' || run.registry.level >= 4) throw error;
+    return send();
+  });
+}
+
 async function examineSoundIndex(run: Run): Promise<void> {
   const acceptLoss = run.random.chance(0.3);
   run.note(acceptLoss ? 'objects repair of a sound index' : 'objects check');
-  const report = await run.attempt((acceptLoss ? nodeForRepair(run) : run.anyNode()).admin.objects.repair({ acceptLoss }), run.mayFail('read'));
+  const report = await run.attempt(acceptLoss ? repair(run) : run.anyNode().admin.objects.check(), run.mayFail('read'));
   if (report === FAILED) return;
   if (!report.ok || report.repaired) run.violate('repair-loses-only-damage', `the sound index has problems: ${report.problems.join('; ')}`);
   if (run.model.objects.length === 1 && report.objects !== run.model.objects[0]!.size)
@@ -56,7 +65,7 @@ async function loseAndRepair(run: Run, event: string, lose: Loss): Promise<void>
 
   const found = await run.succeed(run.anyNode().admin.objects.check());
   run.note('objects repair', found.problems.join('; '));
-  const report = await run.succeed(nodeForRepair(run).admin.objects.repair({ acceptLoss: true }));
+  const report = await run.succeed(repair(run));
   run.damaged.delete(id);
   if (report.repaired) run.count('objects repair that rewrote the index');
   if (lose === loseHeader && report.lost.length > 0)

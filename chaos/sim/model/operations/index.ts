@@ -1,6 +1,7 @@
 /** All operations of the model scenario. A new feature adds a file with its operations here, its state to `Model`, and its comparison to `checks.ts`. */
 import type { Operation } from '../run.ts';
 import { DISASTERS } from './disasters.ts';
+import { INDEX_REPAIRS } from './index-repair.ts';
 import { LOG_DAMAGE } from './log-damage.ts';
 import { MAINTENANCE } from './maintenance.ts';
 import { OBJECT_RACES } from './object-races.ts';
@@ -17,5 +18,6 @@ export const OPERATIONS: readonly Operation[] = [
   ...MAINTENANCE,
   ...STORE_FAULTS,
   ...LOG_DAMAGE,
+  ...INDEX_REPAIRS,
   ...DISASTERS,
 ];

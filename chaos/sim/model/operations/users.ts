@@ -1,5 +1,10 @@
 /** Users. The commands are proposed directly, because the admin API would spend most of a run on hashing keys. */
+import { ArchipelagoError } from '../../../../src/base/index.ts';
+import { USERS_LOST_LABEL } from '../../../../src/node/control/lost-users.ts';
 import { ACCOUNT_LABEL } from '../../../../src/registry/index.ts';
+import { CONTAINER } from '../checks.ts';
+import type { Node } from '../cluster/node.ts';
+import { type RegistryState, registryOf } from '../cluster/registry-log.ts';
 import type { Operation, Run } from '../run.ts';
 
 export const ACCOUNTS = ['red', 'blue'];
@@ -14,21 +19,85 @@ async function changeUser(run: Run): Promise<void> {
     run.note('remove user', user);
     await run.succeed(node.admin.users.remove(account, name));
     users.delete(user);
+    forgetLostUsers(run);
     return;
   }
   run.note(users.has(user) ? 'change key' : 'add user', `${user} ${key.keyHash}`);
   if (users.has(user)) await run.succeed(node.propose({ type: 'changeKey', account, name, ...key }));
   else await run.succeed(node.propose({ type: 'addUser', user: { account, name, role: 'owner', ...key }, tokenSecret: 'f'.repeat(64) }));
   users.set(user, key.keyHash);
+  if (!run.model.hasContainer || run.mayFail('write')) return;
+  // The account gets something to leave behind.
+  const createdAt = run.position;
+  await run.succeed(node.gateway.ask('changeContainer', { account, container: CONTAINER, headers: {}, mayCreate: true }));
+  if (!run.model.accounts.has(account)) run.model.accounts.set(account, { createdAt, isLost: false });
 }
 
-/** Removes the account's users and its label, and no disk. */
-async function purgeAccount(run: Run): Promise<void> {
+function forgetLostUsers({ model }: Run): void {
+  model.mayHaveLostUsers = false;
+  for (const [name, account] of model.accounts) model.accounts.set(name, { ...account, isLost: false });
+}
+
+/**
+ * After `gc adopt`, of the registry states that the recovery has used. `file` is that of a backup file which was all there was. Allowance: without one
+ * the time of the loss is unknown, so every account may need `--reuse`.
+ */
+export function noteLostUsers(run: Run, states: readonly RegistryState[], hadStoredBackup: boolean, file: RegistryState | null): void {
+  const { model } = run;
+  model.mayHaveLostUsers = !hadStoredBackup || states.some((state) => registryOf(state).table()?.labels[USERS_LOST_LABEL] !== undefined);
+  for (const [name, { createdAt }] of model.accounts) model.accounts.set(name, { createdAt, isLost: file !== null && createdAt > file.position });
+}
+
+function hasUser({ model }: Run, account: string): boolean {
+  return NAMES.some((name) => model.users.has(`${account}:${name}`));
+}
+
+async function hasContainer(run: Run, account: string): Promise<boolean> {
+  if (!run.model.accounts.has(account)) return false;
+  return (await run.succeed(run.anyNode().gateway.ask('look', { account, container: CONTAINER, name: null }))).container !== null;
+}
+
+/** The step of `account create` that decides whether the name needs `--reuse`. */
+async function needsReuse({ admin }: Node, account: string): Promise<boolean> {
+  try {
+    await admin['accountRemoval'].prepareForUser(account, false);
+    return false;
+  } catch (error) {
+    if (error instanceof ArchipelagoError && error.code === 'exists') return true;
+    throw error;
+  }
+}
+
+export async function checkClosedAccounts(run: Run): Promise<void> {
+  const { model } = run;
+  for (const [account, { isLost }] of model.accounts) {
+    if (hasUser(run, account) || run.mayFail('read') || !(await hasContainer(run, account))) continue;
+    run.note(isLost ? 'account create for lost users' : 'account create without --reuse', account);
+    const isRefused = await run.succeed(needsReuse(run.anyNode(), account));
+    if (isRefused && isLost) run.violate('available', `account ${account} needs --reuse, although a recovery has lost its users`);
+    if (!isRefused && !model.mayHaveLostUsers) run.violate('closed-account-stays-closed', `account ${account} needs no --reuse`);
+  }
+}
+
+/** Removes the account's users, container and label, and no disk. Half way, as after an interruption, its name must need `--reuse`. */
+export async function purgeAccount(run: Run): Promise<void> {
   const { users, disks } = run.model;
-  const account = run.pick(users.keys())?.split(':')[0];
+  const account = run.pick(ACCOUNTS.filter((each) => hasUser(run, each) || run.model.accounts.has(each)));
   if (account === undefined || run.mayFail('read')) return;
-  run.note('purge account', account);
-  await run.succeed(run.anyNode().admin.purgeAccount(account, { resume: false }));
+  const hasUsers = hasUser(run, account);
+  const hasRemains = await hasContainer(run, account);
+  if (!hasUsers && !hasRemains) return;
+  run.note(hasUsers ? 'purge account' : 'purge account without users', account);
+  const node = run.anyNode();
+  let wasClosed = true;
+  const meanwhile = async () => {
+    wasClosed = await needsReuse(node, account);
+  };
+  if (hasRemains) node.gateway.interruption = { kind: 'delay', meanwhile };
+  await run.succeed(node.admin.purgeAccount(account, { resume: false }));
+  if (!wasClosed) run.violate('closed-account-stays-closed', `the remains of account ${account} need no --reuse during its purge`);
+  if (await hasContainer(run, account)) run.violate('correct-or-error', `the purge has left the container of account ${account}`);
+  forgetLostUsers(run);
   for (const name of NAMES) users.delete(`${account}:${name}`);
   for (const disk of disks.values()) {
     const { [ACCOUNT_LABEL]: owner, ...others } = disk.labels;
@@ -38,5 +107,6 @@ async function purgeAccount(run: Run): Promise<void> {
 
 export const USER_OPERATIONS: readonly Operation[] = [
   { name: 'change user', weight: 5, perform: changeUser },
-  { name: 'purge account', weight: 0.5, perform: purgeAccount },
+  { name: 'purge account', weight: 1, perform: purgeAccount },
+  { name: 'account create', weight: 1, perform: checkClosedAccounts },
 ];
