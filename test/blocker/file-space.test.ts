@@ -186,6 +186,8 @@ suite('the reserve', () => {
   it('grows and shrinks with the object index', async () => {
     const { open, filler, pieces } = await setUp('tmpfs');
     const store = await open();
+    // On a busy machine the store opens before its reserve is complete.
+    await eventually('the reserve is a twelfth of the store', () => pieces() >= 134);
     const [volume, before] = [await owner(store), pieces()];
     await store.indexReserve?.reserveForIndex(10 * MIB);
     await eventually('the reserve has grown', () => pieces() > before + 32);
