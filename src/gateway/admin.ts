@@ -2,8 +2,10 @@
  * What the admin API offers: the operations on volumes and the cluster, in the JSON forms that scripts rely on. The node's control process
  * implements it (`src/node`), the HTTP server exposes it and the CLI calls it through that. All methods fail with `ArchipelagoError`.
  */
+
 import type { ErrorBody } from '../base/index.ts';
 import type { IndexProgress, IndexReport } from '../objects/index.ts';
+import type { DiagnosticsView } from './diagnostics.ts';
 
 /** A volume, snapshot or image as JSON shows it. Ids and epochs are strings, sizes numbers of bytes. */
 export interface VolumeView {
@@ -368,6 +370,8 @@ export interface AdminService {
   /** Takes in what earlier incarnations of the cluster have left, and lets collection go on. With `dryRun` it only looks. */
   adopt(request: { dryRun: boolean; acceptLoss: boolean }): Promise<AdoptionView>;
   clusterStatus(): Promise<ClusterView>;
+  /** Needs no quorum. */
+  diagnostics(): Promise<DiagnosticsView>;
   /** Of the node that answers, which asks nobody for it. */
   identity(): Promise<IdentityView>;
   /** What the cluster knows of its volumes, for the day on which it is lost. */

@@ -43,14 +43,14 @@ export async function bindUnixSocket<Bound>(path: string, bind: () => Promise<Bo
   }
 }
 
-/** The first directory on the way to `path` that does not let `group` through, as far as its mode tells; null if there is none. */
-export function closedDirectory(path: string, group: string): string | null {
+/** The first directory on the way to `path` that does not let `group` through, by its mode or by `isGranted`; null if there is none. */
+export function closedDirectory(path: string, group: string, isGranted = (_directory: string, _gid: number) => false): string | null {
   const gid = groupId(group);
   const way: string[] = [];
   for (let each = dirname(path); way[0] !== each; each = dirname(each)) way.unshift(each);
   const isClosed = (directory: string) => {
     const { mode, gid: owner } = statSync(directory);
-    return (mode & (owner === gid ? 0o010 : 0o001)) === 0;
+    return (mode & (owner === gid ? 0o010 : 0o001)) === 0 && !isGranted(directory, gid);
   };
   return way.find(isClosed) ?? null;
 }
@@ -70,7 +70,7 @@ async function guarded<Bound>(path: string, bind: () => Promise<Bound>, { group,
     chownSync(path, -1, gid);
   } catch (error) {
     throw new ArchipelagoError('forbidden', `cannot give ${path} to the group '${group}'`, {
-      hint: 'the user of the node has to be root or a member of that group',
+      hint: `the user of the node has to be root or a member of that group: \`usermod --append --groups ${group} USER\`, then restart the node and its front`,
       cause: error,
     });
   }
@@ -92,7 +92,7 @@ function makeDirectory(directory: string): void {
 }
 
 /** As the system knows it, which may ask a directory service. */
-function groupId(group: string): number {
+export function groupId(group: string): number {
   if (/^\d+$/.test(group)) return Number(group);
   try {
     return Number(execFileSync('getent', ['group', group], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).split(':')[2]);

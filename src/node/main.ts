@@ -79,6 +79,10 @@ const handlers: CliHandlers = {
     const { enableCommand } = await import('./host/enable.ts');
     await enableCommand(options, output, { clock: systemClock, note: output.note });
   },
+  async doctor(options) {
+    const { diagnose } = await import('./doctor/doctor.ts');
+    return diagnose(options, { clock: systemClock, version });
+  },
   async recover(configFile, acceptsLoss) {
     const { recover } = await import('./recovery/recover.ts');
     return recover(await loadAsNodeUser(configFile), acceptsLoss, { clock: systemClock, version });

@@ -13,12 +13,14 @@ export async function openStore(config: NodeConfig, exists: boolean, log: Log, t
     return openFileStore({ ...store, clusterId, clock: systemClock, log, ...role });
   }
   if (store.kind === 'memory') return openMemoryStore();
-  const { cephConf, client, mapsPool, blocksPool, cacheBytes, namespace = clusterId } = store;
-  const user = client.replace(/^client\./, '');
   const shutOut = () => {
     log.error({}, 'stopping: Ceph has put this client on its blocklist (`ceph osd blocklist ls`); another data process is another client');
     process.exit(1);
   };
-  const place = { confFile: cephConf, user, mapsPool, blocksPool, namespace, clusterId };
-  return openRadosStore({ ...place, cacheBytes, mustExist: exists, shutOut, clock: systemClock, log });
+  return openRadosStore({ ...radosLocation(store, clusterId), cacheBytes: store.cacheBytes, mustExist: exists, shutOut, clock: systemClock, log });
+}
+
+export function radosLocation(store: Extract<NodeConfig['store'], { kind: 'rados' }>, clusterId: string) {
+  const { cephConf, client, mapsPool, blocksPool, namespace = clusterId } = store;
+  return { confFile: cephConf, user: client.replace(/^client\./, ''), mapsPool, blocksPool, namespace, clusterId };
 }

@@ -4,7 +4,7 @@
  */
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
 import type { PartName, StoreStatus } from '../blocker/index.ts';
-import type { ClusterView, MembersView, NodeView } from '../gateway/index.ts';
+import type { ClusterView, MembersView, NodeMeasurements, NodeView } from '../gateway/index.ts';
 import type { CollectionProgress } from '../mapper/index.ts';
 import type { FileCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
 import type { BegunCycle, Command, CommandValues, Freed, HeartbeatAnswer, NodeRecord, VolumeRecord } from '../registry/index.ts';
@@ -134,6 +134,8 @@ export interface NodeMethods extends DataRequests {
   /** A part of it, where there is much: it is asked again as long as something moves. Nodes of version 0.2 do not tell what is left. */
   drain(): { node: string; moved: number; left?: number };
   drainState(): DrainState;
+  /** From level 4 on. */
+  measure(): NodeMeasurements & { wallMs: number };
   /** Whether this node has a link to that one. */
   reaches(request: { node: string }): boolean;
   /** Asked by a node that removes itself. */

@@ -1,6 +1,7 @@
 /** `archipelago cluster …`, `node …`, `up` and `down`. What starts and stops daemons is handed in: this folder knows nothing of them. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ClusterView } from '../admin.ts';
+import type { Doctor } from './doctor.ts';
 import { parseTimeout } from './durations.ts';
 import { type CliOutput, outputFor } from './handler-output.ts';
 import { addEnable, addInit, type CephFlags, cephOf, cephOptions, type GatewayOptions, type InitOptions, type ServiceOptions } from './host-setup.ts';
@@ -79,6 +80,7 @@ export interface CliHandlers {
   join(options: JoinOptions, output: CliOutput): Promise<void>;
   init(options: InitOptions, output: CliOutput): Promise<void>;
   enable(options: ServiceOptions & { name: string }, output: CliOutput): Promise<void>;
+  readonly doctor: Doctor;
   readonly recover: Recover;
   readonly restore: Restore;
 }

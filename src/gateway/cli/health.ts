@@ -22,7 +22,7 @@ export function healthLines(view: ClusterView, isService = serviceNodes(hostPath
   return [`All is well: ${count(view.nodes.length, 'node')} up. ${next}`];
 }
 
-function votersOf({ nodes }: ClusterView) {
+export function votersOf({ nodes }: ClusterView) {
   const voters = nodes.filter(({ role }) => role !== 'learner');
   const up = voters.filter((node) => node.up).length;
   const needed = Math.floor(voters.length / 2) + 1;
@@ -66,10 +66,14 @@ function clientLines({ nodes }: ClusterView): string[] {
   );
 }
 
+export function isStoreScarce({ usedBytes, availableBytes }: Pick<ClusterView['store'], 'usedBytes' | 'availableBytes'>): boolean {
+  return availableBytes !== null && (availableBytes === 0 || availableBytes < SCARCE_PART * (usedBytes + availableBytes));
+}
+
 function storeLines({ store }: ClusterView): string[] {
   if (store.silent) return ['THE STORE DOES NOT ANSWER: clients wait. Nodes that run go on voting, and none can be started.'];
-  const { usedBytes, availableBytes } = store;
-  if (availableBytes === null || (availableBytes > 0 && availableBytes >= SCARCE_PART * (usedBytes + availableBytes))) return [];
+  const { availableBytes } = store;
+  if (availableBytes === null || !isStoreScarce(store)) return [];
   return [
     `THE STORE IS ${availableBytes === 0 ? 'FULL' : `NEARLY FULL: ${formatSize(availableBytes)} left`}. Remove volumes and snapshots, then:`,
     '  archipelago gc run',

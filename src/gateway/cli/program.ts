@@ -8,6 +8,7 @@ import { addCollectionCommands } from './collection.ts';
 import { addCompletion } from './completion.ts';
 import { addCsiCommand } from './csi.ts';
 import { addDiffCommand } from './diff.ts';
+import { addDoctorCommand } from './doctor.ts';
 import { addGanetiCommands } from './ganeti.ts';
 import { addGroup, type CliSession, jsonOption, nodeOptions } from './leaf.ts';
 import { addMappingCommands } from './mapping.ts';
@@ -73,6 +74,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addBackupCommand(cluster, session);
   addRestoreCommand(cluster, session, handlers.restore);
   addRotateSecretCommand(cluster, session);
+  addDoctorCommand(program, session, handlers.doctor);
   addCollectionCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Accounts for files, and their users'), session);
   addObjectCommands(program, session);

@@ -385,6 +385,14 @@ const otherRoutes: readonly Route[] = [
   }),
   route({
     method: 'GET',
+    path: '/v1/diagnostics',
+    operationId: 'diagnostics',
+    summary: 'Clock offsets, log latencies and file limits of the nodes, for `doctor`; needs no quorum',
+    response: s.diagnosticsView,
+    handle: ({ service }) => service.diagnostics(),
+  }),
+  route({
+    method: 'GET',
     path: '/v1/cluster/backup',
     operationId: 'backup',
     summary: 'What the cluster knows of its volumes, as a file from which it can be restored',

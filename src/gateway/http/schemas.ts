@@ -142,7 +142,10 @@ export const volumeView = z.object({
   originId: z.string().nullable().meta({ description: 'the id of what it was made of, also when that was removed' }),
   owner: z.object({ node: z.string(), epoch: z.string() }).nullable(),
   clients: z.number(),
-  allocatedBytes: z.number().nullable().meta({ description: 'null where the store was too slow to tell' }),
+  allocatedBytes: z.number().nullable().meta({
+    description:
+      'whole blocks that the map refers to, so it can exceed a size that is not a multiple of the block size; null where the store was too slow to tell',
+  }),
   createdAt: z.string().meta({ description: 'ISO 8601' }),
   labels: z.record(z.string(), z.string()),
 });
@@ -221,6 +224,22 @@ export const clusterView = z.object({
     silent: z.boolean().optional().meta({ description: 'there while the store does not answer the node that does' }),
     copyBehindMs: z.number().optional().meta({ description: 'how long the copy of the registry in the store has lacked something' }),
   }),
+});
+export const diagnosticsView = z.object({
+  configFile: z.string().meta({ description: 'of the responding node' }),
+  gc: z.object({ suspended: z.boolean(), pending: z.boolean().meta({ description: 'something was removed since the last cycle began' }) }),
+  nodes: z
+    .array(
+      z.object({
+        name: z.string(),
+        clockOffsetMs: z.number().meta({ description: 'its wall clock minus that of the responding node, accurate to half of `roundTripMs`' }),
+        roundTripMs: z.number(),
+        logSyncsMs: z.array(z.number()).meta({ description: 'latencies of the latest syncs of the Raft log: at most 20, of the last 15 minutes' }),
+        openFileLimits: z.array(z.object({ process: z.enum(['control', 'data', 'front']), limit: z.number() })),
+        gcIntervalMs: z.number(),
+      }),
+    )
+    .meta({ description: 'the nodes that responded; below feature level 4, only this one' }),
 });
 const kind = z.enum(['volume', 'snapshot', 'table']);
 export const adoptBody = z

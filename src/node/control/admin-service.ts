@@ -16,6 +16,7 @@ import type {
   ClusterView,
   CollectionView,
   CreateRequest,
+  DiagnosticsView,
   DiffView,
   DisconnectView,
   IdentityView,
@@ -94,6 +95,7 @@ export interface AdminServiceOptions {
   readonly links: ClusterLinks;
   readonly invitations: Invitations;
   readonly members: MemberOperations;
+  readonly diagnostics: () => Promise<DiagnosticsView>;
   /** Of this node's processes; null while they are being started. */
   readonly livenessEpoch: () => LivenessEpoch | null;
   /** Serves a request on this node, as a link does on another. */
@@ -530,6 +532,10 @@ export class NodeAdminService implements AdminService {
         ...(copyBehindMs !== undefined && { copyBehindMs }),
       },
     };
+  }
+
+  diagnostics(): Promise<DiagnosticsView> {
+    return this.options.diagnostics();
   }
 
   async backup(): Promise<BackupView> {

@@ -31,6 +31,7 @@ import { ClusterLinks } from './cluster-links.ts';
 import { CollectionSchedule } from './collection-schedule.ts';
 import { ControlCounts } from './counts.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
+import { Diagnostics } from './diagnostics.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
 import { Draining } from './draining.ts';
 import { InitialLevel } from './initial-level.ts';
@@ -105,6 +106,7 @@ class ControlProcess {
   private readonly life: NodeLife;
   private readonly room = new StoreRoom(systemClock, () => this.child.request('storeStatus', {}));
   private readonly counts: ControlCounts;
+  private readonly diagnostics: Diagnostics;
   private readonly draining: Draining;
   private readonly addresses: LastAddresses;
   private readonly collecting: CollectionSchedule;
@@ -120,6 +122,13 @@ class ControlProcess {
     this.config = config;
     this.log = log;
     this.counts = new ControlCounts(config.name);
+    this.diagnostics = new Diagnostics({
+      config,
+      registry: this.registry,
+      links: () => this.links,
+      dataPid: () => this.child.pid,
+      clock: systemClock,
+    });
     this.addresses = new LastAddresses(config.dataDirectory, log);
     this.hosts = new StoreHosts(config, { level: () => this.registry.level, clock: systemClock, log });
     this.invitations = new Invitations({
@@ -273,7 +282,10 @@ class ControlProcess {
         node.admission.termChanged();
       },
       onApplied: (index) => node.leases?.applied(index),
-      onSynced: (elapsedMs) => node.counts.syncs.add(0, elapsedMs),
+      onSynced: (elapsedMs) => {
+        node.counts.syncs.add(0, elapsedMs);
+        node.diagnostics.logSynced(elapsedMs);
+      },
       fatal: (error) => {
         log.error({ error: error.message }, 'stopping: the log of this node cannot be trusted any more');
         process.exit(1);
@@ -333,6 +345,7 @@ class ControlProcess {
       links,
       invitations: this.invitations,
       members: this.members,
+      diagnostics: () => this.diagnostics.view(),
       livenessEpoch: () => this.life.livenessEpoch,
       serve: (method, parameters) => this.serve(method, parameters),
       request: (method, parameters) => this.child.request(method, parameters),
@@ -457,6 +470,7 @@ class ControlProcess {
     status: () => this.status(),
     drain: () => this.drain(),
     drainState: () => this.draining.state,
+    measure: () => this.diagnostics.measure(),
     reaches: ({ node }) => this.links.isConnected(node),
     removeNode: ({ node, force }) => this.members.removeForItself(node, force),
     collectNow: () => this.collecting.collectNow(),

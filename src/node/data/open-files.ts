@@ -9,8 +9,12 @@ const RESERVED = 64;
 /** Where the limit is no limit. */
 const MAX_CLIENTS = 16_384;
 
+/** The soft limit of a process. Linux allows no unlimited value. */
+export function openFileLimit(pid: number | 'self'): number {
+  return Number(/^Max open files\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, 'latin1'))?.[1] ?? Number.MAX_SAFE_INTEGER);
+}
+
 /** The store takes half of the descriptors. */
-export function maxNbdClients(): number {
-  const openFiles = Number(/^Max open files\s+(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Number.POSITIVE_INFINITY);
+export function maxNbdClients(openFiles = openFileLimit('self')): number {
   return Math.max(1, Math.min(MAX_CLIENTS, Math.floor(openFiles / 2) - RESERVED));
 }

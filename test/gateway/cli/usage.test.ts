@@ -14,7 +14,18 @@ import { cli, LAUNCHER } from './run.ts';
 const refuse = () => Promise.reject(new Error('not here'));
 const program = makeProgram(
   { clock: systemClock, exitStatus: 0 },
-  { start: refuse, front: refuse, up: refuse, down: refuse, join: refuse, init: refuse, enable: refuse, recover: refuse, restore: refuse },
+  {
+    start: refuse,
+    front: refuse,
+    up: refuse,
+    down: refuse,
+    join: refuse,
+    init: refuse,
+    enable: refuse,
+    doctor: refuse,
+    recover: refuse,
+    restore: refuse,
+  },
   '1.2.3',
 );
 
@@ -151,7 +162,7 @@ describe('completion', () => {
   });
 
   it.each([
-    [[''], ['volume', 'up', 'down', 'cluster', 'node', 'gc', 'account', 'objects', 'ganeti', 'csi', 'completion']],
+    [[''], ['volume', 'up', 'down', 'cluster', 'node', 'doctor', 'gc', 'account', 'objects', 'ganeti', 'csi', 'completion']],
     [['vol'], ['volume']],
     [
       ['volume', 're'],

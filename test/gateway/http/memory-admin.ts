@@ -205,6 +205,9 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
     async identity() {
       return { name: nodes[0]!, clusterId: 'c' };
     },
+    async diagnostics() {
+      return { configFile: '/srv/n1/node.toml', gc: { suspended: false, pending: false }, nodes: [] };
+    },
     async clusterStatus() {
       return admin.cluster;
     },

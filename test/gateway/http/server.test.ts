@@ -176,7 +176,7 @@ describe('probes, metrics and the OpenAPI document', () => {
     const operations = Object.entries<object>(json.paths).flatMap(([path, methods]) =>
       Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
     );
-    expect(operations).toHaveLength(47);
+    expect(operations).toHaveLength(48);
     expect(operations).toContain('POST /v1/imports/{name}/finish');
     const create = json.paths['/v1/volumes'].post;
     expect(create.requestBody.required).toBe(true);

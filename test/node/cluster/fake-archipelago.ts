@@ -10,6 +10,7 @@ process.exitCode = await runCli(process.argv.slice(2), {
     join: () => Promise.reject(new Error('not here')),
     init: () => Promise.reject(new Error('not here')),
     enable: () => Promise.reject(new Error('not here')),
+    doctor: () => Promise.reject(new Error('not here')),
     recover: () => Promise.reject(new Error('not here')),
     restore: () => Promise.reject(new Error('not here')),
     up: (options, output) => upCommand(options, output, fakeExecutable),

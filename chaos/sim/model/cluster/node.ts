@@ -146,8 +146,11 @@ export class Node {
       memberNames: () => this.cluster.names,
       call: (node, method, parameters) => this.call(node)(method, parameters),
     };
-    // Membership is not simulated here.
-    const network = { links, invitations: null, members: null } as unknown as Pick<AdminServiceOptions, 'links' | 'invitations' | 'members'>;
+    // Membership and diagnostics are not simulated here.
+    const network = { links, invitations: null, members: null, diagnostics: null } as unknown as Pick<
+      AdminServiceOptions,
+      'links' | 'invitations' | 'members' | 'diagnostics'
+    >;
     return new NodeAdminService({
       ...network,
       config,

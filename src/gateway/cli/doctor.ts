@@ -1,0 +1,90 @@
+/** `archipelago doctor`: the command and its report. The checks are in `src/node/doctor`. */
+import { type Command, Option } from 'commander';
+import { addLeaf, type CliSession } from './leaf.ts';
+import type { LocateOptions } from './locate.ts';
+import { visible } from './text.ts';
+
+/** Worst first. `unchecked`: the check could not run. Only notes leave the exit status at 0. */
+const SEVERITIES = ['error', 'warning', 'unchecked', 'note'] as const;
+const WIDTH = 100;
+
+export type CheckName =
+  | 'node'
+  | 'quorum'
+  | 'versions'
+  | 'clock'
+  | 'file-limits'
+  | 'log-disk'
+  | 'gc'
+  | 'space'
+  | 'store'
+  | 'ceph'
+  | 'keyring'
+  | 'sockets'
+  | 'units'
+  | 'modules'
+  | 'tools';
+
+export interface Finding {
+  readonly check: CheckName;
+  readonly severity: (typeof SEVERITIES)[number];
+  /** What was observed. */
+  readonly finding: string;
+  /** Why it matters, or why the check could not run. */
+  readonly reason: string;
+  readonly remedy: string;
+}
+
+export interface DoctorOptions extends LocateOptions {
+  readonly config?: string | undefined;
+}
+
+export type Doctor = (options: DoctorOptions) => Promise<Finding[]>;
+
+export function addDoctorCommand(program: Command, session: CliSession, doctor: Doctor): void {
+  addLeaf<{ config?: string }>(program, session, {
+    usage: 'doctor',
+    summary: 'Check this host and its cluster, and show how to fix each problem',
+    details:
+      'Checks nodes, quorum, versions, clocks, file limits, the disk of the Raft log, garbage collection, the store, Ceph, sockets, systemd units, ' +
+      'kernel modules and tools. It changes nothing, and works while the node is down. Exits 1 if it finds an error or a warning, or cannot run a check.',
+    options: [new Option('--config <file>', 'the node.toml of a node that is down and is not in a default directory')],
+    examples: ['doctor', 'doctor --json', 'doctor --config /etc/archipelago/node.toml'],
+    async run({ options }) {
+      const findings = (await doctor(options)).toSorted((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
+      return { json: { findings }, text: report(findings), exitStatus: findings.every(({ severity }) => severity === 'note') ? 0 : 1 };
+    },
+  });
+}
+
+function report(findings: readonly Finding[]): string {
+  const entries = findings.map(({ check, severity, finding, reason, remedy }) =>
+    [wrap(`${severity.toUpperCase()} [${check}] `, finding), wrap('  Reason: ', reason), wrap('  Remedy: ', remedy)].join('\n'),
+  );
+  const count = (wanted: Finding['severity'], one: string, many: string) => {
+    const { length } = findings.filter(({ severity }) => severity === wanted);
+    return length === 0 ? [] : [`${length} ${length === 1 ? one : many}`];
+  };
+  const problems = [
+    ...count('error', 'error', 'errors'),
+    ...count('warning', 'warning', 'warnings'),
+    ...count('unchecked', 'check not run', 'checks not run'),
+  ];
+  return [...entries, `${[...(problems.length === 0 ? ['No problems found'] : problems), ...count('note', 'note', 'notes')].join(', ')}.`].join(
+    '\n\n',
+  );
+}
+
+/** A command in backquotes stays on one line, so that it can be copied. */
+function wrap(label: string, text: string): string {
+  const lines: string[] = [];
+  let line = label.trimEnd();
+  for (const word of visible(text).match(/(?:`[^`]*`|\S)+/g) ?? []) {
+    if (line.length > label.length && line.length + 1 + word.length > WIDTH) {
+      lines.push(line);
+      line = ' '.repeat('  Reason:'.length);
+    }
+    line += ` ${word}`;
+  }
+  return [...lines, line].join('\n');
+}

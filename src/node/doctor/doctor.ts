@@ -1,0 +1,118 @@
+/** `archipelago doctor`: runs all checks. None changes anything, each has a time limit, and one that cannot run is a finding too. */
+import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
+import { type CheckName, type CollectionView, type DoctorOptions, type Finding, type Surroundings, surroundings } from '../../gateway/index.ts';
+import { MEASURE_LEVEL } from '../control/diagnostics.ts';
+import { checkMembers, checkQuorum, checkSpace, checkVersions } from './cluster-checks.ts';
+import { error, remedyOf, sentence, unchecked } from './findings.ts';
+import { checkGcCycles, checkGcSchedule } from './gc-checks.ts';
+import { checkModules, checkTools } from './host-checks.ts';
+import { findHostNodes, type HostNode } from './host-nodes.ts';
+import { checkClocks, checkFileLimits, checkLogDisk } from './measurement-checks.ts';
+import { AS_NODE_USER, type Contact, type ContactedNode, checkHostNode, configOf, contactNode } from './node-checks.ts';
+import { type Remedies, remediesFor } from './remedies.ts';
+import { checkStore } from './store-checks.ts';
+import { checkUnits } from './unit-checks.ts';
+
+interface DoctorEnvironment {
+  readonly clock: Clock;
+  /** Of this program. */
+  readonly version: string;
+}
+
+export async function diagnose(options: DoctorOptions, environment: DoctorEnvironment, around = surroundings()): Promise<Finding[]> {
+  const groups = await Promise.all([
+    checkNodes(options, environment, around),
+    attempt('units', 'The systemd units', () => (around.host ? checkUnits(installation(), around.host.units) : [])),
+    attempt('modules', 'The kernel modules', () => checkModules('/')),
+    checkTools(around.env['PATH'] ?? ''),
+  ]);
+  return groups.flat();
+}
+
+async function attempt(check: CheckName, subject: string, run: () => Finding[] | Promise<Finding[]>): Promise<Finding[]> {
+  try {
+    return await run();
+  } catch (cause) {
+    const failure = ArchipelagoError.from(cause, 'the check failed');
+    return [unchecked(check, subject, sentence(failure.message), remedyOf(failure, `Fix the other findings first. ${AS_NODE_USER}`))];
+  }
+}
+
+async function checkNodes(options: DoctorOptions, environment: DoctorEnvironment, around: Surroundings): Promise<Finding[]> {
+  const { clock } = environment;
+  let found: HostNode[];
+  try {
+    found = findHostNodes(options, around);
+  } catch (cause) {
+    const failure = ArchipelagoError.from(cause, 'looking for a node');
+    const reason = 'Without a node, only the units, kernel modules and tools of this host are checked.';
+    return [
+      error(
+        failure.code === 'forbidden' ? 'sockets' : 'node',
+        sentence(failure.message),
+        reason,
+        remedyOf(failure, 'Name its node.toml with --config.'),
+      ),
+    ];
+  }
+  const nodes = await Promise.all(found.map((node) => contactNode(node, clock)));
+  const remedies = remediesFor(installation().kind, nodes[0]?.configFile ?? null, serviceNodes(around.host ?? null));
+  const stores = new Map(nodes.flatMap((node) => configOf(node) ?? []).map((config) => [JSON.stringify([config.clusterId, config.store]), config]));
+  const groups = await Promise.all([
+    ...nodes.map((node) => checkHostNode(node, remedies)),
+    checkCluster(nodes, remedies, environment),
+    ...Array.from(stores.values(), (config) => attempt('store', 'The store', () => checkStore(config, clock))),
+  ]);
+  return groups.flat();
+}
+
+async function checkCluster(nodes: readonly ContactedNode[], remedies: Remedies, { clock, version }: DoctorEnvironment): Promise<Finding[]> {
+  const contacts = nodes.flatMap(({ contact }) => (contact instanceof ArchipelagoError ? [] : contact));
+  const rank = ({ view, diagnostics }: Contact) => 2 * Number(view.quorum) + Number(!(diagnostics instanceof ArchipelagoError));
+  const [best] = contacts.toSorted((a, b) => rank(b) - rank(a));
+  if (best === undefined) {
+    const subject = 'Quorum, versions, clocks, file limits, log disks, free space and garbage collection';
+    return [unchecked('node', subject, 'No node of this host responds.', 'Run this command again when one does, or on another host of the cluster.')];
+  }
+  const { view, get } = best;
+  const local = nodes.flatMap(({ name }) => name ?? []);
+  const reported = nodes.flatMap(({ name, contact }) => (contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : []));
+  const gc = view.quorum
+    ? await attempt('gc', 'Garbage collection', () => checkGcCycles(() => get<CollectionView>('/v1/gc'), clock, remedies))
+    : [unchecked('gc', 'Garbage collection', 'Its status needs a quorum.', 'Restore the quorum first.')];
+  return [
+    ...checkQuorum(view, remedies),
+    ...checkMembers(view, reported, remedies),
+    ...checkVersions(view, local, version, remedies),
+    ...checkSpace(view, remedies),
+    ...checkMeasurements(best, remedies),
+    ...gc,
+  ];
+}
+
+function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): Finding[] {
+  const measured = diagnostics instanceof ArchipelagoError ? [] : diagnostics.nodes;
+  const measurementOf = (node: string) => measured.find(({ name }) => name === node);
+  const limits = view.nodes.flatMap((node) => checkFileLimits(node, measurementOf(node.name), remedies));
+  const upgrade = `Upgrade all nodes, and run ${remedies.command('cluster upgrade --finish')}.`;
+  if (diagnostics instanceof ArchipelagoError) {
+    const isOld = diagnostics.code === 'not-found';
+    const reason = isOld ? 'Nodes report these from version 0.4.0 on.' : sentence(diagnostics.message);
+    return [
+      ...limits,
+      unchecked('node', 'Clocks, log disks and the suspension of garbage collection', reason, isOld ? upgrade : 'Run this command again.'),
+    ];
+  }
+  const missing = view.nodes.filter(({ name, up }) => up && measurementOf(name) === undefined).map(({ name }) => name);
+  const [reason, remedy] =
+    view.level < MEASURE_LEVEL
+      ? [`Nodes exchange these measurements from feature level ${MEASURE_LEVEL} on.`, upgrade]
+      : ['There was no response in time.', 'Run this command again.'];
+  return [
+    ...limits,
+    ...checkClocks(measured),
+    ...measured.flatMap(checkLogDisk),
+    ...checkGcSchedule(diagnostics, view.leader, remedies),
+    ...(missing.length === 0 ? [] : [unchecked('node', `The clock and the log disk of ${missing.join(', ')}`, reason, remedy)]),
+  ];
+}

@@ -1,0 +1,47 @@
+/** Checks of garbage collection. */
+import { isDeepStrictEqual } from 'node:util';
+import { type Clock, pause } from '../../base/index.ts';
+import type { CollectionView, DiagnosticsView, Finding } from '../../gateway/index.ts';
+import { note, sentence, warning } from './findings.ts';
+import type { Remedies } from './remedies.ts';
+
+/** A cycle that is older than this is watched for `WATCH_MS`. */
+const LONG_CYCLE_MS = 30_000;
+const WATCH_MS = 5000;
+const CONSEQUENCE = 'Removed volumes, snapshots and objects keep their space in the store.';
+
+export function checkGcSchedule({ gc, nodes }: DiagnosticsView, leader: string | null, remedies: Remedies): Finding[] {
+  if (gc.suspended) {
+    const reason = `After a recovery or restore, the store may hold volumes that the registry lacks. ${CONSEQUENCE}`;
+    const remedy = `Review ${remedies.command('gc adopt --dry-run')}, then run ${remedies.command('gc adopt')}.`;
+    return [warning('gc', 'Garbage collection is suspended.', reason, remedy)];
+  }
+  if (nodes.find(({ name }) => name === leader)?.gcIntervalMs !== 0) return [];
+  const finding = `Automatic garbage collection is disabled on the leader, ${leader}${gc.pending ? ', and removed data awaits it' : ''}.`;
+  const remedy = `Run ${remedies.command('gc run')}, or remove \`intervalMs = 0\` from \`[gc]\` in node.toml and restart the node.`;
+  return [(gc.pending ? warning : note)('gc', finding, CONSEQUENCE, remedy)];
+}
+
+/** `status` requests `GET /v1/gc`. */
+export async function checkGcCycles(status: () => Promise<CollectionView>, clock: Clock, remedies: Remedies): Promise<Finding[]> {
+  const { running, last } = await status();
+  if (running !== null && clock.wallMs() - Date.parse(running.startedAt) > LONG_CYCLE_MS) {
+    await pause(clock, WATCH_MS);
+    if (isDeepStrictEqual((await status()).running, running)) {
+      const finding = `Garbage collection is stalled: cycle ${running.cycle} on node ${running.node} began at ${running.startedAt} and makes no progress.`;
+      return [
+        warning('gc', finding, CONSEQUENCE, `Check that the store responds and that all nodes are up, then read ${remedies.log(running.node)}.`),
+      ];
+    }
+  }
+  if (last?.error == null) return [];
+  const fix = last.error.hint === null ? `Find the cause in ${remedies.log(last.node)}.` : sentence(last.error.hint);
+  return [
+    warning(
+      'gc',
+      `The last garbage collection failed at ${last.finishedAt}: ${last.error.message}.`,
+      CONSEQUENCE,
+      `${fix} Then run ${remedies.command('gc run')}.`,
+    ),
+  ];
+}

@@ -1,0 +1,58 @@
+/** The nodes of this host that `doctor` examines, whether they run or not. */
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { ArchipelagoError } from '../../base/index.ts';
+import { type DoctorOptions, dataDirectories, locate, type Surroundings } from '../../gateway/index.ts';
+import { nodePaths, wasRemoved } from '../cluster/layout.ts';
+import { loadConfig, type NodeConfig } from '../config.ts';
+
+export interface HostNode {
+  readonly socket: string;
+  /** Null where only the socket is known. */
+  readonly configFile: string | null;
+  /** Null without a `configFile`; an error if that cannot be loaded. */
+  readonly config: NodeConfig | ArchipelagoError | null;
+}
+
+/** At least one; throws as `locate` does. */
+export function findHostNodes(options: DoctorOptions, around: Surroundings): HostNode[] {
+  if (options.config !== undefined) return [nodeOf(resolve(around.cwd, options.config))];
+  const isNamed = options.socket !== undefined || Boolean(around.env['ARCHIPELAGO_SOCKET']);
+  // `locate` finds sockets, which a node that is down lacks.
+  for (const directory of isNamed ? [] : dataDirectories(around)) {
+    const files = configFilesIn(directory).filter((file) => options.node === undefined || basename(dirname(file)) === options.node);
+    if (files.length > 0) return files.map(nodeOf);
+  }
+  return locate(options, around).map(({ socketPath }) => nodeAt(socketPath, join(dirname(socketPath), 'node.toml')));
+}
+
+/** The node of a socket, with `configFile` if that is the node's. */
+export function nodeAt(socket: string, configFile: string): HostNode {
+  const node = existsSync(configFile) ? nodeOf(configFile) : null;
+  return node !== null && (node.config instanceof ArchipelagoError || isSameFile(node.socket, socket))
+    ? { ...node, socket }
+    : { socket, configFile: null, config: null };
+}
+
+function isSameFile(a: string, b: string): boolean {
+  return a === b || (existsSync(a) && existsSync(b) && realpathSync(a) === realpathSync(b));
+}
+
+function nodeOf(configFile: string): HostNode {
+  try {
+    const config = loadConfig(configFile);
+    return { socket: config.http.socket, configFile, config };
+  } catch (cause) {
+    return { socket: join(dirname(configFile), 'admin.sock'), configFile, config: ArchipelagoError.from(cause, `reading ${configFile}`) };
+  }
+}
+
+function configFilesIn(directory: string): string[] {
+  try {
+    const nodes = readdirSync(directory).map((name) => nodePaths(directory, name));
+    return nodes.filter((node) => existsSync(node.config) && !wasRemoved(node.directory)).map((node) => node.config);
+  } catch {
+    // Missing, or closed to this user: `locate` reports either.
+    return [];
+  }
+}

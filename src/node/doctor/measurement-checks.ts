@@ -1,0 +1,77 @@
+/** Checks of what the running nodes measure: clock skew, the latency of the Raft log, and limits of open files. */
+import type { ClusterView, Finding, NodeDiagnostics } from '../../gateway/index.ts';
+import { maxNbdClients } from '../data/open-files.ts';
+import { error, note, warning } from './findings.ts';
+import type { Remedies } from './remedies.ts';
+
+const MAX_SKEW_MS = 1000;
+const SLOW_MEDIAN_MS = 100;
+/** Several syncs that each take a default Raft heartbeat show a slowdown before the median does. */
+const STALL_MS = 250;
+const MIN_STALLS = 3;
+const MIN_OPEN_FILES = 4096;
+
+/** The upper one, for an even count. */
+function median<Value>(values: readonly Value[], key: (value: Value) => number): Value {
+  return values.toSorted((a, b) => key(a) - key(b))[Math.floor(values.length / 2)]!;
+}
+
+/** The reference is the median clock, so that the finding names the outlier whichever node was asked. */
+export function checkClocks(nodes: readonly NodeDiagnostics[]): Finding[] {
+  const reference = median(nodes, ({ clockOffsetMs }) => clockOffsetMs);
+  return nodes.flatMap(({ name, clockOffsetMs, roundTripMs }) => {
+    const skewMs = clockOffsetMs - reference.clockOffsetMs;
+    if (Math.abs(skewMs) - (roundTripMs + reference.roundTripMs) / 2 <= MAX_SKEW_MS) return [];
+    return warning(
+      'clock',
+      `Clock skew: node ${name} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ${skewMs > 0 ? 'ahead of' : 'behind'} node ${reference.name}.`,
+      'Tokens, temporary URLs, invitations and objects with an expiry expire early or late. Leases and fencing do not use the wall clock.',
+      'Synchronize the clocks of all hosts with NTP: `timedatectl set-ntp true`, or install chrony.',
+    );
+  });
+}
+
+export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {
+  if (logSyncsMs.length === 0) {
+    const finding = `The latency of the log disk of node ${name} is unknown.`;
+    return [
+      note(
+        'log-disk',
+        finding,
+        'The node has not written its Raft log for 15 minutes.',
+        'Run this command again after a change, such as a new volume.',
+      ),
+    ];
+  }
+  const medianMs = median(logSyncsMs, (ms) => ms);
+  if (medianMs <= SLOW_MEDIAN_MS && logSyncsMs.filter((ms) => ms > STALL_MS).length < MIN_STALLS) return [];
+  const latency = `${Math.round(medianMs)} ms median and ${Math.round(Math.max(...logSyncsMs))} ms maximum`;
+  return [
+    warning(
+      'log-disk',
+      `The log disk of node ${name} is slow: its last ${logSyncsMs.length} Raft log syncs had a latency of ${latency}.`,
+      'Volume operations, takeovers and elections wait for these syncs.',
+      "Put the node's data directory on an SSD that it shares with neither the store nor guests. `iostat -x 1` shows the load of the disk.",
+    ),
+  ];
+}
+
+/** `measured` is missing for a node of an older version. Its client limit then shows the limit that its data process started with. */
+export function checkFileLimits(
+  { name, clients }: ClusterView['nodes'][number],
+  measured: NodeDiagnostics | undefined,
+  remedies: Remedies,
+): Finding[] {
+  const remedy = remedies.raiseFileLimit(name);
+  if (clients !== undefined && clients.attached >= clients.limit) {
+    const finding = `Node ${name} has ${clients.attached} NBD clients, the most that its limit of open files allows.`;
+    return [error('file-limits', finding, 'It refuses new clients.', remedy)];
+  }
+  const low = measured?.openFileLimits.filter(({ limit }) => limit < MIN_OPEN_FILES) ?? [];
+  const isClientLimitLow = clients !== undefined && clients.limit < maxNbdClients(MIN_OPEN_FILES);
+  if (low.length === 0 && !isClientLimitLow) return [];
+  const limits =
+    low.length > 0 ? low.map(({ process, limit }) => `${limit} in the ${process} process`).join(', ') : `enough for ${clients?.limit} NBD clients`;
+  const reason = `Each client and each open block needs a file descriptor, and a node at its limit refuses new clients. It should have at least ${MIN_OPEN_FILES}.`;
+  return [warning('file-limits', `Node ${name} has a low limit of open files: ${limits}.`, reason, remedy)];
+}

@@ -1,0 +1,93 @@
+/** The child process of `store-checks.ts`. Started by root, it becomes the node's user, so that it has the node's access to the store. */
+import { accessSync, constants, statSync } from 'node:fs';
+import { ArchipelagoError } from '../../base/index.ts';
+import { checkFileStore, findKeyring, RadosInspector } from '../../blocker/index.ts';
+import { type Finding, quoted } from '../../gateway/index.ts';
+import { systemClock } from '../clock.ts';
+import { radosLocation } from '../open-store.ts';
+import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';
+import { error, remedyOf, sentence, unchecked } from './findings.ts';
+import type { ProbeMessage, ProbeRequest } from './store-checks.ts';
+
+const send = (message: ProbeMessage) => void process.send?.(message);
+const report = (...findings: Finding[]) => send({ findings });
+
+process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
+process.once('message', async ({ config, owner }: ProbeRequest) => {
+  const { store, clusterId } = config;
+  try {
+    if (process.getuid?.() === 0 && owner.uid !== 0) become(owner);
+    if (store.kind === 'file') await probeDirectory(store.directory, clusterId, owner.uid);
+    if (store.kind === 'rados') await probeCeph(radosLocation(store, clusterId), config.file, owner);
+  } catch (cause) {
+    const { message } = ArchipelagoError.from(cause, 'checking the store');
+    report(unchecked(store.kind === 'rados' ? 'ceph' : 'store', 'The store', sentence(message), "Run this command as root or as the node's user."));
+  }
+  send({ done: true });
+});
+
+function become({ uid, gid }: ProbeRequest['owner']): void {
+  try {
+    // Node's types lack this function.
+    (process as unknown as { initgroups(user: number, group: number): void }).initgroups(uid, gid);
+  } catch {
+    // A user without a name has no other groups.
+    process.setgroups?.([]);
+  }
+  process.setgid?.(gid);
+  process.setuid?.(uid);
+}
+
+/** Whether the node's user has the access. Throws where another user lacks it, which says nothing about the node. */
+function hasAccess(path: string, mode: number, uid: number): boolean {
+  try {
+    accessSync(path, mode);
+    return true;
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code === 'ENOENT') return true;
+    if (process.getuid?.() !== uid) throw cause;
+    return false;
+  }
+}
+
+async function probeDirectory(directory: string, clusterId: string, uid: number): Promise<void> {
+  send({ waitingFor: `the store in ${directory}` });
+  const consequence = 'The node cannot use its store.';
+  if (!hasAccess(directory, constants.R_OK | constants.W_OK | constants.X_OK, uid)) {
+    const remedy = `Check that it is mounted for writing, and that user ${uid} owns it and can enter its parents: \`namei -l ${quoted(directory)}\`.`;
+    return report(error('store', `The node's user (${uid}) cannot write to the store in ${directory}.`, consequence, remedy));
+  }
+  await checkFileStore(directory, clusterId).catch((cause: ArchipelagoError) =>
+    report(error('store', sentence(cause.message), consequence, remedyOf(cause, 'Check its disk or mount.'))),
+  );
+}
+
+async function probeCeph(location: RadosLocation, configFile: string, owner: ProbeRequest['owner']): Promise<void> {
+  send({ waitingFor: "Ceph's monitors" });
+  if (!probeCephFiles(location, owner)) return;
+  const shutOut = () => undefined; // the operation fails with its own error
+  try {
+    const ceph = await RadosInspector.connect({ ...location, shutOut }, systemClock);
+    const osds = await ceph.osdCount();
+    for (const pool of await ceph.pools()) report(...checkPool(pool, pool.name === location.mapsPool, osds));
+    send({ waitingFor: "Ceph's OSDs" });
+    await ceph.checkAccess();
+  } catch (cause) {
+    report(...cephFailure(ArchipelagoError.from(cause, 'checking Ceph'), location, configFile));
+  }
+}
+
+/** False if the node's user cannot read them. A missing file is left to librados. */
+function probeCephFiles({ confFile, user }: RadosLocation, owner: ProbeRequest['owner']): boolean {
+  const { uid, gid } = owner;
+  const isReadable = (file: string, remedy: string) => {
+    if (hasAccess(file, constants.R_OK, uid)) return true;
+    report(error('keyring', `The node's user (${uid}) cannot read ${file}.`, 'The node cannot connect to Ceph when it starts.', remedy));
+    return false;
+  };
+  if (!isReadable(confFile, `Give that user access to the file and its parents: \`namei -l ${quoted(confFile)}\`.`)) return false;
+  const keyring = statSync(confFile, { throwIfNoEntry: false }) === undefined ? null : findKeyring(confFile, user);
+  if (keyring === null) return true;
+  report(...checkKeyringMode(keyring, statSync(keyring), owner));
+  return isReadable(keyring, `Run \`${shareWith(gid, keyring)}\`.`);
+}

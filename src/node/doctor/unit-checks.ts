@@ -1,0 +1,50 @@
+/** Checks of systemd units that were copied to /etc, where no upgrade replaces them. */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Installation } from '../../base/index.ts';
+import { type Finding, quoted } from '../../gateway/index.ts';
+import { note, warning } from './findings.ts';
+
+const PACKAGE_UNITS = '/lib/systemd/system';
+const UNITS = ['archipelago@.service', 'archipelago-front@.service', 'archipelago-host.service', 'archipelago-map@.service'];
+/** The node's unit depends on them. */
+const REQUIRED = ['archipelago-front@.service', 'archipelago-host.service'];
+
+export function checkUnits({ kind, directory }: Installation, copies: string, packageUnits = PACKAGE_UNITS): Finding[] {
+  const hasCopies = existsSync(join(copies, 'archipelago@.service'));
+  return UNITS.flatMap((unit) => {
+    const copy = join(copies, unit);
+    const shipped = kind === 'deb' ? join(packageUnits, unit) : join(directory, 'systemd', unit);
+    const replace = kind === 'deb' ? `rm ${quoted(copy)}` : `cp ${quoted(shipped)} ${quoted(copy)}`;
+    const remedy = `Run \`${replace}\` and \`systemctl daemon-reload\`, then restart the node. Keep your own settings in a drop-in (\`systemctl edit\`).`;
+    if (!existsSync(copy)) {
+      if (kind === 'deb' || !hasCopies || !REQUIRED.includes(unit)) return [];
+      return warning(
+        'units',
+        `The unit ${unit} is not installed.`,
+        'Without it, the node does not start and stop in the right order, and a shutdown can lose writes.',
+        remedy,
+      );
+    }
+    const [actual, expected] = [settingsOf(copy), settingsOf(shipped)];
+    // A masked unit is a link to /dev/null.
+    if (actual.length === 0) return [];
+    const differing = [...new Set(expected.filter((setting) => !actual.includes(setting)).map(keyOf))];
+    const missing = differing.filter((key) => !actual.some((setting) => keyOf(setting) === key));
+    const reason = `An upgrade does not replace this copy${kind === 'deb' ? ", and it overrides the package's unit" : ''}.`;
+    if (missing.length > 0) return warning('units', `The unit ${copy} is outdated: it lacks ${missing.join(', ')}.`, reason, remedy);
+    return differing.length === 0 ? [] : note('units', `The unit ${copy} differs from the shipped one in ${differing.join(', ')}.`, reason, remedy);
+  });
+}
+
+/** The lines KEY=VALUE of a unit file. */
+function settingsOf(file: string): string[] {
+  return readFileSync(file, 'utf8')
+    .split('\n')
+    .map((line) => line.trim())
+    .filter((line) => /^\w+=/.test(line));
+}
+
+function keyOf(setting: string): string {
+  return setting.slice(0, setting.indexOf('='));
+}

@@ -1,0 +1,31 @@
+import { expect, it } from 'vitest';
+import type { NodeDiagnostics } from '../../../src/gateway/index.ts';
+import { checkClocks, checkFileLimits, checkLogDisk } from '../../../src/node/doctor/measurement-checks.ts';
+import { remediesFor } from '../../../src/node/doctor/remedies.ts';
+
+function node(name: string, fields: Partial<NodeDiagnostics> = {}): NodeDiagnostics {
+  return { name, clockOffsetMs: 0, roundTripMs: 0, logSyncsMs: [], openFileLimits: [], gcIntervalMs: 1, ...fields };
+}
+
+it('does not take a slow response for clock skew', () => {
+  const skew = (roundTripMs: number) => checkClocks([node('n1'), node('n2'), node('n3', { clockOffsetMs: 1400, roundTripMs })]);
+  expect(skew(2800)).toEqual([]);
+  expect(skew(2)).toMatchObject([{ finding: 'Clock skew: node n3 is 1.4 s ahead of node n2.' }]);
+});
+
+it.each([
+  [[], ['note']],
+  [[1, 1, 1, 1, 1, 1, 900, 900], []],
+  [[1, 1, 1, 1, 1, 300, 300, 300], ['warning']],
+  [[1, 120, 120], ['warning']],
+])('rates log syncs of %j ms as %j', (logSyncsMs, severities) => {
+  expect(checkLogDisk(node('n1', { logSyncsMs })).map(({ severity }) => severity)).toEqual(severities);
+});
+
+it('reports a node that has reached its client limit', () => {
+  const view = { name: 'n1', peerId: '', role: 'voter', up: true, lease: true, volumes: 0, version: '', pids: { control: 1, data: [] } } as const;
+  const check = (attached: number) =>
+    checkFileLimits({ ...view, pids: { control: 1, data: [] }, clients: { attached, limit: 2000 } }, undefined, remediesFor('deb', null, ['n1']));
+  expect(check(1999)).toEqual([]);
+  expect(check(2000)).toMatchObject([{ severity: 'error', remedy: expect.stringContaining('LimitNOFILE') }]);
+});
