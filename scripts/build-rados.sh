@@ -14,16 +14,36 @@ give_up() {
   exit 1
 }
 
-compiler=${CXX:-g++}
-command -v "$compiler" >/dev/null || give_up "there is no C++ compiler '$compiler'"
-echo '#include <rados/librados.h>' | "$compiler" -E -x c++ - >/dev/null 2>&1 || give_up "there is no rados/librados.h"
-
 sources=src/blocker/rados/native
 target=build/archipelago_rados.node
-if [ -e "$target" ] && [ -z "$(find "$sources" scripts/build-rados.sh -newer "$target")" ]; then exit 0; fi
-mkdir -p build
-# Under its name only when it is whole: another process may load it meanwhile.
-trap 'rm -f "$target.$$"' EXIT
-"$compiler" -std=c++17 -O2 -fPIC -fvisibility=hidden -shared -Wall -Wextra "$sources/addon.cc" -o "$target.$$" -lrados ||
-  give_up "it does not compile"
-mv "$target.$$" "$target"
+# The binding contains the checksum of its sources, which src/blocker/rados/binding.ts checks too. npm does not preserve modification times.
+stamp=sources-$(cat "$sources/addon.cc" "$sources/node_api_subset.h" | sha256sum | cut -c -64)
+# npm replaces the whole package directory in an upgrade. A copy next to it serves hosts that have no compiler any more.
+saved=
+case $(pwd -P) in */node_modules/archipelago) saved=../.archipelago-bindings/$stamp.node ;; esac
+
+# A binding from an archive may have been built for another architecture or C library.
+is_usable() {
+  grep -qsaF "$stamp" "$1" && libraries=$(LC_ALL=C ldd "$1" 2>&1) && ! echo "$libraries" | grep -q 'not found'
+}
+
+compile() {
+  compiler=${CXX:-g++}
+  command -v "$compiler" >/dev/null || give_up "there is no C++ compiler '$compiler'"
+  echo '#include <rados/librados.h>' | "$compiler" -E -x c++ - >/dev/null 2>&1 || give_up "there is no rados/librados.h"
+  echo "__attribute__((used)) static const char stamp[] = \"$stamp\";" |
+    "$compiler" -std=c++17 -O2 -fPIC -fvisibility=hidden -shared -Wall -Wextra -Wl,-z,relro,-z,now "$sources/addon.cc" -x c++ - -o "$1" -lrados ||
+    give_up "it does not compile"
+}
+
+if ! is_usable "$target"; then
+  mkdir -p build
+  # Under its name only when it is whole: another process may load it meanwhile.
+  trap 'rm -f "$target.$$"' EXIT
+  if is_usable "$saved"; then cp "$saved" "$target.$$"; else compile "$target.$$"; fi
+  mv "$target.$$" "$target"
+fi
+if [ -n "$saved" ] && ! is_usable "$saved"; then
+  install -D -m 644 "$target" "$saved.$$"
+  mv "$saved.$$" "$saved"
+fi

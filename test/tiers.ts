@@ -27,7 +27,7 @@ const LONG_ONLY = [
     'e2e/faults-{commands,data-process,killed-cluster,migration,node}',
     'e2e/{bad-input,first-writes,host-device-drivers,images,membership,operating,platforms,reconnecting,restored-nodes,shared-directory,systemd}',
     'e2e/{journal,readme}',
-    'e2e/debian-package*',
+    'e2e/{binding-upgrade,debian-package*}',
     'blocker/file-variants',
     'raft/catch-up',
     'volume/random-operations',

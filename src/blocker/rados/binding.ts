@@ -1,8 +1,10 @@
 /** The native binding to librados (`native/addon.cc`): its functions as JavaScript sees them, and how it is found. */
-import { existsSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { fileURLToPath } from 'node:url';
-import { ArchipelagoError } from '../../base/index.ts';
+import { join } from 'node:path';
+import { ArchipelagoError, type Installation, installation } from '../../base/index.ts';
 
 /** An open cluster as the binding knows it. */
 export type NativeCluster = { readonly brand: 'NativeCluster' };
@@ -83,19 +85,49 @@ export interface NativeBinding {
   dispose(cluster: NativeCluster): void;
 }
 
-const PATH = fileURLToPath(new URL('../../../build/archipelago_rados.node', import.meta.url));
+let loaded: NativeBinding | null = null;
 
-/** Loaded only by who uses the store, so that nobody else needs librados. */
+/** Loads on first use, so that other stores need no librados. A missing or stale binding is built first: npm runs no build when it upgrades the package. */
 export function loadBinding(): NativeBinding {
+  loaded ??= loadOrBuild(installation());
+  return loaded;
+}
+
+function loadOrBuild({ kind, directory }: Installation): NativeBinding {
   try {
-    const binding = createRequire(import.meta.url)(PATH) as NativeBinding;
-    if (typeof binding.monitorCommand !== 'function') throw new Error('it was built for an older version');
-    return binding;
-  } catch (cause) {
-    const reason = existsSync(PATH) ? (cause as Error).message.split('\n')[0] : 'it has not been built';
-    throw new ArchipelagoError('unavailable', `the store 'rados' cannot be used, because its binding to librados does not load: ${reason}`, {
-      cause,
-      hint: 'install librados-dev and g++, then run `npm run build:rados`',
-    });
+    return load(directory);
+  } catch (error) {
+    if (kind === 'deb') throw unusable(error, 'run `apt-get install --reinstall librados2`, and install the archipelago package again');
   }
+  // If the build fails, so does the second attempt, and the command in the hint prints the reason.
+  spawnSync('sh', [join(directory, 'scripts/build-rados.sh'), '--if-possible'], { stdio: 'ignore' });
+  try {
+    return load(directory);
+  } catch (error) {
+    throw unusable(error, `install librados-dev and g++, then run \`npm run build:rados\` in ${directory}`);
+  }
+}
+
+function load(directory: string): NativeBinding {
+  const path = join(directory, 'build/archipelago_rados.node');
+  if (!existsSync(path)) throw new Error('it has not been built');
+  // Checked before loading: a process cannot replace a library that it has loaded.
+  if (!readFileSync(path).includes(sourceStamp(directory))) throw new Error('it was built for another version');
+  return createRequire(import.meta.url)(path) as NativeBinding;
+}
+
+/** scripts/build-rados.sh compiles the same string into the binding. */
+function sourceStamp(directory: string): string {
+  const hash = createHash('sha256');
+  for (const name of ['addon.cc', 'node_api_subset.h']) hash.update(readFileSync(join(directory, 'src/blocker/rados/native', name)));
+  return `sources-${hash.digest('hex')}`;
+}
+
+/** The code stops the node: another data process would fail in the same way. */
+function unusable(cause: unknown, hint: string): ArchipelagoError {
+  const [reason] = (cause as Error).message.split('\n');
+  return new ArchipelagoError('not-found', `the store 'rados' cannot be used, because its binding to librados does not load: ${reason}`, {
+    cause,
+    hint,
+  });
 }
