@@ -4,7 +4,7 @@
  * no top-level await, and nothing imported that an old Node lacks.
  */
 import { spawn } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { fstatSync, readFileSync } from 'node:fs';
 import module from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -12,6 +12,14 @@ import { fileURLToPath } from 'node:url';
 
 /** What all is tested on. A later one will do. */
 const REQUIRED_MAJOR = 24;
+
+/** Prints a fatal error and exits. In the journal, `<3>` gives each line the priority `err`. */
+function fail(message) {
+  const { dev, ino } = fstatSync(2);
+  const prefix = process.env.JOURNAL_STREAM === `${dev}:${ino}` ? '<3>' : '';
+  process.stderr.write(`${`archipelago: ${message}`.replace(/^/gm, prefix)}\n`);
+  process.exit(1);
+}
 
 /** Node's default directory for the cache belongs to the first user of a host. Without a cache, each command of another user takes five times as long to start. */
 function enableCompileCache() {
@@ -23,12 +31,7 @@ function enableCompileCache() {
 function start() {
   if (module.enableCompileCache) enableCompileCache();
   const prepared = import.meta.url.includes('/node_modules/') ? import('./installed.js') : Promise.resolve();
-  prepared
-    .then(() => import('../src/node/main.ts'))
-    .catch((error) => {
-      process.stderr.write(`archipelago: cannot start: ${error instanceof Error ? error.stack : error}\n`);
-      process.exit(1);
-    });
+  prepared.then(() => import('../src/node/main.ts')).catch((error) => fail(`cannot start: ${error instanceof Error ? error.stack : error}`));
 }
 
 /** The Node that npm installed with this package, wherever it has put it. `null` on other platforms, and with `--omit=optional`. */
@@ -51,10 +54,7 @@ function startUnder(node) {
     });
   }
   child = spawn(node, [fileURLToPath(import.meta.url)].concat(process.argv.slice(2)), { stdio: 'inherit' });
-  child.on('error', (error) => {
-    process.stderr.write(`archipelago: cannot run ${node}: ${error.message}\n`);
-    process.exit(1);
-  });
+  child.on('error', (error) => fail(`cannot run ${node}: ${error.message}`));
   child.on('exit', (code, signal) => {
     if (signal === null) process.exit(code);
     process.removeAllListeners(signal);
@@ -63,12 +63,11 @@ function startUnder(node) {
 }
 
 function refuse() {
-  process.stderr.write(
-    `archipelago: this is Node ${process.versions.node}, and Node ${REQUIRED_MAJOR} or later is needed.\n` +
+  fail(
+    `this is Node ${process.versions.node}, and Node ${REQUIRED_MAJOR} or later is needed.\n` +
       'On Linux (x64 and arm64) npm installs one with archipelago, unless it leaves optional packages out, and it is then used by itself.\n' +
-      `Elsewhere, install Node ${REQUIRED_MAJOR} from https://nodejs.org/ and start archipelago again.\n`,
+      `Elsewhere, install Node ${REQUIRED_MAJOR} from https://nodejs.org/ and start archipelago again.`,
   );
-  process.exit(1);
 }
 
 /**

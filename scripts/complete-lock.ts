@@ -2,8 +2,11 @@
  * Completes package-lock.json after `npm install`. A package that is built for each platform lists its builds as optional dependencies, and
  * npm leaves those out of the lock that the registry in use does not serve; `npm ci` then refuses the lock everywhere. Here they get
  * their entries back, with the version that the parent names and the platform that their name tells.
+ *
+ * It also pins the locked production packages in package.json (dependency-pins.ts). `--unpin` removes the pins, so that `npm update` can change them.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
+import { type Manifest, withoutPins, withPins } from './dependency-pins.ts';
 
 interface Entry {
   version?: string;
@@ -44,5 +47,11 @@ for (const [parentPath, parent] of Object.entries(lock.packages)) {
   }
 }
 lock.packages = Object.fromEntries(Object.entries(lock.packages).sort(([a], [b]) => a.localeCompare(b, 'en')));
+
+const manifestPath = new URL('../package.json', import.meta.url);
+const manifest = JSON.parse(readFileSync(manifestPath, 'utf8')) as Manifest;
+const dependencies = process.argv.includes('--unpin') ? withoutPins(manifest) : withPins(manifest, lock.packages);
+lock.packages[''] = { ...lock.packages[''], ...dependencies };
+writeFileSync(manifestPath, `${JSON.stringify({ ...manifest, ...dependencies }, null, 2)}\n`);
 writeFileSync(path, `${JSON.stringify(lock, null, 2)}\n`);
 process.stdout.write(`${added.length} entries added\n${added.map((each) => `  ${each}\n`).join('')}`);

@@ -50,7 +50,7 @@ function addProgram({ root, scratch, tree, version }: Build): string[] {
     }
   }
   for (const file of filesOf(root, 'bin/*')) tree.copy(`${HOME}/${file}`, join(root, file), file.endsWith('.js') ? 0o644 : 0o755);
-  for (const command of ['archipelago', 'vlmc']) tree.link(`usr/bin/${command}`, '../lib/archipelago/bin/archipelago');
+  for (const command of ['archipelago', 'vlmc']) tree.link(`usr/bin/${command}`, `../lib/archipelago/bin/${command}`);
 
   const { name, description, license, type } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Record<string, string>;
   tree.write(`${HOME}/package.json`, `${JSON.stringify({ name, version, description, license, type, installedBy: 'deb' }, null, 2)}\n`);

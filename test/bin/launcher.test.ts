@@ -1,9 +1,9 @@
 /** bin/archipelago.js under a Node that says it is old: copied beside what it may find there, since this checkout has a pinned Node. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { closeSync, cpSync, fstatSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 
@@ -122,4 +122,30 @@ it('uses a compile cache of its own where the default directory cannot be writte
   writeFileSync(join(root, 'node-compile-cache'), '');
   const { out } = await ended(spawn(process.execPath, [join(home, 'bin/archipelago.js')], { env: { TMPDIR: root } }));
   expect(out).toContain(join(root, `node-compile-cache-${process.getuid?.()}`));
+});
+
+it('gives each line of a fatal error the priority `err` in the journal', async () => {
+  const log = openSync(join(root, 'journal'), 'w');
+  const { dev, ino } = fstatSync(log);
+  const args = ['--import', PRETEND_OLD, join(home, 'bin/archipelago.js')];
+  await once(spawn(process.execPath, args, { stdio: ['ignore', 'ignore', log], env: { JOURNAL_STREAM: `${dev}:${ino}` } }), 'exit');
+  closeSync(log);
+  expect(readFileSync(join(root, 'journal'), 'utf8')).toMatch(/^(<3>.+\n){3}$/);
+});
+
+it.each([
+  ['archipelago', 'a b'],
+  ['vlmc', '_vlmc a b'],
+])('the installed command %s replaces itself with the pinned Node', async (command, args) => {
+  pinNode('shift; echo "$$ $# $*"');
+  mkdirSync(join(root, 'bin'));
+  symlinkSync(join(home, 'bin', command), join(root, 'bin', command));
+  const child = spawn(join(root, 'bin', command), ['a b']);
+  expect((await ended(child)).out).toBe(`${child.pid} ${command === 'vlmc' ? 2 : 1} ${args}\n`);
+});
+
+it('the installed command uses the Node on the PATH where none is pinned', async () => {
+  addSource('node/main.ts', "console.log('source');");
+  const child = spawn(join(home, 'bin/archipelago'), [], { env: { PATH: `${dirname(process.execPath)}:${process.env['PATH']}` } });
+  expect(await ended(child)).toMatchObject({ code: 0, out: 'source\n' });
 });

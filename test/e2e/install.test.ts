@@ -1,5 +1,5 @@
 /** The package as users get it: what npm installs of an archive and of a git address does the main job, outside any checkout. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { requireTools } from '../support/tools.ts';
@@ -29,6 +29,18 @@ function developmentPackages(): string[] {
   return Object.keys(packages[''].devDependencies).filter((name) => packages[`node_modules/${name}`].dev);
 }
 
+/** Packages whose installed version is not a locked one. npm cannot pin those that the lock file nests below another package. */
+function untestedPackages(installed: string): string[] {
+  const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'));
+  const manifests = globSync('{[!@]*,@*/*}/package.json', { cwd: installed });
+  expect(manifests.length).toBeGreaterThan(100);
+  return manifests.flatMap((manifest) => {
+    const locked = packages[`node_modules/${dirname(manifest)}`];
+    const { version } = JSON.parse(readFileSync(join(installed, manifest), 'utf8'));
+    return locked?.dev || locked?.version === version.replace(/^v/, '') ? [] : [`${dirname(manifest)}@${version}`];
+  });
+}
+
 suite('npm install --global', () => {
   it.each([
     ['the packed archive', "the system's Node"],
@@ -43,6 +55,7 @@ suite('npm install --global', () => {
     expect(existsSync(join(packages, 'libp2p'))).toBe(true);
     expect(developmentPackages()).toContain('vitest');
     expect(developmentPackages().filter((name) => existsSync(join(packages, name)))).toEqual([]);
+    expect(untestedPackages(packages)).toEqual([]);
 
     const archipelago = (...args: string[]) => user('archipelago', ...args);
     atTestEnd(() => archipelago('down'));
