@@ -10,7 +10,7 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
     usage: 'prepare-shutdown',
     summary: 'Flush and unmap all volumes while systemd shuts the host down',
     details:
-      'archipelago-host.service runs it before the node stops. It waits for other units to stop, and terminates processes that still use a mounted ' +
+      'archipelago-host.service runs it before the node stops. It waits for other units to stop, and terminates processes that still use a ' +
       'volume. It does nothing unless the host is shutting down. See docs/systemd.md.',
     examples: ['node prepare-shutdown'],
     local: true,

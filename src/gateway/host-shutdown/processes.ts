@@ -1,4 +1,4 @@
-/** Processes that outlive their units and use a file system, such as containers. systemd would terminate them only after the node has stopped. */
+/** Processes that outlive their units and use a volume, such as containers. systemd would terminate them only after the node has stopped. */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { type Clock, pause } from '../../base/index.ts';
 import type { Mount } from '../host-device/mounts.ts';
@@ -30,6 +30,17 @@ export function hasFilesOn(mounts: readonly Mount[]): ProcessTest {
     const links = ['cwd', 'root', 'exe', ...descriptors.map((descriptor) => `fd/${descriptor}`)];
     const files = await Promise.all(links.map((link) => orNull(stat(`/proc/${pid}/${link}`))));
     return files.some((file) => file !== null && devices.has(file.dev));
+  };
+}
+
+/** By device number: a container has a device node of its own. */
+export async function hasDeviceOpen(paths: readonly string[]): Promise<ProcessTest> {
+  const nodes = await Promise.all(paths.map((path) => orNull(stat(path))));
+  const devices = new Set(nodes.map((node) => node?.rdev));
+  return async (pid) => {
+    const descriptors = (await orNull(readdir(`/proc/${pid}/fd`))) ?? [];
+    const files = await Promise.all(descriptors.map((descriptor) => orNull(stat(`/proc/${pid}/fd/${descriptor}`))));
+    return files.some((file) => file?.isBlockDevice() === true && devices.has(file.rdev));
   };
 }
 

@@ -3,7 +3,7 @@ import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { MappedDevice } from '../host-device/host-devices.ts';
 import { type Mount, mountAt, mounts } from '../host-device/mounts.ts';
 import { tryRun } from '../host-device/programs.ts';
-import { hasFilesOn, hasMounted, terminate } from './processes.ts';
+import { hasDeviceOpen, hasFilesOn, hasMounted, terminate } from './processes.ts';
 
 /** A process may open a file between the search for users and `umount`. */
 const UNMOUNT_ATTEMPTS = 5;
@@ -18,6 +18,7 @@ export interface ReleaseOptions {
 /** Resolves to the devices that stay mapped. A failure at one device does not affect the others. */
 export async function releaseDevices(devices: readonly MappedDevice[], options: ReleaseOptions): Promise<MappedDevice[]> {
   await unmountAll(devices, options);
+  await closeAll(devices, options);
   const failed: MappedDevice[] = [];
   for (const device of devices) {
     try {
@@ -51,6 +52,25 @@ async function unmountAll(devices: readonly MappedDevice[], options: ReleaseOpti
     left = await mountsOn(devices);
   }
   await terminate(hasMounted(initial.filter(({ device }) => !left.some((mount) => mount.device === device))), clock, report);
+}
+
+/** Ends the use of volumes as raw devices. kubelet keeps each block volume of a pod open with a loop device. */
+async function closeAll(devices: readonly MappedDevice[], options: ReleaseOptions): Promise<void> {
+  const paths = devices.map(({ device }) => device);
+  const loops = await loopsOn(paths);
+  await terminate(await hasDeviceOpen([...paths, ...loops]), options.clock, options.report);
+  for (const loop of loops) await attempt(options, 'losetup', '--detach', loop);
+}
+
+/** The loop devices that are stacked on these devices, the topmost first. */
+async function loopsOn(paths: readonly string[]): Promise<string[]> {
+  const loops: string[] = [];
+  for (const path of paths) {
+    const { output } = await tryRun('losetup', '--associated', path, '--noheadings', '--output', 'NAME');
+    const above = output.match(/^\/dev\/loop\d+$/gm) ?? [];
+    loops.push(...(await loopsOn(above)), ...above);
+  }
+  return loops;
 }
 
 /** Including those of partitions, such as /dev/nbd0p1. */
