@@ -1,6 +1,13 @@
 #!/usr/bin/env bash
 # Installs every system tool that the test suites and benchmarks use, on Debian 12 or later and its relatives.
+# With --long it also installs Kubernetes (600 MB), which only `npm run test:long` uses. That needs micromamba.
 set -euo pipefail
+
+case "$*" in
+  '') micromamba= ;;
+  --long) micromamba=$(command -v micromamba) || { echo "--long needs micromamba on the PATH, to install Kubernetes from conda-forge" >&2 && exit 1; } ;;
+  *) echo "usage: $0 [--long]" >&2 && exit 2 ;;
+esac
 
 packages=(
   qemu-utils qemu-block-extra     # qemu-img, qemu-io, qemu-nbd
@@ -44,6 +51,14 @@ fi
 
 # The packages of those hosts. The first test that boots one builds their root file system, without network.
 "${sudo[@]}" "$(dirname "$0")/../test/e2e/support/hosts/debian" download
+
+# The programs of test/e2e/support/kubernetes. They run only inside such a host.
+kubernetes=/var/cache/archipelago-hosts/kubernetes-1.34
+if [ -n "$micromamba" ] && [ ! -d "$kubernetes" ]; then
+  "${sudo[@]}" rm -rf "$kubernetes.new"
+  "${sudo[@]}" "$micromamba" create --yes --prefix "$kubernetes.new" --override-channels -c conda-forge kubernetes-{server,node,client}=1.34
+  "${sudo[@]}" mv "$kubernetes.new" "$kubernetes"
+fi
 
 # What the Linux guests of tests boot from (chaos/process/qemu/linux.ts). The directory gets its name only when it is complete.
 guest=/usr/local/share/archipelago-guest

@@ -8,6 +8,9 @@ import { GUEST_PACKAGES } from '../../chaos/process/qemu/linux.ts';
 /** The command that installs all of them. */
 const INSTALL_COMMAND = 'npm run setup:host';
 
+/** conda-forge's Kubernetes. Only the long tier needs it, so the command installs it with `--long`. */
+export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34';
+
 /** Tools that are not a program of that name on the PATH, each with a command that succeeds where it is there. */
 const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   'python3-libnbd': ['python3', '-c', 'import nbd'],
@@ -15,6 +18,7 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   ganeti: ['sh', '-c', 'ls /usr/share/ganeti/3.* || ls /usr/local/share/ganeti/3.*'],
   'guest-packages': ['test', '-d', GUEST_PACKAGES],
   'host-packages': ['test', '-d', '/var/cache/archipelago-hosts/packages'],
+  'kubernetes-packages': ['test', '-x', `${KUBERNETES_PACKAGES}/bin/kubelet`],
   // Without its daemon it can do nothing.
   docker: ['docker', 'version'],
   // Namespaces are for root.
@@ -28,7 +32,7 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
 export function requireTools(tools: readonly string[]): (name: string, body: () => void) => void {
   const missing = tools.filter((tool) => !isInstalled(tool));
   if (missing.length === 0) return (name, body) => describe(name, body);
-  const reason = `needs ${missing.join(', ')}: ${INSTALL_COMMAND}`;
+  const reason = `needs ${missing.join(', ')}: ${INSTALL_COMMAND}${missing.includes('kubernetes-packages') ? ' -- --long' : ''}`;
   if (process.env['CI']) throw new Error(reason);
   return (name, body) => describe.skip(`${name} [${reason}]`, body);
 }
