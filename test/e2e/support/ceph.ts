@@ -16,9 +16,13 @@ let directory: string | null = null;
 // Each test file evaluates this module again.
 afterAll(() => (directory === null ? undefined : stopCeph(directory, true)));
 
+export async function buildBinding(): Promise<void> {
+  await run('sh', [BUILD]);
+}
+
 /** Builds the binding, and starts whichever daemons of the cluster do not run. */
 export async function sharedCeph(): Promise<CephCluster> {
-  await run('sh', [BUILD]);
+  await buildBinding();
   directory ??= mkdtempSync(join(tmpdir(), 'archipelago-ceph-'));
   return startCeph({ directory, osds: 1 });
 }
