@@ -1,6 +1,6 @@
 /** Checks connection, pools, capabilities and superblocks of a Ceph store without writing to it. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { RadosInspector } from '../../blocker/index.ts';
+import { findKeyring, RadosInspector } from '../../blocker/index.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
 
@@ -10,10 +10,9 @@ export async function checkCeph(store: RadosStore, clusterId: string, isNewClust
   const { cephConf: confFile, client, mapsPool, blocksPool, namespace = clusterId } = store;
   const user = client.replace(/^client\./, '');
   const connection = { confFile, user, mapsPool, blocksPool, namespace, clusterId, shutOut: () => undefined };
-  const inspector = await RadosInspector.connect(connection, systemClock).catch((error: unknown) => {
-    if (!(error instanceof ArchipelagoError) || error.hint !== null) throw error;
-    throw new ArchipelagoError(error.code, error.message, { hint: 'create the pools and the Ceph user as docs/rados.md describes' });
-  });
+  const inspector = await RadosInspector.connect(connection, systemClock).catch((error: unknown) =>
+    Promise.reject(connectFailure(error, store, user)),
+  );
   const pool = (await inspector.pools()).find(({ lacksOverwrites }) => lacksOverwrites)?.name;
   if (pool !== undefined) {
     throw new ArchipelagoError('conflict', `Ceph's pool '${pool}' is erasure-coded and lacks allow_ec_overwrites`, {
@@ -34,6 +33,23 @@ export async function checkCeph(store: RadosStore, clusterId: string, isNewClust
       hint: 'join that cluster with `archipelago cluster join`, restore it with `archipelago cluster restore`, or use another --ceph-namespace',
     });
   }
+}
+
+/** Ceph reports a missing keyring, a wrong key and missing capabilities of the monitors with the same error number. */
+function connectFailure(error: unknown, store: RadosStore, user: string): unknown {
+  if (!(error instanceof ArchipelagoError)) return error;
+  const { code, message, hint } = error;
+  if (code !== 'forbidden')
+    return new ArchipelagoError(code, message, { hint: hint ?? 'create the pools and the Ceph user as docs/rados.md describes' });
+  const keyring = findKeyring(store.cephConf, user);
+  if (keyring !== null) {
+    return new ArchipelagoError(code, message, {
+      hint: `${keyring} must have the key that \`ceph auth get client.${user}\` prints; ${capabilitiesHint(store, user)}`,
+    });
+  }
+  return new ArchipelagoError('not-found', `there is no keyring for client.${user} on this host`, {
+    hint: `copy it to /etc/ceph/ceph.client.${user}.keyring; docs/rados.md describes how to create one`,
+  });
 }
 
 function capabilitiesHint({ mapsPool, blocksPool, namespace }: RadosStore, user: string): string {
