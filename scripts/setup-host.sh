@@ -25,6 +25,7 @@ packages=(
   librados-dev g++                # what the store `rados` is built with
   systemd udev systemd-container mmdebstrap apt-utils # hosts that tests boot in containers
   dpkg-dev binutils lintian man-db # the Debian package and its checks
+  faketime strace acl             # clock skew, a slow disk and ACLs, for the tests of `doctor`
   glusterfs-server                # a directory that several hosts share
   docker.io docker-compose        # the image, and docker-compose.yml
   python3-bitarray python3-openssl python3-psutil python3-pycurl python3-pyinotify python3-simplejson # what Ganeti's classes import
