@@ -74,6 +74,20 @@ END
     expect(await probe(), 'without the rule').toContain('ID_FS_TYPE=xfs');
   });
 
+  it('gives the same device to a `volume map` that races with another', async () => {
+    const host = await hostWithCluster(1);
+    const device = await host.run('systemctl start archipelago@n1; archipelago volume map first');
+    const { id } = JSON.parse(await host.run('archipelago volume info first --json')) as { id: string };
+    // Without the record, the state is that of a first command whose scope exists and whose device is not ready yet.
+    const second = await host.run(`
+      mv /run/archipelago/mapped/${id} record
+      archipelago volume map first &
+      while kill -0 $! && [ "$(journalctl --output=cat | grep -c '^Started archipelago-device-${id}[-.]')" -lt 2 ]; do sleep 0.1; done
+      mv record /run/archipelago/mapped/${id}
+      wait $!`);
+    expect(second).toBe(device);
+  });
+
   it('allows login and answers on the admin socket while its node waits for a quorum', async () => {
     const host = await hostWithCluster(3);
     await host.run('systemctl enable archipelago@n1 archipelago-map@first');
