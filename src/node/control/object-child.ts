@@ -11,6 +11,7 @@ import type { NodeConfig } from '../config.ts';
 import type { LayoutRequest, ObjectOrders, ObjectQuestions, SnapshotRow } from '../objects/questions.ts';
 import type { Served } from '../protocol.ts';
 import { BYTES_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../runtime.ts';
+import { exitIfUpgraded } from '../upgrade-guard.ts';
 
 const MIN_RESTART_MS = 100;
 const MAX_RESTART_MS = 10_000;
@@ -84,6 +85,7 @@ export class ObjectChild {
     if (this.stopping) return;
     this.retry = this.options.clock.setTimer(this.restartMs, () => {
       this.retry = null;
+      exitIfUpgraded(this.options.log);
       this.update();
     });
     this.restartMs = Math.min(this.restartMs * 2, MAX_RESTART_MS);
