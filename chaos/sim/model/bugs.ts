@@ -41,7 +41,7 @@ const COLLECTION_BUGS: readonly ModelBug[] = [
   {
     name: 'gc-trusts-damaged-log',
     mistake: "garbage collection takes the journal records that parse, without an owner's checks",
-    seed: 12,
+    seed: 11,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(collector, collector['readLog'], async function (original, record) {
@@ -62,7 +62,7 @@ const COLLECTION_BUGS: readonly ModelBug[] = [
   {
     name: 'owner-trusts-missing-log',
     mistake: 'an owner serves a volume whose log is missing as a new one',
-    seed: 12,
+    seed: 7,
     caughtBy: 'correct-or-error',
     plant: () => replace(OpenMap, OpenMap.open, (original, options) => original({ ...options, expected: null })),
   },
@@ -79,7 +79,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-applies-older-backup',
     mistake: '`gc adopt` goes by the outdated backup of an earlier leader',
-    seed: 4,
+    seed: 10,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(admin, admin.adopt, function (original, request) {
@@ -103,9 +103,19 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
       ),
   },
   {
+    name: 'adoption-keeps-old-secret',
+    mistake: '`gc adopt` does not take the token signing secret from a newer backup',
+    seed: 161,
+    caughtBy: 'newest-state-wins',
+    plant: () =>
+      replace(planner, planner['planNewer'], (original, { base, newer, current }) =>
+        original({ base, current, newer: Object.create(newer, { tokenSecret: { value: base.tokenSecret ?? newer.tokenSecret } }) }),
+      ),
+  },
+  {
     name: 'adoption-removes-unattached-clones',
     mistake: 'with a damaged backup in the store, `gc adopt` takes a clone that has no log yet for one that has no data',
-    seed: 8,
+    seed: 27,
     caughtBy: 'nothing-removed',
     plant: () =>
       replace(planner, planner['planCopied'], async function (original, copied, mayBeOutdated) {
@@ -119,7 +129,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-revert',
     mistake: '`gc adopt` leaves a volume with the log that it had before a revert',
-    seed: 65,
+    seed: 78,
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(COMMANDS.adopt, COMMANDS.adopt.execute, (original, state, { volume }, term) => {
@@ -130,14 +140,14 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
   {
     name: 'adoption-misses-snapshot-objects',
     mistake: '`gc adopt` does not search the object index for copies of snapshots that no registry backup has',
-    seed: 81,
+    seed: 15,
     caughtBy: 'nothing-removed',
     plant: () => replace(planner, planner['referencesOfIndex'], async () => null),
   },
   {
     name: 'dry-run-inspects-nothing',
     mistake: '`gc adopt --dry-run` skips the inspection of maps that the real run makes',
-    seed: 85,
+    seed: 30,
     caughtBy: 'dry-run-is-the-plan',
     plant: () =>
       replace(admin, admin.adopt, (original, request) => {
@@ -157,14 +167,14 @@ const RECEIPT_BUGS: readonly ModelBug[] = [
   {
     name: 'tombstone-taken-for-receipt',
     mistake: 'a DELETE takes the tombstone that another request has left for proof of its own success, although it has a request id',
-    seed: 8,
+    seed: 12,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.remove, (original, request) => original(request, null)),
   },
   {
     name: 'bulk-delete-has-no-receipt',
     mistake: 'a retried bulk delete is carried out again',
-    seed: 8,
+    seed: 34,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.removeAll, (original, request) => original(request, null)),
   },
@@ -174,7 +184,7 @@ const REPAIR_BUGS: readonly ModelBug[] = [
   {
     name: 'repair-hides-lost-range',
     mistake: '`objects repair` drops a page without printing its key range',
-    seed: 4,
+    seed: 1,
     caughtBy: 'correct-or-error',
     plant: () =>
       replace(Findings.prototype, Findings.prototype.losePage, function (_original, { reason }) {
@@ -184,7 +194,7 @@ const REPAIR_BUGS: readonly ModelBug[] = [
   {
     name: 'purge-keeps-users-lost-label',
     mistake: 'a purge leaves the label by which `account create` takes an account without `--reuse`',
-    seed: 20,
+    seed: 15,
     caughtBy: 'closed-account-stays-closed',
     plant: () =>
       replace(AccountRemoval.prototype, AccountRemoval.prototype.purge, function (original, account, request) {

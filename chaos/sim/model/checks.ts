@@ -93,6 +93,7 @@ export function labelsOf({ labels: { [DOUBT_LABEL]: _, ...labels } }: VolumeReco
 function checkUsers(run: Run): void {
   const [found, expected] = [usersOf(run.registry), run.model.users];
   if (!isDeepStrictEqual(found, expected)) run.violate('newest-state-wins', `the users are ${[...found].join(' ')}, not ${[...expected].join(' ')}`);
+  if (found.size > 0 && run.registry.tokenSecret !== run.model.tokenSecret) run.violate('newest-state-wins', 'the token signing secret is outdated');
 }
 
 /** Reads only the registry, so it opens no volume and can follow every step. */

@@ -57,6 +57,7 @@ export class Model {
   hasContainer = false;
   /** Key hashes by `ACCOUNT:USER`. */
   users = new Map<string, string>();
+  tokenSecret: string | null = null;
   readonly accounts = new Map<string, Account>();
   /** A recovery had no registry backup in the store, and no user was removed and no account purged since. */
   mayHaveLostUsers = false;

@@ -45,6 +45,7 @@ export class Rollback {
     const { run } = this;
     const registry = registryOf(state);
     run.model.users = usersOf(registry);
+    run.model.tokenSecret = registry.tokenSecret;
     run.model.disks = new Map();
     this.sound.clear();
     this.position = state.position;

@@ -20,3 +20,15 @@ it('serves no doubtful snapshot as an object until it is accepted, and hides it 
   await admin.acceptVolume('monday', { acceptLoss: false });
   expect(await lookUp('demo')).toMatchObject({ name: 'monday' });
 });
+
+it('returns the token signing secret only when it has caught up with a rotation', async () => {
+  const [leader, follower] = [await newAccountCluster(), await newAccountCluster()];
+  await leader.addUser('demo:anna');
+  const { registry, clock } = follower;
+  const catchUp = async () => registry.load(leader.registry.entries());
+  await catchUp();
+  await leader.finish(leader.admin.users.rotateSecret());
+  expect(registry.tokenSecret).not.toBe(leader.registry.tokenSecret);
+  const child = new ObjectChild({ config: {} as NodeConfig, registry, barrier: catchUp, clock, log: silentLog });
+  expect(await child['answers'].tokenSecret({})).toBe(leader.registry.tokenSecret);
+});

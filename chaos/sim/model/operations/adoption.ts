@@ -1,6 +1,6 @@
 /** `gc adopt`, and what an operator does with its result. */
 import { isDeepStrictEqual } from 'node:util';
-import { doubtOf } from '../../../../src/registry/index.ts';
+import { doubtOf, ROTATION_LEVEL } from '../../../../src/registry/index.ts';
 import { checkDisk, withDevice } from '../checks.ts';
 import type { Rollback } from '../rollback.ts';
 import { FAILED, type Run } from '../run.ts';
@@ -45,6 +45,8 @@ export async function adopt(run: Run): Promise<boolean> {
   const gone = before.filter((record) => 'id' in record && run.registry.byId(record.id) === null);
   const unreported = gone.find(({ name }) => !plan.gone.some((entry) => entry.name === name));
   if (unreported !== undefined) run.violate('dry-run-is-the-plan', `the adoption has removed ${unreported.name}, which its plan does not list`);
+  // Allowance: a cluster that was recovered below that level cannot take a newer secret.
+  if (run.registry.level < ROTATION_LEVEL) run.model.tokenSecret = run.registry.tokenSecret;
   return plan.copy !== null;
 }
 

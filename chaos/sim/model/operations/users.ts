@@ -1,7 +1,7 @@
 /** Users. The commands are proposed directly, because the admin API would spend most of a run on hashing keys. */
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { USERS_LOST_LABEL } from '../../../../src/node/control/lost-users.ts';
-import { ACCOUNT_LABEL } from '../../../../src/registry/index.ts';
+import { ACCOUNT_LABEL, ROTATION_LEVEL } from '../../../../src/registry/index.ts';
 import { CONTAINER } from '../checks.ts';
 import type { Node } from '../cluster/node.ts';
 import { type RegistryState, registryOf } from '../cluster/registry-log.ts';
@@ -9,6 +9,7 @@ import type { Operation, Run } from '../run.ts';
 
 export const ACCOUNTS = ['red', 'blue'];
 const NAMES = ['anna', 'bob'];
+const FIRST_SECRET = 'f'.repeat(64);
 
 async function changeUser(run: Run): Promise<void> {
   const { users } = run.model;
@@ -23,14 +24,23 @@ async function changeUser(run: Run): Promise<void> {
     return;
   }
   run.note(users.has(user) ? 'change key' : 'add user', `${user} ${key.keyHash}`);
+  if (run.registry.tokenSecret === null) run.model.tokenSecret = FIRST_SECRET;
   if (users.has(user)) await run.succeed(node.propose({ type: 'changeKey', account, name, ...key }));
-  else await run.succeed(node.propose({ type: 'addUser', user: { account, name, role: 'owner', ...key }, tokenSecret: 'f'.repeat(64) }));
+  else await run.succeed(node.propose({ type: 'addUser', user: { account, name, role: 'owner', ...key }, tokenSecret: FIRST_SECRET }));
   users.set(user, key.keyHash);
   if (!run.model.hasContainer || run.mayFail('write')) return;
   // The account gets something to leave behind.
   const createdAt = run.position;
   await run.succeed(node.gateway.ask('changeContainer', { account, container: CONTAINER, headers: {}, mayCreate: true }));
   if (!run.model.accounts.has(account)) run.model.accounts.set(account, { createdAt, isLost: false });
+}
+
+async function rotateSecret(run: Run): Promise<void> {
+  if (run.registry.level < ROTATION_LEVEL) return;
+  run.note('rotate secret');
+  const tokenSecret = String(run.uniqueNumber()).padStart(64, '0');
+  await run.succeed(run.anyNode().propose({ type: 'rotateSecret', tokenSecret }));
+  run.model.tokenSecret = tokenSecret;
 }
 
 function forgetLostUsers({ model }: Run): void {
@@ -107,6 +117,7 @@ export async function purgeAccount(run: Run): Promise<void> {
 
 export const USER_OPERATIONS: readonly Operation[] = [
   { name: 'change user', weight: 5, perform: changeUser },
+  { name: 'rotate secret', weight: 2, perform: rotateSecret },
   { name: 'purge account', weight: 1, perform: purgeAccount },
   { name: 'account create', weight: 1, perform: checkClosedAccounts },
 ];
