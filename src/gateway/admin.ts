@@ -461,12 +461,12 @@ export interface NewUser extends Omit<UserView, 'keyChangedAt'> {
   reuse: boolean;
 }
 
-/** `key` null: one is made. */
 export interface RotationView {
   /** False for a cluster that never had a user, which has no secret. */
   rotated: boolean;
 }
 
+/** `key` null: one is made. */
 export interface UserService {
   add(request: NewUser): Promise<KeyView>;
   list(): Promise<UserView[]>;
