@@ -28,6 +28,7 @@ const LONG_ONLY = [
     'e2e/{bad-input,first-writes,host-device-drivers,images,membership,operating,platforms,reconnecting,restored-nodes,shared-directory,systemd}',
     'e2e/{journal,kubernetes-pods,readme}',
     'e2e/{binding-upgrade,debian-package*,host-setup*}',
+    'e2e/{doctor-*,erasure-coding}',
     'blocker/file-variants',
     'raft/catch-up',
     'volume/random-operations',
