@@ -22,13 +22,13 @@ export const SYSTEM_ON_CEPH = files('e2e/rados-*');
 
 const LONG_ONLY = [
   ...files('e2e/soak-*', 'e2e/{containers,older-versions,qemu-migration}', 'chaos/fresh-seeds/*'),
+  // They build the Debian package, or boot hosts with systemd.
+  ...files('e2e/{debian-package*,host-setup*,journal,kubernetes-pods,operating,systemd}'),
   // Loops of faults, and the slowest files of features that CI also tests elsewhere. CI has no time for them.
   ...files(
     'e2e/faults-{commands,data-process,killed-cluster,migration,node}',
-    'e2e/{bad-input,first-writes,host-device-drivers,images,membership,operating,platforms,reconnecting,restored-nodes,shared-directory,systemd}',
-    'e2e/{journal,kubernetes-pods,readme}',
-    'e2e/{binding-upgrade,debian-package*,host-setup*}',
-    'e2e/{doctor-*,erasure-coding}',
+    'e2e/{bad-input,first-writes,host-device-drivers,images,membership,platforms,reconnecting,restored-nodes,shared-directory}',
+    'e2e/{binding-upgrade,doctor-*,erasure-coding,full-store-upgrade,object-repair-stores,readme,recipes}',
     'blocker/file-variants',
     'raft/catch-up',
     'volume/random-operations',
@@ -50,7 +50,7 @@ export const SYSTEM = [
     'registry/released',
   ),
   // These need no tool, but are too slow for the fast tier.
-  ...files('chaos/fleet', 'node/cluster/commands'),
+  ...files('chaos/fleet', 'gateway/cli/transfer', 'node/cluster/{commands,slow-up}'),
 ];
 
 export const FAST = without(files('**/*'), SYSTEM, SYSTEM_ON_CEPH, LONG_ONLY);
