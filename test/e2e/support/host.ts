@@ -71,7 +71,8 @@ export class Host {
   }
 
   async reboot(): Promise<void> {
-    await this.shutDown();
+    // systemd-nspawn exits when the host reboots.
+    await this.stop(() => this.enter('systemctl', 'reboot'));
     await this.boot();
   }
 
@@ -138,8 +139,8 @@ export class Host {
     if (this.running === null) return;
     const { init, ended } = this.running;
     const devices = await this.enter('bash', '-c', readFileSync(join(SCRIPTS, 'loop-devices'), 'utf8'));
-    this.running = null;
     await signal(init);
+    this.running = null;
     await ended;
     for (const [, name, sequence] of devices.stdout.matchAll(/^(loop\d+) (\d+)$/gm)) {
       if (readIfPresent(`/sys/block/${name}/diskseq`).trim() === sequence) await runToEnd('losetup', ['--detach', `/dev/${name}`]);

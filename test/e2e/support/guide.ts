@@ -1,0 +1,37 @@
+/** The commands of docs/operating.md, as a reader types them. */
+import { readFileSync } from 'node:fs';
+import type { Host } from './host.ts';
+
+export const SECTIONS = new Map(
+  readFileSync('docs/operating.md', 'utf8')
+    .split(/^## /m)
+    .slice(1)
+    .map((text) => [text.slice(0, text.indexOf('\n')), text]),
+);
+
+export interface Step {
+  /** The last number of its host's address. */
+  readonly host: number;
+  /** One command or pipeline, with its here-document. */
+  readonly command: string;
+}
+
+/** A line with a here-document, or lines up to one that does not end in `|` or `\`. */
+const COMMAND = /^.*<<'?(\w+)'?\n[\s\S]*?^\1$|^(?:.*[|\\]\n)*.+$/gm;
+
+/** Each command of a section, once for each host that the first line of its block names. */
+export function stepsOf(title: string): Step[] {
+  return Array.from(SECTIONS.get(title)!.matchAll(/^( *)```sh\n([\s\S]*?)^\1```$/gm)).flatMap(([, indent = '', block = '']) => {
+    const [heading = '', ...lines] = block.split('\n').map((line) => line.slice(indent.length));
+    if (!heading.startsWith('# on 10.0.0.')) throw new Error(`a block of '${title}' names no host: ${heading}`);
+    const commands = lines.join('\n').match(COMMAND)!;
+    return Array.from(heading.matchAll(/10\.0\.0\.(\d)/g)).flatMap(([, host]) => commands.map((command) => ({ host: Number(host), command })));
+  });
+}
+
+/** Resolves to what the command printed. A reboot resolves when the host is up again. */
+export async function typeStep(hosts: readonly Host[], { host, command }: Step): Promise<string> {
+  if (command !== 'systemctl reboot') return hosts[host - 1]!.run(`exec 2>&1\n${command}`);
+  await hosts[host - 1]!.reboot();
+  return '';
+}
