@@ -1,10 +1,11 @@
 /** The maintainer scripts of the Debian package, on one host under real systemd. The tests are the steps of one history. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Ending } from '../../chaos/process/ending.ts';
 import { requireTools } from '../support/tools.ts';
+import { ROOT } from '../tiers.ts';
 import { buildPackage, NEXT_VERSION, PACKAGE_TOOLS } from './support/debian-package.ts';
 import type { Host } from './support/host.ts';
 import { HOST_TOOLS, Hosts } from './support/hosts.ts';
@@ -17,6 +18,7 @@ const SETUP_MS = 8 * 60_000;
 
 requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', () => {
   const ending = new Ending();
+  let hosts: Hosts;
   let host: Host;
   let current: string;
   let next: string;
@@ -33,7 +35,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
     ending.add(() => rmSync(packages, { recursive: true }));
     current = await buildPackage(packages);
     next = await buildPackage(packages, NEXT_VERSION);
-    const hosts = await Hosts.create((step) => ending.add(step));
+    hosts = await Hosts.create((step) => ending.add(step));
     host = await hosts.add({ directory: '/srv', nspawn: [`--bind-ro=${packages}:/mnt/packages`] });
   }, SETUP_MS);
   afterAll(() => ending.run());
@@ -117,5 +119,22 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
     expect(await install(current)).toContain('was not serving before the upgrade');
     await eventually('the node has restarted', async () => ![pid, '0'].includes(await pidOf(NODE)));
     expect(await host.state(NODE)).toBe('activating');
+  });
+
+  it('replaces an npm installation as the manual says, and keeps the mount', async () => {
+    await host.cutPower();
+    host = await hosts.add({ npm: true, directory: '/srv', nspawn: [`--bind-ro=${dirname(next)}:/mnt/packages`] });
+    await host.run(`cp /usr/local/lib/node_modules/archipelago/systemd/* /etc/systemd/system; cp /mnt/packages/${basename(next)} .
+      archipelago up --nodes 1 --detach; archipelago down; systemctl enable --now ${NODE}
+      archipelago volume create web --size 100M; archipelago volume map web --mount /mnt/web`);
+    const before = { front: await pidOf(FRONT), owners: await owners() };
+    const steps = /## Moving from npm.*?```\n(.*?)```/s.exec(readFileSync(join(ROOT, 'docs/installing.md'), 'utf8'))![1]!;
+    // npm cannot uninstall the checkout, which is a read-only mount.
+    const uninstall = 'rm /usr/local/bin/{archipelago,vlmc}; mount -t tmpfs tmpfs /usr/local/lib/node_modules/archipelago';
+    await host.run(steps.replace('npm uninstall --global archipelago', uninstall));
+    expect(await runningVersion()).toBe(NEXT_VERSION);
+    expect({ front: await pidOf(FRONT), owners: await owners() }).toEqual(before);
+    expect(await host.run(`readlink -e /etc/systemd/system/multi-user.target.wants/${NODE}.service`)).toMatch(/^\/usr\/lib\/systemd/);
+    expect(await useVolume('moved')).toBe('moved');
   });
 });
