@@ -8,7 +8,7 @@ import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.
 const EVENTS = [
   ...['write', 'snapshot', 'clone', 'revert', 'grow', 'shrink', 'rename', 'label', 'remove'],
   ...['upload', 'copy', 'post', 'delete', 'bulk delete', 'delayed request', 'retried request', 'clone from object', 'snapshot to object'],
-  ...['add user', 'change key', 'remove user', 'purge account', 'drain', 'gc run that deleted something'],
+  ...['add user', 'change key', 'remove user', 'purge account', 'rotate secret', 'drain', 'gc run that deleted something'],
   ...['lost majority', 'all nodes lost', 'cluster restore with a file', 'cluster restore from the store', 'lost again before gc adopt'],
   ...['missing registry backup', 'damaged registry backup', 'store refuses registry backups', 'a newer registry backup turns up'],
   ...['clients attach before gc adopt', 'interrupted gc adopt', 'gc adopt --i-accept-loss', 'volume found by its log', 'volume accept'],
@@ -17,9 +17,9 @@ const EVENTS = [
   ...['account create without --reuse', 'account create for lost users', 'purge account without users'],
 ];
 
-it('26 seeds agree with the model, and every kind of operation and disaster occurs', async () => {
-  // Few runs accept a doubtful volume.
-  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 44]);
+it('fixed seeds agree with the model, and every kind of operation and disaster occurs', async () => {
+  // Few runs accept a doubtful volume, or lose users.
+  const counts = await sumCleanRuns(MODEL, [...seedRange(1, 25), 65, 88]);
   expect(EVENTS.filter((event) => !counts.has(event))).toEqual([]);
 });
 
