@@ -35,7 +35,7 @@ export async function askMembers(token: Token, identity: Identity, self: FirstMe
         failures.push(failure);
       }
     }
-    // Whoever invited is the first in the token, and knows of the invitation if it is still good.
+    // The inviting node is the first member in the token, and knows the invitation if it is still valid.
     const refused = failures.find(({ code }) => code === 'forbidden');
     if (refused !== undefined) throw notLetIn(refused, token);
     if (clock.nowMs() >= deadlineMs) throw nobodyAnswered(failures, members.length);

@@ -72,7 +72,7 @@ export async function joinCommand(options: JoinOptions, output: CliOutput, envir
 }
 
 async function readToken(argument: string): Promise<Token> {
-  // Not at once: whoever makes the token may not have done so yet.
+  // Read asynchronously: the command that prints the token may still be running.
   const given = argument === '-' ? await text(process.stdin) : argument;
   if (given.trim() !== '') return decodeToken(given);
   throw new ArchipelagoError('invalid-argument', argument === '-' ? 'there is no token on standard input' : 'the token is empty', {
