@@ -46,7 +46,11 @@ export default {
       from: { path: '^src/([^/]+)/' },
       to: {
         path: '^src/[^/]+/',
-        pathNot: ['^src/$1/', '^src/[^/]+/index\\.ts$', '^src/(gateway/(cli|images|nbd|objects)/index|registry/generations)\\.ts$'],
+        pathNot: [
+          '^src/$1/',
+          '^src/[^/]+/index\\.ts$',
+          '^src/(gateway/(cli|images|nbd|objects)/index|registry/generations)\\.ts$',
+        ],
       },
     },
     {
@@ -65,7 +69,8 @@ export default {
     },
     {
       name: 'core-is-pure',
-      comment: 'A core imports its own files and base: no Node module, no package, no shell. Types of others do nothing.',
+      comment:
+        'A core imports its own files and base: no Node module, no package, no shell. Types of others do nothing.',
       severity: 'error',
       from: { path: '^src/(.+)/core/' },
       to: { pathNot: ['^src/$1/core/', '^src/base/'], dependencyTypesNot: ['type-only'] },

@@ -3,13 +3,19 @@ import { delimiter } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { FAST, LONG, LONG_ON_CEPH, OWNERSHIP_ON_CEPH, SYSTEM, SYSTEM_ON_CEPH } from './test/tiers.ts';
 
-/** First the system's own programs: libnbd's Python interface belongs to the system's Python, whichever other one is on the PATH. */
+/**
+ * First the system's own programs: libnbd's Python interface belongs to the system's Python, whichever other one is on
+ * the PATH.
+ */
 const PATH = ['/usr/bin', process.env['PATH'] ?? '', '/usr/sbin', '/sbin'].join(delimiter);
 
 const CEPH = { ARCHIPELAGO_TEST_STORE: 'rados' };
 const FRESH_SEED = { ARCHIPELAGO_TEST_SEED: process.env['ARCHIPELAGO_TEST_SEED'] ?? String(randomInt(1e9)) };
 
-/** Projects of one group share its workers, and groups run one after the other. Tests often wait for daemons, so three workers keep two cores busy. */
+/**
+ * Projects of one group share its workers, and groups run one after the other. Tests often wait for daemons, so three
+ * workers keep two cores busy.
+ */
 const GROUPS = {
   fast: { maxWorkers: 3, sequence: { groupOrder: 1 } },
   system: { maxWorkers: 3, sequence: { groupOrder: 2 } },
@@ -34,7 +40,9 @@ export default defineConfig({
       project('system-ceph', 'system', SYSTEM_ON_CEPH, CEPH),
       project('long', 'long', LONG, FRESH_SEED),
       project('long-ceph', 'long', LONG_ON_CEPH, CEPH),
-      ...(process.env['ARCHIPELAGO_TEST_STORE'] === 'rados' ? [project('ownership-ceph', 'long', OWNERSHIP_ON_CEPH)] : []),
+      ...(process.env['ARCHIPELAGO_TEST_STORE'] === 'rados'
+        ? [project('ownership-ceph', 'long', OWNERSHIP_ON_CEPH)]
+        : []),
     ],
   },
 });

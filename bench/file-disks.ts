@@ -1,9 +1,12 @@
 /**
- * Disks out of a stored image of 2 GiB, beside `qemu-img create` with a backing file: time, room in the store, and how soon a machine speaks that has one.
+ * Disks out of a stored image of 2 GiB, beside `qemu-img create` with a backing file: time, room in the store, and how
+ * soon a machine speaks that has one.
  *
- * The image is uploaded by the `swift` client. The first disk of it is told apart, since the file is looked at for that. A clone is timed as a platform asks
- * for it, over a node's socket, and as the whole command. The machine has Debian's kernel, a busybox and the disk, and its time begins with the command that
- * makes the disk. Needs QEMU, `python3-swiftclient` and Debian's packages within reach. Arguments: `--size M` in MiB (default 2048), `--clones N` (default 20).
+ * The image is uploaded by the `swift` client. The first disk of it is told apart, since the file is looked at for
+ * that. A clone is timed as a platform asks for it, over a node's socket, and as the whole command. The machine has
+ * Debian's kernel, a busybox and the disk, and its time begins with the command that makes the disk. Needs QEMU,
+ * `python3-swiftclient` and Debian's packages within reach. Arguments: `--size M` in MiB (default 2048), `--clones N`
+ * (default 20).
  */
 import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
@@ -47,14 +50,22 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
       for (const number of numbers) {
         commands.push(await byCommand(`by-command${number}`));
         const copy = join(directory, `vm${number}.qcow2`);
-        peers.push(await timed(() => execute('qemu-img', ['create', '-q', '-f', 'qcow2', '-F', 'raw', '-b', image, copy])));
+        peers.push(
+          await timed(() => execute('qemu-img', ['create', '-q', '-f', 'qcow2', '-F', 'raw', '-b', image, copy])),
+        );
       }
       return [
         figure('the first disk of the file, whole command', first, null, 'ms', null),
         figure(`slowest of ${count} more, over the socket`, Math.max(...asked), null, 'ms', CLONE_MS),
         figure('one more, whole command, median', median(commands), median(peers), 'ms', null),
         figure(`room that ${count} disks take`, room / 1024, null, 'KiB', ROOM_KIB),
-        figure('from the command to the first line of a machine', await firstLine(directory, cluster), null, 's', FIRST_LINE_S),
+        figure(
+          'from the command to the first line of a machine',
+          await firstLine(directory, cluster),
+          null,
+          's',
+          FIRST_LINE_S,
+        ),
       ];
     });
   });
@@ -62,7 +73,20 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
 
 async function upload(cluster: BenchCluster, image: string): Promise<void> {
   const { key, authUrl } = (await cluster.cli(0, 'account', 'create', 'demo')) as { key: string; authUrl: string };
-  await execute('swift', ['-q', '--auth', authUrl, '--user', 'demo:admin', '--key', key, 'upload', 'images', image, '--object-name', 'image.raw']);
+  await execute('swift', [
+    '-q',
+    '--auth',
+    authUrl,
+    '--user',
+    'demo:admin',
+    '--key',
+    key,
+    'upload',
+    'images',
+    image,
+    '--object-name',
+    'image.raw',
+  ]);
 }
 
 /** In seconds. */
@@ -76,7 +100,14 @@ async function firstLine(directory: string, cluster: BenchCluster): Promise<numb
     'qemu-system-x86_64',
     [
       ...['-nodefaults', '-display', 'none', '-no-reboot', '-accel', 'tcg', '-m', '256', '-serial', 'stdio'],
-      ...['-kernel', kernel, '-initrd', bareInitrd, '-append', 'console=ttyS0 quiet panic=-1 no_timer_check acpi=off noapic pci=conf1'],
+      ...[
+        '-kernel',
+        kernel,
+        '-initrd',
+        bareInitrd,
+        '-append',
+        'console=ttyS0 quiet panic=-1 no_timer_check acpi=off noapic pci=conf1',
+      ],
       ...['-drive', `if=virtio,format=raw,file=${cluster.uri(0, 'machine')}`],
     ],
     { stdio: ['pipe', 'pipe', 'inherit'] },

@@ -1,8 +1,8 @@
 /**
  * How long Ganeti waits for a repeated `attach`, which it runs before almost everything that it does with a disk.
  *
- * Beside it `archipelago volume uri`, which prints the same address, and an empty program for the same Python: below that no provider can be.
- * All three by turns, `--runs N` (default 100); the results are medians.
+ * Beside it `archipelago volume uri`, which prints the same address, and an empty program for the same Python: below
+ * that no provider can be. All three by turns, `--runs N` (default 100); the results are medians.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,9 +1,11 @@
 /**
- * Collection by itself: how fast it lists and removes, on the file store beside `rm -rf`, and how its memory grows with the objects.
+ * Collection by itself: how fast it lists and removes, on the file store beside `rm -rf`, and how its memory grows with
+ * the objects.
  *
- * Half of the objects are in use, in a map of their own; the other half is dead. Memory is what lives in the heap and its buffers at
- * most, program included, looked at every few thousand names. What `volume rm` and guests see of it is in `maps --only remove`. Arguments: `--objects N` (default 200000),
- * which is compared with a tenth of it; `--store rados` for a Ceph cluster of its own, where nothing comparable exists.
+ * Half of the objects are in use, in a map of their own; the other half is dead. Memory is what lives in the heap and
+ * its buffers at most, program included, looked at every few thousand names. What `volume rm` and guests see of it is
+ * in `maps --only remove`. Arguments: `--objects N` (default 200000), which is compared with a tenth of it; `--store
+ * rados` for a Ceph cluster of its own, where nothing comparable exists.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -58,18 +60,29 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     return [
       figure(`list and remove, ${objects} objects`, many.objectsPerSecond, many.peerPerSecond, 'objects/s', null),
       figure(`memory for ${objects / 10} objects`, few.peakBytes, null, 'bytes', null),
-      figure(`memory for ${objects} objects, more than that`, many.peakBytes - few.peakBytes, null, 'bytes', { of: 'ours', limit: GROWTH_BYTES }),
+      figure(`memory for ${objects} objects, more than that`, many.peakBytes - few.peakBytes, null, 'bytes', {
+        of: 'ours',
+        limit: GROWTH_BYTES,
+      }),
     ];
   });
 }
 
-const FILLS: Readonly<Record<string, (undoing: Undoing, objects: number) => Promise<Filled>>> = { file: fillFiles, rados: fillRados };
+const FILLS: Readonly<Record<string, (undoing: Undoing, objects: number) => Promise<Filled>>> = {
+  file: fillFiles,
+  rados: fillRados,
+};
 
 async function fillFiles({ atEnd, signal }: Undoing, objects: number): Promise<Filled> {
   const directory = mkdtempSync(join(tmpdir(), 'bench-'));
   atEnd(() => rmSync(directory, { recursive: true, force: true }));
   const path = join(directory, 'store');
-  const store = await openFileStore({ directory: path, clusterId: '0'.repeat(32), clock: systemClock, sharedDirectory: false });
+  const store = await openFileStore({
+    directory: path,
+    clusterId: '0'.repeat(32),
+    clock: systemClock,
+    sharedDirectory: false,
+  });
   signal.throwIfAborted();
   for (const generation of [LIVE, DEAD]) {
     mkdirSync(dirname(objectPath(path, generation, 0)), { recursive: true });
@@ -104,7 +117,16 @@ async function fillRados({ atEnd, signal }: Undoing, objects: number): Promise<F
 
 async function measure({ store, peerPerSecond }: Filled, objects: number) {
   await mapObjects(store, objects / 2);
-  const record = { id: VOLUME, name: 'volume', kind: 'volume', root: null, owner: null, epoch: 1, openGenerations: [], reservation: null };
+  const record = {
+    id: VOLUME,
+    name: 'volume',
+    kind: 'volume',
+    root: null,
+    owner: null,
+    epoch: 1,
+    openGenerations: [],
+    reservation: null,
+  };
   const begun = { cycle: 1, nextGeneration: 3 as Generation, nextVolumeId: 3 as VolumeId };
   let peakBytes = 0;
   let looked = 0;
@@ -133,7 +155,8 @@ async function measure({ store, peerPerSecond }: Filled, objects: number) {
   const began = performance.now();
   await collection.run();
   const seconds = (performance.now() - began) / 1000;
-  if (collection.progress.freedObjects < objects / 2) throw new Error(`only ${collection.progress.freedObjects} were freed`);
+  if (collection.progress.freedObjects < objects / 2)
+    throw new Error(`only ${collection.progress.freedObjects} were freed`);
   await store.close();
   return { objectsPerSecond: objects / 2 / seconds, peerPerSecond, peakBytes };
 }
@@ -142,7 +165,15 @@ async function measure({ store, peerPerSecond }: Filled, objects: number) {
 async function mapObjects(store: BlockStore, count: number): Promise<void> {
   const takeover = await store.takeOver(VOLUME, 1 as Epoch, true);
   const naming = { generation: LIVE };
-  const options = { blockStore: store, takeover, volume: VOLUME, epoch: 1 as Epoch, initialRoot: null, naming, bootId: 'bench' };
+  const options = {
+    blockStore: store,
+    takeover,
+    volume: VOLUME,
+    epoch: 1 as Epoch,
+    initialRoot: null,
+    naming,
+    bootId: 'bench',
+  };
   const map = await OpenMap.open({ ...options, cache: new PageCache(), log: silentLog });
   for (let first = 0; first < count; first += 1000) {
     const changes = Array.from({ length: Math.min(1000, count - first) }, (_, place) =>

@@ -1,5 +1,6 @@
 /**
- * Three idle nodes: memory (PSS, children included) and CPU of each over a minute, and the time from `up` to the first served read.
+ * Three idle nodes: memory (PSS, children included) and CPU of each over a minute, and the time from `up` to the first
+ * served read.
  *
  * `ours` is the figure, `peer` the bar that it has to stay under. Argument: `--seconds N` (default 60).
  */
@@ -43,7 +44,9 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
       await sleep(5000);
       const before = cluster.nodes.map((node) => sum(pidsOf(node).map(cpuSeconds)));
       await sleep(seconds * 1000);
-      const cpu = cluster.nodes.map((node, place) => ((sum(pidsOf(node).map(cpuSeconds)) - (before[place] as number)) / seconds) * 100);
+      const cpu = cluster.nodes.map(
+        (node, place) => ((sum(pidsOf(node).map(cpuSeconds)) - (before[place] as number)) / seconds) * 100,
+      );
       const pss = cluster.nodes.map((node) => sum(pidsOf(node).map(pssMib)));
       const result = (name: string, ours: number, bar: number, unit: string): BenchResult => ({
         case: name,

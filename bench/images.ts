@@ -1,8 +1,10 @@
 /**
- * Images in and out, beside `qemu-img convert` into and out of the same kind of volume: 10 GiB with 1 GiB of data, as raw files and as qcow2.
+ * Images in and out, beside `qemu-img convert` into and out of the same kind of volume: 10 GiB with 1 GiB of data, as
+ * raw files and as qcow2.
  *
- * Each import has a new volume, and each copy ends synced, those of qemu-img by its cache mode `writeback`. A pair is taken one right after the
- * other, and the first of them in turn. Arguments: `--data M` and `--size M` in MiB (default 1024 and 10240), `--rounds N` (default 3).
+ * Each import has a new volume, and each copy ends synced, those of qemu-img by its cache mode `writeback`. A pair is
+ * taken one right after the other, and the first of them in turn. Arguments: `--data M` and `--size M` in MiB (default
+ * 1024 and 10240), `--rounds N` (default 3).
  */
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -23,11 +25,23 @@ interface Scene {
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const { values } = parseArgs({
     args: [...args],
-    options: { data: { type: 'string', default: '1024' }, size: { type: 'string', default: '10240' }, rounds: { type: 'string', default: '3' } },
+    options: {
+      data: { type: 'string', default: '1024' },
+      size: { type: 'string', default: '10240' },
+      rounds: { type: 'string', default: '3' },
+    },
   });
   return inDirectory(async (directory) => {
     writeImage(join(directory, 'image.raw'), Number(values.size), Number(values.data));
-    await execute('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', join(directory, 'image.raw'), join(directory, 'image.qcow2')]);
+    await execute('qemu-img', [
+      'convert',
+      '-f',
+      'raw',
+      '-O',
+      'qcow2',
+      join(directory, 'image.raw'),
+      join(directory, 'image.qcow2'),
+    ]);
     return withCluster(directory, async (cluster) => {
       const results: BenchResult[] = [];
       for (const format of FORMATS) {
@@ -41,7 +55,12 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
             note(`  ${way} ${format}: ${pairs.at(-1)!.ours.toFixed(2)} s, qemu-img ${pairs.at(-1)!.peer.toFixed(2)} s`);
           }
           const { ours, peer } = middlePair(pairs);
-          results.push(figure(`${way} of ${values.data} MiB in ${values.size} MiB, ${format}`, ours, peer, 's', { of: 'ratio', limit: MAX_RATIO }));
+          results.push(
+            figure(`${way} of ${values.data} MiB in ${values.size} MiB, ${format}`, ours, peer, 's', {
+              of: 'ratio',
+              limit: MAX_RATIO,
+            }),
+          );
         }
       }
       return results;
@@ -54,7 +73,19 @@ async function imports({ cluster, directory }: Scene, format: string, round: num
   await cluster.cli(0, 'volume', 'create', 'peer', '--size', String(statSync(join(directory, 'image.raw')).size));
   const pair = await inTurn(round, {
     ours: () => cluster.cli(0, 'volume', 'import', image, 'ours'),
-    peer: () => execute('qemu-img', ['convert', '-n', '-t', 'writeback', '-f', format, '-O', 'raw', image, cluster.uri(0, 'peer')]),
+    peer: () =>
+      execute('qemu-img', [
+        'convert',
+        '-n',
+        '-t',
+        'writeback',
+        '-f',
+        format,
+        '-O',
+        'raw',
+        image,
+        cluster.uri(0, 'peer'),
+      ]),
   });
   for (const name of ['ours', 'peer']) await cluster.cli(0, 'volume', 'rm', name);
   return pair;
@@ -65,7 +96,18 @@ async function exports({ cluster, directory }: Scene, format: string, round: num
   const file = (who: string) => join(directory, `${who}.${format}`);
   const pair = await inTurn(round, {
     ours: () => cluster.cli(0, 'volume', 'export', 'source', file('ours'), '--format', format),
-    peer: () => execute('qemu-img', ['convert', '-t', 'writeback', '-f', 'raw', '-O', format, cluster.uri(0, 'source'), file('peer')]),
+    peer: () =>
+      execute('qemu-img', [
+        'convert',
+        '-t',
+        'writeback',
+        '-f',
+        'raw',
+        '-O',
+        format,
+        cluster.uri(0, 'source'),
+        file('peer'),
+      ]),
   });
   await execute('qemu-img', ['compare', '-f', format, '-F', 'raw', file('ours'), join(directory, 'image.raw')]);
   for (const who of ['ours', 'peer']) rmSync(file(who));

@@ -1,4 +1,7 @@
-/** `npm run bench -- NAME`: runs `bench/NAME.ts`, whose `run(args)` prints what it likes and returns its results. Without NAME, lists them. */
+/**
+ * `npm run bench -- NAME`: runs `bench/NAME.ts`, whose `run(args)` prints what it likes and returns its results.
+ * Without NAME, lists them.
+ */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 

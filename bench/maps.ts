@@ -1,11 +1,12 @@
 /**
  * Snapshots and clones of any size, first writes to clones, deep chains, opening, removing, and bytes of map a block.
  *
- * Cases with daemons run against three of them on this host, as `up` starts them, through the admin socket and NBD of the node that owns the
- * volume; those of the map itself run in this process, on the file store. Beside each figure stands the bar that it is held to. Peers are
- * qcow2 files under qemu-nbd, with a backing file where ours is a clone. A ratio is that of the middle pair of several, each taken one right
- * after the other. All takes less than ten minutes on a quiet machine. Arguments: `--only a,b` picks (snapshot, first-write, depth, open,
- * remove, bytes); `--depth N` for a chain of clones other than 1000 deep, `--blocks N` for a volume to remove of other than 100,000.
+ * Cases with daemons run against three of them on this host, as `up` starts them, through the admin socket and NBD of
+ * the node that owns the volume; those of the map itself run in this process, on the file store. Beside each figure
+ * stands the bar that it is held to. Peers are qcow2 files under qemu-nbd, with a backing file where ours is a clone. A
+ * ratio is that of the middle pair of several, each taken one right after the other. All takes less than ten minutes on
+ * a quiet machine. Arguments: `--only a,b` picks (snapshot, first-write, depth, open, remove, bytes); `--depth N` for a
+ * chain of clones other than 1000 deep, `--blocks N` for a volume to remove of other than 100,000.
  */
 import { parseArgs } from 'node:util';
 import type { BenchResult } from './main.ts';
@@ -44,7 +45,8 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   });
   const picked = values.only.split(',');
   const unknown = picked.filter((name) => CASES[name] === undefined);
-  if (unknown.length > 0) throw new Error(`no case '${unknown.join(', ')}'; there are: ${Object.keys(CASES).join(', ')}`);
+  if (unknown.length > 0)
+    throw new Error(`no case '${unknown.join(', ')}'; there are: ${Object.keys(CASES).join(', ')}`);
   const sizes = { depth: Number(values.depth), blocks: Number(values.blocks) };
   const results: BenchResult[] = [];
   for (const name of picked) {

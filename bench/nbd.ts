@@ -1,15 +1,25 @@
 /**
- * NBD on the owner and through a forwarding node, beside qemu-nbd on a raw file and nbdkit memory: 4 KiB random, 1 MiB sequential.
+ * NBD on the owner and through a forwarding node, beside qemu-nbd on a raw file and nbdkit memory: 4 KiB random, 1 MiB
+ * sequential.
  *
- * Each case runs ours and both peers in turn, several times; quoted are medians, and the ratio to qemu-nbd's on a raw file in the same state,
- * written before or fresh. `file` store; all of it in the page cache, as a disk that a machine has just written is. Arguments: `--seconds N` for one run (default 3), `--turns N` (default 3).
+ * Each case runs ours and both peers in turn, several times; quoted are medians, and the ratio to qemu-nbd's on a raw
+ * file in the same state, written before or fresh. `file` store; all of it in the page cache, as a disk that a machine
+ * has just written is. Arguments: `--seconds N` for one run (default 3), `--turns N` (default 3).
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import type { BenchResult } from './main.ts';
 import { SUB_BLOCK_BYTES, withNbd } from './support/nbd.ts';
-import { BenchCluster, run as execute, inDirectory, median, nbdUri, startServer, stopServer } from './support/processes.ts';
+import {
+  BenchCluster,
+  run as execute,
+  inDirectory,
+  median,
+  nbdUri,
+  startServer,
+  stopServer,
+} from './support/processes.ts';
 
 const SIZE = '512M';
 
@@ -55,7 +65,15 @@ export async function fio(uri: string, load: Load, seconds: number): Promise<num
 }
 
 export async function fill(uri: string): Promise<void> {
-  await execute('fio', ['--name=fill', '--ioengine=nbd', `--uri=${uri}`, '--rw=write', '--bs=1m', '--iodepth=8', `--size=${SIZE}`]);
+  await execute('fio', [
+    '--name=fill',
+    '--ioengine=nbd',
+    `--uri=${uri}`,
+    '--rw=write',
+    '--bs=1m',
+    '--iodepth=8',
+    `--size=${SIZE}`,
+  ]);
 }
 
 /** qemu-nbd on a raw file. */
@@ -85,7 +103,10 @@ class QemuNbd {
 }
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
-  const { values } = parseArgs({ args: [...args], options: { seconds: { type: 'string', default: '3' }, turns: { type: 'string', default: '3' } } });
+  const { values } = parseArgs({
+    args: [...args],
+    options: { seconds: { type: 'string', default: '3' }, turns: { type: 'string', default: '3' } },
+  });
   const [seconds, turns] = [Number(values.seconds), Number(values.turns)];
   return inDirectory(async (directory) => {
     const cluster = new BenchCluster(join(directory, 'data'));
@@ -114,7 +135,8 @@ interface Peers {
 }
 
 async function measure(cluster: BenchCluster, peers: Peers, seconds: number, turns: number): Promise<BenchResult[]> {
-  const ours = (node: number, name: string, load: Load) => ownedByFirst(cluster, name, () => fio(cluster.uri(node, name), load, seconds));
+  const ours = (node: number, name: string, load: Load) =>
+    ownedByFirst(cluster, name, () => fio(cluster.uri(node, name), load, seconds));
   await makeVolume(cluster, 'written');
   await fill(cluster.uri(0, 'written'));
   const results: BenchResult[] = [];
@@ -142,8 +164,15 @@ export async function makeVolume(cluster: BenchCluster, name: string): Promise<v
   await cluster.cli(0, 'volume', 'create', name, '--size', SIZE);
 }
 
-/** A volume follows the first write of a client, unless another one at its owner has written and is still there. So one is, and does no more. */
-export async function ownedByFirst<Result>(cluster: BenchCluster, name: string, body: () => Promise<Result>): Promise<Result> {
+/**
+ * A volume follows the first write of a client, unless another one at its owner has written and is still there. So one
+ * is, and does no more.
+ */
+export async function ownedByFirst<Result>(
+  cluster: BenchCluster,
+  name: string,
+  body: () => Promise<Result>,
+): Promise<Result> {
   await cluster.cli(0, 'volume', 'migrate', name, '--to', (cluster.nodes[0] as { name: string }).name);
   return withNbd(cluster.uri(0, name), async (client) => {
     // Of a new volume it leaves nothing.
@@ -161,6 +190,12 @@ function compare(load: Load, figures: ReadonlyMap<string, number[]>): BenchResul
     process.stdout.write(
       `${load.name.padEnd(26)} ${name.padEnd(20)} ${Math.round(ours).toString().padStart(8)} ${load.unit}  ${ratio.toFixed(2)} × qemu-nbd\n`,
     );
-    return { case: `${load.name}: ${name}`, ours: Math.round(ours), peer: Math.round(peer), ratio: Number(ratio.toFixed(3)), unit: load.unit };
+    return {
+      case: `${load.name}: ${name}`,
+      ours: Math.round(ours),
+      peer: Math.round(peer),
+      ratio: Number(ratio.toFixed(3)),
+      unit: load.unit,
+    };
   });
 }

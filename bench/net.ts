@@ -1,6 +1,7 @@
 /**
- * Links beside a plain node:net echo, in one run and on one event loop per side: operations per second of small requests, throughput of large
- * ones. `npx node bench/net.ts [seconds per case [part of a case's name]]`; the last line is JSON.
+ * Links beside a plain node:net echo, in one run and on one event loop per side: operations per second of small
+ * requests, throughput of large ones. `npx node bench/net.ts [seconds per case [part of a case's name]]`; the last line
+ * is JSON.
  */
 import { fork } from 'node:child_process';
 import { createConnection, createServer, type Socket } from 'node:net';

@@ -1,13 +1,16 @@
 /**
- * Objects over HTTP, beside another program that keeps what it has acknowledged on the same disk: requests a second, and CPU time of all server processes for one, beyond what
- * they use at rest.
+ * Objects over HTTP, beside another program that keeps what it has acknowledged on the same disk: requests a second,
+ * and CPU time of all server processes for one, beyond what they use at rest.
  *
- * The peer is OpenStack Swift with one copy (`apt-get install python3-swift memcached`). With `--store rados` it is Ceph's own gateway (`apt-get install radosgw`), and
- * both are on one Ceph cluster, whose time counts for who has the turn. Each case runs for `--seconds` (3) on one system and then on the other, `--turns` (3) times; the
- * results are of the middle pair. 16 requests are under way at a time, of the large ones 2. `--only NAME` runs the cases whose name has it.
+ * The peer is OpenStack Swift with one copy (`apt-get install python3-swift memcached`). With `--store rados` it is
+ * Ceph's own gateway (`apt-get install radosgw`), and both are on one Ceph cluster, whose time counts for who has the
+ * turn. Each case runs for `--seconds` (3) on one system and then on the other, `--turns` (3) times; the results are of
+ * the middle pair. 16 requests are under way at a time, of the large ones 2. `--only NAME` runs the cases whose name
+ * has it.
  *
- * `--only growth` compares with nobody: what a name more, a PUT and a list cost with 10 thousand, 100 thousand and a million files, and the memory of the data process. It takes
- * minutes. `--only disks` neither: how long the slowest of a hundred I/Os of a guest takes beside a thousand slow clients, 64 that upload and one that lists, and without them.
+ * `--only growth` compares with nobody: what a name more, a PUT and a list cost with 10 thousand, 100 thousand and a
+ * million files, and the memory of the data process. It takes minutes. `--only disks` neither: how long the slowest of
+ * a hundred I/Os of a guest takes beside a thousand slow clients, 64 that upload and one that lists, and without them.
  */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -50,7 +53,9 @@ interface Case {
   /** Of requests a second. */
   readonly besideRadosgw: Bar;
   readonly work: (system: System, place: number) => Promise<unknown>;
-  /** What has to be done for each place before, unmeasured: then a turn has `PREPARED` requests, however long they take. */
+  /**
+   * What has to be done for each place before, unmeasured: then a turn has `PREPARED` requests, however long they take.
+   */
   readonly before?: Case['work'];
 }
 
@@ -124,7 +129,8 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
     const compareAll = async (doors: readonly [Door, Door], bars: (each: Case) => Bars): Promise<BenchResult[]> => {
       const [ours, peer] = [await prepare(doors[0]), await prepare(doors[1])];
       const results: BenchResult[] = [];
-      for (const each of cases) results.push(...(await compare(each, bars(each), ours, peer, Number(seconds), Number(turns))));
+      for (const each of cases)
+        results.push(...(await compare(each, bars(each), ours, peer, Number(seconds), Number(turns))));
       ours.client.close();
       peer.client.close();
       return results;
@@ -145,7 +151,9 @@ async function measureAlone(cluster: BenchCluster, measure: typeof growth | type
 
 async function besideSwift(directory: string, compareAll: CompareAll): Promise<BenchResult[]> {
   const swift = await startSwift(join(directory, 'swift'));
-  return withCluster(directory, async (cluster) => compareAll([await doorOf(cluster), swift], ({ besideSwift: bars }) => bars)).finally(swift.stop);
+  return withCluster(directory, async (cluster) =>
+    compareAll([await doorOf(cluster), swift], ({ besideSwift: bars }) => bars),
+  ).finally(swift.stop);
 }
 
 /** The cluster's own work is part of each request, and is done for one of both at a time. */

@@ -1,14 +1,16 @@
 /**
- * Commits of a Raft group of three with fsync, beside a three-member etcd on the same disk in the same run: 128-byte values, 1 and 64 clients.
+ * Commits of a Raft group of three with fsync, beside a three-member etcd on the same disk in the same run: 128-byte
+ * values, 1 and 64 clients.
  *
- * Ours is a small service of registers: three processes, each a `RaftNode` over links of `src/net` (authenticated and encrypted) with its log
- * in LevelDB and every batch synced. etcd runs with its default settings but for names, directories and ports, and without TLS. Each
- * system is driven at its leader by a client process of its own over loopback, ours over TCP, etcd by its gRPC API. Both run all the
- * time; the client's load goes to one and the other in turn, and each turn begins with the other one.
+ * Ours is a small service of registers: three processes, each a `RaftNode` over links of `src/net` (authenticated and
+ * encrypted) with its log in LevelDB and every batch synced. etcd runs with its default settings but for names,
+ * directories and ports, and without TLS. Each system is driven at its leader by a client process of its own over
+ * loopback, ours over TCP, etcd by its gRPC API. Both run all the time; the client's load goes to one and the other in
+ * turn, and each turn begins with the other one.
  *
- * `--turns` (5) pairs of `--seconds` (5) each; `--connections` (2) at most for the clients: with more, both systems are slower, and etcd's client
- * takes a larger share of the processors. Reported are medians. `--clients N` runs that case alone and `--only ours|etcd` one system, for
- * profiles.
+ * `--turns` (5) pairs of `--seconds` (5) each; `--connections` (2) at most for the clients: with more, both systems are
+ * slower, and etcd's client takes a larger share of the processors. Reported are medians. `--clients N` runs that case
+ * alone and `--only ours|etcd` one system, for profiles.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -102,7 +104,10 @@ export async function run(args: readonly string[]): Promise<readonly BenchResult
   });
   const seconds = Number(values.seconds);
   return inDirectory(async (directory) => {
-    const targets: Record<System, Target> = { ours: await startOurs(join(directory, 'ours')), etcd: await startEtcd(join(directory, 'etcd')) };
+    const targets: Record<System, Target> = {
+      ours: await startOurs(join(directory, 'ours')),
+      etcd: await startEtcd(join(directory, 'etcd')),
+    };
     try {
       const results: BenchResult[] = [];
       for (const clients of values.clients === undefined ? CLIENTS : [Number(values.clients)]) {
@@ -111,7 +116,13 @@ export async function run(args: readonly string[]): Promise<readonly BenchResult
           const order = turn % 2 === 0 ? SYSTEMS : [...SYSTEMS].reverse();
           for (const system of order) {
             if (values.only !== undefined && values.only !== system) continue;
-            const load = { system, clients, connections: Math.min(clients, Number(values.connections)), seconds, valueBytes: VALUE_BYTES };
+            const load = {
+              system,
+              clients,
+              connections: Math.min(clients, Number(values.connections)),
+              seconds,
+              valueBytes: VALUE_BYTES,
+            };
             samples[system].push(await sample(targets[system], load));
             report(system, clients, samples[system].at(-1)!);
           }
@@ -125,7 +136,11 @@ export async function run(args: readonly string[]): Promise<readonly BenchResult
   });
 }
 
-function report(system: System, clients: number, { commitsPerSecond, p50Ms, p99Ms, cpuUsPerCommit, serverCpuUsPerCommit }: Sample): void {
+function report(
+  system: System,
+  clients: number,
+  { commitsPerSecond, p50Ms, p99Ms, cpuUsPerCommit, serverCpuUsPerCommit }: Sample,
+): void {
   const cpu = `CPU ${cpuUsPerCommit.toFixed(0)} us a commit at the client, ${serverCpuUsPerCommit.toFixed(0)} at the servers`;
   process.stdout.write(
     `${clients} clients, ${system}: ${commitsPerSecond.toFixed(0)} commits/s, p50 ${p50Ms.toFixed(3)} ms, p99 ${p99Ms.toFixed(3)} ms, ${cpu}\n`,

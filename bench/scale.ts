@@ -1,12 +1,15 @@
 /**
- * Thousands of machines on three nodes: what each costs while it writes 4 KiB a second, and whether all go on when a node is drained, stands still or dies.
+ * Thousands of machines on three nodes: what each costs while it writes 4 KiB a second, and whether all go on when a
+ * node is drained, stands still or dies.
  *
- * First come as many disks, which are clones of one image, and more that no machine has, with what a clone, a list and a collection cost by then. Each machine has a
- * client at one of the nodes, in turns. All begin to write at once, and for a while others saturate the disk.
- * Then one node is drained; of another one the data process stands still for a while, and of a third both processes; and the first one is killed,
- * after which its machines start again elsewhere. In the end the disks of a third of them are removed.
+ * First come as many disks, which are clones of one image, and more that no machine has, with what a clone, a list and
+ * a collection cost by then. Each machine has a client at one of the nodes, in turns. All begin to write at once, and
+ * for a while others saturate the disk. Then one node is drained; of another one the data process stands still for a
+ * while, and of a third both processes; and the first one is killed, after which its machines start again elsewhere. In
+ * the end the disks of a third of them are removed.
  *
- * Arguments: `--machines N` (default 2700); `--disks N` (default 10000); `--seconds N` of writing before each step (default 20).
+ * Arguments: `--machines N` (default 2700); `--disks N` (default 10000); `--seconds N` of writing before each step
+ * (default 20).
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -33,19 +36,33 @@ const LOOK_MS = 100;
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const number = (value: number) => ({ type: 'string', default: String(value) }) as const;
-  const { values } = parseArgs({ args: [...args], options: { machines: number(2700), disks: number(10_000), seconds: number(20) } });
-  const [machines, disks, seconds] = [values.machines, values.disks, values.seconds].map(Number) as [number, number, number];
-  return inDirectory((directory) => withCluster(directory, (cluster) => measure(cluster, machines, disks, seconds * 1000)));
+  const { values } = parseArgs({
+    args: [...args],
+    options: { machines: number(2700), disks: number(10_000), seconds: number(20) },
+  });
+  const [machines, disks, seconds] = [values.machines, values.disks, values.seconds].map(Number) as [
+    number,
+    number,
+    number,
+  ];
+  return inDirectory((directory) =>
+    withCluster(directory, (cluster) => measure(cluster, machines, disks, seconds * 1000)),
+  );
 }
 
 async function measure(cluster: BenchCluster, count: number, disks: number, restMs: number): Promise<BenchResult[]> {
   const results: BenchResult[] = [];
   const tell = (name: string, value: number, unit: string, limit?: number) =>
     results.push(figure(name, value, null, unit, limit === undefined ? null : { of: 'ours', limit }));
-  const pids = () => cluster.nodes.filter((_, place) => hosts[place]?.isUp).flatMap(({ name }) => groupMembers(cluster.processOf(name)));
+  const pids = () =>
+    cluster.nodes.filter((_, place) => hosts[place]?.isUp).flatMap(({ name }) => groupMembers(cluster.processOf(name)));
   const cpuMs = () => pids().reduce((sum, pid) => sum + cpuSeconds(pid) * 1000, 0);
   const memoryKib = () => pids().reduce((sum, pid) => sum + pssMib(pid) * 1024, 0);
-  const hosts: Host[] = cluster.nodes.map(({ name }, place) => ({ name, uri: (volume) => cluster.uri(place, volume), isUp: true }));
+  const hosts: Host[] = cluster.nodes.map(({ name }, place) => ({
+    name,
+    uri: (volume) => cluster.uri(place, volume),
+    isUp: true,
+  }));
 
   const fleet = new Fleet(cluster, cpuMs);
   await fleet.makeImage();
@@ -107,7 +124,12 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
   const removed = volumes.filter((_, place) => place % hosts.length === 0);
   const usedMs = cpuMs();
   await forEach(removed, (name) => cluster.admin(0).call('DELETE', volumePath(name)));
-  tell(`one of ${removed.length} removals, with all the others open`, (cpuMs() - usedMs) / removed.length, 'ms of CPU', 3);
+  tell(
+    `one of ${removed.length} removals, with all the others open`,
+    (cpuMs() - usedMs) / removed.length,
+    'ms of CPU',
+    3,
+  );
   return results;
 }
 
@@ -119,7 +141,8 @@ async function termOf(cluster: BenchCluster): Promise<number> {
 function lossesOfLeases(cluster: BenchCluster): () => number {
   const count = () =>
     cluster.nodes.reduce(
-      (sum, { name }) => sum + readFileSync(nodePaths(cluster.directory, name).log, 'latin1').split('a lease is over').length - 1,
+      (sum, { name }) =>
+        sum + readFileSync(nodePaths(cluster.directory, name).log, 'latin1').split('a lease is over').length - 1,
       0,
     );
   let known = count();

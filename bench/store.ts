@@ -1,13 +1,33 @@
-/** The file driver beside bare `fs` calls that do the same, in alternating turns on the same file system; and the memory driver. */
-import { closeSync, constants, fdatasyncSync, mkdirSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
+/**
+ * The file driver beside bare `fs` calls that do the same, in alternating turns on the same file system; and the memory
+ * driver.
+ */
+import {
+  closeSync,
+  constants,
+  fdatasyncSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readSync,
+  rmSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Epoch, type Generation, Prng, type VolumeId } from '../src/base/index.ts';
-import { type BlockStore, openFileStore, openMemoryStore, type StoreWaiter, type VolumeStore } from '../src/blocker/index.ts';
+import {
+  type BlockStore,
+  openFileStore,
+  openMemoryStore,
+  type StoreWaiter,
+  type VolumeStore,
+} from '../src/blocker/index.ts';
 import { systemClock } from '../src/node/clock.ts';
 import type { BenchResult } from './main.ts';
 
-export const summary = 'the file and memory stores beside bare fs calls: 4 KiB reads, writes and creates, sync, takeover';
+export const summary =
+  'the file and memory stores beside bare fs calls: 4 KiB reads, writes and creates, sync, takeover';
 
 const OBJECTS = 16;
 const OBJECT_BYTES = 4 << 20;
@@ -55,12 +75,21 @@ async function compare(name: string, count: number, ours: Work, peer: Work): Pro
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const directory = mkdtempSync(join(args[0] ?? tmpdir(), 'archipelago-bench-'));
-  const file = await openFileStore({ directory: join(directory, 'store'), clusterId: 'bench', clock: systemClock, sharedDirectory: false });
+  const file = await openFileStore({
+    directory: join(directory, 'store'),
+    clusterId: 'bench',
+    clock: systemClock,
+    sharedDirectory: false,
+  });
   const memory = openMemoryStore();
   try {
     const bare = join(directory, 'bare');
     mkdirSync(bare);
-    return [...(await transfers('file', file, bare)), ...(await transfers('memory', memory, bare)), ...(await logs(file, bare))];
+    return [
+      ...(await transfers('file', file, bare)),
+      ...(await transfers('memory', memory, bare)),
+      ...(await logs(file, bare)),
+    ];
   } finally {
     await file.close();
     rmSync(directory, { recursive: true, force: true });
@@ -77,7 +106,10 @@ async function transfers(kind: string, store: BlockStore, bare: string): Promise
   for (const fd of fds) writeSync(fd, whole);
   const buffer = new Uint8Array(SIZE).fill(2);
   const prng = new Prng(1);
-  const places = Array.from({ length: 4096 }, () => ({ object: prng.below(OBJECTS), offset: prng.below(OBJECT_BYTES / SIZE) * SIZE }));
+  const places = Array.from({ length: 4096 }, () => ({
+    object: prng.below(OBJECTS),
+    offset: prng.below(OBJECT_BYTES / SIZE) * SIZE,
+  }));
   const place = (i: number) => places[i & 4095] as { object: number; offset: number };
   const results = [
     await compare(
@@ -115,7 +147,13 @@ async function transfers(kind: string, store: BlockStore, bare: string): Promise
   return results;
 }
 
-function creates(kind: string, volume: VolumeStore, bare: string, waiter: Waiter, buffer: Uint8Array): Promise<BenchResult> {
+function creates(
+  kind: string,
+  volume: VolumeStore,
+  bare: string,
+  waiter: Waiter,
+  buffer: Uint8Array,
+): Promise<BenchResult> {
   let [index, peerIndex] = [OBJECTS, 0];
   return compare(
     `${kind} create with 4K`,
@@ -129,7 +167,10 @@ function creates(kind: string, volume: VolumeStore, bare: string, waiter: Waiter
     },
     (count) => {
       for (let i = 0; i < count; i++) {
-        const fd = openSync(join(bare, `${kind}-new-${peerIndex++}`), constants.O_RDWR | constants.O_CREAT | constants.O_EXCL);
+        const fd = openSync(
+          join(bare, `${kind}-new-${peerIndex++}`),
+          constants.O_RDWR | constants.O_CREAT | constants.O_EXCL,
+        );
         writeSync(fd, buffer, 0, SIZE, 65_536);
         closeSync(fd);
       }
@@ -150,7 +191,8 @@ async function logs(store: BlockStore, bare: string): Promise<BenchResult[]> {
       'file journal append of 128 B',
       10_000,
       async (count) => {
-        for (let i = 0; i < count; i++, position += 128) if (!volume.appendJournal(1, position, record, waiter)) await waiter.settled(false);
+        for (let i = 0; i < count; i++, position += 128)
+          if (!volume.appendJournal(1, position, record, waiter)) await waiter.settled(false);
       },
       (count) => {
         for (let i = 0; i < count; i++, peerPosition += 128) writeSync(fd, record, 0, 128, peerPosition);
@@ -188,7 +230,13 @@ async function logs(store: BlockStore, bare: string): Promise<BenchResult[]> {
       times.push(performance.now() - began);
     }
     const middle = times.sort((a, b) => a - b)[7] as number;
-    results.push({ case: `file takeover, ${clean ? 'clean' : 'unclean'}`, ours: Number(middle.toFixed(2)), peer: null, ratio: null, unit: 'ms' });
+    results.push({
+      case: `file takeover, ${clean ? 'clean' : 'unclean'}`,
+      ours: Number(middle.toFixed(2)),
+      peer: null,
+      ratio: null,
+      unit: 'ms',
+    });
   }
   return results;
 }

@@ -1,6 +1,7 @@
 /**
- * NBD of this version beside that of another checkout of the project, which has its packages: `npm run bench -- versions FOLDER`. The loads are those of `nbd`, and
- * both take turns at the first place. Arguments: `--seconds N` for one run (default 3), `--turns N` (default 5), `--load TEXT` for those whose names have it.
+ * NBD of this version beside that of another checkout of the project, which has its packages: `npm run bench --
+ * versions FOLDER`. The loads are those of `nbd`, and both take turns at the first place. Arguments: `--seconds N` for
+ * one run (default 3), `--turns N` (default 5), `--load TEXT` for those whose names have it.
  */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -39,7 +40,13 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   });
 }
 
-async function measure(ours: BenchCluster, theirs: BenchCluster, loads: typeof LOADS, seconds: number, turns: number): Promise<BenchResult[]> {
+async function measure(
+  ours: BenchCluster,
+  theirs: BenchCluster,
+  loads: typeof LOADS,
+  seconds: number,
+  turns: number,
+): Promise<BenchResult[]> {
   const results: BenchResult[] = [];
   for (const load of loads) {
     for (const { name, node } of PLACES) {
@@ -49,7 +56,8 @@ async function measure(ours: BenchCluster, theirs: BenchCluster, loads: typeof L
         const order = [['ours', ours] as const, ['theirs', theirs] as const];
         for (const [of, cluster] of turn % 2 === 0 ? order : order.reverse()) {
           const measured = async () => {
-            // The kernel takes memory back from what lies idle, and the other one's run was longer ago for the one than for the other.
+            // The kernel takes memory back from what lies idle, and the other one's run was longer ago for the one than
+            // for the other.
             await execute('nbdcopy', [cluster.uri(node, 'disk'), 'null:']);
             return fio(cluster.uri(node, 'disk'), load, seconds);
           };
@@ -59,7 +67,9 @@ async function measure(ours: BenchCluster, theirs: BenchCluster, loads: typeof L
       const [mine, peer] = [median(figures.ours), median(figures.theirs)];
       const ratio = mine / peer;
       const [left, right] = [mine, peer].map((value) => Math.round(value).toString().padStart(8));
-      process.stdout.write(`${load.name.padEnd(26)} ${name.padEnd(10)} ${left} beside ${right} ${load.unit}  ${ratio.toFixed(2)}\n`);
+      process.stdout.write(
+        `${load.name.padEnd(26)} ${name.padEnd(10)} ${left} beside ${right} ${load.unit}  ${ratio.toFixed(2)}\n`,
+      );
       results.push({
         case: `${load.name}: ${name}`,
         ours: Math.round(mine),

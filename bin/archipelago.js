@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /*
- * The launcher. It stays parseable for Node 14, so that an old Node reaches the message below instead of a syntax error:
- * no top-level await, and nothing imported that an old Node lacks.
+ * The launcher. It stays parseable for Node 14, so that an old Node reaches the message below instead of a syntax
+ * error: no top-level await, and nothing imported that an old Node lacks.
  */
 import { spawn } from 'node:child_process';
 import { fstatSync, readFileSync } from 'node:fs';
@@ -21,7 +21,10 @@ function fail(message) {
   process.exit(1);
 }
 
-/** Node's default directory for the cache belongs to the first user of a host. Without a cache, each command of another user takes five times as long to start. */
+/**
+ * Node's default directory for the cache belongs to the first user of a host. Without a cache, each command of another
+ * user takes five times as long to start.
+ */
 function enableCompileCache() {
   if (module.enableCompileCache().status !== module.constants.compileCacheStatus.FAILED) return;
   module.enableCompileCache(join(tmpdir(), `node-compile-cache-${process.getuid?.()}`));
@@ -31,10 +34,15 @@ function enableCompileCache() {
 function start() {
   if (module.enableCompileCache) enableCompileCache();
   const prepared = import.meta.url.includes('/node_modules/') ? import('./installed.js') : Promise.resolve();
-  prepared.then(() => import('../src/node/main.ts')).catch((error) => fail(`cannot start: ${error instanceof Error ? error.stack : error}`));
+  prepared
+    .then(() => import('../src/node/main.ts'))
+    .catch((error) => fail(`cannot start: ${error instanceof Error ? error.stack : error}`));
 }
 
-/** The Node that npm installed with this package, wherever it has put it. `null` on other platforms, and with `--omit=optional`. */
+/**
+ * The Node that npm installed with this package, wherever it has put it. `null` on other platforms, and with
+ * `--omit=optional`.
+ */
 function pinned() {
   try {
     return module.createRequire(import.meta.url).resolve(`node-${process.platform}-${process.arch}/bin/node`);
@@ -71,8 +79,8 @@ function refuse() {
 }
 
 /**
- * Node shows U+FFFD for bytes that are no UTF-8, so that one argument looks like another, and the wrong volume would be removed. Only this
- * process has the bytes as they were typed.
+ * Node shows U+FFFD for bytes that are no UTF-8, so that one argument looks like another, and the wrong volume would be
+ * removed. Only this process has the bytes as they were typed.
  */
 function brokenArgument() {
   if (!process.argv.some((argument) => argument.includes('\ufffd'))) return null;
@@ -80,7 +88,9 @@ function brokenArgument() {
     const words = readFileSync('/proc/self/cmdline').toString('latin1').split('\0');
     const isBroken = (word) => Buffer.from(Buffer.from(word, 'latin1').toString('utf8')).toString('latin1') !== word;
     const broken = words.find(isBroken);
-    return broken === undefined ? null : broken.replace(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`);
+    return broken === undefined
+      ? null
+      : broken.replace(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`);
   } catch {
     return null; // no /proc: nobody can tell
   }
@@ -90,7 +100,11 @@ function refuseArgument(argument) {
   const message = `the argument '${argument}' is not valid UTF-8`;
   const hint = 'names are UTF-8; see what `locale` says of this terminal';
   const asJson = process.argv.includes('--json');
-  process.stderr.write(asJson ? `${JSON.stringify({ error: { code: 'invalid-argument', message, hint } })}\n` : `error: ${message}\nhint: ${hint}\n`);
+  process.stderr.write(
+    asJson
+      ? `${JSON.stringify({ error: { code: 'invalid-argument', message, hint } })}\n`
+      : `error: ${message}\nhint: ${hint}\n`,
+  );
   process.exit(2);
 }
 

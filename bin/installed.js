@@ -1,7 +1,8 @@
 /**
- * Lets Node run the sources of an installed package. It strips no types below a folder `node_modules`, which is to keep libraries from being
- * published as TypeScript; this is a program that brings the Node it runs on. Node goes by how a module's URL is spelled, so the sources
- * get theirs spelled otherwise: `%5F` is an underscore, and the file is the same.
+ * Lets Node run the sources of an installed package. It strips no types below a folder `node_modules`, which is to keep
+ * libraries from being published as TypeScript; this is a program that brings the Node it runs on. Node goes by how a
+ * module's URL is spelled, so the sources get theirs spelled otherwise: `%5F` is an underscore, and the file is the
+ * same.
  */
 import { registerHooks } from 'node:module';
 

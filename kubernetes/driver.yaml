@@ -141,7 +141,14 @@ spec:
             privileged: true
         - name: provisioner
           image: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
-          args: [--csi-address=/csi/csi.sock, --leader-election, --extra-create-metadata, --default-fstype=ext4, --timeout=60s]
+          args:
+            [
+              --csi-address=/csi/csi.sock,
+              --leader-election,
+              --extra-create-metadata,
+              --default-fstype=ext4,
+              --timeout=60s,
+            ]
           volumeMounts:
             - name: socket
               mountPath: /csi
@@ -200,7 +207,8 @@ spec:
             privileged: true
         - name: registrar
           image: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.15.0
-          args: [--csi-address=/csi/csi.sock, --kubelet-registration-path=/var/lib/kubelet/plugins/csi.archipelago/csi.sock]
+          args:
+            [--csi-address=/csi/csi.sock, --kubelet-registration-path=/var/lib/kubelet/plugins/csi.archipelago/csi.sock]
           volumeMounts:
             - name: socket
               mountPath: /csi

@@ -1,6 +1,6 @@
 /**
- * `npm run mutants -- FILES [TEST...]`: mutation testing. Makes small mistakes in source files, one at a time, and reports those that no test detects. The
- * tests run again for each mutant, so they must take seconds.
+ * `npm run mutants -- FILES [TEST...]`: mutation testing. Makes small mistakes in source files, one at a time, and
+ * reports those that no test detects. The tests run again for each mutant, so they must take seconds.
  */
 import { existsSync, globSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -11,8 +11,15 @@ const program = new Command('npm run mutants --');
 program
   .description('Makes small mistakes in source files, one at a time, and shows those that no test detects.')
   .argument('<files>', 'source files, separated by commas; FILE:FIRST-LAST mutates only those lines')
-  .argument('[tests...]', 'the tests to run (default: those in the folder of the same name below test/, except simulators)')
-  .option('--timeout <seconds>', 'extra time before a test run counts as hung and its mutant as detected; raise it on a busy machine', '10')
+  .argument(
+    '[tests...]',
+    'the tests to run (default: those in the folder of the same name below test/, except simulators)',
+  )
+  .option(
+    '--timeout <seconds>',
+    'extra time before a test run counts as hung and its mutant as detected; raise it on a busy machine',
+    '10',
+  )
   .option('--json <file>', 'also write the result of each mutant to this file')
   .addHelpText(
     'after',
@@ -27,8 +34,10 @@ const { timeout, json } = program.opts<{ timeout: string; json?: string }>();
 const mutate = list.split(',');
 const files = mutate.map((target) => target.replace(/:[\d:]+-[\d:]+$/, ''));
 for (const file of files) if (!existsSync(file)) program.error(`${file} does not exist`, { exitCode: 2 });
-if (!(Number(timeout) > 0)) program.error(`--timeout must be a positive number of seconds, not ${timeout}`, { exitCode: 2 });
-const patterns = tests.length > 0 ? tests : files.map((file) => `${dirname(file).replace(/^src/, 'test')}/**/!(simulator).test.ts`);
+if (!(Number(timeout) > 0))
+  program.error(`--timeout must be a positive number of seconds, not ${timeout}`, { exitCode: 2 });
+const patterns =
+  tests.length > 0 ? tests : files.map((file) => `${dirname(file).replace(/^src/, 'test')}/**/!(simulator).test.ts`);
 const testFiles = globSync(patterns);
 if (testFiles.length === 0) program.error(`no tests match ${patterns.join(' ')}`, { exitCode: 2 });
 

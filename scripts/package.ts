@@ -18,12 +18,17 @@ Builds archipelago_VERSION_ARCH.deb and prints its path.
   --compression TYPE   gzip (default), xz (smallest, slow) or none (fastest)
 `;
 
-const COMPRESSIONS: Readonly<Record<string, readonly string[]>> = { gzip: ['-Zgzip', '-z1'], xz: ['-Zxz'], none: ['-Znone'] };
+const COMPRESSIONS: Readonly<Record<string, readonly string[]>> = {
+  gzip: ['-Zgzip', '-z1'],
+  xz: ['-Zxz'],
+  none: ['-Znone'],
+};
 
 function buildPackage(output: string, version: string, compression: string): string {
   if (!/^\d+\.\d+\.\d+([+~][A-Za-z0-9.+~]+)?$/.test(version))
     throw new Error(`invalid version '${version}': use a form like 1.2.3, 1.2.3+site1 or 1.2.3~rc1`);
-  if (!Object.hasOwn(COMPRESSIONS, compression)) throw new Error(`unknown compression '${compression}': use ${Object.keys(COMPRESSIONS).join(', ')}`);
+  if (!Object.hasOwn(COMPRESSIONS, compression))
+    throw new Error(`unknown compression '${compression}': use ${Object.keys(COMPRESSIONS).join(', ')}`);
   requireBuildTools();
   const architecture = run(ROOT, 'dpkg', '--print-architecture').trim();
   const epoch = process.env['SOURCE_DATE_EPOCH'];
@@ -56,7 +61,9 @@ try {
       help: { type: 'boolean', short: 'h' },
     },
   });
-  process.stdout.write(values.help ? USAGE : `${buildPackage(resolve(values.output), values.version, values.compression)}\n`);
+  process.stdout.write(
+    values.help ? USAGE : `${buildPackage(resolve(values.output), values.version, values.compression)}\n`,
+  );
 } catch (error) {
   process.stderr.write(`cannot build the package: ${(error as Error).message}\n`);
   process.exitCode = 1;

@@ -1,6 +1,6 @@
 /**
- * House rules that no linter knows, checked on the text of the files. Each rule is first proved on a line that breaks it.
- * To let a file use time, timers or randomness, add it to SHELLS with the reason.
+ * House rules that no linter knows, checked on the text of the files. Each rule is first proved on a line that breaks
+ * it. To let a file use time, timers or randomness, add it to SHELLS with the reason.
  */
 import { globSync, readFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
@@ -11,13 +11,28 @@ const SELF = relative(ROOT, import.meta.filename);
 
 type Permission = 'time' | 'timers' | 'turns' | 'randomness';
 
-/** The only files of src and the simulator that may ask for the time, set timers, wait for the next turn or draw randomness by themselves, each with the reason. */
+/**
+ * The only files of src and the simulator that may ask for the time, set timers, wait for the next turn or draw
+ * randomness by themselves, each with the reason.
+ */
 const SHELLS: Readonly<Record<string, { readonly may: readonly Permission[]; readonly because: string }>> = {
   'src/node/clock.ts': { may: ['time', 'timers'], because: 'the real clock, which all others are handed' },
-  'src/gateway/objects/server.ts': { may: ['timers'], because: "restarts the idle timeout of a socket, which Node's HTTP server runs" },
-  'chaos/sim/turns.ts': { may: ['turns'], because: 'gives each simulated event a turn of its own; no decision hangs on when that is' },
-  'src/base/turns.ts': { may: ['turns'], because: 'keeps long work from filling one turn; no decision hangs on when one is' },
-  'src/net/outbox.ts': { may: ['turns'], because: 'gathers the frames of one turn into one write; no decision hangs on when that is' },
+  'src/gateway/objects/server.ts': {
+    may: ['timers'],
+    because: "restarts the idle timeout of a socket, which Node's HTTP server runs",
+  },
+  'chaos/sim/turns.ts': {
+    may: ['turns'],
+    because: 'gives each simulated event a turn of its own; no decision hangs on when that is',
+  },
+  'src/base/turns.ts': {
+    may: ['turns'],
+    because: 'keeps long work from filling one turn; no decision hangs on when one is',
+  },
+  'src/net/outbox.ts': {
+    may: ['turns'],
+    because: 'gathers the frames of one turn into one write; no decision hangs on when that is',
+  },
 };
 
 interface Rule {
@@ -37,7 +52,8 @@ interface Rule {
 
 const inSource = (path: string) => path.startsWith('src/');
 const isSeeded = (path: string) => inSource(path) || /^chaos\/sim\/(?!main\.ts)/.test(path);
-const isSeededWithout = (permission: Permission) => (path: string) => isSeeded(path) && SHELLS[path]?.may.includes(permission) !== true;
+const isSeededWithout = (permission: Permission) => (path: string) =>
+  isSeeded(path) && SHELLS[path]?.may.includes(permission) !== true;
 const inCore = (path: string) => /^src\/.+\/core\//.test(path);
 const isCode = (path: string) => /\.[cm]?[jt]s$/.test(path);
 
@@ -55,7 +71,12 @@ const RULES: readonly Rule[] = [
     appliesTo: isSeededWithout('timers'),
     permission: 'timers',
     pattern: /\bset(Timeout|Interval)\b|['"](node:)?timers(\/promises)?['"]|\bAbortSignal\.timeout\b/,
-    breaks: ['setTimeout(() => tick(), 5);', "import timers from 'node:timers/promises';", 'AbortSignal.timeout(5)', 'socket.setTimeout(5)'],
+    breaks: [
+      'setTimeout(() => tick(), 5);',
+      "import timers from 'node:timers/promises';",
+      'AbortSignal.timeout(5)',
+      'socket.setTimeout(5)',
+    ],
     keeps: ['clock.setTimer(5, tick)', '/* setTimeout(x) would do it */'],
   },
   {
@@ -103,14 +124,27 @@ const RULES: readonly Rule[] = [
       /\bcatch\s*(\([^)]*\)\s*)?\{\s*\}|\.catch\(\s*(\(\w*\)|\w+)\s*=>\s*(\{\s*\}|undefined|null|void 0)\s*\)|\.catch\(\s*function\s*\(\w*\)\s*\{\s*\}/,
     raw: true,
     explainable: true,
-    breaks: ['try { f(); } catch {}', 'try { f(); } catch (error) {\n}', 'p.catch(() => {});', 'p.catch(() => undefined)'],
-    keeps: ['try { f(); } catch {\n  // gone already\n}', 'p.catch((error) => log(error))', '// The caller reports it.\np.catch(() => {});'],
+    breaks: [
+      'try { f(); } catch {}',
+      'try { f(); } catch (error) {\n}',
+      'p.catch(() => {});',
+      'p.catch(() => undefined)',
+    ],
+    keeps: [
+      'try { f(); } catch {\n  // gone already\n}',
+      'p.catch((error) => log(error))',
+      '// The caller reports it.\np.catch(() => {});',
+    ],
   },
 ];
 
-/** Blanks comments, keeping line breaks so that line numbers stay right. Good enough for our own style, not a parser. */
+/**
+ * Blanks comments, keeping line breaks so that line numbers stay right. Good enough for our own style, not a parser.
+ */
 function withoutComments(text: string): string {
-  return text.replace(/\/\*[\s\S]*?\*\//g, (comment) => comment.replace(/[^\n]/g, ' ')).replace(/(^|[\s;{}(),])\/\/[^\n]*/g, '$1');
+  return text
+    .replace(/\/\*[\s\S]*?\*\//g, (comment) => comment.replace(/[^\n]/g, ' '))
+    .replace(/(^|[\s;{}(),])\/\/[^\n]*/g, '$1');
 }
 
 /** One line for each match: `path:line: what is wrong: the line`. */
@@ -155,7 +189,9 @@ describe('the tree', () => {
 
   for (const rule of RULES) {
     it(`has no file that ${rule.name}`, () => {
-      expect(files.filter(({ path }) => rule.appliesTo(path)).flatMap(({ path, text }) => violations(rule, path, text))).toEqual([]);
+      expect(
+        files.filter(({ path }) => rule.appliesTo(path)).flatMap(({ path, text }) => violations(rule, path, text)),
+      ).toEqual([]);
     });
   }
 });
@@ -163,7 +199,8 @@ describe('the tree', () => {
 describe('the rules', () => {
   for (const rule of RULES) {
     it(`find code that ${rule.name}`, () => {
-      for (const line of rule.breaks) expect(violations(rule, 'src/x/core/x.ts', `ok();\n${line}\n`), line).toHaveLength(1);
+      for (const line of rule.breaks)
+        expect(violations(rule, 'src/x/core/x.ts', `ok();\n${line}\n`), line).toHaveLength(1);
       for (const line of rule.keeps) expect(violations(rule, 'src/x/core/x.ts', `ok();\n${line}\n`), line).toEqual([]);
     });
   }

@@ -4,7 +4,10 @@ import { resolve } from 'node:path';
 
 export const ROOT = resolve(import.meta.dirname, '..');
 
-/** The test files that patterns below `test/` match. A pattern that matches nothing is an error, so a renamed file cannot change its tier unnoticed. */
+/**
+ * The test files that patterns below `test/` match. A pattern that matches nothing is an error, so a renamed file
+ * cannot change its tier unnoticed.
+ */
 function files(...patterns: readonly string[]): string[] {
   return patterns.flatMap((pattern) => {
     const found = globSync(`test/${pattern}.test.ts`, { cwd: ROOT }).sort();
@@ -13,7 +16,8 @@ function files(...patterns: readonly string[]): string[] {
   });
 }
 
-const without = (all: readonly string[], ...excluded: readonly (readonly string[])[]) => all.filter((file) => !excluded.flat().includes(file));
+const without = (all: readonly string[], ...excluded: readonly (readonly string[])[]) =>
+  all.filter((file) => !excluded.flat().includes(file));
 
 const MAIN_JOB = files('e2e/main-job');
 
@@ -55,7 +59,9 @@ export const SYSTEM = [
 
 export const FAST = without(files('**/*'), SYSTEM, SYSTEM_ON_CEPH, LONG_ONLY);
 
-const PROPERTY_TESTS = [...FAST, ...SYSTEM].filter((file) => readFileSync(resolve(ROOT, file), 'utf8').includes("from 'fast-check'"));
+const PROPERTY_TESTS = [...FAST, ...SYSTEM].filter((file) =>
+  readFileSync(resolve(ROOT, file), 'utf8').includes("from 'fast-check'"),
+);
 
 /** Property tests run here a second time, with a fresh seed. */
 export const LONG = [...LONG_ONLY, ...PROPERTY_TESTS];

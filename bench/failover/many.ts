@@ -33,7 +33,10 @@ export async function measureMany(cluster: BenchCluster, count: number): Promise
   note(`${count} volumes are owned by ${dying}, each with a writer at ${cluster.nodes[staying]?.name}`);
   await sleep(REST_MS);
   const volumes = await admin.call<{ owner: { node: string } | null }[]>('GET', '/v1/volumes');
-  assert(volumes.filter(({ owner }) => owner?.node === dying).length === count, 'the volumes are where the death will be');
+  assert(
+    volumes.filter(({ owner }) => owner?.node === dying).length === count,
+    'the volumes are where the death will be',
+  );
   const began = performance.now();
   cluster.signal(dying, 'SIGKILL');
   const answers = await Promise.all(
@@ -50,7 +53,10 @@ export async function measureMany(cluster: BenchCluster, count: number): Promise
   return [
     figure(`first of ${count} volumes of a dead node writes again`, Math.min(...waits), null, 'ms', null),
     figure(`half of ${count} volumes of a dead node write again`, percentile(waits, 50), null, 'ms', null),
-    figure(`all ${count} volumes of a dead node write again`, Math.max(...waits), null, 'ms', { of: 'ours', limit: LIMIT_MS }),
+    figure(`all ${count} volumes of a dead node write again`, Math.max(...waits), null, 'ms', {
+      of: 'ours',
+      limit: LIMIT_MS,
+    }),
     figure(`all ${count} have flushed that`, Math.max(...flushes), null, 'ms', null),
   ];
 }

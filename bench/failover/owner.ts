@@ -23,7 +23,10 @@ const PATIENCE_MS = 60_000;
 const LIMIT_MS = 5000;
 const MOST_REPEATS = 5;
 
-/** Writes numbers into sectors, each number once, and remembers the last that was answered. One write a sector at a time. */
+/**
+ * Writes numbers into sectors, each number once, and remembers the last that was answered. One write a sector at a
+ * time.
+ */
 class NumberedWriter {
   readonly answered = new Map<number, number>();
   readonly answersMs: number[] = [];
@@ -38,7 +41,11 @@ class NumberedWriter {
     this.workers.catch(() => undefined);
   }
 
-  private async work(client: NbdClient, part: { readonly first: number; readonly count: number }, worker: number): Promise<void> {
+  private async work(
+    client: NbdClient,
+    part: { readonly first: number; readonly count: number },
+    worker: number,
+  ): Promise<void> {
     for (let turn = worker; !this.stopping; turn += DEPTH) {
       const sector = (turn % BLOCKS) * SECTORS + part.first + (Math.floor(turn / BLOCKS) % part.count);
       const number = this.next++;
@@ -108,7 +115,9 @@ export async function measureOwner(cluster: BenchCluster, runs: number): Promise
   const [kills, stops] = [of(({ how }) => how === 'kill'), of(({ how }) => how === 'stop')];
   const all = of(() => true);
   const [leaders, followers] = [of(({ led }) => led), of(({ led }) => !led)];
-  note(`${kills.length} kills and ${stops.length} pauses of ${owner}, seen from ${other}; ${late} late writes, ${repeats} runs without any`);
+  note(
+    `${kills.length} kills and ${stops.length} pauses of ${owner}, seen from ${other}; ${late} late writes, ${repeats} runs without any`,
+  );
   return [
     figure('writer waits after SIGKILL of the owner, p50', percentile(kills, 50), null, 'ms', null),
     figure('writer waits after SIGSTOP of the owner, p50', percentile(stops, 50), null, 'ms', null),
@@ -149,7 +158,12 @@ async function leading(cluster: BenchCluster, wanted: string): Promise<void> {
   );
 }
 
-async function waited(cluster: BenchCluster, owner: string, writer: NumberedWriter, signal: 'SIGKILL' | 'SIGSTOP'): Promise<number> {
+async function waited(
+  cluster: BenchCluster,
+  owner: string,
+  writer: NumberedWriter,
+  signal: 'SIGKILL' | 'SIGSTOP',
+): Promise<number> {
   const fromMs = performance.now();
   cluster.signal(owner, signal);
   // What was answered on the way does not count.
@@ -196,7 +210,10 @@ interface OldFile {
   readonly path: string;
 }
 
-/** What the paused owner has open of the volume's blocks, held here as well: whatever becomes of the names, late writes show in them. */
+/**
+ * What the paused owner has open of the volume's blocks, held here as well: whatever becomes of the names, late writes
+ * show in them.
+ */
 function oldFiles(cluster: BenchCluster, owner: string): OldFile[] {
   const files: OldFile[] = [];
   for (const pid of groupMembers(cluster.processOf(owner))) {
@@ -208,7 +225,8 @@ function oldFiles(cluster: BenchCluster, owner: string): OldFile[] {
         // Not a file.
         continue;
       }
-      if (path.includes('/store/blocks/')) files.push({ fd: openSync(`/proc/${pid}/fd/${fd}`, 'r'), path: path.replace(/ \(deleted\)$/, '') });
+      if (path.includes('/store/blocks/'))
+        files.push({ fd: openSync(`/proc/${pid}/fd/${fd}`, 'r'), path: path.replace(/ \(deleted\)$/, '') });
     }
   }
   return files;

@@ -14,7 +14,11 @@ const SIZE = 1 << 30;
 /** Numbers that the guest writes at each place. */
 const STAY = 100;
 
-export async function measureGuest(directory: string, cluster: BenchCluster, migrations: number): Promise<BenchResult[]> {
+export async function measureGuest(
+  directory: string,
+  cluster: BenchCluster,
+  migrations: number,
+): Promise<BenchResult[]> {
   const admin = cluster.admin(0);
   const diskAt = ({ nbdSocket }: ClusterNode): Disk => ({ socket: nbdSocket, exportName: 'guest' });
   await admin.call('POST', '/v1/volumes', { name: 'guest', size: SIZE });

@@ -15,7 +15,10 @@ const WRITE_BYTES = 4096;
 /** The writer is watched for so long after `migrate` was answered, and is then left alone for so long. */
 const AFTER_MS = 50;
 const REST_MS = 100;
-/** Without a move it is watched as long as with one, but a move that waited for the disk before the pause is not repeated in full. */
+/**
+ * Without a move it is watched as long as with one, but a move that waited for the disk before the pause is not
+ * repeated in full.
+ */
 const MOST_QUIET_MS = 1000;
 
 /** Keeps writes under way and notes when each was answered. */
@@ -57,12 +60,15 @@ class Load {
 
 /** What each owner and its successor say in their logs of how long each step took. */
 function steps(cluster: BenchCluster): void {
-  const lines = cluster.nodes.flatMap(({ name }) => readFileSync(join(cluster.directory, name, 'node.log'), 'utf8').split('\n'));
+  const lines = cluster.nodes.flatMap(({ name }) =>
+    readFileSync(join(cluster.directory, name, 'node.log'), 'utf8').split('\n'),
+  );
   const taken = new Map<string, number[]>();
   for (const line of lines) {
     if (!/"msg":"(handed over|serving)"/.test(line)) continue;
     for (const [step, value] of Object.entries(JSON.parse(line) as Record<string, unknown>)) {
-      if (typeof value === 'number' && (step.endsWith('Ms') || step === 'unsynced')) taken.set(step, [...(taken.get(step) ?? []), value]);
+      if (typeof value === 'number' && (step.endsWith('Ms') || step === 'unsynced'))
+        taken.set(step, [...(taken.get(step) ?? []), value]);
     }
   }
   for (const [step, values] of taken) {

@@ -21,10 +21,18 @@ const READS = 2000;
 export async function measureDepth(directory: string, cluster: BenchCluster, depth: number): Promise<BenchResult[]> {
   const ours = await chainOfClones(cluster, depth);
   const peer = await chainOfOverlays(directory);
-  note(`4 KiB random reads at clone depth ${depth}, median of ${PAIRS} pairs; peer: qcow2 at depth ${PEER_DEPTH}, each beside its own depth 1`);
+  note(
+    `4 KiB random reads at clone depth ${depth}, median of ${PAIRS} pairs; peer: qcow2 at depth ${PEER_DEPTH}, each beside its own depth 1`,
+  );
   return [
-    figure(`read at depth ${depth}, p50 beside depth 1`, ours.p50.ours, ours.p50.peer, 'ms', { of: 'ratio', limit: 1.1 }),
-    figure(`read at depth ${depth}, p99 beside depth 1`, ours.p99.ours, ours.p99.peer, 'ms', { of: 'ratio', limit: 1.25 }),
+    figure(`read at depth ${depth}, p50 beside depth 1`, ours.p50.ours, ours.p50.peer, 'ms', {
+      of: 'ratio',
+      limit: 1.1,
+    }),
+    figure(`read at depth ${depth}, p99 beside depth 1`, ours.p99.ours, ours.p99.peer, 'ms', {
+      of: 'ratio',
+      limit: 1.25,
+    }),
     figure(`qcow2 at depth ${PEER_DEPTH}, p50 beside depth 1`, peer.p50.ours, peer.p50.peer, 'ms', null),
     figure(`qcow2 at depth ${PEER_DEPTH}, p99 beside depth 1`, peer.p99.ours, peer.p99.peer, 'ms', null),
     figure(`read at depth ${depth}, p50 beside qcow2 at ${PEER_DEPTH}`, ours.p50.ours, peer.p50.ours, 'ms', null),
@@ -41,16 +49,21 @@ async function chainOfClones(cluster: BenchCluster, levels: number): Promise<Pai
     const name = `depth ${depth}`;
     await admin.call('POST', `/v1/snapshots/${encodeURIComponent(snapshot)}/clone`, { name });
     if (depth % WRITE_EVERY === 0)
-      await withNbd(cluster.uri(0, name), (client) => writeAll(client, [OFFSETS[depth % BLOCKS] as number], SUB_BLOCK_BYTES));
+      await withNbd(cluster.uri(0, name), (client) =>
+        writeAll(client, [OFFSETS[depth % BLOCKS] as number], SUB_BLOCK_BYTES),
+      );
   }
-  return withNbd(cluster.uri(0, 'depth 1'), (flat) => withNbd(cluster.uri(0, `depth ${levels}`), (deep) => pairs(flat, deep)));
+  return withNbd(cluster.uri(0, 'depth 1'), (flat) =>
+    withNbd(cluster.uri(0, `depth ${levels}`), (deep) => pairs(flat, deep)),
+  );
 }
 
 async function chainOfOverlays(directory: string): Promise<Pairs> {
   const name = (depth: number) => join(directory, `depth-${depth}.qcow2`);
   await run('qemu-img', ['create', '-q', '-f', 'qcow2', name(0), String(SIZE)]);
   await withQcow2(name(0), (client) => writeAll(client, OFFSETS, SUB_BLOCK_BYTES));
-  const overlay = (image: string, backing: string) => run('qemu-img', ['create', '-q', '-f', 'qcow2', '-b', backing, '-F', 'qcow2', image]);
+  const overlay = (image: string, backing: string) =>
+    run('qemu-img', ['create', '-q', '-f', 'qcow2', '-b', backing, '-F', 'qcow2', image]);
   for (let depth = 1; depth <= PEER_DEPTH; depth++) await overlay(name(depth), name(depth - 1));
   // Beside the chain: what a qemu-nbd may write to, no other opens.
   const beside = join(directory, 'beside.qcow2');
@@ -67,7 +80,9 @@ interface Pairs {
 async function pairs(flat: NbdClient, deep: NbdClient): Promise<Pairs> {
   const prng = new Prng(1);
   const read = (client: NbdClient) =>
-    timed(READS, () => client.read((OFFSETS[prng.below(BLOCKS)] as number) + 4096 * prng.below(SUB_BLOCK_BYTES / 4096), 4096));
+    timed(READS, () =>
+      client.read((OFFSETS[prng.below(BLOCKS)] as number) + 4096 * prng.below(SUB_BLOCK_BYTES / 4096), 4096),
+    );
   await read(flat);
   await read(deep);
   const [p50, p99]: [Pair[], Pair[]] = [[], []];

@@ -1,4 +1,7 @@
-/** The first write of 4 KiB to each of 256 blocks that a clone shares: how much reaches the store, and how long it takes. */
+/**
+ * The first write of 4 KiB to each of 256 blocks that a clone shares: how much reaches the store, and how long it
+ * takes.
+ */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
@@ -48,15 +51,26 @@ export async function measureFirstWrites(directory: string, cluster: BenchCluste
     'First writes of 4 KiB to 256 blocks of a clone; bytes are what the store’s block files take more afterwards; peer: qcow2 with a backing file',
   );
   const written = BLOCKS * 4096;
-  const beside = (name: string, ours: readonly number[], peer: readonly number[], bar: Parameters<typeof figure>[4]) => {
+  const beside = (
+    name: string,
+    ours: readonly number[],
+    peer: readonly number[],
+    bar: Parameters<typeof figure>[4],
+  ) => {
     const pair = middlePair(ours.map((each, turn) => ({ ours: each, peer: peer[turn] as number })));
     return figure(name, pair.ours, pair.peer, 'ms', bar);
   };
   return [
-    figure('first write to a clone, bytes stored for each written', median(bytes) / written, median(peerBytes) / written, '×', {
-      of: 'ours',
-      limit: 17,
-    }),
+    figure(
+      'first write to a clone, bytes stored for each written',
+      median(bytes) / written,
+      median(peerBytes) / written,
+      '×',
+      {
+        of: 'ours',
+        limit: 17,
+      },
+    ),
     beside('first write to a clone, p50 beside qcow2', shared, peerShared, null),
     beside('first write to an empty volume, p50 beside qcow2', empty, peerEmpty, null),
     beside('first write to a clone, p50 beside an empty volume', shared, empty, { of: 'ratio', limit: 2 }),
@@ -66,7 +80,9 @@ export async function measureFirstWrites(directory: string, cluster: BenchCluste
 
 async function firstWrites(uri: string, open?: Parameters<Parameters<typeof withNbd>[1]>[0]): Promise<number[]> {
   const measure: Parameters<typeof withNbd<number[]>>[1] = async (client) => {
-    const times = await timed(BLOCKS, (place) => client.write((OFFSETS[place] as number) + 8192, DATA.subarray(0, 4096)));
+    const times = await timed(BLOCKS, (place) =>
+      client.write((OFFSETS[place] as number) + 8192, DATA.subarray(0, 4096)),
+    );
     await client.flush();
     return times;
   };

@@ -1,4 +1,6 @@
-/** The map by itself, on the file store: opening a large one, what it takes in memory, and what it takes on the disk. */
+/**
+ * The map by itself, on the file store: opening a large one, what it takes in memory, and what it takes on the disk.
+ */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
@@ -49,7 +51,9 @@ class Volume {
       volume: id,
       epoch,
       initialRoot: null,
-      naming: clean ? { nextPageSequence: this.sequence } : { generation: (id * 1000 + ++this.generation) as Generation },
+      naming: clean
+        ? { nextPageSequence: this.sequence }
+        : { generation: (id * 1000 + ++this.generation) as Generation },
       bootId: 'boot',
       cache: new PageCache(),
       log: silentLog,
@@ -61,7 +65,8 @@ class Volume {
     const map = await this.open(false);
     for (let place = 0; place < MILLION; place += 1000) {
       const changes: Promise<void>[] = [];
-      for (let i = place; i < place + 1000; i++) changes.push(map.recordChange({ kind: 'plain', index: index(i), generation: map.naming }));
+      for (let i = place; i < place + 1000; i++)
+        changes.push(map.recordChange({ kind: 'plain', index: index(i), generation: map.naming }));
       await Promise.all(changes);
     }
     const root = (await map.fold()) as PageRef;
@@ -72,7 +77,8 @@ class Volume {
   }
 }
 
-const openStore = (directory: string) => openFileStore({ directory, clusterId: 'bench', clock: systemClock, sharedDirectory: false });
+const openStore = (directory: string) =>
+  openFileStore({ directory, clusterId: 'bench', clock: systemClock, sharedDirectory: false });
 
 export async function measureOpening(directory: string): Promise<BenchResult[]> {
   const store = await openStore(join(directory, 'opening'));
@@ -104,11 +110,16 @@ export async function measureOpening(directory: string): Promise<BenchResult[]> 
     maps.push(await volume.open(false));
     unclean.push(performance.now() - began);
   }
-  note('Opening a map of 10 TiB with a million blocks (its records made by themselves, without objects): takeover and OpenMap.open, file store');
+  note(
+    'Opening a map of 10 TiB with a million blocks (its records made by themselves, without objects): takeover and OpenMap.open, file store',
+  );
   const results = [
     figure('open after a handover, p50 of 100', median(times), null, 'ms', { of: 'ours', limit: 100 }),
     figure('open after a death, p50 of 10', median(unclean), null, 'ms', { of: 'ours', limit: 100 }),
-    figure('memory of an open map until it is used, mean of 100', bytes / 1024, null, 'KiB', { of: 'ours', limit: 1024 }),
+    figure('memory of an open map until it is used, mean of 100', bytes / 1024, null, 'KiB', {
+      of: 'ours',
+      limit: 1024,
+    }),
   ];
   for (const map of [warm, ...maps]) await map.close();
   await store.close();
@@ -124,12 +135,15 @@ async function measureTouched(directory: string): Promise<BenchResult[]> {
       const store = await openStore(join(directory, `touched-${layout}-${bytes}`));
       const map = await new Volume(store, 1).open(false);
       const step = layout === 'spread' ? bytes / BLOCK_BYTES / TOUCHED : 1;
-      for (let place = 0; place < TOUCHED; place++) map.record({ kind: 'plain', index: Math.floor(place * step), generation: map.naming }, null);
+      for (let place = 0; place < TOUCHED; place++)
+        map.record({ kind: 'plain', index: Math.floor(place * step), generation: map.naming }, null);
       await map.fold();
       const perBlock = map.pages.tree.bytes / TOUCHED;
       smallest ||= perBlock;
       const bar = layout === 'in order' ? ({ of: 'ratio', limit: 1.2 } as const) : null;
-      results.push(figure(`memory of the map a block touched, ${TOUCHED} ${layout}, ${name}`, perBlock, smallest, 'B', bar));
+      results.push(
+        figure(`memory of the map a block touched, ${TOUCHED} ${layout}, ${name}`, perBlock, smallest, 'B', bar),
+      );
       await map.close();
       await store.close();
     }
@@ -138,7 +152,9 @@ async function measureTouched(directory: string): Promise<BenchResult[]> {
 }
 
 export async function measureSize(directory: string): Promise<BenchResult[]> {
-  note('Bytes of map a block on the disk, a million blocks; allocated is what the files of the pages take, in blocks of the file system');
+  note(
+    'Bytes of map a block on the disk, a million blocks; allocated is what the files of the pages take, in blocks of the file system',
+  );
   const prng = new Prng(1);
   const places = [
     ['in order', (place: number) => place, 16],

@@ -1,8 +1,9 @@
 /**
- * Removing a volume of 100,000 blocks: how long the answer takes, what collection gives back, and what a guest's writes feel of it.
+ * Removing a volume of 100,000 blocks: how long the answer takes, what collection gives back, and what a guest's writes
+ * feel of it.
  *
- * For the last, volumes of a few thousand blocks are removed one after the other. While the collection of one runs, a guest writes, and
- * just before, or just after, as long again without it.
+ * For the last, volumes of a few thousand blocks are removed one after the other. While the collection of one runs, a
+ * guest writes, and just before, or just after, as long again without it.
  */
 import { join } from 'node:path';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
@@ -17,7 +18,9 @@ import { type BenchCluster, median, sleep } from '../support/processes.ts';
 
 /** Written whole before, so that it takes no more room later. */
 const FOREGROUND_BYTES = 16 << 20;
-/** Of the volumes whose collections are compared with a time without one: at the default rate each takes some seconds. */
+/**
+ * Of the volumes whose collections are compared with a time without one: at the default rate each takes some seconds.
+ */
 const PAIR_BLOCKS = 3000;
 const PAIRS = 7;
 /** Written between two looks at whether a window is over. */
@@ -56,7 +59,10 @@ export async function measureRemoval(cluster: BenchCluster, blocks: number): Pro
       figure('volume rm, until it is answered', largeMs, median(smallMs), 'ms', { of: 'ours', limit: 100 }),
       figure('space of the volume that collection gave back', (100 * (written - left)) / written, null, '%', null),
       figure('space of the volume that is left after collection', left / 1024, null, 'KiB', { of: 'ours', limit: 0 }),
-      figure(`foreground write beside collection, p99, middle of ${PAIRS} pairs`, ours, peer, 'ms', { of: 'ratio', limit: 1.2 }),
+      figure(`foreground write beside collection, p99, middle of ${PAIRS} pairs`, ours, peer, 'ms', {
+        of: 'ratio',
+        limit: 1.2,
+      }),
     ];
   });
 }
@@ -89,7 +95,9 @@ class Foreground {
   }
 
   private writes(count: number): Promise<number[]> {
-    return timed(count, () => this.client.write(this.prng.below(FOREGROUND_BYTES / 4096) * 4096, DATA.subarray(0, 4096)));
+    return timed(count, () =>
+      this.client.write(this.prng.below(FOREGROUND_BYTES / 4096) * 4096, DATA.subarray(0, 4096)),
+    );
   }
 }
 

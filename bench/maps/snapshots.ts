@@ -1,4 +1,7 @@
-/** Snapshot and clone through the admin API at three sizes, with 10,000 blocks written in each, in order and spread over the size. */
+/**
+ * Snapshot and clone through the admin API at three sizes, with 10,000 blocks written in each, in order and spread over
+ * the size.
+ */
 import { Prng } from '../../src/base/index.ts';
 import { volumePath } from '../../src/gateway/http/client.ts';
 import type { BenchResult } from '../main.ts';
@@ -38,7 +41,8 @@ export async function measureSnapshots(cluster: BenchCluster): Promise<BenchResu
     }
   }
   const prng = new Prng(1);
-  // In turns, so that what else the machine does meets all alike. The first round, which finds 10,000 blocks changed, is not counted.
+  // In turns, so that what else the machine does meets all alike. The first round, which finds 10,000 blocks changed,
+  // is not counted.
   for (let round = 0; round <= ROUNDS; round++) {
     for (const volume of volumes) {
       const offset = volume.offsets[prng.below(BLOCKS)] as number;
@@ -55,15 +59,25 @@ export async function measureSnapshots(cluster: BenchCluster): Promise<BenchResu
     }
   }
   note('Snapshot and clone, three nodes, 10,000 blocks written; the ratio is to 64 GiB, in the same round');
-  return volumes.flatMap((volume) => [...figuresOf(volume, volumes, 'snapshot', 'snapshotMs'), ...figuresOf(volume, volumes, 'clone', 'cloneMs')]);
+  return volumes.flatMap((volume) => [
+    ...figuresOf(volume, volumes, 'snapshot', 'snapshotMs'),
+    ...figuresOf(volume, volumes, 'clone', 'cloneMs'),
+  ]);
 }
 
-function figuresOf(volume: Measured, all: readonly Measured[], what: string, times: 'snapshotMs' | 'cloneMs'): BenchResult[] {
+function figuresOf(
+  volume: Measured,
+  all: readonly Measured[],
+  what: string,
+  times: 'snapshotMs' | 'cloneMs',
+): BenchResult[] {
   const { size, layout } = volume;
   const smallest = all.find((other) => other.size === SIZES[0][0] && other.layout === layout) as Measured;
   const name = `${what}, ${size}, ${layout}`;
   const results = [figure(`${name}, p50`, median(volume[times]), null, 'ms', { of: 'ours', limit: ALLOWED_MS })];
   if (volume === smallest) return results;
-  const { ours, peer } = middlePair(volume[times].map((ours, round) => ({ ours, peer: smallest[times][round] as number })));
+  const { ours, peer } = middlePair(
+    volume[times].map((ours, round) => ({ ours, peer: smallest[times][round] as number })),
+  );
   return [...results, figure(`${name}, beside 64 GiB`, ours, peer, 'ms', { of: 'ratio', limit: 1.2 })];
 }

@@ -13,9 +13,14 @@ const ALLOWED_IMAGES = 1.2;
 export async function measureBoot(world: World): Promise<BenchResult[]> {
   const ours = await storm(world, await clonesOfOurs(world));
   const peer = await storm(world, await clonesOfRbd(world));
-  note(`${CLONES} clones of an image of ${SIZE} read whole at once on one node; bytes are the OSD's own count; librbd has its cache`);
+  note(
+    `${CLONES} clones of an image of ${SIZE} read whole at once on one node; bytes are the OSD's own count; librbd has its cache`,
+  );
   return [
-    figure('boot storm, images read from the OSD', ours.bytes / SIZE_BYTES, peer.bytes / SIZE_BYTES, 'images', { of: 'ours', limit: ALLOWED_IMAGES }),
+    figure('boot storm, images read from the OSD', ours.bytes / SIZE_BYTES, peer.bytes / SIZE_BYTES, 'images', {
+      of: 'ours',
+      limit: ALLOWED_IMAGES,
+    }),
     figure('boot storm, until the last has read all', ours.seconds, peer.seconds, 's', null),
   ];
 }

@@ -30,13 +30,17 @@ export async function measureClone(world: World, { turns }: Turns): Promise<Benc
     peer.push(await firstWriteMs(world, world.librbd(`written-${turn}`)));
   }
   const bar = { of: 'ratio', limit: ALLOWED_RATIO } as const;
-  return [...made, figure('first write to a block of a clone, p50, beside librbd', median(ours), median(peer), 'ms', bar)];
+  return [
+    ...made,
+    figure('first write to a block of a clone, p50, beside librbd', median(ours), median(peer), 'ms', bar),
+  ];
 }
 
 async function firstWriteMs(world: World, target: Target): Promise<number> {
   const load = ['--rw=write:4092k', '--bs=4k', '--iodepth=1', `--size=${SIZE}`, `--number_ios=${FIRST_WRITES}`];
   const { write } = await runFio(world.signal, [target], load);
-  if (write.total_ios !== FIRST_WRITES) throw new Error(`${write.total_ios} writes where there should be ${FIRST_WRITES}`);
+  if (write.total_ios !== FIRST_WRITES)
+    throw new Error(`${write.total_ios} writes where there should be ${FIRST_WRITES}`);
   return (write.clat_ns.percentile?.['50.000000'] as number) / 1e6;
 }
 
@@ -46,7 +50,8 @@ async function measureMaking(world: World): Promise<BenchResult[]> {
     'our snapshot': (place) => world.cluster.jsonVia(HOME, 'volume', 'snapshot', 'origin', `cli-${place}`),
     'their snapshot': (place) => world.rbd('snap', 'create', '--no-progress', `origin@cli-${place}`),
     'our clone': (place) => world.cluster.jsonVia(HOME, 'volume', 'clone', `cli-${place}`, `cli-clone-${place}`),
-    'their clone': (place) => world.rbd('clone', '--rbd-default-clone-format', '2', `origin@cli-${place}`, `cli-clone-${place}`),
+    'their clone': (place) =>
+      world.rbd('clone', '--rbd-default-clone-format', '2', `origin@cli-${place}`, `cli-clone-${place}`),
     'snapshot by API': (place) => admin.call('POST', volumePath('origin', 'snapshot'), { name: `api-${place}` }),
     'clone by API': (place) => admin.call('POST', `/v1/snapshots/api-${place}/clone`, { name: `api-clone-${place}` }),
   };

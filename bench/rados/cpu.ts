@@ -9,7 +9,10 @@ import { HOME, type World } from './world.ts';
 
 const SIZE = '256M';
 const ALLOWED_US = 120;
-/** Some ten thousand operations: until then V8 still compiles, on threads that count, what a process that has run for a minute has compiled. */
+/**
+ * Some ten thousand operations: until then V8 still compiles, on threads that count, what a process that has run for a
+ * minute has compiled.
+ */
 const WARM_UP_SECONDS = 6;
 
 interface Server {
@@ -32,13 +35,33 @@ export async function measureCpu(world: World, { seconds, turns }: Turns): Promi
       peerValues.push(await usPerOperation(world, peer, direction, seconds));
     }
     const bar = { of: 'ours', limit: ALLOWED_US } as const;
-    results.push(figure(`CPU for a 4K random ${direction}, depth 16, beside qemu-nbd`, median(values), median(peerValues), 'µs', bar));
+    results.push(
+      figure(
+        `CPU for a 4K random ${direction}, depth 16, beside qemu-nbd`,
+        median(values),
+        median(peerValues),
+        'µs',
+        bar,
+      ),
+    );
   }
   return results;
 }
 
-async function usPerOperation(world: World, { target, pid }: Server, direction: 'read' | 'write', seconds: number): Promise<number> {
-  const load = [`--rw=rand${direction}`, '--bs=4k', '--iodepth=16', `--size=${SIZE}`, '--time_based', `--runtime=${seconds}`];
+async function usPerOperation(
+  world: World,
+  { target, pid }: Server,
+  direction: 'read' | 'write',
+  seconds: number,
+): Promise<number> {
+  const load = [
+    `--rw=rand${direction}`,
+    '--bs=4k',
+    '--iodepth=16',
+    `--size=${SIZE}`,
+    '--time_based',
+    `--runtime=${seconds}`,
+  ];
   const before = cpuSeconds(pid);
   const done = await runFio(world.signal, [target], load);
   return ((cpuSeconds(pid) - before) / done[direction].total_ios) * 1e6;

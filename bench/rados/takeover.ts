@@ -43,7 +43,9 @@ class Writer {
 
   /** The longest time between two answers of which the later one came after `fromMs`. */
   longestGapMs(fromMs: number): number {
-    const gaps = this.answersMs.map((at, place) => (at > fromMs && place > 0 ? at - (this.answersMs[place - 1] as number) : 0));
+    const gaps = this.answersMs.map((at, place) =>
+      at > fromMs && place > 0 ? at - (this.answersMs[place - 1] as number) : 0,
+    );
     return gaps.reduce((longest, gap) => Math.max(longest, gap), 0);
   }
 
@@ -62,10 +64,15 @@ export async function measureTakeover(world: World, { runs }: Turns): Promise<Be
   await writer.stop();
   await client.close();
   const peer = await peerMs(world);
-  note(`SIGKILL of the owner, ${runs} times, in half of them it led the cluster; RBD: qemu-nbd with the image's lock is killed, once`);
+  note(
+    `SIGKILL of the owner, ${runs} times, in half of them it led the cluster; RBD: qemu-nbd with the image's lock is killed, once`,
+  );
   return [
     figure('write at another node after the death of the owner, p50', percentile(waits, 50), peer, 'ms', null),
-    figure('write at another node after the death of the owner, p99', percentile(waits, 99), peer, 'ms', { of: 'ours', limit: LIMIT_MS }),
+    figure('write at another node after the death of the owner, p99', percentile(waits, 99), peer, 'ms', {
+      of: 'ours',
+      limit: LIMIT_MS,
+    }),
   ];
 }
 
@@ -92,7 +99,8 @@ async function peerMs(world: World): Promise<number> {
   const [owner, other] = [await world.qemuNbd(VOLUME), await world.qemuNbd(VOLUME)];
   const connect = (uri: string) => NbdClient.connect(uri, { signal: world.signal });
   const clients = [await connect(owner.uri), await connect(other.uri)] as const;
-  for (let block = 0; block < BLOCKS; block++) await clients[0].write(block * BLOCK_BYTES, DATA.subarray(0, WRITE_BYTES));
+  for (let block = 0; block < BLOCKS; block++)
+    await clients[0].write(block * BLOCK_BYTES, DATA.subarray(0, WRITE_BYTES));
   const began = performance.now();
   await owner.kill();
   await clients[1].write(0, DATA.subarray(0, WRITE_BYTES));

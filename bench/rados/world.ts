@@ -1,4 +1,6 @@
-/** One real Ceph cluster of one OSD, our daemons on it, and RBD beside them: what all cases of `bench/rados.ts` share. */
+/**
+ * One real Ceph cluster of one OSD, our daemons on it, and RBD beside them: what all cases of `bench/rados.ts` share.
+ */
 import { type ChildProcess, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -102,11 +104,20 @@ export class World {
   async qemuNbd(image: string): Promise<QemuNbd> {
     const socket = join(this.directory, `qemu-${this.servers++}.sock`);
     const source = `rbd:${POOL}/${image}:id=admin:conf=${this.confFile}`;
-    const server = await startServer('qemu-nbd', ['-f', 'raw', '-k', socket, '-t', '-e', '8', '--cache=none', source], socket);
+    const server = await startServer(
+      'qemu-nbd',
+      ['-f', 'raw', '-k', socket, '-t', '-e', '8', '--cache=none', source],
+      socket,
+    );
     const kill = () => killed(server);
     this.atEnd(kill);
     const uri = nbdUri(socket);
-    return { pid: server.pid as number, uri, target: { name: 'qemu-nbd', engine: ['--ioengine=nbd', `--uri=${uri}`] }, kill };
+    return {
+      pid: server.pid as number,
+      uri,
+      target: { name: 'qemu-nbd', engine: ['--ioengine=nbd', `--uri=${uri}`] },
+      kill,
+    };
   }
 
   rbd(...args: readonly string[]): Promise<string> {
@@ -116,7 +127,9 @@ export class World {
   /** What the OSD has answered to clients, ours and RBD's alike, since it was started. */
   async bytesFromOsd(): Promise<number> {
     const socket = join(dirname(this.confFile), 'run/ceph-osd.0.asok');
-    const text = await run('ceph', ['--conf', this.confFile, '--admin-daemon', socket, 'perf', 'dump'], { signal: this.signal });
+    const text = await run('ceph', ['--conf', this.confFile, '--admin-daemon', socket, 'perf', 'dump'], {
+      signal: this.signal,
+    });
     return (JSON.parse(text) as { osd: { op_out_bytes: number } }).osd.op_out_bytes;
   }
 }

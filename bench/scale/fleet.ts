@@ -35,8 +35,13 @@ export class Fleet {
   /** Until there are `count` disks, which nobody has open yet. */
   async grow(count: number): Promise<BenchResult[]> {
     const admin = this.cluster.admin(0);
-    const more = Array.from({ length: count - this.names.length }, (_, place) => `machine-${this.names.length + place}`);
-    const clones = await this.cost(() => forEach(more, (name) => admin.call('POST', '/v1/snapshots/golden/clone', { name })));
+    const more = Array.from(
+      { length: count - this.names.length },
+      (_, place) => `machine-${this.names.length + place}`,
+    );
+    const clones = await this.cost(() =>
+      forEach(more, (name) => admin.call('POST', '/v1/snapshots/golden/clone', { name })),
+    );
     this.names.push(...more);
     const list = await this.cost(() => admin.call('GET', '/v1/volumes'));
     const collection = await this.cost(() => collect(admin, LOOK_MS));

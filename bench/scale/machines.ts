@@ -1,4 +1,6 @@
-/** Machines as their disks see them: each writes 4 KiB once a second, and looks for another node when its own is gone. */
+/**
+ * Machines as their disks see them: each writes 4 KiB once a second, and looks for another node when its own is gone.
+ */
 
 import { forEachBounded } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';

@@ -6,12 +6,26 @@ const SIZE = 512 << 20;
 const ASK_EVERY_MS = 200;
 
 /** Resolves to what they have written, and how long each change of the registry took meanwhile. */
-export async function saturate(cluster: BenchCluster, seconds: number): Promise<{ bytesPerSecond: number; changesMs: number[] }> {
+export async function saturate(
+  cluster: BenchCluster,
+  seconds: number,
+): Promise<{ bytesPerSecond: number; changesMs: number[] }> {
   const admin = cluster.admin(0);
   const names = Array.from({ length: GUESTS }, (_, place) => `greedy-${place}`);
   for (const name of names) await admin.call('POST', '/v1/volumes', { name, size: SIZE });
-  const guests = names.map((name, place) => ({ name, engine: ['--ioengine=nbd', `--uri=${cluster.uri(place % cluster.nodes.length, name)}`] }));
-  const load = ['--rw=write', '--bs=1m', '--iodepth=8', '--fsync=64', `--size=${SIZE}`, '--time_based', `--runtime=${seconds}`];
+  const guests = names.map((name, place) => ({
+    name,
+    engine: ['--ioengine=nbd', `--uri=${cluster.uri(place % cluster.nodes.length, name)}`],
+  }));
+  const load = [
+    '--rw=write',
+    '--bs=1m',
+    '--iodepth=8',
+    '--fsync=64',
+    `--size=${SIZE}`,
+    '--time_based',
+    `--runtime=${seconds}`,
+  ];
   const changesMs: number[] = [];
   const change = async (endMs: number) => {
     for (let beganMs = performance.now(); beganMs < endMs; beganMs = performance.now()) {
@@ -20,6 +34,9 @@ export async function saturate(cluster: BenchCluster, seconds: number): Promise<
       await sleep(ASK_EVERY_MS);
     }
   };
-  const [{ write }] = await Promise.all([runFio(new AbortController().signal, guests, load), change(performance.now() + seconds * 1000)]);
+  const [{ write }] = await Promise.all([
+    runFio(new AbortController().signal, guests, load),
+    change(performance.now() + seconds * 1000),
+  ]);
   return { bytesPerSecond: write.bw_bytes, changesMs };
 }

@@ -35,7 +35,13 @@ export function figure(name: string, ours: number, peer: number | null, unit: st
       ? ''
       : `   (${held ? 'held' : 'MISSED'}: at ${bar.atLeast ? 'least' : 'most'} ${round(bar.limit)} ${bar.of === 'ours' ? unit : '×'})`;
   process.stdout.write(`${name.padEnd(56)} ${round(ours)} ${unit}${compared}${judged}\n`);
-  return { case: name, ours: round(ours), peer: peer === null ? null : round(peer), ratio: ratio === null ? null : round(ratio), unit };
+  return {
+    case: name,
+    ours: round(ours),
+    peer: peer === null ? null : round(peer),
+    ratio: ratio === null ? null : round(ratio),
+    unit,
+  };
 }
 
 function isHeld({ limit, atLeast }: Bar, value: number): boolean {

@@ -1,4 +1,7 @@
-/** Benchmarks that start more than one process ends with: whatever happens, and Ctrl-C is one of the things that do, all of it is undone. */
+/**
+ * Benchmarks that start more than one process ends with: whatever happens, and Ctrl-C is one of the things that do, all
+ * of it is undone.
+ */
 import { type AtEnd, Ending } from '../../chaos/process/ending.ts';
 
 export interface Undoing {

@@ -1,4 +1,7 @@
-/** Child processes of benchmarks: commands that run to their end, servers that are ended by pid, and a cluster of real daemons. */
+/**
+ * Child processes of benchmarks: commands that run to their end, servers that are ended by pid, and a cluster of real
+ * daemons.
+ */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -84,7 +87,17 @@ export class BenchCluster {
   }
 
   async up(nodes = 3, options: readonly string[] = []): Promise<void> {
-    await run(process.execPath, [this.launcher, 'up', '--data', this.directory, '--nodes', String(nodes), '--detach', '--json', ...options]);
+    await run(process.execPath, [
+      this.launcher,
+      'up',
+      '--data',
+      this.directory,
+      '--nodes',
+      String(nodes),
+      '--detach',
+      '--json',
+      ...options,
+    ]);
   }
 
   async down(): Promise<void> {
@@ -139,5 +152,7 @@ export function nbdUri(socket: string, name = ''): string {
 export function median(values: readonly number[]): number {
   const sorted = [...values].sort((a, b) => a - b);
   const middle = sorted.length >> 1;
-  return sorted.length % 2 === 1 ? (sorted[middle] as number) : ((sorted[middle - 1] as number) + (sorted[middle] as number)) / 2;
+  return sorted.length % 2 === 1
+    ? (sorted[middle] as number)
+    : ((sorted[middle - 1] as number) + (sorted[middle] as number)) / 2;
 }

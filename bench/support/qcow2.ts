@@ -5,7 +5,10 @@ import { nbdUri, startServer, stopServer } from './processes.ts';
 
 let servers = 0;
 
-export async function withQcow2<Result>(image: string, body: (client: NbdClient, uri: string) => Promise<Result>): Promise<Result> {
+export async function withQcow2<Result>(
+  image: string,
+  body: (client: NbdClient, uri: string) => Promise<Result>,
+): Promise<Result> {
   const socket = `${image}.${servers++}.sock`;
   const server = await startServer('qemu-nbd', ['-f', 'qcow2', '-k', socket, '-t', '--cache=writeback', image], socket);
   try {

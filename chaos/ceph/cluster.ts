@@ -1,7 +1,7 @@
 /**
- * A real Ceph cluster for development and tests, from the distribution's packages, in a directory of its own: one monitor, OSDs with
- * BlueStore on sparse files, everything on one address of this host. There is no manager unless `startManager` is called; without one, pools have no
- * statistics and quotas are not enforced.
+ * A real Ceph cluster for development and tests, from the distribution's packages, in a directory of its own: one
+ * monitor, OSDs with BlueStore on sparse files, everything on one address of this host. There is no manager unless
+ * `startManager` is called; without one, pools have no statistics and quotas are not enforced.
  */
 import { randomUUID } from 'node:crypto';
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -21,7 +21,10 @@ export interface CephOptions {
 
 export interface CephCluster {
   readonly confFile: string;
-  /** As in `client.USER`: one that may do no more than docs/rados.md asks for, in namespaces that begin with `NAMESPACE_PREFIX`. */
+  /**
+   * As in `client.USER`: one that may do no more than docs/rados.md asks for, in namespaces that begin with
+   * `NAMESPACE_PREFIX`.
+   */
   readonly user: string;
   readonly mapsPool: string;
   readonly blocksPool: string;
@@ -40,8 +43,9 @@ const READY_MS = 60_000;
 /** Written last, when the cluster and its pools have been made. */
 const COMPLETE = 'complete';
 /**
- * A placement group stops answering when its OSD has stood still for four fifths of this, since its lease for reads has run out; the only OSD of
- * a pool has no other that would renew it, and stays like that (Ceph 16). Tests stop OSDs for less.
+ * A placement group stops answering when its OSD has stood still for four fifths of this, since its lease for reads has
+ * run out; the only OSD of a pool has no other that would renew it, and stays like that (Ceph 16). Tests stop OSDs for
+ * less.
  */
 const GRACE_SECONDS = 100;
 /** Per pool; a power of two. */
@@ -56,7 +60,11 @@ export async function startCeph(options: CephOptions): Promise<CephCluster> {
   const osds = osdNumbers(directory);
   if (pidOf(directory, 'mon.a') === null) await run('ceph-mon', ['--conf', confFile, '-i', 'a']);
   for (const osd of osds) if (pidOf(directory, `osd.${osd}`) === null) await startOsd(directory, osd);
-  await eventually('the OSDs are up', async () => (await ceph(confFile, 'osd', 'stat')).includes(`${osds.length} up`), READY_MS);
+  await eventually(
+    'the OSDs are up',
+    async () => (await ceph(confFile, 'osd', 'stat')).includes(`${osds.length} up`),
+    READY_MS,
+  );
   if (fresh) {
     for (const pool of [MAPS_POOL, BLOCKS_POOL]) await createPool(confFile, pool);
     await makeUser(directory, confFile);
@@ -74,9 +82,27 @@ export async function startManager({ confFile }: CephCluster): Promise<void> {
   const data = join(directory, 'mgr');
   const keyring = join(data, 'keyring');
   mkdirSync(data, { recursive: true });
-  writeFileSync(keyring, await ceph(confFile, 'auth', 'get-or-create', 'mgr.a', 'mon', 'allow profile mgr', 'osd', 'allow *'));
-  await run('ceph-mgr', ['--conf', confFile, '-i', 'a', '--mgr-data', data, '--keyring', keyring, '--mgr-module-path', data]);
-  await eventually('the pools have statistics', async () => /"max_avail":[1-9]/.test(await ceph(confFile, 'df', '--format', 'json')), READY_MS);
+  writeFileSync(
+    keyring,
+    await ceph(confFile, 'auth', 'get-or-create', 'mgr.a', 'mon', 'allow profile mgr', 'osd', 'allow *'),
+  );
+  await run('ceph-mgr', [
+    '--conf',
+    confFile,
+    '-i',
+    'a',
+    '--mgr-data',
+    data,
+    '--keyring',
+    keyring,
+    '--mgr-module-path',
+    data,
+  ]);
+  await eventually(
+    'the pools have statistics',
+    async () => /"max_avail":[1-9]/.test(await ceph(confFile, 'df', '--format', 'json')),
+    READY_MS,
+  );
 }
 
 export async function createPool(confFile: string, pool: string): Promise<void> {
@@ -85,7 +111,11 @@ export async function createPool(confFile: string, pool: string): Promise<void> 
 }
 
 /** Two data chunks and one parity chunk, so it serves I/O only with three OSDs. */
-export async function createErasureCodedPool(confFile: string, pool: string, { overwrites }: { overwrites: boolean }): Promise<void> {
+export async function createErasureCodedPool(
+  confFile: string,
+  pool: string,
+  { overwrites }: { overwrites: boolean },
+): Promise<void> {
   await ceph(confFile, 'osd', 'erasure-code-profile', 'set', 'archipelago', 'k=2', 'm=1', 'crush-failure-domain=osd');
   await ceph(confFile, 'osd', 'pool', 'create', pool, PLACEMENT_GROUPS, PLACEMENT_GROUPS, 'erasure', 'archipelago');
   if (overwrites) await ceph(confFile, 'osd', 'pool', 'set', pool, 'allow_ec_overwrites', 'true');
@@ -93,7 +123,9 @@ export async function createErasureCodedPool(confFile: string, pool: string, { o
 }
 
 async function makeUser(directory: string, confFile: string): Promise<void> {
-  const objects = [MAPS_POOL, BLOCKS_POOL].map((pool) => `allow rw pool=${pool} namespace=${NAMESPACE_PREFIX}*`).join(', ');
+  const objects = [MAPS_POOL, BLOCKS_POOL]
+    .map((pool) => `allow rw pool=${pool} namespace=${NAMESPACE_PREFIX}*`)
+    .join(', ');
   const key = await ceph(confFile, 'auth', 'get-or-create', `client.${USER}`, 'mon', 'allow r', 'osd', objects);
   appendFileSync(join(directory, 'keyring'), key);
 }
@@ -110,7 +142,10 @@ function describeCeph(directory: string): CephCluster {
   };
 }
 
-/** Ends the daemons of a directory, and with `remove` takes the directory away. Whatever they hold goes with them: it is for tests. */
+/**
+ * Ends the daemons of a directory, and with `remove` takes the directory away. Whatever they hold goes with them: it is
+ * for tests.
+ */
 export async function stopCeph(directory: string, remove: boolean): Promise<void> {
   const root = resolve(directory);
   const names = [...osdNumbers(root).map((osd) => `osd.${osd}`), 'mgr.a', 'mon.a'];
@@ -127,7 +162,11 @@ export function ceph(confFile: string, ...args: string[]): Promise<string> {
   return run('ceph', ['--conf', confFile, '--connect-timeout', '30', ...args]);
 }
 
-async function makeCluster(directory: string, confFile: string, { osds, osdSizeBytes, address: ip = LOOPBACK }: CephOptions): Promise<void> {
+async function makeCluster(
+  directory: string,
+  confFile: string,
+  { osds, osdSizeBytes, address: ip = LOOPBACK }: CephOptions,
+): Promise<void> {
   rmSync(directory, { recursive: true, force: true });
   for (const folder of ['mon', 'run', 'log']) mkdirSync(join(directory, folder), { recursive: true });
   const fsid = randomUUID();
@@ -149,9 +188,21 @@ async function makeOsd(directory: string, confFile: string, osd: number): Promis
   mkdirSync(data);
   const uuid = randomUUID();
   const secret = (await run('ceph-authtool', ['--gen-print-key'])).trim();
-  await run('ceph', ['--conf', confFile, 'osd', 'new', uuid, String(osd), '-i', '-'], { input: JSON.stringify({ cephx_secret: secret }) });
+  await run('ceph', ['--conf', confFile, 'osd', 'new', uuid, String(osd), '-i', '-'], {
+    input: JSON.stringify({ cephx_secret: secret }),
+  });
   await run('ceph-authtool', ['--create-keyring', join(data, 'keyring'), '-n', `osd.${osd}`, '--add-key', secret]);
-  await run('ceph-osd', ['--conf', confFile, '-i', String(osd), '--mkfs', '--osd-uuid', uuid, '--keyring', join(data, 'keyring')]);
+  await run('ceph-osd', [
+    '--conf',
+    confFile,
+    '-i',
+    String(osd),
+    '--mkfs',
+    '--osd-uuid',
+    uuid,
+    '--keyring',
+    join(data, 'keyring'),
+  ]);
   await startOsd(directory, osd);
 }
 
@@ -161,7 +212,14 @@ async function startOsd(directory: string, osd: number): Promise<void> {
   await run('ceph-osd', ['--conf', join(resolve(directory), 'ceph.conf'), '-i', String(osd), '--keyring', keyring]);
 }
 
-function configuration(directory: string, fsid: string, ip: string, address: string, osds: number, osdSizeBytes: number): string {
+function configuration(
+  directory: string,
+  fsid: string,
+  ip: string,
+  address: string,
+  osds: number,
+  osdSizeBytes: number,
+): string {
   return `[global]
 fsid = ${fsid}
 mon host = ${address}

@@ -6,16 +6,18 @@ import { startCeph, stopCeph } from './cluster.ts';
 const DEFAULT_DIRECTORY = './ceph-data';
 
 const program = new Command('npm run ceph --');
-program.description('A real Ceph cluster on this host, for development: one monitor and some OSDs, on 127.0.0.1.').addHelpText(
-  'after',
-  `
+program
+  .description('A real Ceph cluster on this host, for development: one monitor and some OSDs, on 127.0.0.1.')
+  .addHelpText(
+    'after',
+    `
 Examples:
   npm run ceph -- up --osds 3
   npx archipelago up --store rados --ceph-conf ./ceph-data/ceph.conf
   npm run ceph -- down --remove
 
 It needs Debian's packages ceph-mon, ceph-osd and ceph-common, and root.`,
-);
+  );
 
 program
   .command('up')
@@ -25,7 +27,8 @@ program
   .option('--foreground', 'stay, and end the daemons at SIGTERM or Ctrl-C')
   .action(async ({ osds, data, foreground }: { osds: string; data: string; foreground?: true }) => {
     const count = Number(osds);
-    if (!Number.isInteger(count) || count < 1 || count > 9) program.error(`--osds is a number from 1 to 9, not '${osds}'`, { exitCode: 2 });
+    if (!Number.isInteger(count) || count < 1 || count > 9)
+      program.error(`--osds is a number from 1 to 9, not '${osds}'`, { exitCode: 2 });
     const told = foreground && toldToEnd();
     const { confFile, osdPids, monitorPid } = await startCeph({ directory: data, osds: count });
     process.stdout.write(`Ceph runs: monitor ${monitorPid}, OSDs ${osdPids.join(', ')}\nconfiguration: ${confFile}\n`);

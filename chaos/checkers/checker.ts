@@ -1,4 +1,7 @@
-/** What a checker of the Raft scenario sees. Each has a file of its own, headed by what it verifies and what it does not. */
+/**
+ * What a checker of the Raft scenario sees. Each has a file of its own, headed by what it verifies and what it does
+ * not.
+ */
 import type { CoreState } from '../../src/raft/core/state.ts';
 import type { Entry, Message } from '../../src/raft/core/types.ts';
 
@@ -25,7 +28,11 @@ export interface Checker {
   /** A client was told that its operation was certainly not applied. */
   refused?(operation: number): void;
   /** A member's state machine ran a command. */
-  ran?(id: string, index: number, write: { readonly operation: number; readonly key: string; readonly value: string }): void;
+  ran?(
+    id: string,
+    index: number,
+    write: { readonly operation: number; readonly key: string; readonly value: string },
+  ): void;
   /** A member's state was replaced by what was stored as the state at `index`. */
   loaded?(id: string, index: number, values: ReadonlyMap<string, string>): void;
   /** The member's state machine is done with everything up to `index`. */

@@ -1,6 +1,7 @@
 /**
- * Verifies what Raft promises about a committed entry: it is durable on a quorum at the moment when it first counts as committed, no other
- * entry ever commits at its index, and every leader of a later term has it. Does not verify what is made of it; that is `states-agree`.
+ * Verifies what Raft promises about a committed entry: it is durable on a quorum at the moment when it first counts as
+ * committed, no other entry ever commits at its index, and every leader of a later term has it. Does not verify what is
+ * made of it; that is `states-agree`.
  */
 import { quorumValue } from '../../src/raft/core/quorum.ts';
 import type { LogIndex } from '../../src/raft/core/types.ts';
@@ -10,7 +11,10 @@ export class CommittedSurvives implements Checker {
   readonly name = 'committed-survives';
   /** Term of each committed entry, by index. */
   private readonly committed: number[] = [0];
-  /** In which leader's term each was committed. A leader of an older term that hears late of its election need not have it. */
+  /**
+   * In which leader's term each was committed. A leader of an older term that hears late of its election need not have
+   * it.
+   */
   private readonly committedIn: number[] = [0];
   /** How far each member's commit index was looked at. */
   private readonly seen = new Map<string, number>();
@@ -35,22 +39,34 @@ export class CommittedSurvives implements Checker {
   private check({ id, state }: Observed, index: number, term: number, world: Surroundings): void {
     const known = this.committed[index];
     if (known !== undefined) {
-      if (known !== term) throw new Violation(this.name, `entry ${index} was committed in term ${known}, and ${id} commits one of term ${term}`);
+      if (known !== term)
+        throw new Violation(
+          this.name,
+          `entry ${index} was committed in term ${known}, and ${id} commits one of term ${term}`,
+        );
       return;
     }
     this.committed[index] = term;
     this.committedIn[index] = state.term;
     const held = quorumValue(state.log.configuration, (voter) => (world.durableAt(voter, index, term) ? 1 : 0));
-    if (held < 1) throw new Violation(this.name, `${id} commits entry ${index} of term ${term}, which is not durable on a quorum`);
+    if (held < 1)
+      throw new Violation(this.name, `${id} commits entry ${index} of term ${term}, which is not durable on a quorum`);
   }
 
   private checkLeader({ id, state }: Observed): void {
     const { log } = state;
     for (let index = log.baseIndex + 1; index < this.committed.length; index++) {
       const term = this.committed[index];
-      if (term === undefined || (this.committedIn[index] as number) >= state.term || log.matches(index as LogIndex, term as typeof state.term))
+      if (
+        term === undefined ||
+        (this.committedIn[index] as number) >= state.term ||
+        log.matches(index as LogIndex, term as typeof state.term)
+      )
         continue;
-      throw new Violation(this.name, `${id} leads term ${state.term} without the committed entry ${index} of term ${term}`);
+      throw new Violation(
+        this.name,
+        `${id} leads term ${state.term} without the committed entry ${index} of term ${term}`,
+      );
     }
   }
 }

@@ -1,9 +1,10 @@
 /**
- * Verifies, key by key, that conditional requests are linearizable: each takes effect at one moment between its call and its return, and its status is
- * what the object implied at that moment. `linearizability.ts` covers plain reads and writes only.
+ * Verifies, key by key, that conditional requests are linearizable: each takes effect at one moment between its call
+ * and its return, and its status is what the object implied at that moment. `linearizability.ts` covers plain reads and
+ * writes only.
  *
- * The check follows the history in time and keeps every state that is still possible (Lowe's just-in-time linearization). A request with an unknown
- * outcome stays pending for ever, so the history of a key should be short.
+ * The check follows the history in time and keeps every state that is still possible (Lowe's just-in-time
+ * linearization). A request with an unknown outcome stays pending for ever, so the history of a key should be short.
  */
 import { Violation } from './checker.ts';
 
@@ -13,7 +14,13 @@ export type Version = { readonly etag: string; readonly metadata: string } | nul
 /** `match`: the ETag of `If-Match`. `isNew`: `If-None-Match: *`. */
 export type ConditionalRequest =
   /** An upload, or the target of a copy. */
-  | { readonly kind: 'put'; readonly etag: string; readonly metadata: string; readonly match?: string; readonly isNew?: boolean }
+  | {
+      readonly kind: 'put';
+      readonly etag: string;
+      readonly metadata: string;
+      readonly match?: string;
+      readonly isNew?: boolean;
+    }
   | { readonly kind: 'post'; readonly metadata: string; readonly match?: string }
   | { readonly kind: 'delete'; readonly match?: string }
   /** A copy of a range onto its own source. It gives the object a new ETag, and keeps the metadata. */
@@ -50,7 +57,10 @@ export function checkConditional(history: readonly ConditionalOperation[]): void
     if (failed === null) continue;
     const shown = operations.filter(({ call }) => call <= failed.return).sort((a, b) => a.call - b.call);
     const lines = shown.slice(-MAX_SHOWN).map(describe).join('\n');
-    throw new Violation('linearizability', `no order of the requests for ${key} explains\n${describe(failed)}\nafter\n${lines}`);
+    throw new Violation(
+      'linearizability',
+      `no order of the requests for ${key} explains\n${describe(failed)}\nafter\n${lines}`,
+    );
   }
 }
 
@@ -75,7 +85,11 @@ function firstUnexplained(operations: readonly ConditionalOperation[]): Conditio
 }
 
 /** Applies pending operations in every order, until the one that returns has taken effect. */
-function statesAfter(returning: bigint, before: readonly State[], pending: ReadonlyMap<bigint, ConditionalOperation>): State[] {
+function statesAfter(
+  returning: bigint,
+  before: readonly State[],
+  pending: ReadonlyMap<bigint, ConditionalOperation>,
+): State[] {
   const reached = new Map(before.map((state) => [nameOf(state), state]));
   const after: State[] = [];
   // The iteration also visits the states that are added on the way.
@@ -102,7 +116,9 @@ function apply(request: ConditionalRequest, version: Version): [Outcome, Version
   if (request.match !== undefined && request.match !== version?.etag) return ['unmet', version];
   switch (request.kind) {
     case 'put':
-      return request.isNew && version !== null ? ['unmet', version] : ['done', { etag: request.etag, metadata: request.metadata }];
+      return request.isNew && version !== null
+        ? ['unmet', version]
+        : ['done', { etag: request.etag, metadata: request.metadata }];
     case 'post':
       return ['done', { etag: version!.etag, metadata: request.metadata }];
     case 'truncate':

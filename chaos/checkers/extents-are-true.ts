@@ -1,6 +1,6 @@
 /**
- * Verifies what a volume says of where it has data: what is called a hole reads as zeros, and while nothing changes, what is called data has some
- * in each of its sub-blocks. Does not verify how long an extent is.
+ * Verifies what a volume says of where it has data: what is called a hole reads as zeros, and while nothing changes,
+ * what is called data has some in each of its sub-blocks. Does not verify how long an extent is.
  */
 import { Violation } from './checker.ts';
 import { SECTOR_BYTES } from './never-torn-nor-foreign.ts';

@@ -1,4 +1,7 @@
-/** Verifies that a snapshot shows the same each time that a place of it is read. What it has to show at all, linearizability tells. */
+/**
+ * Verifies that a snapshot shows the same each time that a place of it is read. What it has to show at all,
+ * linearizability tells.
+ */
 import { Violation } from './checker.ts';
 
 export class FixedSnapshots {

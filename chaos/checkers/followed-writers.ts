@@ -1,7 +1,7 @@
 /**
- * Verifies that a volume moves from owner to owner by itself only to where a client's first write calls it: one that attached since an
- * administrator last moved the volume, while no client at the owner writes, and not within a second of the last change of owner. Not that
- * it does move then, nor anything about takeovers.
+ * Verifies that a volume moves from owner to owner by itself only to where a client's first write calls it: one that
+ * attached since an administrator last moved the volume, while no client at the owner writes, and not within a second
+ * of the last change of owner. Not that it does move then, nor anything about takeovers.
  */
 import { Violation } from './checker.ts';
 
@@ -59,11 +59,16 @@ export class FollowedWriters {
       this.placements++;
       return;
     }
-    const caller = [...this.clients.values()].find(({ node, calls, placements }) => node === owner && calls && placements === this.placements);
-    if (caller === undefined) throw new Violation(this.name, `the volume went from ${before} to ${owner}, where no first write had called it`);
+    const caller = [...this.clients.values()].find(
+      ({ node, calls, placements }) => node === owner && calls && placements === this.placements,
+    );
+    if (caller === undefined)
+      throw new Violation(this.name, `the volume went from ${before} to ${owner}, where no first write had called it`);
     caller.calls = false;
-    if (this.writesAt(before)) throw new Violation(this.name, `the volume left ${before}, where a client writes, for ${owner}`);
-    if (stayedMs < MIN_STAY_MS) throw new Violation(this.name, `the volume left ${before} for ${owner} after ${stayedMs} ms`);
+    if (this.writesAt(before))
+      throw new Violation(this.name, `the volume left ${before}, where a client writes, for ${owner}`);
+    if (stayedMs < MIN_STAY_MS)
+      throw new Violation(this.name, `the volume left ${before} for ${owner} after ${stayedMs} ms`);
   }
 
   private writesAt(node: string | null): boolean {

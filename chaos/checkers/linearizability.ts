@@ -1,8 +1,9 @@
 /**
- * Verifies that what clients saw of each register is what one copy would have shown, with every operation at one moment between its call
- * and its return (Herlihy and Wing). Where each value was written once, that is decided by zones, in no more time than sorting takes (Gibbons
- * and Korach, Testing Shared Memories); else by a search in the manner of Wing and Gong with Lowe's memory of visited states, as Porcupine
- * has it. An operation without an answer may take effect at any time after its call, or never. Does not look at members at all.
+ * Verifies that what clients saw of each register is what one copy would have shown, with every operation at one moment
+ * between its call and its return (Herlihy and Wing). Where each value was written once, that is decided by zones, in
+ * no more time than sorting takes (Gibbons and Korach, Testing Shared Memories); else by a search in the manner of Wing
+ * and Gong with Lowe's memory of visited states, as Porcupine has it. An operation without an answer may take effect at
+ * any time after its call, or never. Does not look at members at all.
  */
 import { Violation } from './checker.ts';
 
@@ -21,7 +22,10 @@ export interface Operation {
   readonly node?: string;
 }
 
-/** Visited states before the search gives up; then the history is too large for the check, which is a mistake of the scenario. */
+/**
+ * Visited states before the search gives up; then the history is too large for the check, which is a mistake of the
+ * scenario.
+ */
 const MAX_STATES = 2_000_000;
 /** Operations that a violation tells of: the last before it. */
 const MAX_TOLD = 40;
@@ -52,7 +56,8 @@ export function checkLinearizable(history: readonly Operation[]): void {
     operations.push(operation);
   }
   for (const [key, operations] of byKey) {
-    if (!isLinearizable(operations)) throw new Violation('linearizability', `no order explains what clients saw of ${key}:\n${describe(operations)}`);
+    if (!isLinearizable(operations))
+      throw new Violation('linearizability', `no order explains what clients saw of ${key}:\n${describe(operations)}`);
   }
 }
 
@@ -61,7 +66,10 @@ export function isLinearizable(history: readonly Operation[]): boolean {
   return decideByZones(history) ?? decideBySearch(history);
 }
 
-/** A value, and all that has to do with it: in an order that explains the history its write comes first, and its reads at once behind it. */
+/**
+ * A value, and all that has to do with it: in an order that explains the history its write comes first, and its reads
+ * at once behind it.
+ */
 interface Zone {
   /** When its write was called. */
   readonly writtenFrom: number;
@@ -72,13 +80,16 @@ interface Zone {
 }
 
 /**
- * Null if a value was written twice, or has perhaps not been written. One value has to come before another where one of its operations returned
- * before one of the other's was called, and an order of the values that heeds this explains the history. There is one unless two values each have to come before the other:
- * of any longer circle, the value that was called last and the one behind it are such two.
+ * Null if a value was written twice, or has perhaps not been written. One value has to come before another where one of
+ * its operations returned before one of the other's was called, and an order of the values that heeds this explains the
+ * history. There is one unless two values each have to come before the other: of any longer circle, the value that was
+ * called last and the one behind it are such two.
  */
 function decideByZones(history: readonly Operation[]): boolean | null {
   const never = Number.NEGATIVE_INFINITY;
-  const zones = new Map<string | undefined, Zone>([[undefined, { writtenFrom: never, firstReturn: never, lastCall: never }]]);
+  const zones = new Map<string | undefined, Zone>([
+    [undefined, { writtenFrom: never, firstReturn: never, lastCall: never }],
+  ]);
   for (const { kind, value, call, return: end, optional } of history) {
     if (kind !== 'write') continue;
     if (optional === true || zones.has(value)) return null;
@@ -95,11 +106,17 @@ function decideByZones(history: readonly Operation[]): boolean | null {
   return mayBeOrdered([...zones.values()]);
 }
 
-/** Whether no two of them each have to come before the other: the first return of each is before the last call of the other. */
+/**
+ * Whether no two of them each have to come before the other: the first return of each is before the last call of the
+ * other.
+ */
 function mayBeOrdered(zones: readonly Zone[]): boolean {
   // Those that were there for some time, for certain. Two of them must not share a moment.
-  const lasting = zones.filter(({ firstReturn, lastCall }) => firstReturn < lastCall).sort((a, b) => a.firstReturn - b.firstReturn);
-  for (let at = 1; at < lasting.length; at++) if ((lasting[at] as Zone).firstReturn < (lasting[at - 1] as Zone).lastCall) return false;
+  const lasting = zones
+    .filter(({ firstReturn, lastCall }) => firstReturn < lastCall)
+    .sort((a, b) => a.firstReturn - b.firstReturn);
+  for (let at = 1; at < lasting.length; at++)
+    if ((lasting[at] as Zone).firstReturn < (lasting[at - 1] as Zone).lastCall) return false;
   // One that perhaps was there for a moment only must have had one outside of each of those.
   return zones.every(({ firstReturn, lastCall }) => {
     if (firstReturn < lastCall) return true;
@@ -115,14 +132,17 @@ function mayBeOrdered(zones: readonly Zone[]): boolean {
 }
 
 /**
- * The same for any history; exported for the test that compares the two ways. A write that is not sure to have happened is placed
- * only where a read needs it, right before it: anywhere else it would be overwritten unseen. Of several with the same value the one that
- * has to happen first is taken, since whatever another could explain later it explains too.
+ * The same for any history; exported for the test that compares the two ways. A write that is not sure to have happened
+ * is placed only where a read needs it, right before it: anywhere else it would be overwritten unseen. Of several with
+ * the same value the one that has to happen first is taken, since whatever another could explain later it explains too.
  */
 export function decideBySearch(history: readonly Operation[]): boolean {
-  const isSure = ({ kind, return: end, optional }: Operation) => end !== Number.POSITIVE_INFINITY && (kind === 'read' || !optional);
+  const isSure = ({ kind, return: end, optional }: Operation) =>
+    end !== Number.POSITIVE_INFINITY && (kind === 'read' || !optional);
   const operations = history.filter(isSure).sort((a, b) => a.call - b.call);
-  const spares = history.filter((operation) => operation.kind === 'write' && !isSure(operation)).sort((a, b) => a.return - b.return);
+  const spares = history
+    .filter((operation) => operation.kind === 'write' && !isSure(operation))
+    .sort((a, b) => a.return - b.return);
   const sparesOf = new Map<string | undefined, number[]>();
   spares.forEach(({ value }, at) => {
     const places = sparesOf.get(value);
@@ -140,7 +160,10 @@ export function decideBySearch(history: readonly Operation[]): boolean {
   /** What is placed so far, one frame each; a loop and no recursion, because histories are long. */
   const frames: Frame[] = [];
 
-  /** Goes on with `value` in the register; `from` is no later than the first operation that is not placed. True if all are explained. */
+  /**
+   * Goes on with `value` in the register; `from` is no later than the first operation that is not placed. True if all
+   * are explained.
+   */
   function enter(from: number, value: string | undefined): boolean {
     let first = from;
     while (first < operations.length && done[first] === 1) first++;
@@ -206,7 +229,10 @@ export function decideBySearch(history: readonly Operation[]): boolean {
     return false;
   }
 
-  /** The value, and what is placed: all before `first`, nothing behind `highest`, and between the two as `done` says; and what is used up. */
+  /**
+   * The value, and what is placed: all before `first`, nothing behind `highest`, and between the two as `done` says;
+   * and what is used up.
+   */
   function stateOf(first: number, value: string | undefined): number | string {
     const place = first * numbers.size + (numbers.get(value) as number);
     const spent = used.size === 0 ? '' : `|${[...used].sort((a, b) => a - b).join()}`;
@@ -244,6 +270,10 @@ function describe(operations: readonly Operation[]): string {
 
 /** What is known at a moment. */
 function before(operations: readonly Operation[], moment: number): Operation[] {
-  const begun = operations.filter(({ kind, call, return: end }) => call <= moment && (kind === 'write' || end <= moment));
-  return begun.map((operation) => (operation.return <= moment ? operation : { ...operation, return: Number.POSITIVE_INFINITY }));
+  const begun = operations.filter(
+    ({ kind, call, return: end }) => call <= moment && (kind === 'write' || end <= moment),
+  );
+  return begun.map((operation) =>
+    operation.return <= moment ? operation : { ...operation, return: Number.POSITIVE_INFINITY },
+  );
 }

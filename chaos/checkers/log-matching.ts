@@ -1,7 +1,7 @@
 /**
- * Verifies that two logs that have an entry of the same index and term have the same entry there, and the same entries before it. Each entry
- * is looked at when it comes into a log: it must be the entry, behind one of the term, that the first of its index and term was; so the rest
- * follows by induction. Does not verify what is on disks.
+ * Verifies that two logs that have an entry of the same index and term have the same entry there, and the same entries
+ * before it. Each entry is looked at when it comes into a log: it must be the entry, behind one of the term, that the
+ * first of its index and term was; so the rest follows by induction. Does not verify what is on disks.
  */
 import type { CoreState } from '../../src/raft/core/state.ts';
 import type { Entry, LogIndex } from '../../src/raft/core/types.ts';
@@ -48,8 +48,12 @@ export class LogMatching implements Checker {
       return;
     }
     if (first.previousTerm !== previousTerm)
-      throw new Violation(this.name, `${first.id} and ${id} agree on the term ${term} of entry ${index} and not on the entry before it`);
-    if (!isSame(first.entry, entry)) throw new Violation(this.name, `${first.id} and ${id} have different entries ${index} of term ${term}`);
+      throw new Violation(
+        this.name,
+        `${first.id} and ${id} agree on the term ${term} of entry ${index} and not on the entry before it`,
+      );
+    if (!isSame(first.entry, entry))
+      throw new Violation(this.name, `${first.id} and ${id} have different entries ${index} of term ${term}`);
   }
 }
 

@@ -1,8 +1,8 @@
 /**
- * Verifies that a leader has at most one membership change that is not committed, begins none before it has committed an entry of its own
- * term, and that the configuration before the change and the one after it share a member in every two quorums. A leader that has committed
- * nothing in its term may find several changes in its log, all but the last of them committed: a restarted member knows only that as
- * committed which its stored state has.
+ * Verifies that a leader has at most one membership change that is not committed, begins none before it has committed
+ * an entry of its own term, and that the configuration before the change and the one after it share a member in every
+ * two quorums. A leader that has committed nothing in its term may find several changes in its log, all but the last of
+ * them committed: a restarted member knows only that as committed which its stored state has.
  */
 import { decodeConfiguration, membersOf } from '../../src/raft/core/configuration.ts';
 import { quorumValue } from '../../src/raft/core/quorum.ts';
@@ -18,7 +18,9 @@ export class MembershipSafety implements Checker {
     if (state.role !== 'leader') return;
     const { log } = state;
     if (log.configurationIndex <= log.committed) return;
-    const open = log.slice(log.committed, log.lastIndex, Number.POSITIVE_INFINITY).filter(({ kind }) => kind === 'configuration');
+    const open = log
+      .slice(log.committed, log.lastIndex, Number.POSITIVE_INFINITY)
+      .filter(({ kind }) => kind === 'configuration');
     const knowsCommitted = log.termAt(log.committed as LogIndex) === state.term;
     if (open.length > 1 && knowsCommitted)
       throw new Violation(this.name, `${id} has ${open.length} membership changes under way in term ${state.term}`);
@@ -27,11 +29,17 @@ export class MembershipSafety implements Checker {
       this.checked.set(id, change);
       const [before, after] = [log.configurationAt((change.index - 1) as LogIndex), decodeConfiguration(change.data)];
       if (!alwaysMeet(before, after))
-        throw new Violation(this.name, `${id} goes from one membership to another whose quorums may not meet, at ${change.index}`);
+        throw new Violation(
+          this.name,
+          `${id} goes from one membership to another whose quorums may not meet, at ${change.index}`,
+        );
     }
     const own = open.find(({ term }) => term === state.term);
     if (own !== undefined && !knowsCommitted) {
-      throw new Violation(this.name, `${id} changes the membership at ${own.index} before it has committed anything in term ${state.term}`);
+      throw new Violation(
+        this.name,
+        `${id} changes the membership at ${own.index} before it has committed anything in term ${state.term}`,
+      );
     }
   }
 }

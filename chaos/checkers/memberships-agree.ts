@@ -1,6 +1,6 @@
 /**
- * Verifies that wherever a log begins, at a compaction, a snapshot or a restart, its base names the members that the log named there. Does
- * not verify that a change of members was rightly begun; that is `membership-safety`.
+ * Verifies that wherever a log begins, at a compaction, a snapshot or a restart, its base names the members that the
+ * log named there. Does not verify that a change of members was rightly begun; that is `membership-safety`.
  */
 import { decodeConfiguration } from '../../src/raft/core/configuration.ts';
 import type { CoreState } from '../../src/raft/core/state.ts';
@@ -33,14 +33,18 @@ export class MembershipsAgree implements Checker {
     if (change === undefined) return;
     const members = textOf(log.configurationAt(log.baseIndex));
     if (members !== change.members)
-      throw new Violation(this.name, `the log of ${id} begins after ${log.baseIndex} with ${members}, where the members are ${change.members}`);
+      throw new Violation(
+        this.name,
+        `the log of ${id} begins after ${log.baseIndex} with ${members}, where the members are ${change.members}`,
+      );
   }
 
   private learn({ state, entries }: Observed): void {
     const { log } = state;
     for (let index = this.known + 1; index <= log.committed; index++) {
       const entry = entries[index - log.baseIndex - 1] as Entry;
-      if (entry.kind === 'configuration') this.changes.push({ index, members: textOf(decodeConfiguration(entry.data)) });
+      if (entry.kind === 'configuration')
+        this.changes.push({ index, members: textOf(decodeConfiguration(entry.data)) });
     }
     this.known = log.committed;
   }

@@ -1,6 +1,7 @@
 /**
- * Verifies that each sector of 512 bytes shows one write wholly, and one that was made to this sector. Does not verify that it is the right
- * one; that is for `reads-are-current`, `acknowledged-survives-death` and `flushed-survives-power-loss`.
+ * Verifies that each sector of 512 bytes shows one write wholly, and one that was made to this sector. Does not verify
+ * that it is the right one; that is for `reads-are-current`, `acknowledged-survives-death` and
+ * `flushed-survives-power-loss`.
  */
 import { Violation } from './checker.ts';
 

@@ -1,4 +1,7 @@
-/** Verifies that a volume is served under one epoch by one process only. Not that others have noticed: what they answer, the others verify. */
+/**
+ * Verifies that a volume is served under one epoch by one process only. Not that others have noticed: what they answer,
+ * the others verify.
+ */
 import { Violation } from './checker.ts';
 
 export class OneOwner {

@@ -1,7 +1,7 @@
 /**
- * Verifies that a member grants a pre-vote only to one whose log is no older than its own: otherwise those who cannot be elected would raise
- * terms and depose leaders. Does not verify that the asker's leader is gone, nor real votes; what a wrong one of those leads to is seen by
- * `committed-survives`.
+ * Verifies that a member grants a pre-vote only to one whose log is no older than its own: otherwise those who cannot
+ * be elected would raise terms and depose leaders. Does not verify that the asker's leader is gone, nor real votes;
+ * what a wrong one of those leads to is seen by `committed-survives`.
  */
 import type { Message } from '../../src/raft/core/types.ts';
 import { type Checker, type Observed, Violation } from './checker.ts';

@@ -1,6 +1,7 @@
 /**
- * Verifies that what a read finds in each sector was written by something that may still be seen there: nothing older than what had been
- * acknowledged, or read, before the read began. Does not verify what is left after a death or a power failure.
+ * Verifies that what a read finds in each sector was written by something that may still be seen there: nothing older
+ * than what had been acknowledged, or read, before the read began. Does not verify what is left after a death or a
+ * power failure.
  */
 import { Violation } from './checker.ts';
 

@@ -1,7 +1,8 @@
 /**
- * Verifies that what an owner had under way when it lost the volume is settled by the first read under a later epoch: a write that was
- * submitted under earlier epochs alone, and that a read under a later one did not show, is never seen afterwards. A linearizable history may
- * still have it, because the write was not answered. Does not look at writes that are submitted again, and starts anew when the power fails.
+ * Verifies that what an owner had under way when it lost the volume is settled by the first read under a later epoch: a
+ * write that was submitted under earlier epochs alone, and that a read under a later one did not show, is never seen
+ * afterwards. A linearizable history may still have it, because the write was not answered. Does not look at writes
+ * that are submitted again, and starts anew when the power fails.
  */
 import { Violation } from './checker.ts';
 
@@ -44,7 +45,8 @@ export class StaleWrites {
       );
     }
     const at = ++this.time;
-    for (const [write, of] of submitted) if (write !== found && of < epoch && !excluded.has(write)) excluded.set(write, { at, epoch });
+    for (const [write, of] of submitted)
+      if (write !== found && of < epoch && !excluded.has(write)) excluded.set(write, { at, epoch });
   }
 
   beginAnew(): void {

@@ -1,7 +1,7 @@
 /**
- * Verifies that state machines agree: each index runs the same command everywhere, or none anywhere; and a state that was stored as that of
- * an index, in a snapshot or before a restart, is what the commands up to it make. Does not verify the order that clients see; that is
- * `linearizability`.
+ * Verifies that state machines agree: each index runs the same command everywhere, or none anywhere; and a state that
+ * was stored as that of an index, in a snapshot or before a restart, is what the commands up to it make. Does not
+ * verify the order that clients see; that is `linearizability`.
  */
 import { type Checker, Violation } from './checker.ts';
 
@@ -24,8 +24,10 @@ export class StatesAgree implements Checker {
   ran(id: string, index: number, write: { operation: number; key: string; value: string }): void {
     const text = `${write.operation} ${write.key} ${write.value}`;
     const known = this.commands.get(index);
-    if (known === undefined && index <= this.reached) throw new Violation(this.name, `${id} runs ${text} at ${index}, where others ran nothing`);
-    if (known !== undefined && known !== text) throw new Violation(this.name, `${id} runs ${text} at ${index}, where others ran ${known}`);
+    if (known === undefined && index <= this.reached)
+      throw new Violation(this.name, `${id} runs ${text} at ${index}, where others ran nothing`);
+    if (known !== undefined && known !== text)
+      throw new Violation(this.name, `${id} runs ${text} at ${index}, where others ran ${known}`);
     const mine = this.running.get(id) ?? new Map<number, string>();
     this.running.set(id, mine.set(index, text));
     if (known !== undefined) return;
@@ -39,7 +41,8 @@ export class StatesAgree implements Checker {
     const mine = this.running.get(id);
     for (let at = (this.progress.get(id) ?? 0) + 1; at <= Math.min(index, this.reached); at++) {
       const known = this.commands.get(at);
-      if (known !== undefined && mine?.get(at) !== known) throw new Violation(this.name, `${id} runs nothing at ${at}, where others ran ${known}`);
+      if (known !== undefined && mine?.get(at) !== known)
+        throw new Violation(this.name, `${id} runs nothing at ${at}, where others ran ${known}`);
     }
     mine?.clear();
     this.progress.set(id, index);
@@ -52,7 +55,8 @@ export class StatesAgree implements Checker {
     for (const [key, history] of this.histories) {
       const expected = history.findLast((change) => change.index <= index)?.value;
       const found = values.get(key);
-      if (found !== expected) throw new Violation(this.name, `${id} loads ${key}=${found} as the state at ${index}, which is ${expected}`);
+      if (found !== expected)
+        throw new Violation(this.name, `${id} loads ${key}=${found} as the state at ${index}, which is ${expected}`);
     }
   }
 }

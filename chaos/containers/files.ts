@@ -1,4 +1,7 @@
-/** Clients of files at all hosts, beside those of disks. What each is told has to fit together, and in the end all of it has to be there. */
+/**
+ * Clients of files at all hosts, beside those of disks. What each is told has to fit together, and in the end all of it
+ * has to be there.
+ */
 import type { Prng } from '../../src/base/index.ts';
 import type { Cluster } from '../process/cluster.ts';
 import { CONTAINER, FileClient } from '../process/file-client.ts';
@@ -16,7 +19,12 @@ export class HostedFiles {
     this.storageUrls = storageUrls;
   }
 
-  static async start(cluster: Cluster, hosts: ReadonlyMap<string, HostContainer>, prng: Prng, signal: AbortSignal): Promise<HostedFiles> {
+  static async start(
+    cluster: Cluster,
+    hosts: ReadonlyMap<string, HostContainer>,
+    prng: Prng,
+    signal: AbortSignal,
+  ): Promise<HostedFiles> {
     const { token, storageUrls: urls } = await serveFiles(cluster, CONTAINER, (node) => hosts.get(node)?.address);
     const storageUrls = [...urls];
     const clients = Array.from(

@@ -1,6 +1,7 @@
 /**
- * A host of its own for a node: a container with its network and its mounts, a boot id, and clocks that run as they like. Programs are started in it from
- * outside, so that they can be told by their pids like any other. Needs root and Docker's daemon.
+ * A host of its own for a node: a container with its network and its mounts, a boot id, and clocks that run as they
+ * like. Programs are started in it from outside, so that they can be told by their pids like any other. Needs root and
+ * Docker's daemon.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -23,7 +24,10 @@ const DEVICE = 'eth0';
 const TUNNEL = 'delay0';
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 
-/** For a shell in the container's mounts. Programs that come from outside have the pids that they have there, and need to find themselves. */
+/**
+ * For a shell in the container's mounts. Programs that come from outside have the pids that they have there, and need
+ * to find themselves.
+ */
 const SET_UP = `mount -t proc proc /proc && mount --bind "$1" ${BOOT_ID} && if [ "$#" = 3 ]; then mount --bind "$2" "$3"; fi`;
 
 /** Paths of what is built from `clocks.c` and `delay.c`. */
@@ -53,14 +57,22 @@ export class HostContainer {
     this.bootIdFile = join(tmpdir(), `boot-id-${container.getId()}`);
     this.pid = pid;
     this.address = container.getIpAddress(NETWORK);
-    const variables = { LD_PRELOAD: tools.clocks, CLOCK_RATE: clocks.rate, CLOCK_JUMP: clocks.jumpSeconds, CLOCK_BASE: process.hrtime.bigint() };
+    const variables = {
+      LD_PRELOAD: tools.clocks,
+      CLOCK_RATE: clocks.rate,
+      CLOCK_JUMP: clocks.jumpSeconds,
+      CLOCK_BASE: process.hrtime.bigint(),
+    };
     this.clocks = Object.entries(variables).map(([name, value]) => `${name}=${value}`);
   }
 
   static async start(atEnd: AtEnd, options: HostOptions): Promise<HostContainer> {
     const readOnly = ['/usr', '/etc', ROOT, realpathSync(join(ROOT, 'node_modules'))];
     const container = await new GenericContainer(IMAGE)
-      .withBindMounts([...readOnly.map((path) => ({ source: path, target: path, mode: 'ro' as const })), { source: tmpdir(), target: tmpdir() }])
+      .withBindMounts([
+        ...readOnly.map((path) => ({ source: path, target: path, mode: 'ro' as const })),
+        { source: tmpdir(), target: tmpdir() },
+      ])
       .withCommand(['sleep', 'infinity'])
       .start();
     atEnd(() => container.stop({ timeout: 0 }));
@@ -69,7 +81,16 @@ export class HostContainer {
     host.boot();
     atEnd(() => rmSync(host.bootIdFile));
     atEnd(() => host.endProxy());
-    await run('nsenter', [`--target=${state.Pid}`, '--mount', 'sh', '-c', SET_UP, 'sh', host.bootIdFile, ...(options.mount ?? [])]);
+    await run('nsenter', [
+      `--target=${state.Pid}`,
+      '--mount',
+      'sh',
+      '-c',
+      SET_UP,
+      'sh',
+      host.bootIdFile,
+      ...(options.mount ?? []),
+    ]);
     return host;
   }
 
@@ -90,26 +111,57 @@ export class HostContainer {
 
   /** Loses this part of all that other hosts send. */
   async lose(share: number): Promise<void> {
-    await this.inside('iptables', '-A', 'INPUT', '-m', 'statistic', '--mode', 'random', '--probability', String(share), '-j', 'DROP');
+    await this.inside(
+      'iptables',
+      '-A',
+      'INPUT',
+      '-m',
+      'statistic',
+      '--mode',
+      'random',
+      '--probability',
+      String(share),
+      '-j',
+      'DROP',
+    );
   }
 
   /** What it sends waits behind the rest, for up to half a second, and is lost when there is more. */
   async narrow(kilobits: number): Promise<void> {
-    await this.inside('tc', 'qdisc', 'add', 'dev', DEVICE, 'root', 'tbf', 'rate', `${kilobits}kbit`, 'burst', '16kb', 'latency', '500ms');
+    await this.inside(
+      'tc',
+      'qdisc',
+      'add',
+      'dev',
+      DEVICE,
+      'root',
+      'tbf',
+      'rate',
+      `${kilobits}kbit`,
+      'burst',
+      '16kb',
+      'latency',
+      '500ms',
+    );
   }
 
   /** What it sends to these addresses comes so much later. */
   async delay(delayMs: number, addresses: readonly string[]): Promise<void> {
-    const proxy = spawn('nsenter', [`--target=${this.pid}`, '--net', this.tools.delay, TUNNEL, DEVICE, String(delayMs)], {
-      stdio: ['ignore', 'pipe', 'inherit'],
-    });
+    const proxy = spawn(
+      'nsenter',
+      [`--target=${this.pid}`, '--net', this.tools.delay, TUNNEL, DEVICE, String(delayMs)],
+      {
+        stdio: ['ignore', 'pipe', 'inherit'],
+      },
+    );
     this.proxy = proxy;
     // Also when it has failed: then there is no tunnel for what follows.
     await once(proxy.stdout, 'readable');
     // Answers come by another way than the questions went.
     await this.inside('sysctl', '--write', 'net.ipv4.conf.all.rp_filter=2');
     await this.inside('ip', 'link', 'set', TUNNEL, 'up');
-    for (const address of addresses) await this.inside('ip', 'route', 'add', address, 'dev', TUNNEL, 'src', this.address);
+    for (const address of addresses)
+      await this.inside('ip', 'route', 'add', address, 'dev', TUNNEL, 'src', this.address);
   }
 
   private async endProxy(): Promise<void> {
@@ -139,7 +191,9 @@ export class HostContainer {
 
 /** Of this host, as containers see it. */
 export async function bridgeAddress(): Promise<string> {
-  const name = (await run('docker', ['network', 'inspect', NETWORK, '--format={{index .Options "com.docker.network.bridge.name"}}'])).trim();
+  const name = (
+    await run('docker', ['network', 'inspect', NETWORK, '--format={{index .Options "com.docker.network.bridge.name"}}'])
+  ).trim();
   // Node does not list a bridge while no container is at it.
   const address = /inet ([\d.]+)/.exec(await run('ip', ['-4', 'address', 'show', 'dev', name]))?.[1];
   if (address === undefined) throw new Error(`the bridge '${name}' of Docker has no address`);

@@ -1,4 +1,6 @@
-/** Faults between hosts and of whole hosts, one after the other. Which, of whom and for how long comes from the seed. */
+/**
+ * Faults between hosts and of whole hosts, one after the other. Which, of whom and for how long comes from the seed.
+ */
 import type { Prng } from '../../src/base/index.ts';
 import type { Cluster } from '../process/cluster.ts';
 import { sleepUntilAborted } from '../process/wait.ts';
@@ -55,7 +57,9 @@ const FAULTS = {
   delayed: async (nemesis) => {
     const [far, ...others] = nemesis.shuffled();
     const delayMs = DELAYS_MS[nemesis.options.prng.below(DELAYS_MS.length)]!;
-    await nemesis.host(far).delay(delayMs, [await bridgeAddress(), ...others.map((name) => nemesis.host(name).address)]);
+    await nemesis
+      .host(far)
+      .delay(delayMs, [await bridgeAddress(), ...others.map((name) => nemesis.host(name).address)]);
     await nemesis.last();
   },
   'full-store': async ({ options, last }) => {
@@ -76,7 +80,10 @@ export class Nemesis {
     this.options = options;
   }
 
-  /** All is well when it resolves, but for what has to be found out by itself. Each kind comes once before any comes again. */
+  /**
+   * All is well when it resolves, but for what has to be found out by itself. Each kind comes once before any comes
+   * again.
+   */
   async strike(): Promise<FaultKind> {
     const { kinds, prng } = this.options;
     if (this.deck.length === 0) this.deck = [...kinds];
@@ -97,7 +104,11 @@ export class Nemesis {
   shuffled(): [string, string, ...string[]] {
     const { cluster, prng } = this.options;
     const left = [...cluster.names];
-    return cluster.names.map(() => left.splice(prng.below(left.length), 1)[0] as string) as [string, string, ...string[]];
+    return cluster.names.map(() => left.splice(prng.below(left.length), 1)[0] as string) as [
+      string,
+      string,
+      ...string[],
+    ];
   }
 
   leader(): Promise<string | null> {

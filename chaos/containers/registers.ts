@@ -1,6 +1,6 @@
 /**
- * Clients of one volume at all nodes, which read and write sectors at the same time. Each sector is a register that has to be linearizable: what they were told is
- * kept, and judged round by round, since each round has sectors of its own.
+ * Clients of one volume at all nodes, which read and write sectors at the same time. Each sector is a register that has
+ * to be linearizable: what they were told is kept, and judged round by round, since each round has sectors of its own.
  */
 import type { Prng } from '../../src/base/index.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
@@ -66,7 +66,9 @@ export class Registers {
 
   /** Rejects when something else goes wrong than an answer that does not come. */
   async run(): Promise<void> {
-    const clients = this.options.nodes.flatMap((node) => Array.from({ length: CLIENTS_A_NODE }, () => this.client(node, this.options.prng.fork())));
+    const clients = this.options.nodes.flatMap((node) =>
+      Array.from({ length: CLIENTS_A_NODE }, () => this.client(node, this.options.prng.fork())),
+    );
     await Promise.all(clients);
   }
 
@@ -75,7 +77,10 @@ export class Registers {
     const round = this.rounds.at(-1)!;
     round.hasMoved = hasMoved;
     this.rounds.push({ history: [], hasMoved: false });
-    const isAnswered = () => round.history.every((operation) => operation.return !== Number.POSITIVE_INFINITY || operation.failure !== undefined);
+    const isAnswered = () =>
+      round.history.every(
+        (operation) => operation.return !== Number.POSITIVE_INFINITY || operation.failure !== undefined,
+      );
     await eventually('all requests are answered', isAnswered, ANSWERED_WITHIN_MS);
     check(round);
     return round.history.length;
@@ -87,7 +92,9 @@ export class Registers {
     for (const node of nodes) {
       const client = await NbdClient.connect(uri(node));
       for (const round of this.rounds.keys())
-        await Promise.all(Array.from({ length: SECTORS }, (_, place) => this.request(client, { node, round, place, kind: 'read' })));
+        await Promise.all(
+          Array.from({ length: SECTORS }, (_, place) => this.request(client, { node, round, place, kind: 'read' })),
+        );
       await client.close();
     }
     for (const round of this.rounds) check(round);
@@ -99,7 +106,12 @@ export class Registers {
     while (!signal.aborted) {
       try {
         client ??= await NbdClient.connect(uri(node), { signal });
-        await this.request(client, { node, round: this.rounds.length - 1, place: prng.below(SECTORS), kind: prng.chance(0.5) ? 'read' : 'write' });
+        await this.request(client, {
+          node,
+          round: this.rounds.length - 1,
+          place: prng.below(SECTORS),
+          kind: prng.chance(0.5) ? 'read' : 'write',
+        });
         this.answered();
         await sleepUntilAborted(THINK_MS * prng.unit(), signal);
       } catch (error) {
@@ -165,7 +177,8 @@ function shown(bytes: Uint8Array, sector: number): string | undefined {
 function check({ history, hasMoved }: Round): void {
   for (const operations of Map.groupBy(history, ({ key }) => key).values()) {
     // A new owner may do once more what the one before has done and not answered.
-    const repeated = () => operations.filter(({ kind }) => kind === 'write').map((write) => ({ ...write, id: -write.id, optional: true }));
+    const repeated = () =>
+      operations.filter(({ kind }) => kind === 'write').map((write) => ({ ...write, id: -write.id, optional: true }));
     if (hasMoved && !isLinearizable(operations) && isLinearizable([...operations, ...repeated()])) continue;
     checkLinearizable(operations);
   }

@@ -52,7 +52,12 @@ export const cephStore: StartStore = async (atEnd) => {
   atEnd(() => stopCeph(directory, true));
   const ceph: CephCluster = await startCeph({ directory, osds: 1, address: await bridgeAddress() });
   return {
-    upArguments: ['--store=rados', `--ceph-conf=${ceph.confFile}`, `--ceph-user=client.${ceph.user}`, `--ceph-namespace=${NAMESPACE_PREFIX}hosts`],
+    upArguments: [
+      '--store=rados',
+      `--ceph-conf=${ceph.confFile}`,
+      `--ceph-user=client.${ceph.user}`,
+      `--ceph-namespace=${NAMESPACE_PREFIX}hosts`,
+    ],
     // Ceph itself asks for clocks that are about right.
     jumpSeconds: 0,
     mountFor: async () => null,

@@ -1,6 +1,7 @@
 /**
- * Three nodes on hosts of their own, over a store that they share, with clocks that run fast and slow: clients of one volume go on at all of them while hosts are cut
- * off, paused, killed and moved, and the store is full. `registers.ts` judges what they were told.
+ * Three nodes on hosts of their own, over a store that they share, with clocks that run fast and slow: clients of one
+ * volume go on at all of them while hosts are cut off, paused, killed and moved, and the store is full. `registers.ts`
+ * judges what they were told.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -35,7 +36,12 @@ export interface TortureOptions extends SoakOptions {
   readonly kinds?: readonly FaultKind[];
 }
 
-export async function torture({ store: startStore, bug, kinds = FAULT_KINDS, ...options }: TortureOptions): Promise<SoakResult> {
+export async function torture({
+  store: startStore,
+  bug,
+  kinds = FAULT_KINDS,
+  ...options
+}: TortureOptions): Promise<SoakResult> {
   const { atEnd, minutes, seed, signal, note } = options;
   await makeHostImage(atEnd);
   const store = await startStore(atEnd);
@@ -46,10 +52,25 @@ export async function torture({ store: startStore, bug, kinds = FAULT_KINDS, ...
 
   const prng = new Prng(seed);
   const ended = new AbortController();
-  const registers = new Registers({ nodes: cluster.names, uri: (node) => cluster.uri(VOLUME, node), prng: prng.fork(), signal: ended.signal });
+  const registers = new Registers({
+    nodes: cluster.names,
+    uri: (node) => cluster.uri(VOLUME, node),
+    prng: prng.fork(),
+    signal: ended.signal,
+  });
   const files = await HostedFiles.start(cluster, hosts, prng.fork(), ended.signal);
-  const readdress = async (node: string) => files.moved(cluster.names.indexOf(node), await moveHost(cluster, hosts, node));
-  const nemesis = new Nemesis({ cluster, hosts, kinds, volume: VOLUME, setFull: store.setFull, readdress, prng, signal });
+  const readdress = async (node: string) =>
+    files.moved(cluster.names.indexOf(node), await moveHost(cluster, hosts, node));
+  const nemesis = new Nemesis({
+    cluster,
+    hosts,
+    kinds,
+    volume: VOLUME,
+    setFull: store.setFull,
+    readdress,
+    prng,
+    signal,
+  });
   const faults: FaultKind[] = [];
   let violations = 0;
   const clients = Promise.all([registers.run(), files.run()]);
@@ -80,7 +101,10 @@ export async function torture({ store: startStore, bug, kinds = FAULT_KINDS, ...
     if (!(error instanceof Violation)) throw error;
     violations++;
     const kept = join(tmpdir(), `history-${seed}.json`);
-    writeFileSync(kept, JSON.stringify({ seed, rounds: registers.rounds.map((round, place) => ({ fault: faults[place], ...round })) }));
+    writeFileSync(
+      kept,
+      JSON.stringify({ seed, rounds: registers.rounds.map((round, place) => ({ fault: faults[place], ...round })) }),
+    );
     note(
       `violation found by ${error.checker} with seed ${seed}, after ${faults.slice(-3).join(', ')}; the whole history is in ${kept}: ${error.message}`,
     );
@@ -97,7 +121,11 @@ async function epochOf(cluster: Cluster): Promise<string | undefined> {
 }
 
 /** Takes a cluster to hosts of its own: it begins on this one, which makes its keys and its registry. */
-async function spread(cluster: Cluster, store: SharedStore, { atEnd }: SoakOptions): Promise<ReadonlyMap<string, HostContainer>> {
+async function spread(
+  cluster: Cluster,
+  store: SharedStore,
+  { atEnd }: SoakOptions,
+): Promise<ReadonlyMap<string, HostContainer>> {
   await cluster.up(...store.upArguments);
   const list = join(cluster.directory, 'cluster.json');
   const nodes = readFileSync(list);
@@ -113,14 +141,21 @@ async function spread(cluster: Cluster, store: SharedStore, { atEnd }: SoakOptio
     cluster.surroundings.set(name, host.surroundings);
   }
   const links = [...hosts].flatMap(([name, host]) =>
-    listenedAt(read(cluster, name)).map((before, place) => ({ before, after: `"/ip4/${host.address}/tcp/${FIRST_LINK_PORT + place}"` })),
+    listenedAt(read(cluster, name)).map((before, place) => ({
+      before,
+      after: `"/ip4/${host.address}/tcp/${FIRST_LINK_PORT + place}"`,
+    })),
   );
   for (const name of cluster.names) {
     let config = store.configured(read(cluster, name));
     for (const { before, after } of links) config = config.replaceAll(before, after);
     // Others know it by the list of members.
     config = config.replaceAll(/^(listen|dataListen) = "\/ip4\/[\d.]+/gm, '$1 = "/ip4/0.0.0.0');
-    write(cluster, name, config.replace(/(?<=^\[objects\]\nlisten = )".*"/m, `"0.0.0.0:${FILES_PORT}"\ninsecure = true`));
+    write(
+      cluster,
+      name,
+      config.replace(/(?<=^\[objects\]\nlisten = )".*"/m, `"0.0.0.0:${FILES_PORT}"\ninsecure = true`),
+    );
   }
   for (const name of cluster.names) await cluster.start(name);
   await cluster.ready();
@@ -143,4 +178,5 @@ async function moveHost(cluster: Cluster, hosts: ReadonlyMap<string, HostContain
 }
 
 const read = (cluster: Cluster, name: string) => readFileSync(nodePaths(cluster.directory, name).config, 'utf8');
-const write = (cluster: Cluster, name: string, config: string) => writeFileSync(nodePaths(cluster.directory, name).config, config);
+const write = (cluster: Cluster, name: string, config: string) =>
+  writeFileSync(nodePaths(cluster.directory, name).config, config);

@@ -1,4 +1,7 @@
-/** The only wrong reads that the sweep accepts: damage that leaves what a crash can leave too. "Lost logs" in docs/architecture.md states each one. */
+/**
+ * The only wrong reads that the sweep accepts: damage that leaves what a crash can leave too. "Lost logs" in
+ * docs/architecture.md states each one.
+ */
 import { logOf, type VolumeRecord } from '../../src/registry/index.ts';
 import { ABSENT, type Contents } from './contents.ts';
 import type { AppliedDamage } from './damages.ts';
@@ -19,16 +22,22 @@ export interface Circumstances {
 type Allowance = (circumstances: Circumstances, reading: Reading, found: string | number | boolean) => boolean;
 
 export const ALLOWANCES = {
-  /** The owner died before it recorded its last flushes, and the damage took only those. The read returns what was there before them. */
+  /**
+   * The owner died before it recorded its last flushes, and the damage took only those. The read returns what was there
+   * before them.
+   */
   'torn journal end': ({ store, situation, damage, records, beforeLastRequests }, { expected }, found) => {
     const { object, attribute, before, after, frameEnds } = damage;
     const place = store.segmentOf(object);
     const end = records.find((record) => logOf(record) === place?.log)?.logEnd;
-    if (situation.crash === undefined || attribute !== null || after === null || !end || end.segment !== place?.segment) return false;
+    if (situation.crash === undefined || attribute !== null || after === null || !end || end.segment !== place?.segment)
+      return false;
     if (!after.data.subarray(0, end.length).equals(before.data.subarray(0, end.length))) return false;
     const isCut = after.data.length < before.data.length;
-    // A killed process leaves a prefix of a frame, and on RADOS a whole frame or nothing. Only a power failure leaves other bytes.
-    const looksTorn = situation.crash === 'power failure' || (isCut && (!store.isExact || frameEnds.includes(after.data.length)));
+    // A killed process leaves a prefix of a frame, and on RADOS a whole frame or nothing. Only a power failure leaves
+    // other bytes.
+    const looksTorn =
+      situation.crash === 'power failure' || (isCut && (!store.isExact || frameEnds.includes(after.data.length)));
     return looksTorn && expected(beforeLastRequests).includes(found);
   },
 

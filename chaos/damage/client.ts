@@ -78,7 +78,12 @@ export class Client {
   }
 
   /** `path` is below the account. */
-  request(method: string, path: string, headers?: Record<string, string>, body?: Uint8Array<ArrayBuffer>): Promise<SwiftResponse> {
+  request(
+    method: string,
+    path: string,
+    headers?: Record<string, string>,
+    body?: Uint8Array<ArrayBuffer>,
+  ): Promise<SwiftResponse> {
     return this.cluster.until(this.cluster.node.gateway.request(method, path, headers, body));
   }
 
@@ -93,7 +98,9 @@ export class Client {
   }
 
   copy(source: string, name: string): Promise<void> {
-    return this.changeObject(name, this.contents.objects.get(source)!, 'PUT', { 'x-copy-from': `/${CONTAINER}/${source}` });
+    return this.changeObject(name, this.contents.objects.get(source)!, 'PUT', {
+      'x-copy-from': `/${CONTAINER}/${source}`,
+    });
   }
 
   deleteObject(name: string): Promise<void> {
@@ -115,7 +122,13 @@ export class Client {
     this.contents.disks.set(name, { sizeBytes: 2 * SECTOR_BYTES, sectors });
   }
 
-  private async changeObject(name: string, after: string[], method: string, headers?: Record<string, string>, body?: Uint8Array<ArrayBuffer>) {
+  private async changeObject(
+    name: string,
+    after: string[],
+    method: string,
+    headers?: Record<string, string>,
+    body?: Uint8Array<ArrayBuffer>,
+  ) {
     const { objects } = this.contents;
     objects.set(name, [...(objects.get(name) ?? [ABSENT]), ...after]);
     expectSuccess(await this.request(method, `/${CONTAINER}/${name}`, headers, body));
@@ -129,7 +142,10 @@ export class Client {
     this.contents.users.push(name);
   }
 
-  /** Runs one cycle of garbage collection, and throws its error. `now` is `gc run --now`, which also checkpoints the object index. */
+  /**
+   * Runs one cycle of garbage collection, and throws its error. `now` is `gc run --now`, which also checkpoints the
+   * object index.
+   */
   async collect(now = false): Promise<void> {
     const { cluster } = this;
     const { cycle } = await cluster.until(this.admin.collect({ now }));

@@ -1,4 +1,7 @@
-/** The in-process cluster of the model test over a real store. Time is simulated, and passes only while no call to the store is in flight. */
+/**
+ * The in-process cluster of the model test over a real store. Time is simulated, and passes only while no call to the
+ * store is in flight.
+ */
 import type { NodeStore } from '../../src/blocker/index.ts';
 import { Cluster } from '../sim/model/cluster/cluster.ts';
 import { configOf } from '../sim/model/cluster/config.ts';
@@ -14,7 +17,10 @@ export const CLUSTER_ID = configOf('any', SETTINGS).clusterId;
 
 /** Longer than every timeout of the product. */
 const STUCK_MS = 60 * 60_000;
-/** A message between nodes takes a turn of the event loop. After this many turns without a call to the store, only a timer can start anything. */
+/**
+ * A message between nodes takes a turn of the event loop. After this many turns without a call to the store, only a
+ * timer can start anything.
+ */
 const QUIET_TURNS = 6;
 const SHORTEST_STEP_MS = 10;
 
@@ -56,7 +62,10 @@ export class SweptCluster extends Cluster {
     this.stores.clear();
   }
 
-  /** Advances time until `work` has ended. The steps grow, so a request that is retried until its timeout costs few attempts. */
+  /**
+   * Advances time until `work` has ended. The steps grow, so a request that is retried until its timeout costs few
+   * attempts.
+   */
   async until<Result>(work: Promise<Result>): Promise<Result> {
     let hasEnded = false;
     const end = () => {

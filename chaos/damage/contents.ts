@@ -1,4 +1,7 @@
-/** What clients have stored, and so what reads must return. A value that a failed request may have changed has several possibilities. */
+/**
+ * What clients have stored, and so what reads must return. A value that a failed request may have changed has several
+ * possibilities.
+ */
 
 export interface Disk {
   sizeBytes: number;

@@ -52,7 +52,11 @@ export function damagesOf(store: SweptStore, object: string, { data, attributes 
     kinds.filter((kind) => bytes.length > 0 || kind === 'deleted').map((kind) => ({ object, attribute, kind }));
   const forJournals = FOR_JOURNALS.filter((kind) => kind !== 'cut by two frames' || !store.isExact);
   return [
-    ...damages(null, data, store.segmentOf(object) !== null ? forJournals : object.includes('/header') ? FOR_HEADERS : BASIC),
+    ...damages(
+      null,
+      data,
+      store.segmentOf(object) !== null ? forJournals : object.includes('/header') ? FOR_HEADERS : BASIC,
+    ),
     ...Object.entries(attributes).flatMap(([attribute, bytes]) => damages(attribute, bytes, FOR_ATTRIBUTES)),
   ];
 }

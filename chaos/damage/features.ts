@@ -1,4 +1,7 @@
-/** How the swept store uses each feature of the product. A new feature adds its entry here, and to `reads.ts` if it has a new way to read. */
+/**
+ * How the swept store uses each feature of the product. A new feature adds its entry here, and to `reads.ts` if it has
+ * a new way to read.
+ */
 import { LEAF_FANOUT } from '../../src/mapper/core/leaf.ts';
 import { type Note, noteIn } from '../../src/node/notes/note.ts';
 import type { Client } from './client.ts';
@@ -18,10 +21,22 @@ export type Phase =
 
 export type Feature = Partial<Record<Phase, (client: Client) => Promise<void>>>;
 
-export const NOTE: Note = { node: 'n1', starts: 1, run: '0'.repeat(16), writes: 3, term: 1, vote: 0, index: 1, indexTerm: 1, stopped: true };
+export const NOTE: Note = {
+  node: 'n1',
+  starts: 1,
+  run: '0'.repeat(16),
+  writes: 3,
+  term: 1,
+  vote: 0,
+  index: 1,
+  indexTerm: 1,
+  stopped: true,
+};
 
 /** With this metadata, a few objects fill a page of the object index. */
-const BULKY = Object.fromEntries(Array.from({ length: 15 }, (_, number) => [`x-object-meta-${number}`, 'm'.repeat(250)]));
+const BULKY = Object.fromEntries(
+  Array.from({ length: 15 }, (_, number) => [`x-object-meta-${number}`, 'm'.repeat(250)]),
+);
 const BULKY_OBJECTS = 10;
 
 export const FEATURES: Readonly<Record<string, Feature>> = {
@@ -64,7 +79,8 @@ export const FEATURES: Readonly<Record<string, Feature>> = {
   'objects in several index pages and in the journal': {
     async checkpointed(client) {
       await client.createContainer();
-      for (let number = 0; number < BULKY_OBJECTS; number++) await client.upload(`object-${number}`, 30 + number, BULKY);
+      for (let number = 0; number < BULKY_OBJECTS; number++)
+        await client.upload(`object-${number}`, 30 + number, BULKY);
     },
     inherited: (client) => client.upload('inherited', 40),
     async journaled(client) {

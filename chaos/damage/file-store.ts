@@ -27,7 +27,12 @@ export class SweptFiles implements SweptStore {
     const options = { directory, clusterId: CLUSTER_ID, clock: STOPPED_CLOCK, sharedDirectory: false, files };
     const { readNote, writeNote, incarnation, beginIncarnation, copies } = await openFileStore(options);
     const process = thisProcess(`boot ${this.boots}`);
-    const store = storeIn(options, { bootId: process.bootId, files, process, isDead: (owner) => !running.has(owner.store) });
+    const store = storeIn(options, {
+      bootId: process.bootId,
+      files,
+      process,
+      isDead: (owner) => !running.has(owner.store),
+    });
     const closeStore = store.close.bind(store);
     running.add(process.store);
     const close = () => closeStore().finally(() => running.delete(process.store));
@@ -39,7 +44,12 @@ export class SweptFiles implements SweptStore {
   }
 
   async save(): Promise<StoreImage> {
-    return new Map(filesBelow(this.directory).map((path) => [relative(this.directory, path), { data: readFileSync(path), attributes: {} }]));
+    return new Map(
+      filesBelow(this.directory).map((path) => [
+        relative(this.directory, path),
+        { data: readFileSync(path), attributes: {} },
+      ]),
+    );
   }
 
   async load(image: StoreImage): Promise<void> {

@@ -1,12 +1,15 @@
 /**
- * The real file system, without libuv's thread pool and without syncs. Calls then end in a fixed order, and cost a fraction. No sync is missed, because this
- * host never loses its page cache.
+ * The real file system, without libuv's thread pool and without syncs. Calls then end in a fixed order, and cost a
+ * fraction. No sync is missed, because this host never loses its page cache.
  */
 import fs from 'node:fs';
 import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 
 /** Calls back after the caller has returned. */
-function callBack<Result>(done: (error: NodeJS.ErrnoException | null, result: Result) => void, call: () => Result): void {
+function callBack<Result>(
+  done: (error: NodeJS.ErrnoException | null, result: Result) => void,
+  call: () => Result,
+): void {
   new Promise<Result>((resolve) => resolve(call())).then(
     (result) => done(null, result),
     (error: NodeJS.ErrnoException) => done(error, undefined as Result),
@@ -17,8 +20,10 @@ export const inlineFiles: FileSystem = {
   ...systemFiles,
   open: (path, flags, mode, done) => callBack(done, () => fs.openSync(path, flags, mode)),
   close: (fd, done) => callBack(done, () => fs.closeSync(fd)),
-  read: (fd, into, offset, length, position, done) => callBack(done, () => fs.readSync(fd, into, offset, length, position)),
-  write: (fd, data, offset, length, position, done) => callBack(done, () => fs.writeSync(fd, data, offset, length, position)),
+  read: (fd, into, offset, length, position, done) =>
+    callBack(done, () => fs.readSync(fd, into, offset, length, position)),
+  write: (fd, data, offset, length, position, done) =>
+    callBack(done, () => fs.writeSync(fd, data, offset, length, position)),
   fsync: (_fd, done) => callBack(done, () => undefined),
   fdatasync: (_fd, done) => callBack(done, () => undefined),
   syncfs: async (_path, note) => fs.rmSync(note, { force: true }),

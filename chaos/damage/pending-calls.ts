@@ -1,4 +1,6 @@
-/** Counts the calls to a real store that are in flight, so that simulated time can stand still until they have ended. */
+/**
+ * Counts the calls to a real store that are in flight, so that simulated time can stand still until they have ended.
+ */
 import type { NodeStore, StoreWaiter } from '../../src/blocker/index.ts';
 
 /** Results of store calls that have calls of their own. */
@@ -21,7 +23,11 @@ export class PendingCalls {
       const takeover = await store.takeOver(...parameters);
       return { ...takeover, store: this.counted(takeover.store) };
     };
-    return this.counted(store, { takeOver, copies: this.counted(store.copies), ...(store.uploads && { uploads: this.counted(store.uploads) }) });
+    return this.counted(store, {
+      takeOver,
+      copies: this.counted(store.copies),
+      ...(store.uploads && { uploads: this.counted(store.uploads) }),
+    });
   }
 
   private counted<Target extends object>(target: Target, replaced: Partial<Target> = {}): Target {
@@ -39,7 +45,9 @@ export class PendingCalls {
 
   /** A call ends when it returns, when its promise settles, or when it calls its waiter. */
   private call(method: (parameters: unknown[]) => unknown, parameters: unknown[]): unknown {
-    const waiter = parameters.find((each): each is StoreWaiter => typeof (each as StoreWaiter | undefined)?.storeDone === 'function');
+    const waiter = parameters.find(
+      (each): each is StoreWaiter => typeof (each as StoreWaiter | undefined)?.storeDone === 'function',
+    );
     const counting: StoreWaiter = {
       storeDone: (error) => {
         this.end();

@@ -28,12 +28,21 @@ export class SweptRados implements SweptStore {
     const { namespace } = this;
     this.place = { confFile, user, mapsPool, blocksPool, namespace, clusterId: CLUSTER_ID };
     const script = join(import.meta.dirname, 'rados-objects.py');
-    this.helper = spawn('/usr/bin/python3', [script, confFile, user, namespace, mapsPool, blocksPool], { stdio: ['pipe', 'pipe', 'inherit'] });
+    this.helper = spawn('/usr/bin/python3', [script, confFile, user, namespace, mapsPool, blocksPool], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
     this.responses = createInterface(this.helper.stdout)[Symbol.asyncIterator]();
   }
 
   open(mustExist: boolean): Promise<NodeStore> {
-    return openRadosStore({ ...this.place, mustExist, cacheBytes: 1 << 20, shutOut: () => undefined, clock: systemClock, log: silentLog });
+    return openRadosStore({
+      ...this.place,
+      mustExist,
+      cacheBytes: 1 << 20,
+      shutOut: () => undefined,
+      clock: systemClock,
+      log: silentLog,
+    });
   }
 
   reboot(): void {

@@ -25,7 +25,11 @@ export interface Reading {
 export const BACKUP_ITEM = 'the users in the registry backup';
 export const NOTE_ITEM = 'the node status record';
 
-async function reading(item: string, result: Promise<string | number | boolean | typeof REFUSED>, expected: Reading['expected']): Promise<Reading> {
+async function reading(
+  item: string,
+  result: Promise<string | number | boolean | typeof REFUSED>,
+  expected: Reading['expected'],
+): Promise<Reading> {
   return { item, result: (await Promise.allSettled([result]))[0], expected };
 }
 
@@ -36,7 +40,11 @@ export async function readAsClient(client: Client): Promise<Reading[]> {
   const readAll = async () => {
     const readings: Reading[] = [];
     for (const name of disks.keys()) readings.push(...(await readDisk(client, name, offsets)));
-    return [...readings, ...(await Promise.all([...objects.keys()].map((name) => readObject(client, name)))), ...(await readContainer(client))];
+    return [
+      ...readings,
+      ...(await Promise.all([...objects.keys()].map((name) => readObject(client, name)))),
+      ...(await readContainer(client)),
+    ];
   };
   return client.cluster.until(readAll());
 }
@@ -48,7 +56,10 @@ async function readDisk(client: Client, name: string, offsets: readonly number[]
     const readings = within.map((offset) => reading(`${name} at ${offset}`, read(device, offset), valuesAt(offset)));
     // A client that copies the disk skips its holes.
     const isHole = device.extents(0, SECTOR_BYTES).then(([extent]) => !extent!.allocated);
-    return Promise.all([...readings, reading(`whether ${name} begins with a hole`, isHole, (contents) => [valuesAt(0)(contents).includes(0)])]);
+    return Promise.all([
+      ...readings,
+      reading(`whether ${name} begins with a hole`, isHole, (contents) => [valuesAt(0)(contents).includes(0)]),
+    ]);
   };
   return client
     .withDevice(name, readSectors)
@@ -63,7 +74,8 @@ function readObject({ cluster }: Client, name: string): Promise<Reading> {
 }
 
 async function readContainer({ cluster }: Client): Promise<Reading[]> {
-  const names = ({ objects }: Contents) => [...objects].flatMap(([name, values]) => (values.includes(ABSENT) ? [] : [name])).sort();
+  const names = ({ objects }: Contents) =>
+    [...objects].flatMap(([name, values]) => (values.includes(ABSENT) ? [] : [name])).sort();
   const response = cluster.node.gateway.request('GET', `/${CONTAINER}`);
   const listing = response.then(({ body }) => body.toString().trim().replaceAll('\n', ' '));
   const count = response.then(({ headers }) => Number(headers['x-container-object-count']));

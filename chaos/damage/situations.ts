@@ -54,8 +54,18 @@ const SITUATIONS: readonly Situation[] = [
   },
   { name: 'stopped', before: (trial) => trial.stop() },
   { name: 'killed', before: killLater },
-  { name: 'killed right after a flush', before: ({ cluster }) => cluster.killAll(), concernsOnlyLogs: true, crash: 'kill' },
-  { name: 'without power right after a flush', before: ({ cluster }) => cluster.killAll(), concernsOnlyLogs: true, crash: 'power failure' },
+  {
+    name: 'killed right after a flush',
+    before: ({ cluster }) => cluster.killAll(),
+    concernsOnlyLogs: true,
+    crash: 'kill',
+  },
+  {
+    name: 'without power right after a flush',
+    before: ({ cluster }) => cluster.killAll(),
+    concernsOnlyLogs: true,
+    crash: 'power failure',
+  },
 ];
 
 /** A power failure is a kill for a store that has no page cache. */

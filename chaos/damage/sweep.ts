@@ -1,6 +1,7 @@
 /**
- * The damage sweep. One case: build a small store that uses every feature, damage one metadata object, read everything, run garbage collection, and put the
- * object back. While it is damaged, each read must be correct or fail. Afterwards everything must be intact, also after another restart.
+ * The damage sweep. One case: build a small store that uses every feature, damage one metadata object, read everything,
+ * run garbage collection, and put the object back. While it is damaged, each read must be correct or fail. Afterwards
+ * everything must be intact, also after another restart.
  */
 import { LATEST_LEVEL } from '../../src/registry/index.ts';
 import type { AllowanceName } from './allowances.ts';
@@ -42,7 +43,10 @@ export async function sweep({ newStore, isChosen = () => true, onResult }: Sweep
     const store = newStore();
     return work(store).finally(() => store.dispose());
   };
-  const { base, situations } = await withStore(async (store) => ({ base: await buildBase(store), situations: situationsOf(store) }));
+  const { base, situations } = await withStore(async (store) => ({
+    base: await buildBase(store),
+    situations: situationsOf(store),
+  }));
   const run = async (store: SweptStore, situation: Situation) => {
     const results: CaseResult[] = [];
     for await (const result of runCases(store, base, situation, isChosen)) {
@@ -60,7 +64,9 @@ export function summarize(results: readonly CaseResult[]): string {
   return [
     `${results.length} cases`,
     `${results.filter(({ errors }) => errors.length > 0).length} with errors`,
-    ...[...new Set(allowances)].map((name) => `${allowances.filter((each) => each === name).length} allowed as '${name}'`),
+    ...[...new Set(allowances)].map(
+      (name) => `${allowances.filter((each) => each === name).length} allowed as '${name}'`,
+    ),
     `${results.filter(({ violation }) => violation !== null).length} violations`,
   ].join(', ');
 }
@@ -81,7 +87,12 @@ async function buildBase(store: SweptStore): Promise<SavedCluster> {
   return trial.save();
 }
 
-async function* runCases(store: SweptStore, base: SavedCluster, situation: Situation, isChosen: (name: string) => boolean) {
+async function* runCases(
+  store: SweptStore,
+  base: SavedCluster,
+  situation: Situation,
+  isChosen: (name: string) => boolean,
+) {
   const first = await prepare(store, base, situation);
   const saved = await first.trial.save();
   const { isRunning } = first.trial;
@@ -93,7 +104,9 @@ async function* runCases(store: SweptStore, base: SavedCluster, situation: Situa
       const name = `${situation.name}: ${describeDamage(damage)}`;
       if (!isChosen(name) || (situation.concernsOnlyLogs && (kind !== 'log' || damage.attribute !== null))) continue;
       // Where no node runs, the saved cluster is all the state.
-      const prepared = isRunning ? await prepare(store, base, situation) : { ...first, trial: await resume(store, saved) };
+      const prepared = isRunning
+        ? await prepare(store, base, situation)
+        : { ...first, trial: await resume(store, saved) };
       const violation = await runCase(store, situation, damage, prepared).then(() => null, String);
       const { cluster, errors, allowances } = prepared.trial;
       await cluster.killAll();
@@ -120,11 +133,22 @@ async function prepare(store: SweptStore, base: SavedCluster, situation: Situati
   return { trial, beforeLastRequests };
 }
 
-async function runCase(store: SweptStore, situation: Situation, damage: Damage, { trial, beforeLastRequests }: Prepared): Promise<void> {
+async function runCase(
+  store: SweptStore,
+  situation: Situation,
+  damage: Damage,
+  { trial, beforeLastRequests }: Prepared,
+): Promise<void> {
   const { cluster } = trial;
   if (situation.crash === 'power failure') store.reboot();
   const applied = await applyDamage(store, damage);
-  trial.circumstances = { store, situation, damage: applied, records: [...cluster.log.registry.records()], beforeLastRequests };
+  trial.circumstances = {
+    store,
+    situation,
+    damage: applied,
+    records: [...cluster.log.registry.records()],
+    beforeLastRequests,
+  };
   trial.isDamaged = true;
   await situation.after?.(trial);
   // After a restart, garbage collection also runs before any client has made an owner open the logs.

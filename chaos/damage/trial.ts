@@ -40,11 +40,16 @@ export class Trial {
   }
 
   async save(): Promise<SavedCluster> {
-    return { image: await this.store.save(), registry: this.cluster.log.last, contents: structuredClone(this.client.contents) };
+    return {
+      image: await this.store.save(),
+      registry: this.cluster.log.last,
+      contents: structuredClone(this.client.contents),
+    };
   }
 
   async run(phase: Phase): Promise<void> {
-    for (const [name, feature] of Object.entries(FEATURES)) await this.attempt(`using ${name}`, async () => feature[phase]?.(this.client));
+    for (const [name, feature] of Object.entries(FEATURES))
+      await this.attempt(`using ${name}`, async () => feature[phase]?.(this.client));
   }
 
   /** Releases all that the nodes own, as a clean stop does, and ends them. */
@@ -84,8 +89,10 @@ export class Trial {
   private judge(readings: readonly Reading[]): void {
     for (const reading of readings) {
       const { item, result, expected } = reading;
-      if (result.status === 'rejected') this.judgeFailure(`reading ${item}`, result.reason, item === 'the incarnation' ? ['internal'] : undefined);
-      else if (result.value === REFUSED) this.judgeFailure(`reading ${item}`, new ArchipelagoError('corrupt', 'it is missing or unreadable'));
+      if (result.status === 'rejected')
+        this.judgeFailure(`reading ${item}`, result.reason, item === 'the incarnation' ? ['internal'] : undefined);
+      else if (result.value === REFUSED)
+        this.judgeFailure(`reading ${item}`, new ArchipelagoError('corrupt', 'it is missing or unreadable'));
       else if (!expected(this.client.contents).includes(result.value)) this.judgeWrongValue(reading, result.value);
     }
   }
@@ -107,7 +114,9 @@ export class Trial {
     if (allowance && (this.isDamaged || allowance === 'torn journal end')) this.allowances.add(allowance);
     else {
       const text = `${reading.item} is ${found}, not ${reading.expected(this.client.contents).join(' or ')}`;
-      throw this.isDamaged ? new Violation('correct-or-error', text) : new Violation('intact-after-repair', `after the repair, ${text}`);
+      throw this.isDamaged
+        ? new Violation('correct-or-error', text)
+        : new Violation('intact-after-repair', `after the repair, ${text}`);
     }
   }
 }

@@ -1,5 +1,6 @@
 /**
- * A cluster of real daemons, in a directory of its own, as `archipelago up` starts it, with what soaks and tests do to it.
+ * A cluster of real daemons, in a directory of its own, as `archipelago up` starts it, with what soaks and tests do to
+ * it.
  *
  *     const cluster = await prepareCluster(ending.add);
  *     await cluster.up('--nodes', '5');
@@ -18,7 +19,14 @@ import { AdminClient } from '../../src/gateway/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { startDaemon } from '../../src/node/cluster/daemons.ts';
 import { nodePaths } from '../../src/node/cluster/layout.ts';
-import { groupMembers, isRunning, openLog, type ProcessIdentity, readPidFile, signalProcess } from '../../src/node/cluster/processes.ts';
+import {
+  groupMembers,
+  isRunning,
+  openLog,
+  type ProcessIdentity,
+  readPidFile,
+  signalProcess,
+} from '../../src/node/cluster/processes.ts';
 import { loadConfig } from '../../src/node/config.ts';
 import { frontAnswers } from '../../src/node/front/link.ts';
 import { CONTROL_NODE_FLAGS } from '../../src/node/runtime.ts';
@@ -165,7 +173,9 @@ export class Cluster {
     await startDaemon(node, { clock: systemClock, command, note: () => undefined });
   }
 
-  /** Starts the front of a node that does not run yet. From then on a clean restart of the node closes no connection. */
+  /**
+   * Starts the front of a node that does not run yet. From then on a clean restart of the node closes no connection.
+   */
   async startFront(name: string): Promise<void> {
     const { directory, config, log } = nodePaths(this.directory, name);
     const { descriptor, close } = openLog(log);
@@ -190,7 +200,8 @@ export class Cluster {
             return (await this.leader(name)) !== null;
           } catch (error) {
             // Not yet; the wait says which node it was. Anything else will not get better by waiting.
-            if (error instanceof ArchipelagoError && (error.code === 'unavailable' || error.code === 'timeout')) return false;
+            if (error instanceof ArchipelagoError && (error.code === 'unavailable' || error.code === 'timeout'))
+              return false;
             throw error;
           }
         },
@@ -201,7 +212,9 @@ export class Cluster {
 
   /** Whom a node believes to be the leader. */
   async leader(via: string): Promise<string | null> {
-    const { leader } = await this.admin(via).call<ClusterStatus>('GET', '/v1/cluster', undefined, { timeoutMs: 4 * ANSWER_TIMEOUT_MS });
+    const { leader } = await this.admin(via).call<ClusterStatus>('GET', '/v1/cluster', undefined, {
+      timeoutMs: 4 * ANSWER_TIMEOUT_MS,
+    });
     return leader;
   }
 
@@ -288,7 +301,11 @@ export class Cluster {
   /** The process that serves files at a node. */
   filesPid(name: string): number | null {
     const { pid } = this.daemon(name);
-    return livingProcesses().find(({ group, commandLine }) => group === pid && commandLine.includes('/src/node/objects/main.ts'))?.pid ?? null;
+    return (
+      livingProcesses().find(
+        ({ group, commandLine }) => group === pid && commandLine.includes('/src/node/objects/main.ts'),
+      )?.pid ?? null
+    );
   }
 
   /** SIGKILLs a node's data process, which its control process replaces; resolves to its pid. */
@@ -310,7 +327,10 @@ export class Cluster {
       ...(options.signal && { signal: options.signal }),
     });
     const value = ended.status === 0 ? parsed(ended.stdout) : null;
-    const failure = ended.status === 0 ? null : (parsed(ended.stderr.trim().split('\n').at(-1) ?? '') as { error?: CliResult['error'] } | null);
+    const failure =
+      ended.status === 0
+        ? null
+        : (parsed(ended.stderr.trim().split('\n').at(-1) ?? '') as { error?: CliResult['error'] } | null);
     return { ...ended, value, error: failure?.error ?? null };
   }
 
@@ -322,7 +342,8 @@ export class Cluster {
   /** The same at a certain node. */
   async jsonVia<Value>(via: string | null, ...args: readonly string[]): Promise<Value> {
     const result = await this.cli(args, via === null ? {} : { via });
-    if (result.status !== 0) throw new Error(`archipelago ${args.join(' ')} ended with ${result.status}:\n${result.stdout}${result.stderr}`);
+    if (result.status !== 0)
+      throw new Error(`archipelago ${args.join(' ')} ended with ${result.status}:\n${result.stdout}${result.stderr}`);
     return result.value as Value;
   }
 
@@ -369,7 +390,9 @@ export class Cluster {
   // ---- after a failure ----
 
   logTails(): string {
-    const logs = existsSync(this.directory) ? readdirSync(this.directory).map((entry) => join(this.directory, entry, 'node.log')) : [];
+    const logs = existsSync(this.directory)
+      ? readdirSync(this.directory).map((entry) => join(this.directory, entry, 'node.log'))
+      : [];
     return logs
       .filter((log) => existsSync(log))
       .map(
@@ -407,7 +430,9 @@ function livingProcesses(): ProcessEntry[] {
       const stat = readFileSync(`/proc/${entry}/stat`, 'utf8');
       const [state, , group] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
       if (state === 'Z' || state === 'X') return [];
-      return [{ pid: Number(entry), group: Number(group), commandLine: readFileSync(`/proc/${entry}/cmdline`, 'utf8') }];
+      return [
+        { pid: Number(entry), group: Number(group), commandLine: readFileSync(`/proc/${entry}/cmdline`, 'utf8') },
+      ];
     } catch {
       // It has just ended.
       return [];
@@ -418,7 +443,9 @@ function livingProcesses(): ProcessEntry[] {
 /** Daemons and commands that name the directory, and all of the daemons' groups. */
 function processesNaming(directory: string): ProcessEntry[] {
   const living = livingProcesses();
-  const naming = living.filter(({ commandLine }) => commandLine.split('\0').some((part) => part === directory || part.startsWith(`${directory}/`)));
+  const naming = living.filter(({ commandLine }) =>
+    commandLine.split('\0').some((part) => part === directory || part.startsWith(`${directory}/`)),
+  );
   const groups = new Set(naming.filter(({ pid, group }) => pid === group).map(({ group }) => group));
   return living.filter((each) => naming.includes(each) || groups.has(each.group));
 }

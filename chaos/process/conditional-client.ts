@@ -25,7 +25,10 @@ export class ConditionalLog {
   readonly history: ConditionalOperation[] = [];
   /** `operations` have a known outcome; they are also counted by method and status. */
   readonly counts: Record<string, number> & { operations: number; unknown: number } = { operations: 0, unknown: 0 };
-  /** The last ETag that any client has seen for a key. Clients use it for `If-Match`, so they compete for the same version. */
+  /**
+   * The last ETag that any client has seen for a key. Clients use it for `If-Match`, so they compete for the same
+   * version.
+   */
   readonly etags = new Map<string, string>();
 }
 
@@ -68,17 +71,24 @@ export class ConditionalClient {
     if (draw < 9) return this.change('DELETE', key, { kind: 'delete', ...condition });
     if (draw < 10) return this.truncate(key, etagOf(key));
     const source = pick();
-    return source === key || prng.chance(0.3) ? this.copyIfNew(key, metadata) : this.copyIfMatch(source, etagOf(source), key, metadata);
+    return source === key || prng.chance(0.3)
+      ? this.copyIfNew(key, metadata)
+      : this.copyIfMatch(source, etagOf(source), key, metadata);
   }
 
   async get(key: string): Promise<boolean> {
     const { response, ...exchange } = await this.send(key, { method: 'GET' });
     if (response === null) return false;
-    const seen = response.status === 404 ? null : { etag: md5(response.body), metadata: response.headers.get(METADATA) ?? '' };
+    const seen =
+      response.status === 404 ? null : { etag: md5(response.body), metadata: response.headers.get(METADATA) ?? '' };
     return this.record(key, { kind: 'get', seen }, { ...exchange, outcome: 'done' });
   }
 
-  private async change(method: string, key: string, request: Exclude<ConditionalRequest, { kind: 'get' | 'test' | 'truncate' }>): Promise<boolean> {
+  private async change(
+    method: string,
+    key: string,
+    request: Exclude<ConditionalRequest, { kind: 'get' | 'test' | 'truncate' }>,
+  ): Promise<boolean> {
     const headers = {
       ...(request.kind !== 'delete' && { [METADATA]: request.metadata }),
       ...(request.match !== undefined && { 'if-match': request.match }),
@@ -102,18 +112,27 @@ export class ConditionalClient {
   /** The source cannot fail a condition, so the outcome is about the target. */
   private async copyIfNew(key: string, metadata: string): Promise<boolean> {
     const headers = { destination: `${CONTAINER}/${key}`, [METADATA]: metadata, 'if-none-match': '*' };
-    return this.record(key, { kind: 'put', etag: md5(TEMPLATE), metadata, isNew: true }, await this.send(TEMPLATE, { method: 'COPY', headers }));
+    return this.record(
+      key,
+      { kind: 'put', etag: md5(TEMPLATE), metadata, isNew: true },
+      await this.send(TEMPLATE, { method: 'COPY', headers }),
+    );
   }
 
   /** `If-Match` applies to the source of a copy, so a refusal is about the source. */
   private async copyIfMatch(source: string, match: string, key: string, metadata: string): Promise<boolean> {
     const headers = { destination: `${CONTAINER}/${key}`, [METADATA]: metadata, 'if-match': match };
     const exchange = await this.send(source, { method: 'COPY', headers });
-    if (exchange.outcome === 'done' || exchange.outcome === 'unknown') this.record(key, { kind: 'put', etag: match, metadata }, exchange);
+    if (exchange.outcome === 'done' || exchange.outcome === 'unknown')
+      this.record(key, { kind: 'put', etag: match, metadata }, exchange);
     return exchange.outcome !== 'unknown' && this.record(source, { kind: 'test', match }, exchange);
   }
 
-  private record(key: string, request: ConditionalRequest, { wasSent, outcome, call, return: end }: Omit<Exchange, 'response'>): boolean {
+  private record(
+    key: string,
+    request: ConditionalRequest,
+    { wasSent, outcome, call, return: end }: Omit<Exchange, 'response'>,
+  ): boolean {
     const { history, etags } = this.options.log;
     if (!wasSent) return false;
     history.push({ key, request, outcome, call, return: end });
@@ -132,7 +151,11 @@ export class ConditionalClient {
       return { ...sent, outcome: 'unknown', response: null };
     }
     const outcome = OUTCOMES[response.status];
-    if (outcome === undefined) throw new Violation('linearizability', `${request.method} ${key} got status ${response.status}: ${response.body}`);
+    if (outcome === undefined)
+      throw new Violation(
+        'linearizability',
+        `${request.method} ${key} got status ${response.status}: ${response.body}`,
+      );
     const kind = `${request.method.toLowerCase()}${response.status}`;
     log.counts[kind] = (log.counts[kind] ?? 0) + 1;
     log.counts.operations++;

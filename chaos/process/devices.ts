@@ -1,6 +1,6 @@
 /**
- * Volumes as block devices, at a host that does what a shell is told: this one, whose kernel may lack a driver, or a guest with Debian's kernel. Their
- * keepers are started as `volume map` starts them.
+ * Volumes as block devices, at a host that does what a shell is told: this one, whose kernel may lack a driver, or a
+ * guest with Debian's kernel. Their keepers are started as `volume map` starts them.
  */
 import { appendFileSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -57,13 +57,23 @@ export function hostHere(atEnd: AtEnd, cluster: Cluster): DeviceHost {
 export async function hostInGuest(atEnd: AtEnd, cluster: Cluster): Promise<DeviceHost> {
   const [port] = (await freePorts(1, '127.0.0.1')) as [number];
   await cluster.terminate('n1');
-  appendFileSync(join(cluster.directory, 'n1', 'node.toml'), `\n[nbd]\nlisten = "127.0.0.1:${port}"\ninsecure = true\n`);
+  appendFileSync(
+    join(cluster.directory, 'n1', 'node.toml'),
+    `\n[nbd]\nlisten = "127.0.0.1:${port}"\ninsecure = true\n`,
+  );
   await cluster.start('n1');
   await cluster.ready('n1');
   const guest = await GuestShell.boot(atEnd, prepareLinux(mkdtempSync(join(cluster.directory, 'linux-'))));
   const directory = '/run/mapped';
   await guest.run(`mkdir -p ${directory}`);
-  return { driver: 'nbd', outlivesKeeper: true, keeper: '/bin/keeper.pl', directory, server: `10.0.2.2:${port}`, run: (script) => guest.run(script) };
+  return {
+    driver: 'nbd',
+    outlivesKeeper: true,
+    keeper: '/bin/keeper.pl',
+    directory,
+    server: `10.0.2.2:${port}`,
+    run: (script) => guest.run(script),
+  };
 }
 
 /** Starts a keeper, and resolves to the path of its device. */
@@ -86,7 +96,11 @@ export async function keep(
   return decodeURIComponent(await run(`sed -n 's/^device //p' ${directory}/${id}`));
 }
 
-export async function signal(name: 'TERM' | 'KILL' | 'PIPE', { directory, run }: DeviceHost, id: string): Promise<void> {
+export async function signal(
+  name: 'TERM' | 'KILL' | 'PIPE',
+  { directory, run }: DeviceHost,
+  id: string,
+): Promise<void> {
   await run(`kill -${name} $(sed -n 's/^keeper //p' ${directory}/${id})`);
 }
 
@@ -128,7 +142,10 @@ export class DeviceWriter {
 
   async progress(files: number): Promise<void> {
     const before = await this.written();
-    await eventually(`${files} files more are written to ${this.device}`, async () => (await this.written()) >= before + files);
+    await eventually(
+      `${files} files more are written to ${this.device}`,
+      async () => (await this.written()) >= before + files,
+    );
   }
 
   /** Ends, unmounts, and resolves to what has gone wrong. */
@@ -144,8 +161,11 @@ export class DeviceWriter {
     const number = await this.written();
     const expected = Array.from({ length: Math.min(16, number) }, (_, back) => number - back);
     const names = expected.map((each) => each % 16).join(' ');
-    const found = await run(`mount ${device} ${place}; for name in ${names}; do cat ${place}/$name; done; umount ${place}`);
-    if (found !== expected.join('\n')) problems.push(`numbers ${expected.join(' ')} are ${found.replaceAll('\n', ' ')} on ${device}`);
+    const found = await run(
+      `mount ${device} ${place}; for name in ${names}; do cat ${place}/$name; done; umount ${place}`,
+    );
+    if (found !== expected.join('\n'))
+      problems.push(`numbers ${expected.join(' ')} are ${found.replaceAll('\n', ' ')} on ${device}`);
     return problems;
   }
 }

@@ -1,6 +1,7 @@
 /**
- * One client that makes disks of files and files of disks, and writes to disks. It knows each to the last byte. What has no answer it asks for again, at any
- * node, until it has one; it uses no name twice, so it does no harm where the first request is carried out late.
+ * One client that makes disks of files and files of disks, and writes to disks. It knows each to the last byte. What
+ * has no answer it asks for again, at any node, until it has one; it uses no name twice, so it does no harm where the
+ * first request is carried out late.
  */
 import { ArchipelagoError, type Prng, SECTOR_BYTES } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
@@ -86,9 +87,16 @@ export class DiskClient {
   private async clone({ kind, name: from, content }: Thing): Promise<void> {
     const { prng } = this.options;
     const name = this.newName();
-    const size = SECTOR_BYTES * (Math.ceil(content.length / SECTOR_BYTES) + (prng.chance(0.3) ? prng.below(LARGE_BYTES / SECTOR_BYTES) : 0));
+    const size =
+      SECTOR_BYTES *
+      (Math.ceil(content.length / SECTOR_BYTES) + (prng.chance(0.3) ? prng.below(LARGE_BYTES / SECTOR_BYTES) : 0));
     if (kind === 'snapshot') await this.admin('POST', `/v1/snapshots/${from}/clone?ifMissing=true`, { name, size });
-    else await this.admin('POST', '/v1/files/clone?ifMissing=true', { name, size, file: `/${ACCOUNT}/${CONTAINER}/${from}` });
+    else
+      await this.admin('POST', '/v1/files/clone?ifMissing=true', {
+        name,
+        size,
+        file: `/${ACCOUNT}/${CONTAINER}/${from}`,
+      });
     this.add('disk', name, Buffer.concat([content], size));
   }
 
@@ -104,7 +112,10 @@ export class DiskClient {
     const sectors = disk.content.length / SECTOR_BYTES;
     const first = prng.below(sectors);
     const length = SECTOR_BYTES * (1 + prng.below(Math.min(sectors - first, MOST_WRITTEN_BYTES / SECTOR_BYTES)));
-    const [at, bytes] = [first * SECTOR_BYTES, Buffer.alloc(length, prng.chance(0.2) ? 0 : `${disk.name} ${++this.names} `)];
+    const [at, bytes] = [
+      first * SECTOR_BYTES,
+      Buffer.alloc(length, prng.chance(0.2) ? 0 : `${disk.name} ${++this.names} `),
+    ];
     await this.attached(disk, this.anyNode, (client) => client.write(at, bytes));
     const content = Buffer.from(disk.content);
     content.set(bytes, at);
@@ -114,8 +125,8 @@ export class DiskClient {
   }
 
   /**
-   * A node that is killed with a sync under way leaves open whether the disk has all. The next flush says so, once, and what was written since the one before
-   * may be missing.
+   * A node that is killed with a sync under way leaves open whether the disk has all. The next flush says so, once, and
+   * what was written since the one before may be missing.
    */
   private async flush(disk: Thing): Promise<Thing> {
     const isFlushed = async (client: NbdClient): Promise<boolean> => {
@@ -140,7 +151,8 @@ export class DiskClient {
     const states = [disk.content, ...disk.older];
     for (let at = 0; at < disk.content.length; at += SECTOR_BYTES) {
       const sector = found.subarray(at, at + SECTOR_BYTES);
-      if (!states.some((state) => sector.equals(state.subarray(at, at + SECTOR_BYTES)))) this.expectSame(disk, found, null);
+      if (!states.some((state) => sector.equals(state.subarray(at, at + SECTOR_BYTES))))
+        this.expectSame(disk, found, null);
     }
     return found;
   }
@@ -152,12 +164,16 @@ export class DiskClient {
   }
 
   private async read(thing: Thing, node: number): Promise<void> {
-    const found = thing.kind === 'file' ? (await this.ask('GET', pathOf(thing), {}, [200], () => node)).body : await this.contentOf(thing, node);
+    const found =
+      thing.kind === 'file'
+        ? (await this.ask('GET', pathOf(thing), {}, [200], () => node)).body
+        : await this.contentOf(thing, node);
     // Something may be missing only where a flush says so.
     const isOther = thing.kind === 'disk' && !thing.content.equals(found);
     this.expectSame(isOther ? await this.flush(thing) : thing, found, node);
     // It is a file as well.
-    if (thing.kind === 'snapshot') this.expectSame(thing, (await this.ask('GET', pathOf(thing), {}, [200], () => node)).body, node);
+    if (thing.kind === 'snapshot')
+      this.expectSame(thing, (await this.ask('GET', pathOf(thing), {}, [200], () => node)).body, node);
     this.counts.reads++;
   }
 
@@ -210,17 +226,26 @@ export class DiskClient {
       const answered = await askFor(this.options.service, node(), path, { ...more, method, timeoutMs: TIMEOUT_MS });
       if (typeof answered === 'string' || answered.status >= 500) return null;
       if (expected.includes(answered.status)) return answered;
-      throw new Violation('files-are-whole', `${method} ${path} was answered with ${answered.status}: ${answered.body}`);
+      throw new Violation(
+        'files-are-whole',
+        `${method} ${path} was answered with ${answered.status}: ${answered.body}`,
+      );
     });
   }
 
   /** Of a control process. */
   private async admin(method: 'POST' | 'DELETE', path: string, body?: object): Promise<void> {
     const { cluster } = this.options;
-    await this.answered(`${method} ${path}`, () => cluster.admin(cluster.names[this.anyNode()]!).call(method, path, body, { timeoutMs: TIMEOUT_MS }));
+    await this.answered(`${method} ${path}`, () =>
+      cluster.admin(cluster.names[this.anyNode()]!).call(method, path, body, { timeoutMs: TIMEOUT_MS }),
+    );
   }
 
-  private attached<Result>({ name }: Thing, node: () => number, work: (client: NbdClient) => Promise<Result>): Promise<Result> {
+  private attached<Result>(
+    { name }: Thing,
+    node: () => number,
+    work: (client: NbdClient) => Promise<Result>,
+  ): Promise<Result> {
     const { cluster } = this.options;
     return this.answered(`I/O of ${name}`, async () => {
       const client = await NbdClient.connect(cluster.uri(name, cluster.names[node()]!));

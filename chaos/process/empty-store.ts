@@ -28,11 +28,13 @@ async function removeFiles(service: FileService, container: string): Promise<voi
   const list = await askFor(service, 0, container, { method: 'GET', timeoutMs: TIMEOUT_MS });
   if (typeof list === 'string') return;
   const names = list.body.toString().split('\n').filter(Boolean);
-  for (const name of names) await askFor(service, 0, `${container}/${encodeURIComponent(name)}`, { method: 'DELETE', timeoutMs: TIMEOUT_MS });
+  for (const name of names)
+    await askFor(service, 0, `${container}/${encodeURIComponent(name)}`, { method: 'DELETE', timeoutMs: TIMEOUT_MS });
 }
 
 async function removeVolumes(cluster: Cluster): Promise<void> {
   const volumes = await cluster.json<{ name: string }[]>('volume', 'ls');
   const [node] = cluster.names;
-  for (const { name } of volumes) await cluster.admin(node!).call('DELETE', `/v1/volumes/${encodeURIComponent(name)}?ifExists=true`);
+  for (const { name } of volumes)
+    await cluster.admin(node!).call('DELETE', `/v1/volumes/${encodeURIComponent(name)}?ifExists=true`);
 }

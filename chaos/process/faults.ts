@@ -1,4 +1,7 @@
-/** Faults of a minority of real daemons: killed, paused, started again. The plan of a round comes from the seed alone; when its steps happen depends on the machine. */
+/**
+ * Faults of a minority of real daemons: killed, paused, started again. The plan of a round comes from the seed alone;
+ * when its steps happen depends on the machine.
+ */
 import type { Prng } from '../../src/base/index.ts';
 import type { Cluster } from './cluster.ts';
 import { sleepUntilAborted } from './wait.ts';
@@ -15,7 +18,10 @@ const MAX_AWAY_MS = 3_000;
 const MIN_GAP_MS = 50;
 const MAX_GAP_MS = 1_500;
 const MOST_FAULTS_IN_A_ROW = 3;
-/** For so long before a fault clients are drawn to its victim, and do not rest: it strikes while their commands are under way there. */
+/**
+ * For so long before a fault clients are drawn to its victim, and do not rest: it strikes while their commands are
+ * under way there.
+ */
 const LURE_MS = 500;
 
 export interface Fault {
@@ -32,7 +38,9 @@ export interface Victim {
   readonly faults: readonly Fault[];
 }
 
-/** Plans rounds. Each victim has its faults one after the other; the victims of a round have theirs at the same time. */
+/**
+ * Plans rounds. Each victim has its faults one after the other; the victims of a round have theirs at the same time.
+ */
 export class FaultPlanner {
   private readonly prng: Prng;
   private readonly nodes: number;
@@ -82,15 +90,18 @@ export class Nemesis {
   kills = 0;
   pauses = 0;
   /**
-   * The victim of the next fault, for clients to go to: rare moments come more often that way, such as a node that goes to sleep between handing a
-   * proposal on and hearing of its commit.
+   * The victim of the next fault, for clients to go to: rare moments come more often that way, such as a node that goes
+   * to sleep between handing a proposal on and hearing of its commit.
    */
   next: string | null = null;
   private readonly cluster: Cluster;
   private readonly planner: FaultPlanner;
   private readonly signal: AbortSignal;
 
-  /** When `signal` aborts, the round at hand ends early: what is paused goes on, what was killed is started, and nothing else happens. */
+  /**
+   * When `signal` aborts, the round at hand ends early: what is paused goes on, what was killed is started, and nothing
+   * else happens.
+   */
   constructor(cluster: Cluster, prng: Prng, signal: AbortSignal) {
     this.cluster = cluster;
     this.planner = new FaultPlanner(prng, cluster.names.length);
@@ -121,7 +132,8 @@ export class Nemesis {
     this.next = null;
     if (signal.aborted) return;
     if (kind === 'pause' || kind === 'pause-control') {
-      const send = (which: NodeJS.Signals) => (kind === 'pause' ? cluster.signal(name, which) : cluster.signalControl(name, which));
+      const send = (which: NodeJS.Signals) =>
+        kind === 'pause' ? cluster.signal(name, which) : cluster.signalControl(name, which);
       this.pauses++;
       send('SIGSTOP');
       await sleepUntilAborted(ms, signal);

@@ -1,6 +1,6 @@
 /**
- * One client of the Object Storage API, which has names of its own and one request under way at a time: so what it was answered says what each of its objects
- * may be. It asks any node, and takes it as it is that some do not answer.
+ * One client of the Object Storage API, which has names of its own and one request under way at a time: so what it was
+ * answered says what each of its objects may be. It asks any node, and takes it as it is that some do not answer.
  */
 import { createHash } from 'node:crypto';
 import type { Prng } from '../../src/base/index.ts';
@@ -12,7 +12,10 @@ import { eventually } from './wait.ts';
 /** Of all clients together. */
 export const CONTAINER = 'soak';
 const NAMES = 40;
-/** Sometimes it gives up early, and goes on elsewhere while a gateway is still at it; the other is longer than a gateway waits for an owner. */
+/**
+ * Sometimes it gives up early, and goes on elsewhere while a gateway is still at it; the other is longer than a gateway
+ * waits for an owner.
+ */
 const TIMEOUTS_MS = [5_000, 45_000] as const;
 const SMALL_BYTES = 20_000;
 /** More than a block, so that a file has several. */
@@ -47,7 +50,8 @@ export class FileClient {
 
   constructor(options: FileClientOptions) {
     this.options = options;
-    for (let place = 0; place < NAMES; place++) this.objects.set(`${options.name}/${place}`, new Register<string | null>(null));
+    for (let place = 0; place < NAMES; place++)
+      this.objects.set(`${options.name}/${place}`, new Register<string | null>(null));
   }
 
   get acknowledged(): number {
@@ -136,11 +140,15 @@ export class FileClient {
     if (typeof answered === 'string' || answered.status >= 500) return false;
     expectStatus('GET', name, answered, [200, 404]);
     const etag = answered.status === 404 ? null : (answered.headers.get('etag') ?? '');
-    if (etag !== null && md5(answered.body) !== etag) throw new Violation('files-are-whole', `${name} has other bytes than its ETag says`);
+    if (etag !== null && md5(answered.body) !== etag)
+      throw new Violation('files-are-whole', `${name} has other bytes than its ETag says`);
     const object = this.of(name);
     const allowed = object.describe();
     if (!object.observe(etag))
-      throw new Violation('files-are-whole', `${name} is ${etag ?? 'not there'} at node ${node + 1}, and should be ${allowed}`);
+      throw new Violation(
+        'files-are-whole',
+        `${name} is ${etag ?? 'not there'} at node ${node + 1}, and should be ${allowed}`,
+      );
     this.counts.reads++;
     return true;
   }
@@ -152,7 +160,10 @@ export class FileClient {
     for (const [name, object] of this.objects) {
       const allowed = object.describe();
       if (!object.observe(found.get(name) ?? null))
-        throw new Violation('files-are-whole', `${name} is ${found.get(name) ?? 'missing'} in a list of node ${node + 1}, and should be ${allowed}`);
+        throw new Violation(
+          'files-are-whole',
+          `${name} is ${found.get(name) ?? 'missing'} in a list of node ${node + 1}, and should be ${allowed}`,
+        );
     }
     this.counts.lists++;
     return true;
@@ -168,7 +179,8 @@ export class FileClient {
 
   /** Every object, whole, at a node that runs. Connections from before its last start may still break. */
   async audit(node: number): Promise<void> {
-    for (const name of this.objects.keys()) await eventually(`node ${node + 1} answers for ${name}`, () => this.read(name, node));
+    for (const name of this.objects.keys())
+      await eventually(`node ${node + 1} answers for ${name}`, () => this.read(name, node));
     await eventually(`node ${node + 1} lists what there is`, () => this.list(node));
   }
 
@@ -178,10 +190,19 @@ export class FileClient {
     for (const object of this.objects.values()) object.settle();
   }
 
-  async ask(node: number, method: string, path: string, more: Pick<FileRequest, 'body' | 'headers'>): Promise<Answered | 'refused' | 'unknown'> {
+  async ask(
+    node: number,
+    method: string,
+    path: string,
+    more: Pick<FileRequest, 'body' | 'headers'>,
+  ): Promise<Answered | 'refused' | 'unknown'> {
     const { prng } = this.options;
     const beganMs = performance.now();
-    const answered = await askFor(this.options, node, path, { ...more, method, timeoutMs: TIMEOUTS_MS[prng.below(TIMEOUTS_MS.length)]! });
+    const answered = await askFor(this.options, node, path, {
+      ...more,
+      method,
+      timeoutMs: TIMEOUTS_MS[prng.below(TIMEOUTS_MS.length)]!,
+    });
     if (typeof answered !== 'string') this.longestMs = Math.max(this.longestMs, performance.now() - beganMs);
     return answered;
   }
@@ -196,5 +217,6 @@ function lost(name: string, object: Register<string | null>, found: string): Vio
 }
 
 function expectStatus(method: string, name: string, { status, body }: Answered, expected: readonly number[]): void {
-  if (!expected.includes(status)) throw new Violation('files-are-whole', `${method} ${name} was answered with ${status}: ${body}`);
+  if (!expected.includes(status))
+    throw new Violation('files-are-whole', `${method} ${name} was answered with ${status}: ${body}`);
 }

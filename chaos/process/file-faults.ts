@@ -1,4 +1,7 @@
-/** Faults of the processes behind files: whoever owns their names, or disks, those that have their clients, and whole nodes. */
+/**
+ * Faults of the processes behind files: whoever owns their names, or disks, those that have their clients, and whole
+ * nodes.
+ */
 import type { Prng } from '../../src/base/index.ts';
 import { signalProcess } from '../../src/node/cluster/processes.ts';
 import type { Cluster } from './cluster.ts';

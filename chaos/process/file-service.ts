@@ -33,7 +33,10 @@ export async function serveFiles(
   const { headers } = await fetch(authUrls[0]!, { headers: { 'x-auth-user': USER, 'x-auth-key': key } });
   const token = headers.get('x-auth-token') ?? '';
   const storageUrls = origins.map((origin) => `${origin}/v1/AUTH_${ACCOUNT}`);
-  const { status } = await fetch(`${storageUrls[0]}/${container}`, { method: 'PUT', headers: { 'x-auth-token': token } });
+  const { status } = await fetch(`${storageUrls[0]}/${container}`, {
+    method: 'PUT',
+    headers: { 'x-auth-token': token },
+  });
   if (status !== 201) throw new Error(`the container could not be made: ${status}`);
   return { key, authUrls, storageUrls, token };
 }

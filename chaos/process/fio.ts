@@ -27,7 +27,10 @@ export interface FioResult extends Ended {
   readonly maxWriteMs: number;
 }
 
-/** Starts fio: for `seconds` it writes blocks of mixed sizes at random places, reads them back and verifies their crc32c. */
+/**
+ * Starts fio: for `seconds` it writes blocks of mixed sizes at random places, reads them back and verifies their
+ * crc32c.
+ */
 export async function runFio(atEnd: AtEnd, job: FioJob): Promise<FioResult> {
   const directory = mkdtempSync(join(tmpdir(), 'fio-'));
   atEnd(() => rmSync(directory, { recursive: true, force: true }));

@@ -1,7 +1,7 @@
 /**
- * A GlusterFS volume of this host, and mounts of it, each as a host of its own has one: with caches of its own. Its server and its clients are told by their
- * graphs what to do, without the daemon that manages volumes; what that one puts into a client to cache data is left out.
- * Needs root.
+ * A GlusterFS volume of this host, and mounts of it, each as a host of its own has one: with caches of its own. Its
+ * server and its clients are told by their graphs what to do, without the daemon that manages volumes; what that one
+ * puts into a client to cache data is left out. Needs root.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -34,7 +34,12 @@ export class GlusterVolume {
   async mount(path: string, options: { readonly cached?: boolean } = {}): Promise<void> {
     mkdirSync(path, { recursive: true });
     const log = join(this.directory, 'client.log');
-    await run('glusterfs', [`--volfile=${this.directory}/client.vol`, `--log-file=${log}`, ...(options.cached ? [] : COHERENT), path]);
+    await run('glusterfs', [
+      `--volfile=${this.directory}/client.vol`,
+      `--log-file=${log}`,
+      ...(options.cached ? [] : COHERENT),
+      path,
+    ]);
     this.atEnd(() => run('umount', ['--lazy', path]).then(() => undefined));
   }
 
@@ -47,7 +52,10 @@ export class GlusterVolume {
   }
 }
 
-/** Steps given to `atEnd` unmount and end all of it, last one first. With `diskBytes` it has a disk of its own, in memory, which can be full. */
+/**
+ * Steps given to `atEnd` unmount and end all of it, last one first. With `diskBytes` it has a disk of its own, in
+ * memory, which can be full.
+ */
 export async function startGluster(atEnd: AtEnd, diskBytes: number | null = null): Promise<GlusterVolume> {
   const directory = mkdtempSync(join(tmpdir(), 'gluster-'));
   atEnd(() => rmSync(directory, { recursive: true, force: true }));
@@ -60,7 +68,9 @@ export async function startGluster(atEnd: AtEnd, diskBytes: number | null = null
   writeFileSync(join(directory, 'server.vol'), serverGraph(join(directory, BRICK), port));
   writeFileSync(join(directory, 'client.vol'), clientGraph(port));
   const log = join(directory, 'server.log');
-  const server = spawn('glusterfsd', ['--no-daemon', `--volfile=${directory}/server.vol`, `--log-file=${log}`], { stdio: 'ignore' });
+  const server = spawn('glusterfsd', ['--no-daemon', `--volfile=${directory}/server.vol`, `--log-file=${log}`], {
+    stdio: 'ignore',
+  });
   atEnd(async () => {
     if (server.exitCode !== null || server.signalCode !== null) return;
     const ended = once(server, 'exit');
@@ -68,7 +78,8 @@ export async function startGluster(atEnd: AtEnd, diskBytes: number | null = null
     await ended;
   });
   await eventually('the server of the GlusterFS volume listens', async () => {
-    if (server.exitCode !== null) throw new Error(`glusterfsd ended with ${server.exitCode}:\n${readFileSync(log, 'utf8')}`);
+    if (server.exitCode !== null)
+      throw new Error(`glusterfsd ended with ${server.exitCode}:\n${readFileSync(log, 'utf8')}`);
     return accepts(port);
   });
   return new GlusterVolume(directory, atEnd);

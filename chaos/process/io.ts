@@ -26,7 +26,11 @@ export interface LoadResult {
 }
 
 /** Creates the volumes and starts fio on them. It runs until `finish`, which also checks the volumes. */
-export async function startLoads(cluster: Cluster, atEnd: AtEnd, loads: readonly Load[]): Promise<{ finish(): Promise<LoadResult> }> {
+export async function startLoads(
+  cluster: Cluster,
+  atEnd: AtEnd,
+  loads: readonly Load[],
+): Promise<{ finish(): Promise<LoadResult> }> {
   for (const { volume, owner } of loads) await cluster.createVolume(volume, SIZE, owner);
   const stop = new AbortController();
   const job = { seconds: LONGEST_SECONDS, rate: RATE, stop: stop.signal };

@@ -50,7 +50,12 @@ export async function run(program: string, args: readonly string[], options: Run
 }
 
 /** A program that runs beside whoever starts it. The end kills it. */
-export function runBeside(atEnd: AtEnd, program: string, args: readonly string[], options: RunOptions = {}): Promise<Ended> {
+export function runBeside(
+  atEnd: AtEnd,
+  program: string,
+  args: readonly string[],
+  options: RunOptions = {},
+): Promise<Ended> {
   const controller = new AbortController();
   const ended = runToEnd(program, args, { ...options, signal: controller.signal });
   // A failure to start is heard by whoever awaits it, and by all at the end.

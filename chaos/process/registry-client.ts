@@ -1,6 +1,7 @@
 /**
- * A client of the admin API that makes, changes, renames and removes volumes of its own, one command after the other, each at a node drawn
- * at random, and looks at others for what it did. What it may see is in its models; whatever else it sees is a violation.
+ * A client of the admin API that makes, changes, renames and removes volumes of its own, one command after the other,
+ * each at a node drawn at random, and looks at others for what it did. What it may see is in its models; whatever else
+ * it sees is a violation.
  */
 import { ArchipelagoError, type Prng } from '../../src/base/index.ts';
 import { type AdminClient, volumePath } from '../../src/gateway/http/client.ts';
@@ -8,7 +9,9 @@ import { Violation } from '../checkers/checker.ts';
 import { MADE_BY, type Shown, VolumeModel } from './registry-model.ts';
 import { sleep, sleepUntilAborted } from './wait.ts';
 
-/** Shorter than many a pause, and longer than a node waits for another one that is paused before it answers without it. */
+/**
+ * Shorter than many a pause, and longer than a node waits for another one that is paused before it answers without it.
+ */
 const COMMAND_TIMEOUT_MS = 1_500;
 /** A majority answers all the time, so a read gets through in the end. */
 const READ_TIMEOUT_MS = 60_000;
@@ -85,7 +88,12 @@ export class RegistryClient {
     while (!this.options.signal.aborted) {
       const volume = new VolumeModel(`${name}.${earlier.length}`, name);
       this.models.push(volume);
-      const outcome = await this.command('POST', '/v1/volumes', { name, size: SIZE_BYTES, blockSize: SIZE_BYTES, labels: volume.firstLabels });
+      const outcome = await this.command('POST', '/v1/volumes', {
+        name,
+        size: SIZE_BYTES,
+        blockSize: SIZE_BYTES,
+        labels: volume.firstLabels,
+      });
       if (outcome.kind === 'acknowledged') volume.created();
       else if (outcome.kind !== 'unknown') volume.refused();
       earlier.push(volume);
@@ -93,14 +101,16 @@ export class RegistryClient {
       if (outcome.kind === 'refused') await this.lookAll(earlier);
       const made = earlier.find(({ presence }) => presence === 'there');
       if (made) {
-        // As long as it keeps the name, no other attempt comes about. Without it one may, in a node that wakes up, and then takes what that node
-        // was asked later for the volume of this name. So it stays as it is, to be there in the end.
+        // As long as it keeps the name, no other attempt comes about. Without it one may, in a node that wakes up, and
+        // then takes what that node was asked later for the volume of this name. So it stays as it is, to be there in
+        // the end.
         if (earlier.some(({ presence }) => presence === 'coming')) return;
         this.current.push(made);
         if (earlier.length > 1) await this.overwrite(() => this.rename(made));
         return;
       }
-      if (outcome.kind === 'refused') throw new Violation('applied-once', `the name ${name} is taken, and none of ${earlier.length} attempts has it`);
+      if (outcome.kind === 'refused')
+        throw new Violation('applied-once', `the name ${name} is taken, and none of ${earlier.length} attempts has it`);
     }
   }
 
@@ -109,7 +119,8 @@ export class RegistryClient {
     const outcome = await this.command('POST', volumePath(volume.name, 'labels'), labels);
     if (outcome.kind === 'acknowledged' || outcome.kind === 'unknown') volume.changed(number, outcome.kind);
     await this.settle(volume, outcome, `change ${number}`);
-    if (outcome.kind === 'unknown' && volume.changeCount < CHANGES_OF_A_VOLUME) await this.overwrite(() => this.change(volume));
+    if (outcome.kind === 'unknown' && volume.changeCount < CHANGES_OF_A_VOLUME)
+      await this.overwrite(() => this.change(volume));
   }
 
   private async rename(volume: VolumeModel): Promise<void> {
@@ -121,8 +132,9 @@ export class RegistryClient {
   }
 
   /**
-   * At once after a command without an answer: it was carried out, as likely as not, but the node that it was sent to sleeps and does not know.
-   * When that node wakes up and proposes it again, a second coming shows only if something newer is there by then.
+   * At once after a command without an answer: it was carried out, as likely as not, but the node that it was sent to
+   * sleeps and does not know. When that node wakes up and proposes it again, a second coming shows only if something
+   * newer is there by then.
    */
   private async overwrite(command: () => Promise<void>): Promise<void> {
     if (!this.options.signal.aborted) await command();
@@ -136,7 +148,8 @@ export class RegistryClient {
     await this.look(volume);
     if (outcome.kind === 'unknown') return;
     // A rename with an unknown outcome may have come in between, and only that.
-    if (outcome.code !== 'not-found' || volume.name === before) throw unexpected(`${what} of ${volume.by}`, outcome.code);
+    if (outcome.code !== 'not-found' || volume.name === before)
+      throw unexpected(`${what} of ${volume.by}`, outcome.code);
   }
 
   private async remove(volume: VolumeModel): Promise<void> {
@@ -188,7 +201,8 @@ export class RegistryClient {
       } catch (error) {
         const { kind } = outcomeOf(error, node);
         if (kind === 'refused') throw error;
-        if (performance.now() >= deadline) throw new Error(`no node answered a read for ${READ_TIMEOUT_MS / 1000} s`, { cause: error });
+        if (performance.now() >= deadline)
+          throw new Error(`no node answered a read for ${READ_TIMEOUT_MS / 1000} s`, { cause: error });
       }
       await sleep(READ_RETRY_MS);
     }

@@ -1,10 +1,11 @@
 /**
- * What the registry may show of a volume, given what its one client asked for and was answered: every command that was acknowledged, each
- * command with an unknown outcome at most once and at any later time, and nothing that was refused. The client has one command under way at
- * a time, and each observation is a linearizable read that began after the one before had ended; so nothing that was seen may be unseen.
+ * What the registry may show of a volume, given what its one client asked for and was answered: every command that was
+ * acknowledged, each command with an unknown outcome at most once and at any later time, and nothing that was refused.
+ * The client has one command under way at a time, and each observation is a linearizable read that began after the one
+ * before had ended; so nothing that was seen may be unseen.
  *
- * Every change is made by one label command that sets both `last` and a label of its own, which stays. So a volume tells which commands it
- * has seen, and `last` tells whether one of them came twice, over something newer.
+ * Every change is made by one label command that sets both `last` and a label of its own, which stays. So a volume
+ * tells which commands it has seen, and `last` tells whether one of them came twice, over something newer.
  *
  * Not verified: that a refusal was right, and how long anything takes.
  */
@@ -95,7 +96,8 @@ export class VolumeModel {
   /** Of all volumes at one moment, those made by this attempt. Throws a `Violation` on what cannot be. */
   observe(seen: readonly Shown[], where: string): void {
     const [volume, another] = seen;
-    if (another !== undefined) throw this.violation('applied-once', where, `is there twice, as ids ${volume?.id} and ${another.id}`);
+    if (another !== undefined)
+      throw this.violation('applied-once', where, `is there twice, as ids ${volume?.id} and ${another.id}`);
     if (volume === undefined) this.observeAbsence(where);
     else this.observeVolume(volume, where);
   }
@@ -109,9 +111,11 @@ export class VolumeModel {
     if (this.state === 'gone') throw this.violation('applied-once', where, `was gone and is there, as id ${id}`);
     if (this.state === 'never') throw this.violation('applied-once', where, 'is there, and was refused');
     if (this.state === 'coming') this.state = 'there';
-    if (this.id !== null && id !== this.id) throw this.violation('applied-once', where, `was id ${this.id} and is id ${id}`);
+    if (this.id !== null && id !== this.id)
+      throw this.violation('applied-once', where, `was id ${this.id} and is id ${id}`);
     this.id = id;
-    if (!this.names.observe(name)) throw this.violation('order', where, `is named ${name}, not ${this.names.describe()}`);
+    if (!this.names.observe(name))
+      throw this.violation('order', where, `is named ${name}, not ${this.names.describe()}`);
     this.observeChanges(labels, where);
   }
 
@@ -125,14 +129,16 @@ export class VolumeModel {
       if (!present.has(number)) throw this.violation('committed-survives', where, `has lost change ${number}`);
     for (const number of present) {
       if (this.acknowledgedChanges.has(number)) continue;
-      if (!this.unknownChanges.delete(number)) throw this.violation('applied-once', where, `has change ${number}, which was refused`);
+      if (!this.unknownChanges.delete(number))
+        throw this.violation('applied-once', where, `has change ${number}, which was refused`);
       // It stays for ever, so from now on it counts as any other.
       this.acknowledgedChanges.add(number);
     }
     const last = Number(labels[LAST]);
     if (last !== 0 && !present.has(last)) throw this.violation('states-agree', where, `has half of change ${last}`);
     const allowed = this.last.describe();
-    if (!this.last.observe(last)) throw this.violation('order', where, `was changed last by ${last}, not by ${allowed}`);
+    if (!this.last.observe(last))
+      throw this.violation('order', where, `was changed last by ${last}, not by ${allowed}`);
     for (const number of present) this.last.spent(number);
   }
 
@@ -156,5 +162,6 @@ export function observeAll(models: Iterable<VolumeModel>, volumes: readonly Show
     byAttempt.delete(model.by);
   }
   const [stranger] = byAttempt.keys();
-  if (stranger !== undefined) throw new Violation('applied-once', `nobody has asked for volume ${stranger}, at ${where}`);
+  if (stranger !== undefined)
+    throw new Violation('applied-once', `nobody has asked for volume ${stranger}, at ${where}`);
 }

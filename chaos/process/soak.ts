@@ -1,4 +1,6 @@
-/** What a soak is: a long loop of faults over real daemons, in a file of its own in `soaks`, which exports it as `soak`. */
+/**
+ * What a soak is: a long loop of faults over real daemons, in a file of its own in `soaks`, which exports it as `soak`.
+ */
 import type { AtEnd } from './ending.ts';
 
 export interface Soak {
@@ -11,7 +13,9 @@ export interface Soak {
 }
 
 export interface SoakOptions {
-  /** The nominal length. A soak converts it to counts with `countFor`, so a slow machine takes longer and tests no less. */
+  /**
+   * The nominal length. A soak converts it to counts with `countFor`, so a slow machine takes longer and tests no less.
+   */
   readonly minutes: number;
   /** Decides the faults and what the clients ask; not when which step happens. */
   readonly seed: number;
@@ -23,7 +27,10 @@ export interface SoakOptions {
   readonly signal: AbortSignal;
 }
 
-/** Counts, for the last line of the output. A soak that found nothing wrong has no violations; anything else that goes wrong it throws. */
+/**
+ * Counts, for the last line of the output. A soak that found nothing wrong has no violations; anything else that goes
+ * wrong it throws.
+ */
 export type SoakResult = Readonly<Record<string, number>> & { readonly violations: number };
 
 /** How many of something a soak of this length does, at least one. */

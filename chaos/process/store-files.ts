@@ -2,7 +2,10 @@
 import { type Dirent, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** The paths of all files below a directory. Garbage collection may remove a directory during the walk, and that one counts as empty. */
+/**
+ * The paths of all files below a directory. Garbage collection may remove a directory during the walk, and that one
+ * counts as empty.
+ */
 export function filesBelow(directory: string): string[] {
   return entriesOf(directory).flatMap((entry) => {
     const path = join(directory, entry.name);
@@ -13,7 +16,10 @@ export function filesBelow(directory: string): string[] {
 
 /** The disk space that the files below a directory occupy. */
 export function allocatedBytes(directory: string): number {
-  return filesBelow(directory).reduce((bytes, path) => bytes + (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512, 0);
+  return filesBelow(directory).reduce(
+    (bytes, path) => bytes + (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512,
+    0,
+  );
 }
 
 function entriesOf(directory: string): Dirent[] {

@@ -3,7 +3,10 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 const POLL_MS = 25;
 
-/** Resolves to the first value that is neither false, null nor undefined; fails after `timeoutMs`, saying what it waited for. */
+/**
+ * Resolves to the first value that is neither false, null nor undefined; fails after `timeoutMs`, saying what it waited
+ * for.
+ */
 export async function eventually<Value>(
   what: string,
   probe: () => Value | Promise<Value>,
@@ -12,7 +15,8 @@ export async function eventually<Value>(
   const deadline = performance.now() + timeoutMs;
   for (;;) {
     const value = await probe();
-    if (value !== false && value !== null && value !== undefined) return value as Exclude<Value, false | null | undefined>;
+    if (value !== false && value !== null && value !== undefined)
+      return value as Exclude<Value, false | null | undefined>;
     if (performance.now() >= deadline) throw new Error(`waited ${timeoutMs} ms in vain: ${what}`);
     await sleep(POLL_MS);
   }

@@ -1,4 +1,7 @@
-/** How soon planted bugs are found: each from several base seeds, on one thread, with the CPU time and the worlds that it took. */
+/**
+ * How soon planted bugs are found: each from several base seeds, on one thread, with the CPU time and the worlds that
+ * it took.
+ */
 import { replayCommand, runWorld, type Scenario, seedWith } from './scenario.ts';
 
 /** A minute on two cores: what takes longer counts as not found. */
@@ -55,7 +58,10 @@ export function lineOf(row: BugRow): string {
   return `${row.bug.padEnd(44)} ${found}  ${number(row.medianSeconds, 12, 1)} ${number(row.maxSeconds, 6, 1)}  ${number(row.medianWorlds, 13)} ${number(row.maxWorlds, 6)}${row.passes ? '' : '  MISSED'}`;
 }
 
-/** Runs world after world from a base seed on until one of them finds the bug. Throws if that world fails without the bug as well. */
+/**
+ * Runs world after world from a base seed on until one of them finds the bug. Throws if that world fails without the
+ * bug as well.
+ */
 async function search(scenario: Scenario, bug: string, first: number): Promise<Search> {
   const started = process.cpuUsage();
   let seconds = 0;
@@ -70,7 +76,9 @@ async function search(scenario: Scenario, bug: string, first: number): Promise<S
     if (failure === null || failure.detector === null) continue;
     const without = await runWorld(scenario, seed, null);
     if (without.failure !== null)
-      throw new Error(`it fails without ${bug} as well: ${without.failure.text}\nreplay: ${replayCommand(scenario.name, seed, null)}`);
+      throw new Error(
+        `it fails without ${bug} as well: ${without.failure.text}\nreplay: ${replayCommand(scenario.name, seed, null)}`,
+      );
     return { found: seconds <= BUDGET_SECONDS, seconds, worlds };
   }
   return { found: false, seconds, worlds };

@@ -1,7 +1,8 @@
 /**
  * Runs seeded worlds of the production code. `HELP` says how. The last line of the output is JSON.
  *
- * With `--scenario all` the scenarios take turns: which one a seed runs depends on the seed. On failure it prints the command that replays it.
+ * With `--scenario all` the scenarios take turns: which one a seed runs depends on the seed. On failure it prints the
+ * command that replays it.
  */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -75,12 +76,15 @@ async function run(): Promise<number> {
   const bug = values.bug ?? null;
   const scenarios = chosenScenarios(bug);
   if (scenarios.length === 0) {
-    if (bug === null) console.error(`no scenario ${values.scenario}; there are: ${SCENARIOS.map(({ name }) => name).join(', ')}, all`);
+    if (bug === null)
+      console.error(`no scenario ${values.scenario}; there are: ${SCENARIOS.map(({ name }) => name).join(', ')}, all`);
     else console.error(`no bug ${bug}; --list-bugs names them`);
     return 64;
   }
   if (values.record) return await recordSeeds(scenarios, bug);
-  return values.bases === undefined ? await runWorlds(scenarios, bug) : await measureBugs(scenarios, bug, Number(values.bases));
+  return values.bases === undefined
+    ? await runWorlds(scenarios, bug)
+    : await measureBugs(scenarios, bug, Number(values.bases));
 }
 
 async function recordSeeds(scenarios: readonly Scenario[], only: string | null): Promise<number> {
@@ -93,14 +97,25 @@ async function recordSeeds(scenarios: readonly Scenario[], only: string | null):
         continue;
       }
       outdated.push(bug.name);
-      const { seed, others } = await searchSeed(scenario, bug, Number(values.seed ?? 1), Number(values.seeds ?? RECORD_SEEDS));
+      const { seed, others } = await searchSeed(
+        scenario,
+        bug,
+        Number(values.seed ?? 1),
+        Number(values.seeds ?? RECORD_SEEDS),
+      );
       if (seed !== null) {
         console.log(`${bug.name}: record seed: ${seed}, caughtBy: '${bug.caughtBy}'`);
         continue;
       }
-      console.log(`${bug.name}: not caught by '${bug.caughtBy}'. Search more --seeds, repair the hook, or record a detector that fits the mistake:`);
+      console.log(
+        `${bug.name}: not caught by '${bug.caughtBy}'. Search more --seeds, repair the hook, or record a detector that fits the mistake:`,
+      );
       for (const [detector, first] of others) {
-        console.log(detector === null ? `  (seed ${first} crashes, which does not count)` : `  seed: ${first}, caughtBy: '${detector}'`);
+        console.log(
+          detector === null
+            ? `  (seed ${first} crashes, which does not count)`
+            : `  seed: ${first}, caughtBy: '${detector}'`,
+        );
       }
     }
   }
@@ -119,7 +134,9 @@ async function measureBugs(scenarios: readonly Scenario[], only: string | null, 
       console.log(lineOf(row));
     }
   }
-  console.log(JSON.stringify({ bugs: rows.length, missed: rows.filter(({ passes }) => !passes).map(({ bug }) => bug) }));
+  console.log(
+    JSON.stringify({ bugs: rows.length, missed: rows.filter(({ passes }) => !passes).map(({ bug }) => bug) }),
+  );
   return rows.every(({ passes }) => passes) ? 0 : 1;
 }
 
@@ -132,7 +149,10 @@ async function runWorlds(scenarios: readonly Scenario[], bug: string | null): Pr
     {
       scenarios,
       first: Number(values.seed ?? 1),
-      count: Number(values.seeds ?? (bug !== null || minutes !== undefined ? Number.POSITIVE_INFINITY : values.seed === undefined ? 1_000 : 1)),
+      count: Number(
+        values.seeds ??
+          (bug !== null || minutes !== undefined ? Number.POSITIVE_INFINITY : values.seed === undefined ? 1_000 : 1),
+      ),
       bug,
       threads: Number(values.threads ?? (bug === null ? 1 : Math.min(2, availableParallelism()))),
       goesOn: () => performance.now() < endMs,
@@ -148,7 +168,9 @@ async function runWorlds(scenarios: readonly Scenario[], bug: string | null): Pr
   const exit = failed === null ? 0 : await report(failed, bug);
   if (exit === 0 && bug !== null) console.log(`${bug} was not found`);
   console.log(`faults: ${JSON.stringify(counts)}`);
-  console.log(`${totals.events} events in ${cpuSeconds.toFixed(1)} CPU seconds: ${Math.round(totals.events / cpuSeconds)} a second of one core`);
+  console.log(
+    `${totals.events} events in ${cpuSeconds.toFixed(1)} CPU seconds: ${Math.round(totals.events / cpuSeconds)} a second of one core`,
+  );
   console.log(JSON.stringify(totals));
   return exit;
 }

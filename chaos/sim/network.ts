@@ -1,6 +1,6 @@
 /**
- * A seeded network: delay, loss, duplication, reordering, links that are slow, or cut, one way or both, and messages of one kind that are
- * held back, lost, or heard again much later.
+ * A seeded network: delay, loss, duplication, reordering, links that are slow, or cut, one way or both, and messages of
+ * one kind that are held back, lost, or heard again much later.
  */
 import type { Prng } from '../../src/base/index.ts';
 import { type Scheduler, Task } from './scheduler.ts';
@@ -69,7 +69,15 @@ class Passage extends Task {
 }
 
 export class Network {
-  readonly counts: NetworkCounts = { delivered: 0, lost: 0, duplicated: 0, straggled: 0, cut: 0, heldBack: 0, echoed: 0 };
+  readonly counts: NetworkCounts = {
+    delivered: 0,
+    lost: 0,
+    duplicated: 0,
+    straggled: 0,
+    cut: 0,
+    heldBack: 0,
+    echoed: 0,
+  };
   readonly deliver: (from: string, to: string, frame: Uint8Array) => void;
   conditions: NetworkConditions = CALM;
   /** By the kind of frame, or by that, the sender and the receiver: `append a b`. */
@@ -92,7 +100,8 @@ export class Network {
       return;
     }
     let extraMs = 0;
-    const trouble = this.troubles.size === 0 ? undefined : (this.troubles.get(kind) ?? this.troubles.get(`${kind} ${from} ${to}`));
+    const trouble =
+      this.troubles.size === 0 ? undefined : (this.troubles.get(kind) ?? this.troubles.get(`${kind} ${from} ${to}`));
     if (trouble !== undefined && random.chance(trouble.chance)) {
       if (trouble.does === 'lose') {
         counts.lost++;

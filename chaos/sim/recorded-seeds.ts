@@ -1,7 +1,13 @@
-/** Checks the seed and the detector that a planted bug records, and searches for a new seed after a code change has shifted the runs. */
+/**
+ * Checks the seed and the detector that a planted bug records, and searches for a new seed after a code change has
+ * shifted the runs.
+ */
 import { type PlantedBug, replayCommand, runWorld, type Scenario, seedWith } from './scenario.ts';
 
-/** Null if the recorded detector catches the bug at the recorded seed and that seed is clean without the bug. Otherwise the cause and the remedy. */
+/**
+ * Null if the recorded detector catches the bug at the recorded seed and that seed is clean without the bug. Otherwise
+ * the cause and the remedy.
+ */
 export async function checkRecord(scenario: Scenario, { name, seed, caughtBy }: PlantedBug): Promise<string | null> {
   const { failure } = await runWorld(scenario, seed, name);
   if (failure?.detector !== caughtBy) {
@@ -20,8 +26,16 @@ export interface SeedSearch {
   readonly others: ReadonlyMap<string | null, number>;
 }
 
-/** Runs the first `count` seeds from `first` on that can have the bug. Throws if the seed that it finds fails without the bug too. */
-export async function searchSeed(scenario: Scenario, { name, caughtBy }: PlantedBug, first: number, count: number): Promise<SeedSearch> {
+/**
+ * Runs the first `count` seeds from `first` on that can have the bug. Throws if the seed that it finds fails without
+ * the bug too.
+ */
+export async function searchSeed(
+  scenario: Scenario,
+  { name, caughtBy }: PlantedBug,
+  first: number,
+  count: number,
+): Promise<SeedSearch> {
   const others = new Map<string | null, number>();
   for (let runs = 0, seed = first; runs < count; runs++, seed++) {
     seed = seedWith(scenario, seed, name);
@@ -39,5 +53,8 @@ export async function searchSeed(scenario: Scenario, { name, caughtBy }: Planted
 
 async function checkClean(scenario: Scenario, seed: number): Promise<string | null> {
   const { failure } = await runWorld(scenario, seed, null);
-  return failure && `Seed ${seed} fails without a planted bug: ${failure.text}\nReplay: ${replayCommand(scenario.name, seed, null)}`;
+  return (
+    failure &&
+    `Seed ${seed} fails without a planted bug: ${failure.text}\nReplay: ${replayCommand(scenario.name, seed, null)}`
+  );
 }

@@ -1,4 +1,7 @@
-/** What a scenario of the simulator is, and what becomes of one of its worlds, in words that can be passed between threads. */
+/**
+ * What a scenario of the simulator is, and what becomes of one of its worlds, in words that can be passed between
+ * threads.
+ */
 import { ArchipelagoError, AssertionFailure } from '../../src/base/index.ts';
 import { Violation } from '../checkers/checker.ts';
 
@@ -37,11 +40,14 @@ export interface Scenario {
   readonly name: string;
   readonly bugs: readonly PlantedBug[];
   /**
-   * Runs one world, a function of its seed; a bug changes the code in it, and not what is run. Throws a `Violation`, `Stuck`, or whatever the
-   * code under test threw.
+   * Runs one world, a function of its seed; a bug changes the code in it, and not what is run. Throws a `Violation`,
+   * `Stuck`, or whatever the code under test threw.
    */
   run(seed: number, bug: string | null): Promise<Report>;
-  /** Whether that seed's world is of a kind that can have the bug; all are where this is left out. Whoever looks for the bug passes others over. */
+  /**
+   * Whether that seed's world is of a kind that can have the bug; all are where this is left out. Whoever looks for the
+   * bug passes others over.
+   */
   canHave?(seed: number, bug: string): boolean;
 }
 
@@ -66,8 +72,9 @@ export interface Failure {
   /** The exit status that says it: 1 a checker found a violation, 2 the world did not converge, 3 our code crashed. */
   readonly exit: 1 | 2 | 3;
   /**
-   * The check that failed: the name of a checker, `liveness` for a run that did not converge, `assertion: MESSAGE` for a production assertion, or
-   * `corrupt` for a production integrity check on stored data. Null for any other exception, which a broken hook can cause as well as a bug.
+   * The check that failed: the name of a checker, `liveness` for a run that did not converge, `assertion: MESSAGE` for
+   * a production assertion, or `corrupt` for a production integrity check on stored data. Null for any other exception,
+   * which a broken hook can cause as well as a bug.
    */
   readonly detector: string | null;
   readonly text: string;
@@ -90,17 +97,21 @@ export async function runWorld({ name: scenario, run }: Scenario, seed: number, 
 
 function failureOf(error: unknown, seed: number, planted: boolean): Failure {
   const detector = detectorOf(error);
-  if (error instanceof Violation) return { exit: 1, detector, text: `violation found by ${error.checker}, seed ${seed}: ${error.message}` };
-  if (error instanceof Stuck) return { exit: 2, detector, text: `stuck (found by liveness), seed ${seed}: ${error.message}` };
+  if (error instanceof Violation)
+    return { exit: 1, detector, text: `violation found by ${error.checker}, seed ${seed}: ${error.message}` };
+  if (error instanceof Stuck)
+    return { exit: 2, detector, text: `stuck (found by liveness), seed ${seed}: ${error.message}` };
   const stack = error instanceof Error ? (error.stack ?? error.message) : String(error);
-  if (planted && detector !== null) return { exit: 1, detector, text: `violation found by ${detector}, seed ${seed}: ${stack}` };
+  if (planted && detector !== null)
+    return { exit: 1, detector, text: `violation found by ${detector}, seed ${seed}: ${stack}` };
   return { exit: 3, detector, text: `crash, seed ${seed}: ${stack}` };
 }
 
 function detectorOf(error: unknown): string | null {
   // Numbers are masked, so that one assertion has one name in all runs.
   if (error instanceof AssertionFailure) return `assertion: ${error.message.replace(/\d+/g, 'N')}`;
-  if (error instanceof Violation) return error.checker === 'assertions' ? detectorOf(new AssertionFailure(error.message)) : error.checker;
+  if (error instanceof Violation)
+    return error.checker === 'assertions' ? detectorOf(new AssertionFailure(error.message)) : error.checker;
   if (error instanceof Stuck) return 'liveness';
   return error instanceof ArchipelagoError && error.code === 'corrupt' ? 'corrupt' : null;
 }

@@ -1,7 +1,8 @@
 /**
- * Puts simulated events into turns of the real event loop, so that whatever an event set off with promises and microtasks has come to rest
- * before the next one begins, as in production. Node empties the queue of microtasks between two callbacks of `setImmediate`; those of one
- * batch cost no further round of the event loop. No decision hangs on when a turn is.
+ * Puts simulated events into turns of the real event loop, so that whatever an event set off with promises and
+ * microtasks has come to rest before the next one begins, as in production. Node empties the queue of microtasks
+ * between two callbacks of `setImmediate`; those of one batch cost no further round of the event loop. No decision
+ * hangs on when a turn is.
  */
 const BATCH = 32;
 

@@ -1,4 +1,7 @@
-/** A thread that runs worlds: for each seed that it is sent it answers with the outcome. A world is a function of its seed, wherever it runs. */
+/**
+ * A thread that runs worlds: for each seed that it is sent it answers with the outcome. A world is a function of its
+ * seed, wherever it runs.
+ */
 import { parentPort, workerData } from 'node:worker_threads';
 import { runWorld } from './scenario.ts';
 import { scenarioOf } from './scenarios.ts';

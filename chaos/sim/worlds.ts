@@ -18,7 +18,10 @@ interface Draw {
   readonly seed: number;
 }
 
-/** Reports each clean run, with several threads in any order, and last the failure with the lowest seed, whichever thread finished first. */
+/**
+ * Reports each clean run, with several threads in any order, and last the failure with the lowest seed, whichever
+ * thread finished first.
+ */
 export async function runSeries(series: Series, tell: (outcome: Outcome) => void): Promise<void> {
   const { scenarios, first, count, bug, threads, goesOn } = series;
   let next = first;

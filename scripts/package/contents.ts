@@ -38,22 +38,42 @@ export function addContents(build: Build): void {
 function addProgram({ root, scratch, tree, version }: Build): string[] {
   const dependencies = lockedDependencies(root);
   run(root, 'sh', 'scripts/build-rados.sh');
-  const files = [...filesOf(root, 'src/**'), 'build/archipelago_rados.node', ...dependencies.flatMap((each) => runtimeFiles(root, each))];
+  const files = [
+    ...filesOf(root, 'src/**'),
+    'build/archipelago_rados.node',
+    ...dependencies.flatMap((each) => runtimeFiles(root, each)),
+  ];
   const binaries = files.filter((file) => file === NODE_BINARY || file.endsWith('.node'));
   for (const file of files) {
     if (binaries.includes(file)) {
       const stripped = join(scratch, 'stripped');
-      run(root, 'strip', '--strip-unneeded', '--remove-section=.comment', '--remove-section=.note', '-o', stripped, file);
+      run(
+        root,
+        'strip',
+        '--strip-unneeded',
+        '--remove-section=.comment',
+        '--remove-section=.note',
+        '-o',
+        stripped,
+        file,
+      );
       tree.copy(`${HOME}/${file}`, stripped, file === NODE_BINARY ? 0o755 : 0o644);
     } else {
       tree.copy(`${HOME}/${file}`, join(root, file));
     }
   }
-  for (const file of filesOf(root, 'bin/*')) tree.copy(`${HOME}/${file}`, join(root, file), file.endsWith('.js') ? 0o644 : 0o755);
+  for (const file of filesOf(root, 'bin/*'))
+    tree.copy(`${HOME}/${file}`, join(root, file), file.endsWith('.js') ? 0o644 : 0o755);
   for (const command of ['archipelago', 'vlmc']) tree.link(`usr/bin/${command}`, `../lib/archipelago/bin/${command}`);
 
-  const { name, description, license, type } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Record<string, string>;
-  tree.write(`${HOME}/package.json`, `${JSON.stringify({ name, version, description, license, type, installedBy: 'deb' }, null, 2)}\n`);
+  const { name, description, license, type } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as Record<
+    string,
+    string
+  >;
+  tree.write(
+    `${HOME}/package.json`,
+    `${JSON.stringify({ name, version, description, license, type, installedBy: 'deb' }, null, 2)}\n`,
+  );
   tree.write(`${DOC}/copyright`, renderCopyright(root, dependencies));
   tree.makeDirectory('var/cache/archipelago');
   return binaries.map((file) => join(tree.directory, HOME, file));
@@ -67,7 +87,10 @@ function addHostIntegration({ root, tree }: Build): void {
   tree.write('usr/share/bash-completion/completions/archipelago', cliOutput(root, 'completion', 'bash'));
   tree.write('usr/share/fish/vendor_completions.d/archipelago.fish', cliOutput(root, 'completion', 'fish'));
   // zsh runs an autoloaded file as the first completion, so the file must also call the function that it defines.
-  tree.write('usr/share/zsh/vendor-completions/_archipelago', `${cliOutput(root, 'completion', 'zsh')}_archipelago "$@"\n`);
+  tree.write(
+    'usr/share/zsh/vendor-completions/_archipelago',
+    `${cliOutput(root, 'completion', 'zsh')}_archipelago "$@"\n`,
+  );
 }
 
 function addDocumentation({ root, tree, version, date }: Build): void {
@@ -91,7 +114,10 @@ function addControlFiles({ root, scratch, tree, version, architecture }: Build, 
     SIZE: String(tree.installedKibibytes),
     LIBRARIES: libraryDependencies(scratch, binaries),
   };
-  const control = readFileSync(join(root, 'debian/control'), 'utf8').replaceAll(/@([A-Z]+)@/g, (_, name: string) => values[name]!);
+  const control = readFileSync(join(root, 'debian/control'), 'utf8').replaceAll(
+    /@([A-Z]+)@/g,
+    (_, name: string) => values[name]!,
+  );
   tree.write('DEBIAN/control', control);
   tree.write('DEBIAN/md5sums', tree.md5sums);
   const functions = readFileSync(join(root, 'debian/functions.sh'), 'utf8');

@@ -23,12 +23,17 @@ export function renderCopyright(root: string, dependencies: readonly Dependency[
     const text = runtimeFiles(root, dependency)
       .filter(isLicenseFile)
       .map((file) =>
-        readFileSync(join(root, file), 'utf8').replaceAll('\r', '').replaceAll(APACHE_TEXT, 'See /usr/share/common-licenses/Apache-2.0.').trim(),
+        readFileSync(join(root, file), 'utf8')
+          .replaceAll('\r', '')
+          .replaceAll(APACHE_TEXT, 'See /usr/share/common-licenses/Apache-2.0.')
+          .trim(),
       )
       .join('\n\n');
     const { path, version, license } = dependency;
     packagesByText.set(text, [...(packagesByText.get(text) ?? []), `${path} ${version} (${license})`]);
   }
-  const sections = [...packagesByText].map(([text, packages]) => `${packages.join('\n')}\n\n${text || 'These packages include no license file.'}\n`);
+  const sections = [...packagesByText].map(
+    ([text, packages]) => `${packages.join('\n')}\n\n${text || 'These packages include no license file.'}\n`,
+  );
   return [INTRODUCTION, ...sections].join(`\n${'='.repeat(79)}\n`);
 }

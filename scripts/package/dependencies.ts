@@ -25,23 +25,35 @@ const LICENSE_FILE = /^(licen[cs]e|copying|notice)/i;
 const RUNTIME_FILE = /\.([cm]?js|json|proto|wasm|node)$/;
 const DEVELOPMENT_DIRECTORY = /^(tests?|docs?|examples?|benchmarks?|coverage|include|share)$/;
 
-const allows = (list: string | string[] | undefined, value: string) => list === undefined || [list].flat().includes(value);
+const allows = (list: string | string[] | undefined, value: string) =>
+  list === undefined || [list].flat().includes(value);
 
 /** Throws if node_modules differs from the lock file. */
 export function lockedDependencies(root: string): Dependency[] {
-  const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as { packages: Record<string, LockEntry> };
+  const { packages } = JSON.parse(readFileSync(join(root, 'package-lock.json'), 'utf8')) as {
+    packages: Record<string, LockEntry>;
+  };
   return Object.entries(packages)
-    .filter(([path, { dev, os, cpu }]) => path !== '' && dev !== true && allows(os, process.platform) && allows(cpu, process.arch))
+    .filter(
+      ([path, { dev, os, cpu }]) =>
+        path !== '' && dev !== true && allows(os, process.platform) && allows(cpu, process.arch),
+    )
     .map(([path, { version, license }]) => {
       const manifest = join(root, path, 'package.json');
-      const installed = existsSync(manifest) ? (JSON.parse(readFileSync(manifest, 'utf8')) as LockEntry).version.replace(/^v/, '') : 'missing';
-      if (installed !== version) throw new Error(`${path} is ${installed}, but the lock file has ${version}: run \`npm ci\``);
+      const installed = existsSync(manifest)
+        ? (JSON.parse(readFileSync(manifest, 'utf8')) as LockEntry).version.replace(/^v/, '')
+        : 'missing';
+      if (installed !== version)
+        throw new Error(`${path} is ${installed}, but the lock file has ${version}: run \`npm ci\``);
       if (license === undefined) throw new Error(`${path} declares no license`);
       return { path, version, license };
     });
 }
 
-/** The files that a dependency needs at run time on this platform, and its license files. Paths are relative to the checkout. */
+/**
+ * The files that a dependency needs at run time on this platform, and its license files. Paths are relative to the
+ * checkout.
+ */
 export function runtimeFiles(root: string, { path }: Dependency): string[] {
   const walk = (directory: string): string[] =>
     readdirSync(join(root, directory), { withFileTypes: true }).flatMap((entry) => {
@@ -49,8 +61,11 @@ export function runtimeFiles(root: string, { path }: Dependency): string[] {
       const child = `${directory}/${name}`;
       if (name.startsWith('.') || name === 'node_modules') return [];
       if (!entry.isDirectory())
-        return child === NODE_BINARY || isLicenseFile(child) || (RUNTIME_FILE.test(name) && !name.includes('.musl.')) ? [child] : [];
-      const isUnused = directory === path ? DEVELOPMENT_DIRECTORY.test(name) : directory.endsWith('/prebuilds') && name !== PLATFORM;
+        return child === NODE_BINARY || isLicenseFile(child) || (RUNTIME_FILE.test(name) && !name.includes('.musl.'))
+          ? [child]
+          : [];
+      const isUnused =
+        directory === path ? DEVELOPMENT_DIRECTORY.test(name) : directory.endsWith('/prebuilds') && name !== PLATFORM;
       return isUnused ? [] : walk(child);
     });
   return walk(path);

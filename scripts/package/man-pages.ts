@@ -5,7 +5,8 @@ import { describeOption, examplesOf, isCommon, leavesOf, sentence, usageOf } fro
 
 const EXIT_STATUSES = ['success', 'failure', 'usage error', 'not found', 'conflict', 'unavailable'];
 const FILES = {
-  '/srv/archipelago-data/NODE/node.toml': 'The configuration of a node. Its directory also holds the Raft log and the keys.',
+  '/srv/archipelago-data/NODE/node.toml':
+    'The configuration of a node. Its directory also holds the Raft log and the keys.',
   '/usr/share/doc/archipelago/docs': 'The manual. Start with installing.md and operating.md.',
   '/usr/share/archipelago': 'Prometheus alert rules and Kubernetes manifests.',
 };
@@ -44,7 +45,9 @@ function commandSection(command: Command): string[] {
 export function archipelagoPage(version: string, date: Date): string {
   const program = makeProgram({} as never, {} as never, version);
   const leaves = leavesOf(program);
-  const common = new Map(leaves.flatMap(({ options }) => options.filter(isCommon)).map((option) => [option.flags, option]));
+  const common = new Map(
+    leaves.flatMap(({ options }) => options.filter(isCommon)).map((option) => [option.flags, option]),
+  );
   return page('archipelago', 'manage distributed volumes, snapshots and object storage', version, date, [
     '.SH SYNOPSIS',
     '\\fBarchipelago\\fR \\fIcommand\\fR [\\fIoptions\\fR]',

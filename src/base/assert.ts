@@ -11,7 +11,10 @@ export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionFailure(message);
 }
 
-/** For paths that are taken so often that words for a failure must not be put together each time: `if (!invariant) broken(...)`. */
+/**
+ * For paths that are taken so often that words for a failure must not be put together each time: `if (!invariant)
+ * broken(...)`.
+ */
 export function broken(message: string): never {
   throw new AssertionFailure(message);
 }

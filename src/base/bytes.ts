@@ -60,7 +60,10 @@ export function isZero(data: Uint8Array): boolean {
   return true;
 }
 
-/** Memory that begins with a page, as a disk needs it to take bytes past the page cache. V8 maps a resizable buffer by itself, and no other. */
+/**
+ * Memory that begins with a page, as a disk needs it to take bytes past the page cache. V8 maps a resizable buffer by
+ * itself, and no other.
+ */
 export function pageAlignedBytes(length: number): Uint8Array {
   return new Uint8Array(new ArrayBuffer(length, { maxByteLength: length }), 0, length);
 }

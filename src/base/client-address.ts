@@ -1,4 +1,7 @@
-/** Addresses of attached clients: `HOST:PORT` on TCP, with an IPv6 host in brackets, else a name that no other client of the cluster has. */
+/**
+ * Addresses of attached clients: `HOST:PORT` on TCP, with an IPv6 host in brackets, else a name that no other client of
+ * the cluster has.
+ */
 
 /** Whether an address is the one that is wanted, or one of that host. */
 export function isAddressOf(address: string, wanted: string): boolean {

@@ -1,4 +1,7 @@
-/** Work that is asked for while other work is under way: it waits for that, shares a run with others, or goes on beside it within a bound. */
+/**
+ * Work that is asked for while other work is under way: it waits for that, shares a run with others, or goes on beside
+ * it within a bound.
+ */
 
 /** Each piece of work begins when the one before has ended, however that was. */
 export class OneAtATime {
@@ -44,7 +47,8 @@ export class SharedRounds {
   private start(): Promise<void> {
     const round = this.work();
     this.running = round;
-    // While another waits, `running` stays set: a caller that came in between would start a third beside it and take its work away.
+    // While another waits, `running` stays set: a caller that came in between would start a third beside it and take
+    // its work away.
     const ended = () => {
       if (this.next === null) this.running = null;
     };
@@ -53,8 +57,15 @@ export class SharedRounds {
   }
 }
 
-/** Calls `work` for each item, at most `parallel` at a time. After an error it starts no more, waits for those under way, and throws it. */
-export async function forEachBounded<Item>(items: Iterable<Item>, parallel: number, work: (item: Item) => Promise<unknown>): Promise<void> {
+/**
+ * Calls `work` for each item, at most `parallel` at a time. After an error it starts no more, waits for those under
+ * way, and throws it.
+ */
+export async function forEachBounded<Item>(
+  items: Iterable<Item>,
+  parallel: number,
+  work: (item: Item) => Promise<unknown>,
+): Promise<void> {
   const iterator = items[Symbol.iterator]();
   let failed: { readonly error: unknown } | null = null;
   const worker = async () => {

@@ -26,16 +26,21 @@ export function hostPaths(env: Readonly<Record<string, string | undefined>> = pr
 export function serviceNodes(host: HostPaths | null): string[] {
   if (host === null) return [];
   const isEnabled = (name: string) =>
-    lstatSync(join(host.units, 'multi-user.target.wants', `${unitOf(name)}.service`), { throwIfNoEntry: false }) !== undefined;
+    lstatSync(join(host.units, 'multi-user.target.wants', `${unitOf(name)}.service`), { throwIfNoEntry: false }) !==
+    undefined;
   const has = (...path: string[]) => existsSync(join(host.data, ...path));
-  return entriesOf(host.data).filter((name) => !has(name, 'removed') && (isEnabled(name) || (has(name, 'node.toml') && !has('archipelago.json'))));
+  return entriesOf(host.data).filter(
+    (name) => !has(name, 'removed') && (isEnabled(name) || (has(name, 'node.toml') && !has('archipelago.json'))),
+  );
 }
 
 /** The remedy when no node responds. */
 export function startHint(host = hostPaths(), kind = installation().kind): string {
   const units = serviceNodes(host).map(unitOf);
-  if (units.length > 0) return `start the node with \`systemctl start ${units.join(' ')}\`; \`journalctl -u ${units[0]}\` shows its log`;
-  if (host !== null && existsSync(join(host.data, 'archipelago.json'))) return `start the nodes with \`archipelago up --data ${host.data}\``;
+  if (units.length > 0)
+    return `start the node with \`systemctl start ${units.join(' ')}\`; \`journalctl -u ${units[0]}\` shows its log`;
+  if (host !== null && existsSync(join(host.data, 'archipelago.json')))
+    return `start the nodes with \`archipelago up --data ${host.data}\``;
   if (kind === 'deb') return 'set up this host with `archipelago cluster init` or `archipelago cluster join`';
   return 'start a cluster with `archipelago up`';
 }
@@ -46,7 +51,9 @@ export function serviceNodeOf(configFile: string): string | null {
   return basename(file) === 'node.toml' && dirname(dirname(file)) === HOST_DIRECTORY ? basename(dirname(file)) : null;
 }
 
-/** The command that starts the node of a configuration file as a service, or null if no unit of this host can run it. */
+/**
+ * The command that starts the node of a configuration file as a service, or null if no unit of this host can run it.
+ */
 export function serviceStartCommand(configFile: string): string | null {
   const node = serviceNodeOf(configFile);
   if (node === null || !hasSystemd()) return null;

@@ -1,6 +1,7 @@
 /**
- * Branded identifiers. On disk and on the wire each of them is 64 bits wide; in memory they are numbers, because they come
- * from counters that start at one and 2^53 steps are never used up. `assertCounter` guards each place where one is read.
+ * Branded identifiers. On disk and on the wire each of them is 64 bits wide; in memory they are numbers, because they
+ * come from counters that start at one and 2^53 steps are never used up. `assertCounter` guards each place where one is
+ * read.
  */
 import { broken } from './assert.ts';
 
@@ -19,8 +20,8 @@ export type LivenessEpoch = Branded<'LivenessEpoch'>;
 export type BlockIndex = Branded<'BlockIndex'>;
 
 /**
- * Names an immutable page of a map and carries the checksum of its bytes, so that a parent vouches for its children. `blocks` is the number of
- * entries below it, so that the size of a map is known from its root alone.
+ * Names an immutable page of a map and carries the checksum of its bytes, so that a parent vouches for its children.
+ * `blocks` is the number of entries below it, so that the size of a map is known from its root alone.
  */
 export interface PageRef {
   readonly generation: Generation;

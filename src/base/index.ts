@@ -1,5 +1,16 @@
 export { AssertionFailure, assert, broken, unreachable } from './assert.ts';
-export { concatBytes, crc32, EMPTY, hex16, isPageAligned, isZero, pageAlignedBytes, readCounter, viewOf, writeCounter } from './bytes.ts';
+export {
+  concatBytes,
+  crc32,
+  EMPTY,
+  hex16,
+  isPageAligned,
+  isZero,
+  pageAlignedBytes,
+  readCounter,
+  viewOf,
+  writeCounter,
+} from './bytes.ts';
 export { isAddressOf, tcpAddress } from './client-address.ts';
 export type { Clock, Timer } from './clock.ts';
 export { forEachBounded, OneAtATime, SharedRounds, takeAll } from './concurrency.ts';
@@ -17,7 +28,15 @@ export {
   UNIT_DIRECTORY,
   unitOf,
 } from './host-nodes.ts';
-export { assertCounter, type BlockIndex, type Epoch, type Generation, type LivenessEpoch, type PageRef, type VolumeId } from './ids.ts';
+export {
+  assertCounter,
+  type BlockIndex,
+  type Epoch,
+  type Generation,
+  type LivenessEpoch,
+  type PageRef,
+  type VolumeId,
+} from './ids.ts';
 export { type Installation, installation } from './installation.ts';
 export { isJournal, JOURNAL_PREFIXES } from './journal.ts';
 export { type Log, silentLog } from './log.ts';

@@ -1,4 +1,6 @@
-/** What a module needs to count things. Metrics are defined beside the code that moves them; `src/node` exports them. */
+/**
+ * What a module needs to count things. Metrics are defined beside the code that moves them; `src/node` exports them.
+ */
 export interface Counter {
   add(amount: number): void;
 }

@@ -1,8 +1,9 @@
 /**
  * What names, sizes and labels are allowed: the rules of the registry, which the API and the CLI ask early.
  *
- * The registry's refusals are made of these texts, and a refusal is the result of a command: all nodes have to come to the same one, whatever
- * the version of their program or of its Unicode tables. So neither a rule nor a word of it changes without a new feature level.
+ * The registry's refusals are made of these texts, and a refusal is the result of a command: all nodes have to come to
+ * the same one, whatever the version of their program or of its Unicode tables. So neither a rule nor a word of it
+ * changes without a new feature level.
  */
 import { assert } from './assert.ts';
 import { ArchipelagoError } from './errors.ts';
@@ -38,7 +39,8 @@ export interface Problem {
 
 /** Throws `invalid-argument` where there is a problem; `what` begins the sentence. */
 export function refuseProblem(what: string, problem: Problem | null): void {
-  if (problem !== null) throw new ArchipelagoError('invalid-argument', `${what} ${problem.text}`, { hint: problem.hint });
+  if (problem !== null)
+    throw new ArchipelagoError('invalid-argument', `${what} ${problem.text}`, { hint: problem.hint });
 }
 
 /** Volumes and snapshots. Names are compared byte by byte, without any Unicode normalisation. */
@@ -49,8 +51,8 @@ export function volumeNameProblem(name: string): Problem | null {
 }
 
 /**
- * The id in `id:42`, which stands for the name of that volume or snapshot whatever it is called; null for all else. Volumes that got such a name before
- * feature level 3 keep it, and are found by it.
+ * The id in `id:42`, which stands for the name of that volume or snapshot whatever it is called; null for all else.
+ * Volumes that got such a name before feature level 3 keep it, and are found by it.
  */
 export function volumeIdIn(name: string): VolumeId | null {
   const id = Number(ID_FOR_NAME.exec(name)?.[1]);
@@ -59,15 +61,23 @@ export function volumeIdIn(name: string): VolumeId | null {
 
 export function nodeNameProblem(name: string): Problem | null {
   if (NODE_NAME.test(name)) return null;
-  return { text: 'is not allowed', hint: 'a node name is 1 to 63 of A-Z a-z 0-9 . _ - and starts with a letter or digit' };
+  return {
+    text: 'is not allowed',
+    hint: 'a node name is 1 to 63 of A-Z a-z 0-9 . _ - and starts with a letter or digit',
+  };
 }
 
 /** Also whether the volume's block indexes fit; with the largest blocks, which is the default, they always do. */
 export function sizeProblem(sizeBytes: number, blockSizeBytes = MAX_BLOCK_BYTES): Problem | null {
-  if (!Number.isFinite(sizeBytes) || sizeBytes <= 0) return { text: 'is not above zero', hint: 'a size is a positive multiple of 512 bytes' };
-  if (sizeBytes > MAX_VOLUME_BYTES) return { text: 'is above the limit of 4 PiB', hint: `the largest volume has ${MAX_VOLUME_BYTES} bytes` };
+  if (!Number.isFinite(sizeBytes) || sizeBytes <= 0)
+    return { text: 'is not above zero', hint: 'a size is a positive multiple of 512 bytes' };
+  if (sizeBytes > MAX_VOLUME_BYTES)
+    return { text: 'is above the limit of 4 PiB', hint: `the largest volume has ${MAX_VOLUME_BYTES} bytes` };
   if (sizeBytes % SECTOR_BYTES !== 0) {
-    return { text: 'is not a multiple of 512', hint: `the next larger multiple is ${Math.ceil(sizeBytes / SECTOR_BYTES) * SECTOR_BYTES}` };
+    return {
+      text: 'is not a multiple of 512',
+      hint: `the next larger multiple is ${Math.ceil(sizeBytes / SECTOR_BYTES) * SECTOR_BYTES}`,
+    };
   }
   if (Math.ceil(sizeBytes / blockSizeBytes) <= MAX_BLOCKS) return null;
   const hint = `with this block size a volume has at most ${blockSizeBytes * MAX_BLOCKS} bytes; a larger block size allows more`;
@@ -83,11 +93,18 @@ export function blockSizeProblem(blockSizeBytes: number): Problem | null {
 
 export function labelKeyProblem(key: string): Problem | null {
   if (LABEL_KEY.test(key)) return null;
-  return { text: 'is not allowed', hint: 'a label key is 1 to 63 of A-Z a-z 0-9 . _ - / and starts with a letter or digit' };
+  return {
+    text: 'is not allowed',
+    hint: 'a label key is 1 to 63 of A-Z a-z 0-9 . _ - / and starts with a letter or digit',
+  };
 }
 
 export function labelValueProblem(value: string): Problem | null {
-  return textProblem(value, MAX_LABEL_VALUE_BYTES, 'a label value is up to 255 bytes of UTF-8 without control characters');
+  return textProblem(
+    value,
+    MAX_LABEL_VALUE_BYTES,
+    'a label value is up to 255 bytes of UTF-8 without control characters',
+  );
 }
 
 /** Of any text that is stored; `hint` is the whole rule for it. */
@@ -95,6 +112,7 @@ export function textProblem(text: string, maxBytes: number, hint: string): Probl
   if (!text.isWellFormed()) return { text: 'is not well-formed Unicode', hint };
   if (CONTROL.test(text)) return { text: 'has a control character', hint };
   // No character takes less than a byte, so most long texts are refused without encoding them.
-  if (text.length > maxBytes || encoder.encode(text).byteLength > maxBytes) return { text: `is longer than ${maxBytes} bytes`, hint };
+  if (text.length > maxBytes || encoder.encode(text).byteLength > maxBytes)
+    return { text: `is longer than ${maxBytes} bytes`, hint };
   return null;
 }

@@ -1,4 +1,7 @@
-/** The remedy for a file that this process may not read, typically a secret that root created for a node that runs as its own user. */
+/**
+ * The remedy for a file that this process may not read, typically a secret that root created for a node that runs as
+ * its own user.
+ */
 
 /** Returns null for all other errors. */
 export function permissionHint(error: unknown): string | null {

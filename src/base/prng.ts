@@ -1,4 +1,7 @@
-/** A seeded pseudo-random generator (sfc32, Chris Doty-Humphrey, PractRand), so that every run can be replayed from its seed. */
+/**
+ * A seeded pseudo-random generator (sfc32, Chris Doty-Humphrey, PractRand), so that every run can be replayed from its
+ * seed.
+ */
 import { assert, broken } from './assert.ts';
 
 export class Prng {

@@ -1,5 +1,12 @@
-/** The bytes from `start` up to `end`, which is not among them, as `read` gives them: the next piece is on its way while one is used. */
-export async function* readAhead(start: number, end: number, read: (offset: number) => Promise<Uint8Array>): AsyncGenerator<Uint8Array> {
+/**
+ * The bytes from `start` up to `end`, which is not among them, as `read` gives them: the next piece is on its way while
+ * one is used.
+ */
+export async function* readAhead(
+  start: number,
+  end: number,
+  read: (offset: number) => Promise<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
   const begin = (offset: number) => {
     if (offset >= end) return null;
     const piece = read(offset);

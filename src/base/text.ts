@@ -1,6 +1,9 @@
 /** Limits on untrusted text in errors, logs and JSON output. */
 
-/** The characters that `JSON.stringify` leaves unescaped although a terminal interprets or hides them: DEL, C1, format characters and line separators. */
+/**
+ * The characters that `JSON.stringify` leaves unescaped although a terminal interprets or hides them: DEL, C1, format
+ * characters and line separators.
+ */
 const UNESCAPED_CONTROLS = /[\x7f-\x9f\p{Cf}\u2028\u2029]/gu;
 
 /** Returns equivalent JSON that is safe to print on a terminal. */

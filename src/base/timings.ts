@@ -1,7 +1,9 @@
 /** How long things took, counted in typed arrays: for paths on which no object may be made. */
 
 /** What is counted together: up to so many milliseconds. */
-export const TIMING_BOUNDS_MS = [0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000] as const;
+export const TIMING_BOUNDS_MS = [
+  0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000,
+] as const;
 
 /** One row of them; it travels as JSON. */
 export interface TimingFigures {
@@ -28,6 +30,9 @@ export class Timings {
 
   figures(): TimingFigures[] {
     const width = TIMING_BOUNDS_MS.length + 1;
-    return Array.from(this.sumsMs, (sumMs, row) => ({ counts: [...this.counts.subarray(row * width, (row + 1) * width)], sumMs }));
+    return Array.from(this.sumsMs, (sumMs, row) => ({
+      counts: [...this.counts.subarray(row * width, (row + 1) * width)],
+      sumMs,
+    }));
   }
 }

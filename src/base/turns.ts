@@ -2,10 +2,12 @@
 const MOST_BESIDE = 4;
 
 /**
- * Lets one caller a turn of the event loop go on. Work that takes the thread for milliseconds, asked for many times at once, would otherwise be
- * one long turn in which this process answers nobody: neither clients, nor the control process, which takes it for dead.
+ * Lets one caller a turn of the event loop go on. Work that takes the thread for milliseconds, asked for many times at
+ * once, would otherwise be one long turn in which this process answers nobody: neither clients, nor the control
+ * process, which takes it for dead.
  *
- * A turn is for what this process does by itself. Nobody has one while he waits for others, who may be waiting for theirs.
+ * A turn is for what this process does by itself. Nobody has one while he waits for others, who may be waiting for
+ * theirs.
  */
 export class Turns {
   private readonly later: (run: () => void) => void;
@@ -21,8 +23,9 @@ export class Turns {
   }
 
   /**
-   * Resolves at once if nobody else has had this turn, or in a later one. `sinceMs` tells since when somebody has waited for what the caller does, whenever it
-   * is asked: who has waited longest comes first, and those for whom nobody waits come last, each in the order of calls.
+   * Resolves at once if nobody else has had this turn, or in a later one. `sinceMs` tells since when somebody has
+   * waited for what the caller does, whenever it is asked: who has waited longest comes first, and those for whom
+   * nobody waits come last, each in the order of calls.
    */
   next(sinceMs = nobodyWaits): Promise<void> {
     return new Promise((resolve) => {
@@ -31,7 +34,10 @@ export class Turns {
     });
   }
 
-  /** For what a turn has passed to another thread. Turns pause while that has enough to do: in its queue nobody could go first any more. */
+  /**
+   * For what a turn has passed to another thread. Turns pause while that has enough to do: in its queue nobody could go
+   * first any more.
+   */
   async beside<Result>(work: Promise<Result>): Promise<Result> {
     this.besides++;
     try {

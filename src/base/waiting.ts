@@ -19,7 +19,9 @@ export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
 /** Rejects with `timeout` when the work takes longer; it goes on all the same. */
 export function withTimeout(work: Promise<unknown>, timeoutMs: number, clock: Clock): Promise<void> {
   return new Promise((resolve, reject) => {
-    const timer = clock.setTimer(Math.max(1, timeoutMs), () => reject(new ArchipelagoError('timeout', 'took too long')));
+    const timer = clock.setTimer(Math.max(1, timeoutMs), () =>
+      reject(new ArchipelagoError('timeout', 'took too long')),
+    );
     work.then(() => resolve(), reject).finally(() => timer.cancel());
   });
 }

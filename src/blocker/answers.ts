@@ -6,7 +6,10 @@ function deliver(waiter: StoreWaiter, error: ArchipelagoError): void {
   waiter.storeDone(error);
 }
 
-/** Refuses a call: the answer comes after the call has returned, as `StoreWaiter` promises. Returns what the call returns. */
+/**
+ * Refuses a call: the answer comes after the call has returned, as `StoreWaiter` promises. Returns what the call
+ * returns.
+ */
 export function refuse(waiter: StoreWaiter, error: ArchipelagoError): false {
   process.nextTick(deliver, waiter, error);
   return false;
@@ -38,7 +41,10 @@ export function pageMissing(generation: number, sequence: number): ArchipelagoEr
 }
 
 export function superseded(volume: VolumeId, ours: number, theirs: number): ArchipelagoError {
-  return new ArchipelagoError('stale-epoch', `${volumeText(volume)} was taken over under epoch ${theirs}, ours is ${ours}`);
+  return new ArchipelagoError(
+    'stale-epoch',
+    `${volumeText(volume)} was taken over under epoch ${theirs}, ours is ${ours}`,
+  );
 }
 
 export function storeClosed(what: string): ArchipelagoError {

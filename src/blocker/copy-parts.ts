@@ -10,8 +10,8 @@ export interface CopyParts {
   /** Null where there is no such part. */
   readPart(name: PartName): Promise<Uint8Array | null>;
   /**
-   * Replaces a part as a whole, durably; after an error it is the old one or the new. In a store that is full it fails with `no-space`, where it
-   * fails.
+   * Replaces a part as a whole, durably; after an error it is the old one or the new. In a store that is full it fails
+   * with `no-space`, where it fails.
    */
   writePart(name: PartName, bytes: Uint8Array): Promise<void>;
   /** Resolves to whether it was there. */

@@ -1,6 +1,7 @@
 /**
- * The store in memory: for tests, benchmarks and the simulator, within one process. It guards as RADOS does: each object carries the
- * epoch of the last owner that made or claimed it, and a mutation under a lower one is refused. So a paused owner can be simulated.
+ * The store in memory: for tests, benchmarks and the simulator, within one process. It guards as RADOS does: each
+ * object carries the epoch of the last owner that made or claimed it, and a mutation under a lower one is refused. So a
+ * paused owner can be simulated.
  */
 import { type ArchipelagoError, assert, EMPTY, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
 import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './answers.ts';
@@ -25,8 +26,9 @@ import type {
 
 export interface MemoryStoreOptions {
   /**
-   * Given, nothing is done at once: each operation takes effect, and is answered, when its `run` is called. The simulator decides when
-   * and in which order; that may be after the epoch was superseded. `run` must not be called from within `defer`.
+   * Given, nothing is done at once: each operation takes effect, and is answered, when its `run` is called. The
+   * simulator decides when and in which order; that may be after the epoch was superseded. `run` must not be called
+   * from within `defer`.
    */
   readonly defer?: (run: () => void) => void;
 }
@@ -211,7 +213,12 @@ class MemoryStore implements NodeStore {
   }
 
   status(): Promise<StoreStatus> {
-    return this.promise(() => ({ kind: this.kind, location: 'memory of this process', usedBytes: this.usedBytes, availableBytes: null }));
+    return this.promise(() => ({
+      kind: this.kind,
+      location: 'memory of this process',
+      usedBytes: this.usedBytes,
+      availableBytes: null,
+    }));
   }
 
   async close(): Promise<void> {}
@@ -377,7 +384,10 @@ class MemoryVolumeStore implements VolumeStore {
     if (this.log.epoch > this.epoch) throw superseded(this.volume, this.epoch, this.log.epoch);
   }
 
-  /** Says whether this owner may change an object: 'at least', because after a clean handover it bears the epoch of the owner before. */
+  /**
+   * Says whether this owner may change an object: 'at least', because after a clean handover it bears the epoch of the
+   * owner before.
+   */
   refusal(object: StoredObject): ArchipelagoError | null {
     return object.epoch > this.epoch ? superseded(this.volume, this.epoch, object.epoch) : null;
   }
@@ -412,7 +422,8 @@ class MemoryHandle implements WritableBlockObject {
   }
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
-    if (this.volume === null ? this.store.defer === null : this.volume.isImmediate) return settle(waiter, this.readNow(offset, into));
+    if (this.volume === null ? this.store.defer === null : this.volume.isImmediate)
+      return settle(waiter, this.readNow(offset, into));
     if (this.volume !== null) return this.volume.submit(waiter, () => this.readNow(offset, into));
     this.store.defer?.(() => waiter.storeDone(this.readNow(offset, into)));
     return false;
@@ -518,7 +529,9 @@ class MemoryHandle implements WritableBlockObject {
 }
 
 function segmentsOf(log: StoredLog): JournalSegment[] {
-  return [...log.segments].sort(([a], [b]) => a - b).map(([number, { bytes, length }]) => ({ number, bytes: bytes.slice(0, length) }));
+  return [...log.segments]
+    .sort(([a], [b]) => a - b)
+    .map(([number, { bytes, length }]) => ({ number, bytes: bytes.slice(0, length) }));
 }
 
 function settle(waiter: StoreWaiter, error: ArchipelagoError | null): boolean {

@@ -1,7 +1,7 @@
 /**
- * Parts of immutable block objects in memory, least recently used first to go. All volumes of a process share it, so the clones of one image
- * read it once; a part that several ask for while it is on its way is read once, too. It is for drivers whose store is behind a network: a
- * local one has the system's page cache.
+ * Parts of immutable block objects in memory, least recently used first to go. All volumes of a process share it, so
+ * the clones of one image read it once; a part that several ask for while it is on its way is read once, too. It is for
+ * drivers whose store is behind a network: a local one has the system's page cache.
  */
 import type { ArchipelagoError, Generation } from '../base/index.ts';
 import type { BlockObject, StoreWaiter } from './store.ts';
@@ -174,7 +174,8 @@ class CachedObject implements BlockObject {
     const bytes = Buffer.allocUnsafeSlow(run.length * PART_BYTES);
     const ended = (error: ArchipelagoError | null) => this.fetched(run, bytes, error);
     // Whoever waits is told after its call has returned, as the store's own answers are.
-    if (this.stored.read((run[0] as Part).number * PART_BYTES, bytes, { storeDone: ended })) process.nextTick(ended, null);
+    if (this.stored.read((run[0] as Part).number * PART_BYTES, bytes, { storeDone: ended }))
+      process.nextTick(ended, null);
   }
 
   private fetched(run: readonly Part[], bytes: Uint8Array, error: ArchipelagoError | null): void {

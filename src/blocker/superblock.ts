@@ -1,5 +1,6 @@
 /**
- * What says whose a store is, in which format, and in which incarnation of its cluster. Each driver keeps it where the store is:
+ * What says whose a store is, in which format, and in which incarnation of its cluster. Each driver keeps it where the
+ * store is:
  *
  *     {"format":"archipelago-store","version":1,"clusterId":"…"}
  *     {"format":"archipelago-store","version":2,"clusterId":"…","incarnation":3}
@@ -17,7 +18,8 @@ export interface Superblock {
 }
 
 export function encodeSuperblock(format: string, { clusterId, incarnation }: Superblock): Uint8Array {
-  const content = incarnation === 0 ? { format, version: 1, clusterId } : { format, version: VERSION, clusterId, incarnation };
+  const content =
+    incarnation === 0 ? { format, version: 1, clusterId } : { format, version: VERSION, clusterId, incarnation };
   return Buffer.from(`${JSON.stringify(content)}\n`);
 }
 
@@ -26,9 +28,13 @@ export function decodeSuperblock(bytes: Uint8Array, format: string, place: strin
   const found = parse(bytes, place);
   if (found?.format !== format || typeof found.version !== 'number') throw damaged(place, null);
   if (found.version > VERSION) {
-    throw new ArchipelagoError('unsupported-version', `${place} has format ${found.version}; this program knows up to ${VERSION}`, {
-      hint: 'run a newer version of Archipelago on this store',
-    });
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `${place} has format ${found.version}; this program knows up to ${VERSION}`,
+      {
+        hint: 'run a newer version of Archipelago on this store',
+      },
+    );
   }
   if (found.clusterId !== clusterId) {
     throw new ArchipelagoError('conflict', `${place} belongs to cluster ${String(found.clusterId)}, not ${clusterId}`, {
@@ -40,7 +46,10 @@ export function decodeSuperblock(bytes: Uint8Array, format: string, place: strin
   return { clusterId, incarnation: incarnation as number };
 }
 
-function parse(bytes: Uint8Array, place: string): Partial<Record<'format' | 'version' | 'clusterId' | 'incarnation', unknown>> | null {
+function parse(
+  bytes: Uint8Array,
+  place: string,
+): Partial<Record<'format' | 'version' | 'clusterId' | 'incarnation', unknown>> | null {
   try {
     return JSON.parse(Buffer.from(bytes).toString()) as ReturnType<typeof parse>;
   } catch (error) {
@@ -49,5 +58,8 @@ function parse(bytes: Uint8Array, place: string): Partial<Record<'format' | 'ver
 }
 
 function damaged(place: string, cause: unknown): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `${place} is not a superblock`, { cause, hint: 'restore it from another copy of the store' });
+  return new ArchipelagoError('corrupt', `${place} is not a superblock`, {
+    cause,
+    hint: 'restore it from another copy of the store',
+  });
 }

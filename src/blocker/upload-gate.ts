@@ -1,6 +1,6 @@
 /**
- * Admission of uploads by free space. Uploads stop while guests still have some: a refused upload can be sent again, but a refused write pauses a VM.
- * Each process has a gate of its own.
+ * Admission of uploads by free space. Uploads stop while guests still have some: a refused upload can be sent again,
+ * but a refused write pauses a VM. Each process has a gate of its own.
  */
 import { ArchipelagoError, type Clock, SharedRounds, withTimeout } from '../base/index.ts';
 
@@ -118,7 +118,8 @@ export class UploadGate {
   noteWritten(bytes: number): void {
     const atMs = this.options.clock.nowMs();
     const last = this.recent.at(-1);
-    if (last !== undefined && Math.floor(last.atMs / 1000) === Math.floor(atMs / 1000)) Object.assign(last, { atMs, bytes: last.bytes + bytes });
+    if (last !== undefined && Math.floor(last.atMs / 1000) === Math.floor(atMs / 1000))
+      Object.assign(last, { atMs, bytes: last.bytes + bytes });
     else this.recent.push({ atMs, bytes });
     this.unmeasuredBytes += bytes;
   }

@@ -1,6 +1,7 @@
 /**
- * What the admin API offers: the operations on volumes and the cluster, in the JSON forms that scripts rely on. The node's control process
- * implements it (`src/node`), the HTTP server exposes it and the CLI calls it through that. All methods fail with `ArchipelagoError`.
+ * What the admin API offers: the operations on volumes and the cluster, in the JSON forms that scripts rely on. The
+ * node's control process implements it (`src/node`), the HTTP server exposes it and the CLI calls it through that. All
+ * methods fail with `ArchipelagoError`.
  */
 
 import type { ErrorBody } from '../base/index.ts';
@@ -39,7 +40,10 @@ export interface VolumeInfoView extends VolumeView {
   /** Clients at the nodes that answer; none below feature level 3. */
   attached: ClientView[];
   hold: HoldView;
-  /** When it was noticed last that the disk of the store had not taken all that was written, in ISO 8601; null where it always has. */
+  /**
+   * When it was noticed last that the disk of the store had not taken all that was written, in ISO 8601; null where it
+   * always has.
+   */
   lostWritesAt: string | null;
 }
 
@@ -127,13 +131,19 @@ export interface OpenRequest {
 export interface CloseRequest {
   /** Nothing happens where the node has not opened it. */
   ifOpen: boolean;
-  /** For whom, be it dead or alive: nothing that has the volume attached there can change it any more when this is answered. */
+  /**
+   * For whom, be it dead or alive: nothing that has the volume attached there can change it any more when this is
+   * answered.
+   */
   node?: string;
 }
 
 /** Who has a volume open. */
 export interface HoldView {
-  /** `shared`: `nodes` have it open. `exclusive`: only `holder` changes it. `locked`: nor does any other node become its owner. Null: it is not open. */
+  /**
+   * `shared`: `nodes` have it open. `exclusive`: only `holder` changes it. `locked`: nor does any other node become its
+   * owner. Null: it is not open.
+   */
   mode: 'shared' | 'exclusive' | 'locked' | null;
   /** Null unless exclusive or locked. */
   holder: string | null;
@@ -179,14 +189,20 @@ export interface ClusterView {
   level: number;
   latestLevel: number;
   volumes: number;
-  /** Silent: it has not taken a note of the asked node for a while. Nodes that run go on voting, and none can be started. */
+  /**
+   * Silent: it has not taken a note of the asked node for a while. Nodes that run go on voting, and none can be
+   * started.
+   */
   store: {
     kind: string;
     location: string;
     usedBytes: number;
     availableBytes: number | null;
     silent?: boolean;
-    /** How long the store's copy of the registry has lacked something; missing while no leader answers, and below feature level 3. */
+    /**
+     * How long the store's copy of the registry has lacked something; missing while no leader answers, and below
+     * feature level 3.
+     */
     copyBehindMs?: number;
   };
 }
@@ -240,7 +256,10 @@ export interface AdoptedView {
   size: number;
   /** Its name before, which is another one where that is taken by now. */
   was: string;
-  /** `log`: all that is known of it. Its name says its number, its size where its data ends, and that blocks have the usual size is a guess. */
+  /**
+   * `log`: all that is known of it. Its name says its number, its size where its data ends, and that blocks have the
+   * usual size is a guess.
+   */
   from: 'copy' | 'log';
 }
 
@@ -255,7 +274,10 @@ export interface AdoptionView {
   changed: { id: string; name: string; kind: 'volume' | 'snapshot' | 'table'; was: string; size: number }[];
   /** Given up: removed before the cluster was lost and incomplete, or unreadable. */
   gone: { id: string; name: string; kind: 'volume' | 'snapshot' | 'table'; reason: string }[];
-  /** Kept and not served, because they are damaged or may not be what they were: the operator decides. Absent before version 0.4.0. */
+  /**
+   * Kept and not served, because they are damaged or may not be what they were: the operator decides. Absent before
+   * version 0.4.0.
+   */
   doubtful?: { id: string; name: string; kind: 'volume' | 'snapshot' | 'table'; reason: string }[];
   /** Changed by a backup that is newer than the recovered state. Absent before version 0.4.0. */
   users?: { account: string; name: string; change: 'added' | 'key' | 'removed' }[];
@@ -328,9 +350,15 @@ export interface AdminService {
   /** In order of their names. */
   listVolumes(request: ListRequest): Promise<VolumeView[]>;
   volumeInfo(name: string): Promise<VolumeInfoView>;
-  /** Ends the connections of clients: all, or those of an address. When this is answered, nothing that came through them can land any more. */
+  /**
+   * Ends the connections of clients: all, or those of an address. When this is answered, nothing that came through them
+   * can land any more.
+   */
   disconnectClients(name: string, request: { client: string | null }): Promise<DisconnectView>;
-  /** Clients that are attached see the new size when they attach anew. A shrink with clients is refused, unless `force` is set. */
+  /**
+   * Clients that are attached see the new size when they attach anew. A shrink with clients is refused, unless `force`
+   * is set.
+   */
   resizeVolume(name: string, request: { size: number; shrink: boolean; force: boolean }): Promise<VolumeView>;
   /** It becomes what a snapshot of it is, and keeps name, id and labels. Refused while clients are attached. */
   revertVolume(name: string, request: { snapshot: string }): Promise<VolumeView>;
@@ -351,23 +379,35 @@ export interface AdminService {
   checkVolume(name: string): Promise<CheckView>;
   /** Clears the mark of a doubtful volume. `acceptLoss` also gives up what its log has lost. */
   acceptVolume(name: string, request: { acceptLoss: boolean }): Promise<VolumeView>;
-  /** `cursor` null begins, and fixes the moment at which a volume is looked at; else it is what the answer before had as `next`. */
+  /**
+   * `cursor` null begins, and fixes the moment at which a volume is looked at; else it is what the answer before had as
+   * `next`.
+   */
   diffVolume(from: string, to: string, cursor: string | null): Promise<DiffView>;
   /**
-   * Begins an import: makes a volume that only this node serves, that lists do not show, and that is removed when `signal` aborts, or this
-   * node stops, before `finishImport`.
+   * Begins an import: makes a volume that only this node serves, that lists do not show, and that is removed when
+   * `signal` aborts, or this node stops, before `finishImport`.
    */
-  beginImport(request: { name: string; size: number; blockSize?: number }, signal: AbortSignal): Promise<VolumeView & { uri: string }>;
+  beginImport(
+    request: { name: string; size: number; blockSize?: number },
+    signal: AbortSignal,
+  ): Promise<VolumeView & { uri: string }>;
   finishImport(name: string): Promise<VolumeView>;
-  /** Takes a snapshot for an export. It is removed when `signal` aborts, or at the next start of this node, where that ends before. */
+  /**
+   * Takes a snapshot for an export. It is removed when `signal` aborts, or at the next start of this node, where that
+   * ends before.
+   */
   beginExport(request: { volume: string; name: string }, signal: AbortSignal): Promise<VolumeView>;
   /**
-   * Sees to it that a collection begins now. Resolves to the number of the first cycle that sees all that was removed before the call. Files that were replaced
-   * or removed are kept for those who still read them, unless `now` is set.
+   * Sees to it that a collection begins now. Resolves to the number of the first cycle that sees all that was removed
+   * before the call. Files that were replaced or removed are kept for those who still read them, unless `now` is set.
    */
   collect(request: { now: boolean }): Promise<{ cycle: number }>;
   collectionStatus(): Promise<CollectionView>;
-  /** Takes in what earlier incarnations of the cluster have left, and lets collection go on. With `dryRun` it only looks. */
+  /**
+   * Takes in what earlier incarnations of the cluster have left, and lets collection go on. With `dryRun` it only
+   * looks.
+   */
   adopt(request: { dryRun: boolean; acceptLoss: boolean }): Promise<AdoptionView>;
   clusterStatus(): Promise<ClusterView>;
   /** Needs no quorum. */
@@ -387,13 +427,18 @@ export interface AdminService {
   /** For good. One that answers is drained first; `force` gives up what one that does not answer owns. */
   removeNode(name: string, options: { force: boolean }): Promise<MembersView>;
   transferLeader(request: { to: string }): Promise<TransferView>;
-  /** Raises the feature level to the newest that this node knows, for good. Refused while a member has an older version. */
+  /**
+   * Raises the feature level to the newest that this node knows, for good. Refused while a member has an older version.
+   */
   finishUpgrade(): Promise<{ level: number }>;
   readonly users: UserService;
   readonly objects: IndexService;
   /** Every account with a user, a volume or a container. Succeeds even if the object index is unavailable. */
   listAccounts(): Promise<AccountView[]>;
-  /** One bounded step of a purge. The caller repeats it with `resume` until it is done; a resumed purge fails if the account has a user again. */
+  /**
+   * One bounded step of a purge. The caller repeats it with `resume` until it is done; a resumed purge fails if the
+   * account has a user again.
+   */
   purgeAccount(account: string, request: { resume: boolean }): Promise<PurgeView>;
 }
 

@@ -49,7 +49,12 @@ export type { Restoration } from './cli/restore.ts';
 export { formatSize } from './cli/sizes.ts';
 export { quoted } from './cli/text.ts';
 export type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from './diagnostics.ts';
-export { type HostDevices, type HostDevicesOptions, type MappedDevice, openHostDevices } from './host-device/host-devices.ts';
+export {
+  type HostDevices,
+  type HostDevicesOptions,
+  type MappedDevice,
+  openHostDevices,
+} from './host-device/host-devices.ts';
 export { AdminClient } from './http/client.ts';
 export type { TcpListen } from './http/listeners.ts';
 export { type HttpServer, type HttpServerOptions, startHttpServer } from './http/server.ts';

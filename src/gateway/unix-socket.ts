@@ -1,4 +1,7 @@
-/** Unix sockets as servers bind them: for those alone who may connect, and in the place of what a killed process has left. */
+/**
+ * Unix sockets as servers bind them: for those alone who may connect, and in the place of what a killed process has
+ * left.
+ */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
@@ -22,29 +25,49 @@ const MAX_SOCKET_PATH_BYTES = 107;
 export function checkSocketPath(path: string): void {
   const bytes = Buffer.byteLength(path);
   if (bytes <= MAX_SOCKET_PATH_BYTES) return;
-  throw new ArchipelagoError('invalid-argument', `the socket path ${path} has ${bytes} bytes; at most ${MAX_SOCKET_PATH_BYTES} are possible`, {
-    hint: 'use a data directory with a shorter path',
-  });
+  throw new ArchipelagoError(
+    'invalid-argument',
+    `the socket path ${path} has ${bytes} bytes; at most ${MAX_SOCKET_PATH_BYTES} are possible`,
+    {
+      hint: 'use a data directory with a shorter path',
+    },
+  );
 }
 
-/** `bind` makes the socket before it returns, and rejects with the system's error. It is called again where nobody serves the one that is there. */
-export async function bindUnixSocket<Bound>(path: string, bind: () => Promise<Bound>, access = OWNER_AND_GROUP): Promise<Bound> {
+/**
+ * `bind` makes the socket before it returns, and rejects with the system's error. It is called again where nobody
+ * serves the one that is there.
+ */
+export async function bindUnixSocket<Bound>(
+  path: string,
+  bind: () => Promise<Bound>,
+  access = OWNER_AND_GROUP,
+): Promise<Bound> {
   checkSocketPath(path);
   const gid = access.group === null ? null : groupId(access.group);
   makeDirectory(dirname(path));
   try {
     return await guarded(path, bind, access, gid);
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw ArchipelagoError.from(error, `cannot listen on ${path}`);
-    if (await someoneAnswers(path)) throw new ArchipelagoError('in-use', `another process serves ${path}`, { hint: 'stop it first', cause: error });
+    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
+      throw ArchipelagoError.from(error, `cannot listen on ${path}`);
+    if (await someoneAnswers(path))
+      throw new ArchipelagoError('in-use', `another process serves ${path}`, { hint: 'stop it first', cause: error });
     // Left behind by a process that was killed.
     rmSync(path, { force: true });
     return guarded(path, bind, access, gid);
   }
 }
 
-/** The first directory on the way to `path` that does not let `group` through, by its mode or by `isGranted`; null if there is none. */
-export function closedDirectory(path: string, group: string, isGranted = (_directory: string, _gid: number) => false): string | null {
+/**
+ * The first directory on the way to `path` that does not let `group` through, by its mode or by `isGranted`; null if
+ * there is none.
+ */
+export function closedDirectory(
+  path: string,
+  group: string,
+  isGranted = (_directory: string, _gid: number) => false,
+): string | null {
   const gid = groupId(group);
   const way: string[] = [];
   for (let each = dirname(path); way[0] !== each; each = dirname(each)) way.unshift(each);
@@ -55,8 +78,16 @@ export function closedDirectory(path: string, group: string, isGranted = (_direc
   return way.find(isClosed) ?? null;
 }
 
-/** The mask keeps others out from the socket's first moment on; chmod would come too late. A group that is not the right one yet gets in later. */
-async function guarded<Bound>(path: string, bind: () => Promise<Bound>, { group, mode }: SocketAccess, gid: number | null): Promise<Bound> {
+/**
+ * The mask keeps others out from the socket's first moment on; chmod would come too late. A group that is not the right
+ * one yet gets in later.
+ */
+async function guarded<Bound>(
+  path: string,
+  bind: () => Promise<Bound>,
+  { group, mode }: SocketAccess,
+  gid: number | null,
+): Promise<Bound> {
   const before = process.umask(0o777 & ~(gid === null ? mode : mode & 0o700));
   let binding: Promise<Bound>;
   try {
@@ -95,7 +126,9 @@ function makeDirectory(directory: string): void {
 export function groupId(group: string): number {
   if (/^\d+$/.test(group)) return Number(group);
   try {
-    return Number(execFileSync('getent', ['group', group], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).split(':')[2]);
+    return Number(
+      execFileSync('getent', ['group', group], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] }).split(':')[2],
+    );
   } catch (error) {
     throw new ArchipelagoError('not-found', `there is no group '${group}' on this host`, {
       hint: `make it with \`groupadd --system ${group}\`, or name another in node.toml`,
@@ -112,6 +145,8 @@ function someoneAnswers(path: string): Promise<boolean> {
       resolve(answer);
     };
     socket.once('connect', () => settle(true));
-    socket.once('error', (error: NodeJS.ErrnoException) => settle(error.code !== 'ECONNREFUSED' && error.code !== 'ENOENT'));
+    socket.once('error', (error: NodeJS.ErrnoException) =>
+      settle(error.code !== 'ECONNREFUSED' && error.code !== 'ENOENT'),
+    );
   });
 }

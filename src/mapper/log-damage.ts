@@ -28,8 +28,14 @@ interface DecodedLog {
   readonly replay: Replay;
 }
 
-/** Whether the unsynced end of the journal may have gaps, as after a power failure: the page cache is gone, or the disk failed and no owner has written since. */
-export function mayHaveGaps({ isCacheLost, lost, segments }: Pick<VolumeLog, 'isCacheLost' | 'lost' | 'segments'>, volume: VolumeId): boolean {
+/**
+ * Whether the unsynced end of the journal may have gaps, as after a power failure: the page cache is gone, or the disk
+ * failed and no owner has written since.
+ */
+export function mayHaveGaps(
+  { isCacheLost, lost, segments }: Pick<VolumeLog, 'isCacheLost' | 'lost' | 'segments'>,
+  volume: VolumeId,
+): boolean {
   return isCacheLost === true || (lost != null && (newestEpoch(segments, volume) ?? 0) <= lost.epoch);
 }
 
@@ -37,19 +43,36 @@ export function mayHaveGaps({ isCacheLost, lost, segments }: Pick<VolumeLog, 'is
 export function decodeLog({ header, segments, isCacheLost }: StoredLog, { expected, ...rules }: LogRules): DecodedLog {
   const checkpoint = header === null ? null : decodeHeader(header, rules.volume);
   const fromSegment = checkpoint?.header.segment ?? 0;
-  const replay = decodeSegments(segments, { ...rules, fromSegment, bootId: isCacheLost === true ? ENDED_BOOT : rules.bootId });
-  const problem = expected === null ? null : (shortfall({ checkpoint, replay }, expected) ?? lostStart({ checkpoint, replay }, segments));
+  const replay = decodeSegments(segments, {
+    ...rules,
+    fromSegment,
+    bootId: isCacheLost === true ? ENDED_BOOT : rules.bootId,
+  });
+  const problem =
+    expected === null
+      ? null
+      : (shortfall({ checkpoint, replay }, expected) ?? lostStart({ checkpoint, replay }, segments));
   if (problem === null) return { checkpoint, replay };
   const isEmpty = header === null && segments.every(({ bytes }) => bytes.byteLength === 0);
-  throw new ArchipelagoError('corrupt', `log ${hex16(rules.volume)} ${isEmpty ? 'is missing from the store' : problem}`, {
-    hint: 'put its header and journal back into the store; see "Damaged map" in docs/operating.md',
-  });
+  throw new ArchipelagoError(
+    'corrupt',
+    `log ${hex16(rules.volume)} ${isEmpty ? 'is missing from the store' : problem}`,
+    {
+      hint: 'put its header and journal back into the store; see "Damaged map" in docs/operating.md',
+    },
+  );
 }
 
-/** Returns the `corrupt` error with which an owner would refuse the log, or null. `log` is null where the store has none. */
+/**
+ * Returns the `corrupt` error with which an owner would refuse the log, or null. `log` is null where the store has
+ * none.
+ */
 export function damageOf(log: Omit<VolumeLog, 'epoch'> | null, rules: LogRules): ArchipelagoError | null {
   try {
-    decodeLog(log === null ? { header: null, segments: [] } : { ...log, isCacheLost: mayHaveGaps(log, rules.volume) }, rules);
+    decodeLog(
+      log === null ? { header: null, segments: [] } : { ...log, isCacheLost: mayHaveGaps(log, rules.volume) },
+      rules,
+    );
     return null;
   } catch (error) {
     if (error instanceof ArchipelagoError && error.code === 'corrupt') return error;
@@ -69,11 +92,14 @@ function shortfall({ checkpoint, replay }: DecodedLog, expected: ExpectedLog): s
 }
 
 /**
- * A journal begins at the segment that its header names, or at 0. It begins later only behind a segment that does not count, and that one stays until the
- * next checkpoint. The segments themselves cannot tell: the first one after a clean release has no predecessor.
+ * A journal begins at the segment that its header names, or at 0. It begins later only behind a segment that does not
+ * count, and that one stays until the next checkpoint. The segments themselves cannot tell: the first one after a clean
+ * release has no predecessor.
  */
 function lostStart({ checkpoint, replay }: DecodedLog, segments: StoredLog['segments']): string | null {
   const [first = 0] = replay.lengths.keys();
   if (first <= (checkpoint?.header.segment ?? 0) || segments.some(({ number }) => number === first - 1)) return null;
-  return checkpoint === null ? 'has lost its header' : `has an outdated header, or has lost the journal segments before ${hex16(first)}`;
+  return checkpoint === null
+    ? 'has lost its header'
+    : `has an outdated header, or has lost the journal segments before ${hex16(first)}`;
 }

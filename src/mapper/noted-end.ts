@@ -1,4 +1,7 @@
-/** Tells the registry how far a log is durable, so that the next owner and garbage collection detect a log that is missing or has lost its end. */
+/**
+ * Tells the registry how far a log is durable, so that the next owner and garbage collection detect a log that is
+ * missing or has lost its end.
+ */
 import { type Clock, type Log, OneAtATime, type Timer } from '../base/index.ts';
 import type { LogEnd } from '../registry/index.ts';
 
@@ -27,7 +30,10 @@ export class NotedEnd {
     this.log = log;
   }
 
-  /** A flush has covered the log up to `end`. The first one in each journal segment is recorded at once, others together. No flush waits for that. */
+  /**
+   * A flush has covered the log up to `end`. The first one in each journal segment is recorded at once, others
+   * together. No flush waits for that.
+   */
   advance(end: LogEnd): void {
     const { recorder } = this;
     this.durable = end;
@@ -39,7 +45,9 @@ export class NotedEnd {
 
   private noteInBackground(): void {
     this.stop();
-    this.note().catch((error: unknown) => this.log.debug({ error: String(error) }, 'the end of the log was not recorded'));
+    this.note().catch((error: unknown) =>
+      this.log.debug({ error: String(error) }, 'the end of the log was not recorded'),
+    );
   }
 
   /** Cancels the record that is due. */

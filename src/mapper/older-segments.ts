@@ -1,4 +1,7 @@
-/** Lengths of the journal segments that are not folded, before the present one: there is one for each owner, and more after failed appends. */
+/**
+ * Lengths of the journal segments that are not folded, before the present one: there is one for each owner, and more
+ * after failed appends.
+ */
 import type { JournalSegment } from '../blocker/index.ts';
 
 const SMALL_COUNT = 16;
@@ -25,6 +28,9 @@ export class OlderSegments {
 
   /** With so many bytes in the present one. */
   isSmallWith(bytes: number): boolean {
-    return this.segments.length <= SMALL_COUNT && this.segments.reduce((sum, segment) => sum + segment.bytes, bytes) <= this.smallBytes;
+    return (
+      this.segments.length <= SMALL_COUNT &&
+      this.segments.reduce((sum, segment) => sum + segment.bytes, bytes) <= this.smallBytes
+    );
   }
 }

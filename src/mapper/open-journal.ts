@@ -1,8 +1,9 @@
 /**
- * The journal of a log that this node owns: batches of changes as frames, the segments that they go to, and the marks that say what was flushed.
+ * The journal of a log that this node owns: batches of changes as frames, the segments that they go to, and the marks
+ * that say what was flushed.
  *
- * Everything between two awaits is one step. Changes are applied only after their frame was appended, so nothing in memory shows what a crash of this
- * process would take back.
+ * Everything between two awaits is one step. Changes are applied only after their frame was appended, so nothing in
+ * memory shows what a crash of this process would take back.
  */
 import { ArchipelagoError, assert, EMPTY, SharedRounds } from '../base/index.ts';
 import { type StoreWaiter, storeCall, type VolumeStore } from '../blocker/index.ts';
@@ -31,7 +32,10 @@ export interface JournalUser<Change> {
   flushed(end: JournalTail): void;
 }
 
-type JournalRules = Pick<LogContent<ContentChange>, 'foldAfterBytes' | 'smallJournalBytes' | 'isOrdered' | 'isSelfContained'>;
+type JournalRules = Pick<
+  LogContent<ContentChange>,
+  'foldAfterBytes' | 'smallJournalBytes' | 'isOrdered' | 'isSelfContained'
+>;
 
 export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   /** Why nothing is recorded any more, or null. */
@@ -46,11 +50,16 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   private writer: FrameWriter;
   /** Where the journal ends without the frame being appended. */
   private tail: JournalTail | null;
-  /** The end of this owner's last frame with a record. A frame with only a mark does not count after a power failure. */
+  /**
+   * The end of this owner's last frame with a record. A frame with only a mark does not count after a power failure.
+   */
   private recordTail: JournalTail | null = null;
   /** Frames of the present segment that are known to survive a power failure. */
   private markedFrames = 0;
-  /** The same, without a mark that says so: the next frame does where the content is self-contained, for whoever finds damage. */
+  /**
+   * The same, without a mark that says so: the next frame does where the content is self-contained, for whoever finds
+   * damage.
+   */
   private syncedFrames = 0;
   /** Frames of the present segment that the store has taken. */
   private appendedFrames = 0;
@@ -59,8 +68,8 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   /** Frames before the present segment may still need a mark. */
   private unmarkedBefore: boolean;
   /**
-   * The journal before was read when the page cache did not have it any more, so it is durable. The first record says so, since the marks that did
-   * may be among what did not count.
+   * The journal before was read when the page cache did not have it any more, so it is durable. The first record says
+   * so, since the marks that did may be among what did not count.
    */
   private owesMark: boolean;
 
@@ -71,11 +80,19 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   /** The store had no room for the last append that needed some. */
   private isStoreFull = false;
   private scheduled = false;
-  /** A fold waits for the end of an append, and no other starts before it has captured the map: under load there would always be one. */
+  /**
+   * A fold waits for the end of an append, and no other starts before it has captured the map: under load there would
+   * always be one.
+   */
   private held = false;
   private boundaryWaiters: (() => void)[] = [];
 
-  constructor(options: OpenLogOptions, { header, replay }: FoundLog, rules: JournalRules, user: JournalUser<Change | GenerationChange>) {
+  constructor(
+    options: OpenLogOptions,
+    { header, replay }: FoundLog,
+    rules: JournalRules,
+    user: JournalUser<Change | GenerationChange>,
+  ) {
     this.options = options;
     this.store = options.takeover.store;
     this.rules = rules;
@@ -134,10 +151,14 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     // A mark that was asked for in an older segment is not written; who asked notices and asks again.
     const synced = this.rules.isSelfContained && this.syncedFrames > 0 ? this.syncedFrames : null;
     const bytes = writer.finish(batch.mark?.writer === writer ? batch.mark.covered : this.owesMark ? 0 : synced);
-    if (this.store.appendJournal(writer.identity.segment, writer.start, bytes, this, !needsRoom(batch))) this.appended();
+    if (this.store.appendJournal(writer.identity.segment, writer.start, bytes, this, !needsRoom(batch)))
+      this.appended();
   }
 
-  /** What goes into the next frame. While the store is full, that is first what needs no room: it would fail with the rest. */
+  /**
+   * What goes into the next frame. While the store is full, that is first what needs no room: it would fail with the
+   * rest.
+   */
   private takeBatch(): Batch<Change> {
     const batch = this.pending;
     this.pending = newBatch();
@@ -191,8 +212,8 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   }
 
   /**
-   * The frame may be on disk all the same. Before anyone hears of the failure the journal is cut, so that no replay finds it. Where even that
-   * fails, only a takeover can tell, so the volume stops here.
+   * The frame may be on disk all the same. Before anyone hears of the failure the journal is cut, so that no replay
+   * finds it. Where even that fails, only a takeover can tell, so the volume stops here.
    */
   private async appendFailed(error: ArchipelagoError): Promise<void> {
     const batch = this.appending;
@@ -206,7 +227,9 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
       return;
     }
     try {
-      await storeCall((waiter) => this.store.appendJournal(this.writer.identity.segment, this.writer.start, EMPTY, waiter, true));
+      await storeCall((waiter) =>
+        this.store.appendJournal(this.writer.identity.segment, this.writer.start, EMPTY, waiter, true),
+      );
       this.beginSegment();
     } catch (cutError) {
       this.fail(ArchipelagoError.from(cutError, 'cut the journal after a failed append'));
@@ -293,7 +316,10 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
     return this.syncOrStop(() => this.store.sync());
   }
 
-  /** A failed sync leaves unknown what is durable, and asking again proves nothing: the page cache may have dropped what it could not write. */
+  /**
+   * A failed sync leaves unknown what is durable, and asking again proves nothing: the page cache may have dropped what
+   * it could not write.
+   */
   private async syncOrStop(sync: () => Promise<void>): Promise<void> {
     try {
       await sync();
@@ -318,8 +344,8 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   }
 
   /**
-   * Runs `step` when all that was appended is applied, and lies in segments before the one that it is told. What is recorded meanwhile is appended
-   * afterwards.
+   * Runs `step` when all that was appended is applied, and lies in segments before the one that it is told. What is
+   * recorded meanwhile is appended afterwards.
    */
   async betweenSegments<Result>(step: (segment: number) => Result): Promise<Result> {
     this.held = true;
@@ -343,7 +369,10 @@ export class OpenJournal<Change extends ContentChange> implements StoreWaiter {
   private fail(error: ArchipelagoError): void {
     if (this.failure) return;
     this.failure = error;
-    this.options.log.error({ code: error.code, error: error.message }, 'the volume stops: only a takeover can tell what its store holds');
+    this.options.log.error(
+      { code: error.code, error: error.message },
+      'the volume stops: only a takeover can tell what its store holds',
+    );
   }
 
   /** Waits for the flushes that were asked for, and for appends. */

@@ -55,8 +55,8 @@ export interface OpenLogOptions {
   /** Where the content starts when there is no header: a clone's snapshot. */
   readonly initialRoot: PageRef | null;
   /**
-   * How new objects and pages are named: by a generation given out with this epoch, or, after a clean handover, as the owner before did,
-   * who tells how many pages it has named.
+   * How new objects and pages are named: by a generation given out with this epoch, or, after a clean handover, as the
+   * owner before did, who tells how many pages it has named.
    */
   readonly naming: { readonly generation: Generation } | { readonly nextPageSequence: number };
   /** Tells whether unsynced journal frames can be trusted: they count under the boot that wrote them. */
@@ -95,7 +95,10 @@ export interface Batch<Change extends ContentChange = ContentChange> {
   mark: Mark | null;
 }
 
-/** Asks for a mark: the first `covered` frames of `writer`'s segment, and all segments before it, were synced with what they speak of. */
+/**
+ * Asks for a mark: the first `covered` frames of `writer`'s segment, and all segments before it, were synced with what
+ * they speak of.
+ */
 export interface Mark {
   readonly writer: FrameWriter;
   readonly covered: number;

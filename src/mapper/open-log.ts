@@ -1,6 +1,6 @@
 /**
- * The log of a volume that this node owns: some content in memory, the journal of its changes, and a header that says where both begin. Here are the
- * generations that are live, and the folds and cuts that write a new header.
+ * The log of a volume that this node owns: some content in memory, the journal of its changes, and a header that says
+ * where both begin. Here are the generations that are live, and the folds and cuts that write a new header.
  *
  * Everything between two awaits is one step.
  */
@@ -13,7 +13,16 @@ import { changesGenerations, type GenerationChange, type LoggedChange } from './
 import { decodeLog } from './log-damage.ts';
 import { NotedEnd } from './noted-end.ts';
 import { OpenJournal } from './open-journal.ts';
-import type { ContentChange, Cut, FoundLog, LogContent, LogFold, OpenLogOptions, RecordWaiter, UnfinishedFold } from './open-log-types.ts';
+import type {
+  ContentChange,
+  Cut,
+  FoundLog,
+  LogContent,
+  LogFold,
+  OpenLogOptions,
+  RecordWaiter,
+  UnfinishedFold,
+} from './open-log-types.ts';
 
 /** Fails with `corrupt` rather than guess. */
 export function findLog(options: OpenLogOptions, isSelfContained = false): FoundLog {
@@ -30,7 +39,10 @@ export function findLog(options: OpenLogOptions, isSelfContained = false): Found
   });
   const header = stored?.header ?? { ...NO_GENERATIONS, root: initialRoot, segment: 0 };
   if (replay.torn || replay.droppedRecords > 0) {
-    log.warn({ cutAt: replay.cutAt, droppedRecords: replay.droppedRecords }, 'the journal ends in what was never flushed: leaving it out');
+    log.warn(
+      { cutAt: replay.cutAt, droppedRecords: replay.droppedRecords },
+      'the journal ends in what was never flushed: leaving it out',
+    );
   }
   return { header, replay, recorded: replay.epoch ?? stored?.epoch ?? null };
 }
@@ -77,17 +89,25 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /**
-   * Begins an ownership that was not handed over, and records it before anything else is done. `recorded` is the epoch of the last owner that
-   * did so: one that took the log over and did not come that far may have known of stale writes that nobody else knows of.
+   * Begins an ownership that was not handed over, and records it before anything else is done. `recorded` is the epoch
+   * of the last owner that did so: one that took the log over and did not come that far may have known of stale writes
+   * that nobody else knows of.
    */
   private async takeOver(generation: Generation, recorded: Epoch | null): Promise<void> {
     const { takeover, epoch, log } = this.options;
     const { from, quiet } = takeover;
-    if (from === epoch && !quiet) throw new ArchipelagoError('unavailable', `an earlier use of epoch ${epoch} has not ended`);
+    if (from === epoch && !quiet)
+      throw new ArchipelagoError('unavailable', `an earlier use of epoch ${epoch} has not ended`);
     const isClean = quiet && recorded === from;
-    const change: GenerationChange = isClean ? { kind: 'naming', generation, closeOthers: false } : { kind: 'takeover', generation };
+    const change: GenerationChange = isClean
+      ? { kind: 'naming', generation, closeOthers: false }
+      : { kind: 'takeover', generation };
     this.live = applyGenerations(this.live, change);
-    if (this.hasUnclean) log.info({ from, recorded, generations: this.live.uncleanGenerations }, 'objects have to be claimed from owners before');
+    if (this.hasUnclean)
+      log.info(
+        { from, recorded, generations: this.live.uncleanGenerations },
+        'objects have to be claimed from owners before',
+      );
     await this.recordChange(change);
   }
 
@@ -102,7 +122,9 @@ export class OpenLog<Change extends ContentChange> {
     return isLive(this.live, generation);
   }
 
-  /** True when an owner before may still be writing objects of this generation: each is claimed before its first use. */
+  /**
+   * True when an owner before may still be writing objects of this generation: each is claimed before its first use.
+   */
   isUnclean(generation: Generation): boolean {
     return isUnclean(this.live, generation);
   }
@@ -158,10 +180,17 @@ export class OpenLog<Change extends ContentChange> {
   private async replay(change: LoggedChange): Promise<void> {
     if (changesGenerations(change)) this.live = applyGenerations(this.live, change);
     else if (this.content.takes(change)) await this.content.apply(change);
-    else throw new ArchipelagoError('corrupt', `the journal of volume ${this.options.volume} has a record of another kind of content`);
+    else
+      throw new ArchipelagoError(
+        'corrupt',
+        `the journal of volume ${this.options.volume} has a record of another kind of content`,
+      );
   }
 
-  /** Makes durable every change and every write that was answered before the call. Calls that come while one runs share the next. */
+  /**
+   * Makes durable every change and every write that was answered before the call. Calls that come while one runs share
+   * the next.
+   */
   flush(): Promise<void> {
     return this.journal.flush();
   }
@@ -175,11 +204,17 @@ export class OpenLog<Change extends ContentChange> {
     if (this.foldWanted || this.failed) return;
     this.foldWanted = true;
     this.fold().catch((error: unknown) => {
-      this.options.log.warn({ error: String(error) }, 'a fold failed; the journal keeps everything, and the next fold tries again');
+      this.options.log.warn(
+        { error: String(error) },
+        'a fold failed; the journal keeps everything, and the next fold tries again',
+      );
     });
   }
 
-  /** Writes the changed pages and a header that starts there, so that the journal before is no longer needed. Resolves to the root. */
+  /**
+   * Writes the changed pages and a header that starts there, so that the journal before is no longer needed. Resolves
+   * to the root.
+   */
   fold(): Promise<PageRef | null> {
     return this.maintenance.run(async () => {
       this.foldWanted = false;
@@ -192,7 +227,10 @@ export class OpenLog<Change extends ContentChange> {
     });
   }
 
-  /** Folds what would keep a cut or the next owner, and so guests, busy for long. A few changes are not worth it. Then no fold is under way. */
+  /**
+   * Folds what would keep a cut or the next owner, and so guests, busy for long. A few changes are not worth it. Then
+   * no fold is under way.
+   */
   async shortenJournal(): Promise<void> {
     await this.maintenance.end;
     if (!this.journal.isSmall || this.unfinishedFold) await this.fold();
@@ -204,8 +242,9 @@ export class OpenLog<Change extends ContentChange> {
   }
 
   /**
-   * Closes the live set: from now on new objects are named by `naming`, and nothing else is written in place. The caller has stopped
-   * admitting and has drained before, and may go on as soon as this resolves; the cut is `durable` later.
+   * Closes the live set: from now on new objects are named by `naming`, and nothing else is written in place. The
+   * caller has stopped admitting and has drained before, and may go on as soon as this resolves; the cut is `durable`
+   * later.
    */
   cut(naming: Generation): Promise<Cut> {
     return new Promise((resolve, reject) => {
@@ -230,7 +269,10 @@ export class OpenLog<Change extends ContentChange> {
     const fold = this.content.fold(this.live.namingGeneration, this.live.nextPageSequence);
     this.live = { ...this.live, nextPageSequence: fold.nextSequence };
     if (naming !== null) {
-      assert(!this.hasUnclean, 'a cut waits until everything was claimed: what is written behind it would else be in the snapshot');
+      assert(
+        !this.hasUnclean,
+        'a cut waits until everything was claimed: what is written behind it would else be in the snapshot',
+      );
       const change = { kind: 'naming', generation: naming, closeOthers: true } as const;
       this.live = applyGenerations(this.live, change);
       this.record(change, null);
@@ -245,9 +287,13 @@ export class OpenLog<Change extends ContentChange> {
     await this.writePages(fold.pages);
     // The header must not survive a power failure that its pages, or the data of their entries, do not.
     const synced = this.journal.syncStore();
-    const written = this.store.writeHeader(encodeHeader(this.options.volume, this.options.epoch, { ...header, root: fold.root }), synced);
+    const written = this.store.writeHeader(
+      encodeHeader(this.options.volume, this.options.epoch, { ...header, root: fold.root }),
+      synced,
+    );
     // Either may fail first, and what follows waits for the end of both.
-    for (const result of await Promise.allSettled([synced, written])) if (result.status === 'rejected') throw result.reason;
+    for (const result of await Promise.allSettled([synced, written]))
+      if (result.status === 'rejected') throw result.reason;
     this.unfinishedFold = null;
     this.content.written(fold);
     this.journal.folded(header.segment);
@@ -276,7 +322,10 @@ export class OpenLog<Change extends ContentChange> {
     await this.store.dropSegments(droppable);
   }
 
-  /** Waits for folds, flushes and appends under way, and for what they start, so that nothing of this owner reaches the store afterwards. */
+  /**
+   * Waits for folds, flushes and appends under way, and for what they start, so that nothing of this owner reaches the
+   * store afterwards.
+   */
   async drain(): Promise<void> {
     for (;;) {
       const { end } = this.maintenance;

@@ -1,6 +1,7 @@
 /**
- * Map pages in memory, for all maps of a process. A tree has pages of its own, decoded, since it changes them. What the store has never
- * changes, so its bytes are kept once for all trees: however many clones of one image are opened, each page of its map is read once.
+ * Map pages in memory, for all maps of a process. A tree has pages of its own, decoded, since it changes them. What the
+ * store has never changes, so its bytes are kept once for all trees: however many clones of one image are opened, each
+ * page of its map is read once.
  */
 import { crc32, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
@@ -28,7 +29,10 @@ export class PageCache {
     return this.storedBytes;
   }
 
-  /** Fails as `BlockStore.readPage` does. The bytes are shared: nobody changes them, and whoever decodes them verifies them. */
+  /**
+   * Fails as `BlockStore.readPage` does. The bytes are shared: nobody changes them, and whoever decodes them verifies
+   * them.
+   */
   read(store: Pick<BlockStore, 'readPage'>, ref: PageRef): Promise<Uint8Array> {
     const key = `${ref.generation}/${ref.sequence}`;
     const known = this.stored.get(key);

@@ -14,7 +14,10 @@ const MOST_PRELOADED = 512;
 /** Pages read at a time for that, so that others' I/O is not held up. */
 const PRELOADS = 2;
 
-/** A tree that was loaded for this very root is as good as what the store has, since no page changes; another one is let go. */
+/**
+ * A tree that was loaded for this very root is as good as what the store has, since no page changes; another one is let
+ * go.
+ */
 export function warmTree(
   { blockStore, cache, warm }: { blockStore: BlockStore; cache: PageCache; warm?: PagedTree | null },
   root: PageRef | null,
@@ -56,7 +59,10 @@ export class PagedTree implements LogContent<EntryChange> {
     this.tree.close();
   }
 
-  /** Loads what leads to the first blocks, `blocks` of them or as many as `MOST_PRELOADED` pages cover. Ends early where a page cannot be read. */
+  /**
+   * Loads what leads to the first blocks, `blocks` of them or as many as `MOST_PRELOADED` pages cover. Ends early where
+   * a page cannot be read.
+   */
   async preload(blocks: number): Promise<void> {
     const leaves = Math.min(Math.ceil(blocks / LEAF_FANOUT), MOST_PRELOADED);
     let next = 0;
@@ -123,7 +129,8 @@ export class PagedTree implements LogContent<EntryChange> {
 
   /** Applies a change, loading what it needs. */
   async apply(change: EntryChange): Promise<void> {
-    for (let missing = this.tree.apply(change); missing !== null; missing = this.tree.apply(change)) await this.loadPage(missing);
+    for (let missing = this.tree.apply(change); missing !== null; missing = this.tree.apply(change))
+      await this.loadPage(missing);
   }
 
   private loadPage(ref: MissingPage): Promise<void> {

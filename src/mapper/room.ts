@@ -6,8 +6,13 @@ export function needsRoom({ changes }: Batch): boolean {
   return changes.some(({ kind }) => kind === 'plain' || kind === 'layered');
 }
 
-/** Two batches: first what needs no room, so that it does not fail with the rest. Nothing of a batch depends on the order of its changes, except that generations are named first. */
-export function splitByRoom<Change extends ContentChange>(batch: Batch<Change>): [first: Batch<Change>, rest: Batch<Change>] {
+/**
+ * Two batches: first what needs no room, so that it does not fail with the rest. Nothing of a batch depends on the
+ * order of its changes, except that generations are named first.
+ */
+export function splitByRoom<Change extends ContentChange>(
+  batch: Batch<Change>,
+): [first: Batch<Change>, rest: Batch<Change>] {
   const first = { ...newBatch<Change>(), mark: batch.mark };
   const rest = newBatch<Change>();
   batch.changes.forEach((change, place) => {

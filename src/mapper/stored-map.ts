@@ -7,7 +7,9 @@ export interface StoredJournal {
   /** Null without a checkpoint. */
   readonly checkpoint: { readonly root: PageRef | null } | null;
   readonly isOfTable: boolean;
-  /** By block index, the generations of the objects that the journal leaves the block with; none for a dropped block. */
+  /**
+   * By block index, the generations of the objects that the journal leaves the block with; none for a dropped block.
+   */
   readonly blocks: ReadonlyMap<number, readonly Generation[]>;
   /** The checkpoint's blocks from this index on were dropped by a shrink. */
   readonly droppedFrom: number;
@@ -15,7 +17,10 @@ export interface StoredJournal {
 
 /** Counts every whole record, flushed or not. Throws `corrupt`. */
 export function storedJournal({ header, segments }: VolumeLog, volume: VolumeId): StoredJournal {
-  const { checkpoint, replay } = decodeLog({ header, segments, isCacheLost: true }, { volume, bootId: '', isSelfContained: true, expected: null });
+  const { checkpoint, replay } = decodeLog(
+    { header, segments, isCacheLost: true },
+    { volume, bootId: '', isSelfContained: true, expected: null },
+  );
   const blocks = new Map<number, readonly Generation[]>();
   let droppedFrom = Number.POSITIVE_INFINITY;
   for (const change of replay.changes) {
@@ -27,5 +32,10 @@ export function storedJournal({ header, segments }: VolumeLog, volume: VolumeId)
       for (const index of blocks.keys()) if (index >= change.index) blocks.delete(index);
     }
   }
-  return { checkpoint: checkpoint?.header ?? null, isOfTable: replay.changes.some(({ kind }) => kind === 'names'), blocks, droppedFrom };
+  return {
+    checkpoint: checkpoint?.header ?? null,
+    isOfTable: replay.changes.some(({ kind }) => kind === 'names'),
+    blocks,
+    droppedFrom,
+  };
 }

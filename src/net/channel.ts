@@ -1,6 +1,6 @@
 /**
- * One libp2p stream as a pair of frame queues, from the handshake on until it ends. It ends once, with one error, whatever happens first:
- * the connection closes, the peer breaks the format, or we close it.
+ * One libp2p stream as a pair of frame queues, from the handshake on until it ends. It ends once, with one error,
+ * whatever happens first: the connection closes, the peer breaks the format, or we close it.
  */
 import type { Connection, Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface';
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
@@ -59,7 +59,14 @@ export class Channel {
     this.reader.maxPayloadBytes = maxPayloadBytes;
   }
 
-  send(kind: number, requestId: number, type: number, metadata: Uint8Array, payload: Uint8Array = EMPTY, replyBytes = 0): void {
+  send(
+    kind: number,
+    requestId: number,
+    type: number,
+    metadata: Uint8Array,
+    payload: Uint8Array = EMPTY,
+    replyBytes = 0,
+  ): void {
     const header = this.header;
     header.kind = kind;
     header.requestId = requestId;
@@ -124,7 +131,11 @@ export class Channel {
 
   private readonly onClose = (event: StreamCloseEvent): void => {
     const cause = event.error;
-    this.end(new ArchipelagoError('unavailable', `connection closed${cause === undefined ? '' : `: ${cause.message}`}`, { cause }));
+    this.end(
+      new ArchipelagoError('unavailable', `connection closed${cause === undefined ? '' : `: ${cause.message}`}`, {
+        cause,
+      }),
+    );
   };
 
   private readonly onRemoteEnd = (): void => {

@@ -1,13 +1,17 @@
 /**
- * Keeps the links to one peer connected. One of both sides dials, and the other only after some time without a link. One attempt at a time, for
- * libp2p would give two the same connection; and a peer that does not answer for one link is not asked for the next before a pause. Each attempt is at one address and has the whole
- * time, so that one which drops packets costs no more than that; the pause comes when all of them have failed.
+ * Keeps the links to one peer connected. One of both sides dials, and the other only after some time without a link.
+ * One attempt at a time, for libp2p would give two the same connection; and a peer that does not answer for one link is
+ * not asked for the next before a pause. Each attempt is at one address and has the whole time, so that one which drops
+ * packets costs no more than that; the pause comes when all of them have failed.
  */
 import { ArchipelagoError, type Clock, type Timer } from '../base/index.ts';
 import type { PeerLink } from './link.ts';
 import type { Timing } from './types.ts';
 
-/** A connection that lived for this long was a good one: the next attempt comes soon. A shorter one counts as one more failure. */
+/**
+ * A connection that lived for this long was a good one: the next attempt comes soon. A shorter one counts as one more
+ * failure.
+ */
 const STABLE_MS = 2000;
 
 /** Connects a link or throws; the signal limits the time. */
@@ -31,7 +35,14 @@ export class Dialer {
   private attempt: AbortController | null = null;
   private stopped = false;
 
-  constructor(links: readonly PeerLink[], addresses: string[], connect: Connect, clock: Clock, timing: Timing, patienceMs: number) {
+  constructor(
+    links: readonly PeerLink[],
+    addresses: string[],
+    connect: Connect,
+    clock: Clock,
+    timing: Timing,
+    patienceMs: number,
+  ) {
     this.links = links;
     this.addresses = addresses;
     this.connect = connect;
@@ -146,12 +157,20 @@ function stateAfter(link: PeerLink, error: unknown, timedOut: boolean, timeoutMs
   if (timedOut) {
     return {
       status: 'connecting',
-      error: new ArchipelagoError('unavailable', `${link.name} did not answer within ${timeoutMs} ms`, { cause: error }),
+      error: new ArchipelagoError('unavailable', `${link.name} did not answer within ${timeoutMs} ms`, {
+        cause: error,
+      }),
     };
   }
   if (name === 'UnsupportedProtocolError') {
     const text = `the host at ${link.name}'s address serves another purpose`;
-    return { status: 'connecting', error: new ArchipelagoError('unavailable', text, { cause: error, hint: 'check the addresses of the node' }) };
+    return {
+      status: 'connecting',
+      error: new ArchipelagoError('unavailable', text, { cause: error, hint: 'check the addresses of the node' }),
+    };
   }
-  return { status: 'connecting', error: new ArchipelagoError('unavailable', `cannot connect to ${link.name}: ${message}`, { cause: error }) };
+  return {
+    status: 'connecting',
+    error: new ArchipelagoError('unavailable', `cannot connect to ${link.name}: ${message}`, { cause: error }),
+  };
 }

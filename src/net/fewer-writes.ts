@@ -1,21 +1,25 @@
 /**
- * What libp2p writes piece by piece leaves in one system call. Measured without this: four writes per message of Noise, and a window update
- * of yamux, encrypted and written by itself, for every data frame that comes in. All of it reaches into objects of libp2p; where a later
- * version has not what they look for they do nothing, and `test/net/fewer-writes.test.ts` says so.
+ * What libp2p writes piece by piece leaves in one system call. Measured without this: four writes per message of Noise,
+ * and a window update of yamux, encrypted and written by itself, for every data frame that comes in. All of it reaches
+ * into objects of libp2p; where a later version has not what they look for they do nothing, and
+ * `test/net/fewer-writes.test.ts` says so.
  */
 import type { Socket } from 'node:net';
 import type { Connection, ConnectionEncrypter, MessageStream, Stream } from '@libp2p/interface';
 
 /**
- * yamux's window. Both ends must start with the same: the first window is never announced. It does not grow, since growth needs the ping of a
- * keep-alive that we turn off. So this number belongs to the wire version.
+ * yamux's window. Both ends must start with the same: the first window is never announced. It does not grow, since
+ * growth needs the ping of a keep-alive that we turn off. So this number belongs to the wire version.
  */
 export const WINDOW_BYTES = 2 * 1024 * 1024;
 
 /** What ends the gathering on a socket before the turn does. */
 const uncorks = new WeakMap<object, () => void>();
 
-/** Gathers what is sent within one turn on connections that `encrypter` secures, and spares them some work for each message. */
+/**
+ * Gathers what is sent within one turn on connections that `encrypter` secures, and spares them some work for each
+ * message.
+ */
 export function gatherWrites<Encrypter extends ConnectionEncrypter>(encrypter: Encrypter): Encrypter {
   const secureInbound = encrypter.secureInbound.bind(encrypter);
   const secureOutbound = encrypter.secureOutbound.bind(encrypter);
@@ -42,9 +46,14 @@ interface ByteList {
   consume(bytes: number): void;
 }
 
-/** Noise's own way of cutting its input into messages finds the end of each piece by an exception, which costs more than to decrypt it. */
+/**
+ * Noise's own way of cutting its input into messages finds the end of each piece by an exception, which costs more than
+ * to decrypt it.
+ */
 function cutWithoutExceptions(secured: MessageStream): void {
-  const { decoder } = secured as { decoder?: { buffer?: ByteList; decode?: (piece: Uint8Array) => Iterable<ByteList> } };
+  const { decoder } = secured as {
+    decoder?: { buffer?: ByteList; decode?: (piece: Uint8Array) => Iterable<ByteList> };
+  };
   const buffer = decoder?.buffer;
   if (decoder === undefined || typeof decoder.decode !== 'function' || typeof buffer?.getUint16 !== 'function') return;
   decoder.decode = function* (piece) {
@@ -59,12 +68,19 @@ function cutWithoutExceptions(secured: MessageStream): void {
   };
 }
 
-/** With each message both layers below the stream tell that they are idle, in an event that is made for it. Mostly nobody listens. */
+/**
+ * With each message both layers below the stream tell that they are idle, in an event that is made for it. Mostly
+ * nobody listens.
+ */
 function skipUnheardEvents(layer: MessageStream): void {
-  const emitter = layer as unknown as { safeDispatchEvent?: (type: string, detail?: object) => boolean; listenerCount?: (type: string) => number };
+  const emitter = layer as unknown as {
+    safeDispatchEvent?: (type: string, detail?: object) => boolean;
+    listenerCount?: (type: string) => number;
+  };
   const { safeDispatchEvent: dispatch, listenerCount } = emitter;
   if (typeof dispatch !== 'function' || typeof listenerCount !== 'function') return;
-  emitter.safeDispatchEvent = (type, detail) => (listenerCount.call(layer, type) === 0 ? true : dispatch.call(layer, type, detail));
+  emitter.safeDispatchEvent = (type, detail) =>
+    listenerCount.call(layer, type) === 0 ? true : dispatch.call(layer, type, detail);
 }
 
 /** The connection, whose socket is now corked from the first `send` of a turn until its end. */
@@ -98,8 +114,8 @@ export function writeGathered(connection: Connection): void {
 }
 
 /**
- * Makes yamux announce window only when a quarter of it has been used up. The returned function is told of received bytes before yamux
- * decides, that is, from the `message` event.
+ * Makes yamux announce window only when a quarter of it has been used up. The returned function is told of received
+ * bytes before yamux decides, that is, from the `message` event.
  */
 export function sparseWindowUpdates(stream: Stream): (receivedBytes: number) => void {
   const target = stream as Stream & { sendWindowUpdate?: () => void };

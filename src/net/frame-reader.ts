@@ -38,7 +38,10 @@ export class FrameReader {
     this.payload = EMPTY;
   }
 
-  /** Takes the next piece of the stream; `piece` is given away. Throws for a malformed or oversize header, after which the stream is lost. */
+  /**
+   * Takes the next piece of the stream; `piece` is given away. Throws for a malformed or oversize header, after which
+   * the stream is lost.
+   */
   push(piece: Uint8Array): void {
     let at = 0;
     while (!this.stopped && at < piece.byteLength) {
@@ -61,7 +64,10 @@ export class FrameReader {
     return this.startBody(piece, at + take);
   }
 
-  /** Delivers the frame from views if the piece holds all of it; otherwise allocates what it declares and starts to collect. */
+  /**
+   * Delivers the frame from views if the piece holds all of it; otherwise allocates what it declares and starts to
+   * collect.
+   */
   private startBody(piece: Uint8Array, at: number): number {
     assert(this.filled === 0, 'a body starts empty');
     const { metadataBytes, payloadBytes } = this.header;
@@ -73,7 +79,8 @@ export class FrameReader {
     }
     this.bodyBytes = metadataBytes + payloadBytes;
     this.metadata = metadataBytes === 0 ? EMPTY : new Uint8Array(metadataBytes);
-    // Not zeroed: the frame is delivered only when every byte has been overwritten. Not pooled: the receiver may keep it for long.
+    // Not zeroed: the frame is delivered only when every byte has been overwritten. Not pooled: the receiver may keep
+    // it for long.
     this.payload = payloadBytes === 0 ? EMPTY : new Uint8Array(Buffer.allocUnsafeSlow(payloadBytes).buffer);
     return at;
   }
@@ -83,7 +90,8 @@ export class FrameReader {
     const { metadataBytes } = this.header;
     const toMetadata = Math.max(0, Math.min(take, metadataBytes - this.filled));
     if (toMetadata > 0) this.metadata.set(piece.subarray(at, at + toMetadata), this.filled);
-    if (take > toMetadata) this.payload.set(piece.subarray(at + toMetadata, at + take), this.filled + toMetadata - metadataBytes);
+    if (take > toMetadata)
+      this.payload.set(piece.subarray(at + toMetadata, at + take), this.filled + toMetadata - metadataBytes);
     this.filled += take;
     if (this.filled === this.bodyBytes) this.finishBody();
     return at + take;

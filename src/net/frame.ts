@@ -10,7 +10,8 @@
  *    16  u32  payload bytes that the reply to this request may have
  *    20       metadata, then the raw payload
  *
- * Wire version 1: this. The three kinds of the handshake keep this layout in all versions, so that any two versions can tell each other so.
+ * Wire version 1: this. The three kinds of the handshake keep this layout in all versions, so that any two versions can
+ * tell each other so.
  */
 import { ArchipelagoError, assert } from '../base/index.ts';
 
@@ -29,7 +30,9 @@ export const KIND_HELLO = 16;
 export const KIND_READY = 17;
 export const KIND_REFUSED = 18;
 
-/** The peer broke the format or exceeded what it was allowed: its connection ends. Users of `src/net` never throw it. */
+/**
+ * The peer broke the format or exceeded what it was allowed: its connection ends. Users of `src/net` never throw it.
+ */
 export class ProtocolError extends ArchipelagoError {
   constructor(message: string) {
     super('invalid-argument', message);
@@ -63,14 +66,25 @@ export function writeHeader(target: Uint8Array, at: number, header: FrameHeader)
   put32(target, at + 16, header.replyBytes);
 }
 
-/** Reads a header. Throws a ProtocolError for lengths beyond the bounds or that contradict each other, before anything is allocated. */
-export function readHeader(source: Uint8Array, at: number, into: FrameHeader, maxMetadataBytes: number, maxPayloadBytes: number): void {
+/**
+ * Reads a header. Throws a ProtocolError for lengths beyond the bounds or that contradict each other, before anything
+ * is allocated.
+ */
+export function readHeader(
+  source: Uint8Array,
+  at: number,
+  into: FrameHeader,
+  maxMetadataBytes: number,
+  maxPayloadBytes: number,
+): void {
   const length = get32(source, at);
   const metadataBytes = get32(source, at + 12);
   const payloadBytes = length - (HEADER_BYTES - LENGTH_FIELD_BYTES) - metadataBytes;
   if (payloadBytes < 0 || source[at + 11] !== 0) throw new ProtocolError('malformed frame header');
   if (metadataBytes > maxMetadataBytes || payloadBytes > maxPayloadBytes) {
-    throw new ProtocolError(`frame of ${metadataBytes} + ${payloadBytes} bytes exceeds the limit of ${maxMetadataBytes} + ${maxPayloadBytes}`);
+    throw new ProtocolError(
+      `frame of ${metadataBytes} + ${payloadBytes} bytes exceeds the limit of ${maxMetadataBytes} + ${maxPayloadBytes}`,
+    );
   }
   into.requestId = get32(source, at + 4);
   into.type = (source[at + 8]! << 8) | source[at + 9]!;

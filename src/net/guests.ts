@@ -1,6 +1,7 @@
 /**
- * One question and its answer between hosts of which one may be in nobody's list: how a node joins, and how one that was removed learns it.
- * libp2p has authenticated both sides by their PeerIds and encrypts what they say; the question is all that a stranger can do here.
+ * One question and its answer between hosts of which one may be in nobody's list: how a node joins, and how one that
+ * was removed learns it. libp2p has authenticated both sides by their PeerIds and encrypts what they say; the question
+ * is all that a stranger can do here.
  *
  *     guest → host   REQUEST   the question as metadata, at most 4096 bytes
  *     host → guest   REPLY     the answer as metadata, or FAILURE with an error
@@ -96,7 +97,13 @@ export class Guests {
             if (!ended) channel.send(KIND_REPLY, 1, 0, answer);
           },
           (error: unknown) => {
-            if (!ended) channel.send(KIND_FAILURE, 1, 0, encodeError(ArchipelagoError.from(error, 'answering a guest'), MAX_ERROR_BYTES));
+            if (!ended)
+              channel.send(
+                KIND_FAILURE,
+                1,
+                0,
+                encodeError(ArchipelagoError.from(error, 'answering a guest'), MAX_ERROR_BYTES),
+              );
           },
         );
       },
@@ -121,24 +128,30 @@ export async function askAsGuest(identity: Identity, purpose: string, asked: Ask
 }
 
 /**
- * Rejects with the host's refusal, `forbidden` when it lets no stranger in, `unavailable` when it cannot be reached or is another one than
- * it should be, or `timeout`: then it may have been asked.
+ * Rejects with the host's refusal, `forbidden` when it lets no stranger in, `unavailable` when it cannot be reached or
+ * is another one than it should be, or `timeout`: then it may have been asked.
  */
 export async function ask(node: Node, purpose: string, asked: Asked, clock: Clock): Promise<Uint8Array> {
   const { peerId, addresses, question, timeoutMs } = asked;
   const attempt = new AbortController();
   const where = `${peerId} at ${addresses.join(', ')}`;
-  const timer = clock.setTimer(timeoutMs, () => attempt.abort(new ArchipelagoError('timeout', `no answer from ${where} within ${timeoutMs} ms`)));
+  const timer = clock.setTimer(timeoutMs, () =>
+    attempt.abort(new ArchipelagoError('timeout', `no answer from ${where} within ${timeoutMs} ms`)),
+  );
   try {
     const connection = await node.dial(peerId, [...addresses], attempt.signal).catch((error: unknown) => {
       if (attempt.signal.aborted) throw attempt.signal.reason;
       throw new ArchipelagoError('unavailable', `cannot reach ${where}: ${(error as Error).message}`, { cause: error });
     });
-    const stream = await connection.newStream(`/archipelago/${purpose}/${ASK}`, { signal: attempt.signal }).catch((error: unknown) => {
-      cut(connection, error as Error);
-      if (attempt.signal.aborted) throw attempt.signal.reason;
-      throw new ArchipelagoError('forbidden', `${where} lets no stranger in: ${(error as Error).message}`, { cause: error });
-    });
+    const stream = await connection
+      .newStream(`/archipelago/${purpose}/${ASK}`, { signal: attempt.signal })
+      .catch((error: unknown) => {
+        cut(connection, error as Error);
+        if (attempt.signal.aborted) throw attempt.signal.reason;
+        throw new ArchipelagoError('forbidden', `${where} lets no stranger in: ${(error as Error).message}`, {
+          cause: error,
+        });
+      });
     return await exchange(new Channel(stream, connection), question, attempt.signal);
   } finally {
     timer.cancel();

@@ -5,8 +5,8 @@
  *     listener → dialer   HELLO   the same, or REFUSED {"code": …, "message": …, "hint": …}
  *     dialer → listener   READY   or REFUSED
  *
- * The dialer is connected when it has sent READY, the listener when it has read it. A dialer that the allow-list denies gets no answer at all:
- * its dial resolves and the connection then closes, which ends its handshake.
+ * The dialer is connected when it has sent READY, the listener when it has read it. A dialer that the allow-list denies
+ * gets no answer at all: its dial resolves and the connection then closes, which ends its handshake.
  */
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
 import type { Channel } from './channel.ts';
@@ -41,7 +41,10 @@ export interface Agreement {
 /** Who said no: `us`, and the peer must still read it; `them`; `nobody`: the connection broke. */
 export type RefusedBy = 'us' | 'them' | 'nobody';
 
-/** Exactly one of these is called, once. Synchronously, because frames of the session may follow in the same piece of the stream. */
+/**
+ * Exactly one of these is called, once. Synchronously, because frames of the session may follow in the same piece of
+ * the stream.
+ */
 export interface HandshakeEnd {
   agreed(agreement: Agreement): void;
   failed(error: ArchipelagoError, refusedBy: RefusedBy): void;
@@ -77,7 +80,11 @@ function refuse(channel: Channel, error: ArchipelagoError): void {
 }
 
 /** Calls `step` with each frame until it returns an agreement or throws. */
-function exchange(channel: Channel, end: HandshakeEnd, step: (kind: number, metadata: Uint8Array) => Agreement | null): void {
+function exchange(
+  channel: Channel,
+  end: HandshakeEnd,
+  step: (kind: number, metadata: Uint8Array) => Agreement | null,
+): void {
   let over = false;
   channel.listen(
     (header, metadata) => {
@@ -113,9 +120,13 @@ function expect(wanted: number, kind: number, metadata: Uint8Array): Uint8Array 
 
 function agree(ours: OurHello, theirs: Hello): Agreement {
   if (theirs.cluster !== ours.cluster) {
-    throw new ArchipelagoError('forbidden', `peer of cluster '${theirs.cluster}' at a node of cluster '${ours.cluster}'`, {
-      hint: 'check the addresses and the cluster id in the configuration',
-    });
+    throw new ArchipelagoError(
+      'forbidden',
+      `peer of cluster '${theirs.cluster}' at a node of cluster '${ours.cluster}'`,
+      {
+        hint: 'check the addresses and the cluster id in the configuration',
+      },
+    );
   }
   const version = Math.min(ours.versions.newest, theirs.versions.newest);
   if (version < ours.versions.oldest || version < theirs.versions.oldest) {
@@ -130,17 +141,38 @@ function agree(ours: OurHello, theirs: Hello): Agreement {
 }
 
 function helloBody(hello: Hello): object {
-  return { cluster: hello.cluster, versions: [hello.versions.oldest, hello.versions.newest], limits: hello.limits, told: hello.told };
+  return {
+    cluster: hello.cluster,
+    versions: [hello.versions.oldest, hello.versions.newest],
+    limits: hello.limits,
+    told: hello.told,
+  };
 }
 
 /** Unknown fields are ignored: a newer version may add some. */
 function decodeHello(metadata: Uint8Array): Hello {
   const body = decodeJson(metadata);
-  const { cluster, versions, limits, told = null } = body as { cluster?: unknown; versions?: unknown; limits?: unknown; told?: unknown };
-  if (typeof cluster !== 'string' || !Array.isArray(versions) || typeof limits !== 'object' || limits === null) throw malformed();
-  const checked: PeerLimits = { maxPayloadBytes: 0, maxMetadataBytes: 0, maxOutstandingRequests: 0, maxOutstandingBytes: 0 };
+  const {
+    cluster,
+    versions,
+    limits,
+    told = null,
+  } = body as { cluster?: unknown; versions?: unknown; limits?: unknown; told?: unknown };
+  if (typeof cluster !== 'string' || !Array.isArray(versions) || typeof limits !== 'object' || limits === null)
+    throw malformed();
+  const checked: PeerLimits = {
+    maxPayloadBytes: 0,
+    maxMetadataBytes: 0,
+    maxOutstandingRequests: 0,
+    maxOutstandingBytes: 0,
+  };
   for (const name of PEER_LIMITS) checked[name] = counter((limits as Record<string, unknown>)[name]);
-  return { cluster: cluster.slice(0, 200), versions: { oldest: counter(versions[0]), newest: counter(versions[1]) }, limits: checked, told };
+  return {
+    cluster: cluster.slice(0, 200),
+    versions: { oldest: counter(versions[0]), newest: counter(versions[1]) },
+    limits: checked,
+    told,
+  };
 }
 
 function counter(value: unknown): number {
@@ -153,7 +185,9 @@ export function encodeError(error: ArchipelagoError, maxBytes: number): Uint8Arr
   const body = error.toBody();
   const encoded = encodeJson(body);
   // Cut to an eighth, since a character may take six bytes as JSON.
-  return encoded.byteLength <= maxBytes ? encoded : encodeJson({ ...body, message: body.message.slice(0, maxBytes >> 3), hint: null });
+  return encoded.byteLength <= maxBytes
+    ? encoded
+    : encodeJson({ ...body, message: body.message.slice(0, maxBytes >> 3), hint: null });
 }
 
 export function decodeError(metadata: Uint8Array): ArchipelagoError {

@@ -1,4 +1,6 @@
-/** The network of one process: who may connect, one link per peer and class of traffic, and the clock that watches them. */
+/**
+ * The network of one process: who may connect, one link per peer and class of traffic, and the clock that watches them.
+ */
 import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../base/index.ts';
 import { Channel } from './channel.ts';
 import { cut } from './cut.ts';
@@ -63,7 +65,12 @@ export class NetHost implements LinkContext {
     this.purpose = options.purpose;
     this.protocolPrefix = `/archipelago/${options.purpose}/`;
     this.guests = options.guests
-      ? new Guests({ service: options.guests, isMember: (peerId) => this.isAllowed(peerId), clock: this.clock, log: this.log })
+      ? new Guests({
+          service: options.guests,
+          isMember: (peerId) => this.isAllowed(peerId),
+          clock: this.clock,
+          log: this.log,
+        })
       : null;
     const { maxPayloadBytes, maxMetadataBytes, maxOutstandingRequests, maxOutstandingBytes } = this.limits;
     this.hello = {
@@ -83,7 +90,8 @@ export class NetHost implements LinkContext {
       identity: options.identity,
       listen: options.listen,
       clock: options.clock,
-      isAllowed: (peerId) => host.isAllowed(peerId) || (host.stopping === null && (host.guests?.admits(peerId) ?? false)),
+      isAllowed: (peerId) =>
+        host.isAllowed(peerId) || (host.stopping === null && (host.guests?.admits(peerId) ?? false)),
       denied: (peerId) => host.log.warn({ peerId }, 'refused a connection: the PeerId is not in the list of peers'),
       opened: (connection) => host.guests?.opened(connection),
       protocols: [...host.traffic, ...(host.guests === null ? [] : [ASK])].map((last) => host.protocolPrefix + last),
@@ -104,8 +112,8 @@ export class NetHost implements LinkContext {
   }
 
   /**
-   * Replaces the peers that are allowed. The one of both with the lower PeerId dials, and the other where that one does not come: a host that has moved is not
-   * found where it was. Our own entry is ignored.
+   * Replaces the peers that are allowed. The one of both with the lower PeerId dials, and the other where that one does
+   * not come: a host that has moved is not found where it was. Our own entry is ignored.
    */
   setPeers(peers: Peer[]): void {
     if (this.stopping !== null) return;
@@ -127,7 +135,10 @@ export class NetHost implements LinkContext {
     return this.know(peerId).links[traffic];
   }
 
-  /** Who takes what peers send on a class of traffic. Requests that come before this are refused with `unavailable`, messages dropped. */
+  /**
+   * Who takes what peers send on a class of traffic. Requests that come before this are refused with `unavailable`,
+   * messages dropped.
+   */
   handle(traffic: Traffic, handler: Handler): void {
     assert(!this.handlers.has(traffic), `one handler for ${traffic} traffic`);
     this.handlers.set(traffic, handler);
@@ -193,13 +204,21 @@ export class NetHost implements LinkContext {
   private dialerFor(known: KnownPeer, { peerId, addresses }: Peer): Dialer {
     const links = this.traffic.map((traffic) => known.links[traffic]);
     const patienceMs = this.peerId < peerId ? 0 : this.timing.patienceMs;
-    return new Dialer(links, addresses, (link, to, signal) => this.connect(link, to, signal), this.clock, this.timing, patienceMs);
+    return new Dialer(
+      links,
+      addresses,
+      (link, to, signal) => this.connect(link, to, signal),
+      this.clock,
+      this.timing,
+      patienceMs,
+    );
   }
 
   /** Of two connections that were opened at the same time both sides keep the same: that of the lower PeerId. */
   private attach(link: PeerLink, channel: Channel, agreement: Agreement, dialledBy: string): void {
     const other = dialledBy === this.peerId ? link.peerId : this.peerId;
-    if (link.connected && dialledBy > other) channel.end(new ArchipelagoError('unavailable', 'there is a connection already'));
+    if (link.connected && dialledBy > other)
+      channel.end(new ArchipelagoError('unavailable', 'there is a connection already'));
     else link.attach(channel, agreement);
   }
 
@@ -302,8 +321,12 @@ export class NetHost implements LinkContext {
 }
 
 function closedEarly(link: PeerLink, error: ArchipelagoError): ArchipelagoError {
-  return new ArchipelagoError('unavailable', `${link.name} closed the connection before the handshake: ${error.message}`, {
-    cause: error,
-    hint: 'if this goes on, that node does not have the PeerId of this one in its list',
-  });
+  return new ArchipelagoError(
+    'unavailable',
+    `${link.name} closed the connection before the handshake: ${error.message}`,
+    {
+      cause: error,
+      hint: 'if this goes on, that node does not have the PeerId of this one in its list',
+    },
+  );
 }

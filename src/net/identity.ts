@@ -1,4 +1,7 @@
-/** Who a node is: an Ed25519 key in a file of its own. The PeerId follows from it, and libp2p proves it on every connection. */
+/**
+ * Who a node is: an Ed25519 key in a file of its own. The PeerId follows from it, and libp2p proves it on every
+ * connection.
+ */
 import { chmod, link, mkdir, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Ed25519PrivateKey } from '@libp2p/interface';
@@ -10,8 +13,8 @@ export interface Identity {
 }
 
 /**
- * Reads the key at `path`, or makes one there with mode 0600. Processes that start at the same time get the same one: the file appears
- * complete or not at all, and the first wins.
+ * Reads the key at `path`, or makes one there with mode 0600. Processes that start at the same time get the same one:
+ * the file appears complete or not at all, and the first wins.
  */
 export async function loadOrCreateIdentity(path: string): Promise<Identity> {
   return (await load(path)) ?? (await create(path)) ?? (await loadExisting(path));
@@ -46,7 +49,10 @@ async function load(path: string): Promise<Identity | null> {
 }
 
 function notAKey(path: string, cause: unknown): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `${path} is not a private key`, { cause, hint: 'restore it, or remove the node and add it anew' });
+  return new ArchipelagoError('corrupt', `${path} is not a private key`, {
+    cause,
+    hint: 'restore it, or remove the node and add it anew',
+  });
 }
 
 async function loadExisting(path: string): Promise<Identity> {

@@ -1,7 +1,7 @@
 /**
- * The only file that loads libp2p, and it is imported when a host starts: commands that talk to no peer need not wait half a second for it.
- * TCP, Noise and yamux; no identify, no discovery, no auto-dial, and no connection monitor, whose ping opens a stream of 2 ms each time
- * (sessions send a small frame instead).
+ * The only file that loads libp2p, and it is imported when a host starts: commands that talk to no peer need not wait
+ * half a second for it. TCP, Noise and yamux; no identify, no discovery, no auto-dial, and no connection monitor, whose
+ * ping opens a stream of 2 ms each time (sessions send a small frame instead).
  */
 import { noise } from '@chainsafe/libp2p-noise';
 import { yamux } from '@chainsafe/libp2p-yamux';
@@ -105,7 +105,9 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     },
   });
   for (const protocol of options.protocols) {
-    await libp2p.handle(protocol, (stream, connection) => options.accept(protocol, { stream, connection }), { maxInboundStreams: 1 });
+    await libp2p.handle(protocol, (stream, connection) => options.accept(protocol, { stream, connection }), {
+      maxInboundStreams: 1,
+    });
   }
   libp2p.addEventListener('connection:open', ({ detail: connection }) => {
     closeIfUnused(connection, options.clock);
@@ -129,19 +131,25 @@ function parseAddress(address: string): Multiaddr {
 }
 
 function cannotListen(addresses: string[], cause: unknown): ArchipelagoError {
-  return new ArchipelagoError('unavailable', `cannot listen on ${addresses.join(', ')}: ${(cause as Error).message}`, { cause });
+  return new ArchipelagoError('unavailable', `cannot listen on ${addresses.join(', ')}: ${(cause as Error).message}`, {
+    cause,
+  });
 }
 
 function notAnAddress(address: string, cause: unknown): ArchipelagoError {
-  return new ArchipelagoError('invalid-argument', `'${address}' is not a multiaddr`, { cause, hint: 'for example /ip4/10.0.0.1/tcp/9100' });
+  return new ArchipelagoError('invalid-argument', `'${address}' is not a multiaddr`, {
+    cause,
+    hint: 'for example /ip4/10.0.0.1/tcp/9100',
+  });
 }
 
 function wrap(libp2p: Awaited<ReturnType<typeof createLibp2p>>, clock: Clock): Node {
   /** By peer: the dial that is under way. Each is bounded in time by its signal, and so is the wait for it. */
   const dials = new Map<string, Promise<unknown>>();
   /**
-   * libp2p joins a dial to a peer that it is already dialling, whatever `force` says, and gives both the same connection: who is done first would
-   * close it under the other. A link's dial and a question can come at the same time, so they take turns.
+   * libp2p joins a dial to a peer that it is already dialling, whatever `force` says, and gives both the same
+   * connection: who is done first would close it under the other. A link's dial and a question can come at the same
+   * time, so they take turns.
    */
   const dial = async (peerId: string, addresses: string[], signal: AbortSignal): Promise<Connection> => {
     for (let before = dials.get(peerId); before !== undefined; before = dials.get(peerId)) await before;
@@ -165,7 +173,8 @@ function wrap(libp2p: Awaited<ReturnType<typeof createLibp2p>>, clock: Clock): N
       const connection = await dial(peerId, [address], signal);
       try {
         // Dials take turns, so this is a bug of ours.
-        if (connection.streams.length > 0) throw new ArchipelagoError('internal', 'the dial gave a connection that is in use');
+        if (connection.streams.length > 0)
+          throw new ArchipelagoError('internal', 'the dial gave a connection that is in use');
         return { connection, stream: await connection.newStream(protocol, { signal }) };
       } catch (error) {
         if (connection.streams.length === 0) cut(connection, error as Error);
@@ -197,7 +206,10 @@ function closeIfUnused(connection: Connection, clock: Clock): void {
   connection.addEventListener('close', () => timer.cancel());
 }
 
-/** libp2p logs several times per frame; even a disabled logger of its own costs more than this. Errors reach us as errors. */
+/**
+ * libp2p logs several times per frame; even a disabled logger of its own costs more than this. Errors reach us as
+ * errors.
+ */
 const silentLogger: Logger = Object.assign(() => {}, {
   error() {},
   trace() {},

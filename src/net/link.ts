@@ -82,13 +82,22 @@ export class PeerLink implements Link, SessionOwner {
     this.session?.flush();
   }
 
-  request(type: number, metadata: Uint8Array, payload: Uint8Array | null, completion: Completion, replyBytes = DEFAULT_REPLY_BYTES): void {
+  request(
+    type: number,
+    metadata: Uint8Array,
+    payload: Uint8Array | null,
+    completion: Completion,
+    replyBytes = DEFAULT_REPLY_BYTES,
+  ): void {
     const bytes = payload ?? EMPTY;
     if (this.session !== null && this.canRequest(bytes.byteLength, replyBytes)) {
       this.session.sendRequest(type, metadata, bytes, completion, replyBytes);
       return;
     }
-    const error = this.session === null ? this.notConnected() : new ArchipelagoError('unavailable', `too much is outstanding at ${this.name}`);
+    const error =
+      this.session === null
+        ? this.notConnected()
+        : new ArchipelagoError('unavailable', `too much is outstanding at ${this.name}`);
     this.blocked = true;
     queueMicrotask(() => completion.failed(error));
   }
@@ -122,7 +131,9 @@ export class PeerLink implements Link, SessionOwner {
     return new Promise((resolve, reject) => {
       const timer = this.context.clock.setTimer(timeoutMs, () => {
         unsubscribe();
-        reject(this.state.error ?? new ArchipelagoError('timeout', `no connection to ${this.name} within ${timeoutMs} ms`));
+        reject(
+          this.state.error ?? new ArchipelagoError('timeout', `no connection to ${this.name} within ${timeoutMs} ms`),
+        );
       });
       const unsubscribe = this.onUp(() => {
         unsubscribe();
@@ -162,13 +173,19 @@ export class PeerLink implements Link, SessionOwner {
     return this.context.handler(this.traffic);
   }
 
-  /** A handshake has succeeded. A connection that was thought alive is replaced: its peer would not dial if it still had it. */
+  /**
+   * A handshake has succeeded. A connection that was thought alive is replaced: its peer would not dial if it still had
+   * it.
+   */
   attach(channel: Channel, agreement: Agreement): void {
     this.detach(new ArchipelagoError('unavailable', 'replaced by a new connection'));
     this.incarnation += 1;
     this.session = new Session(channel, agreement, this);
     this.state = { status: 'connected', error: null };
-    this.context.log.info({ peer: this.name, traffic: this.traffic, incarnation: this.incarnation, wireVersion: agreement.version }, 'link up');
+    this.context.log.info(
+      { peer: this.name, traffic: this.traffic, incarnation: this.incarnation, wireVersion: agreement.version },
+      'link up',
+    );
     for (const listener of [...this.upListeners]) listener(this.incarnation);
     this.progressed();
   }
@@ -183,7 +200,8 @@ export class PeerLink implements Link, SessionOwner {
   setState(state: LinkState): void {
     if (this.session !== null) return;
     const news = state.error !== null && state.error.message !== this.state.error?.message;
-    this.state = state.error === null && state.status === 'connecting' ? { status: 'connecting', error: this.state.error } : state;
+    this.state =
+      state.error === null && state.status === 'connecting' ? { status: 'connecting', error: this.state.error } : state;
     if (!news) return;
     const { code, message, hint } = state.error!;
     this.context.log.warn({ peer: this.name, traffic: this.traffic, code, hint }, `link ${state.status}: ${message}`);
@@ -206,16 +224,24 @@ export class PeerLink implements Link, SessionOwner {
     this.state = { status: 'idle', error };
     this.context.log.info({ peer: this.name, traffic: this.traffic, incarnation, reason: error.message }, 'link down');
     // Not `unavailable`: the peer may have done what it was asked.
-    session.failOutstanding(new ArchipelagoError('timeout', `connection to ${this.name} lost before its answer: ${error.message}`, { cause: error }));
+    session.failOutstanding(
+      new ArchipelagoError('timeout', `connection to ${this.name} lost before its answer: ${error.message}`, {
+        cause: error,
+      }),
+    );
     for (const listener of [...this.downListeners]) listener(incarnation, error);
     this.context.lost(this);
   }
 
   private notConnected(): ArchipelagoError {
     const { error } = this.state;
-    return new ArchipelagoError('unavailable', `not connected to ${this.name}${error === null ? '' : `: ${error.message}`}`, {
-      ...(error === null ? {} : { cause: error }),
-    });
+    return new ArchipelagoError(
+      'unavailable',
+      `not connected to ${this.name}${error === null ? '' : `: ${error.message}`}`,
+      {
+        ...(error === null ? {} : { cause: error }),
+      },
+    );
   }
 }
 

@@ -1,6 +1,7 @@
 /**
- * The cipher of Noise with less around it. The default calls the same OpenSSL, but turns the key's bytes into a key for each message, which
- * costs three times what the encryption of 4 KiB does, and sets empty associated data. Handshake and key agreement are the default's.
+ * The cipher of Noise with less around it. The default calls the same OpenSSL, but turns the key's bytes into a key for
+ * each message, which costs three times what the encryption of 4 KiB does, and sets empty associated data. Handshake
+ * and key agreement are the default's.
  */
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto';
 import type { ICryptoInterface } from '@chainsafe/libp2p-noise';
@@ -45,9 +46,13 @@ export const noiseCrypto: ICryptoInterface = {
     return listLike(plaintext, parts);
   },
 
-  /** `inPlace` is where the plaintext may go; it already holds the ciphertext, without its tag, in one piece (Noise says so beside the call). */
+  /**
+   * `inPlace` is where the plaintext may go; it already holds the ciphertext, without its tag, in one piece (Noise says
+   * so beside the call).
+   */
   chaCha20Poly1305Decrypt(ciphertext, nonce, associated, key, inPlace) {
-    if (ciphertext.byteLength < SMALL_BYTES) return asCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, associated, key, inPlace);
+    if (ciphertext.byteLength < SMALL_BYTES)
+      return asCrypto.chaCha20Poly1305Decrypt(ciphertext, nonce, associated, key, inPlace);
     const textBytes = ciphertext.byteLength - TAG_BYTES;
     const decipher = createDecipheriv(CIPHER, keyOf(key), nonce, OPTIONS);
     if (associated.byteLength > 0) decipher.setAAD(associated, { plaintextLength: textBytes });

@@ -1,16 +1,22 @@
 /**
- * Frames that wait for the network. All frames of one turn of the event loop leave in one `send`: per small frame that costs a tenth of a
- * `send` each. Small payloads are copied next to their header, large ones go by reference. What the stream does not take stays here, where it
- * is counted; the stream itself never holds more than `SEND_BYTES`.
+ * Frames that wait for the network. All frames of one turn of the event loop leave in one `send`: per small frame that
+ * costs a tenth of a `send` each. Small payloads are copied next to their header, large ones go by reference. What the
+ * stream does not take stays here, where it is counted; the stream itself never holds more than `SEND_BYTES`.
  */
 import { assert, EMPTY } from '../base/index.ts';
 import { type FrameHeader, HEADER_BYTES, writeHeader } from './frame.ts';
 
 /** Payloads up to here are copied: cheaper than a buffer of their own on the way through cipher and socket. */
 const COPY_BYTES = 16 * 1024;
-/** Headers, metadata and small payloads are written one after the other into slabs; a slab is never used twice, so nothing is overwritten. */
+/**
+ * Headers, metadata and small payloads are written one after the other into slabs; a slab is never used twice, so
+ * nothing is overwritten.
+ */
 const SLAB_BYTES = 64 * 1024;
-/** Chunks smaller than this are copied together with what follows: one message of Noise, with the header of yamux in front, holds this much. */
+/**
+ * Chunks smaller than this are copied together with what follows: one message of Noise, with the header of yamux in
+ * front, holds this much.
+ */
 const GATHER_BYTES = 65_519 - 12;
 /** Handed to the stream at once. Encryption of it blocks the event loop. */
 const SEND_BYTES = 256 * 1024;
@@ -51,7 +57,10 @@ export class Outbox {
 
   /** Appends a frame. `metadata` is copied, `payload` referenced until it is sent or the outbox is closed. */
   push(header: FrameHeader, metadata: Uint8Array, payload: Uint8Array): void {
-    assert(header.metadataBytes === metadata.byteLength && header.payloadBytes === payload.byteLength, 'the header tells the lengths');
+    assert(
+      header.metadataBytes === metadata.byteLength && header.payloadBytes === payload.byteLength,
+      'the header tells the lengths',
+    );
     if (this.closed) return;
     const copied = payload.byteLength <= COPY_BYTES ? payload.byteLength : 0;
     const need = HEADER_BYTES + metadata.byteLength + copied;
@@ -74,8 +83,8 @@ export class Outbox {
   }
 
   /**
-   * The stream has passed on all that it had. Only scheduled, not sent at once: it tells so while it is still busy, and would keep what it is
-   * given then without ever sending it.
+   * The stream has passed on all that it had. Only scheduled, not sent at once: it tells so while it is still busy, and
+   * would keep what it is given then without ever sending it.
    */
   readonly wake = (): void => {
     if (this.queuedBytes > 0) this.scheduled ??= setImmediate(this.flush);
@@ -86,7 +95,8 @@ export class Outbox {
     if (this.scheduled !== null) clearImmediate(this.scheduled);
     this.scheduled = null;
     let taken = 0;
-    // A stream of libp2p reports that it has drained whenever the socket has, though its window may be used up and its buffer full.
+    // A stream of libp2p reports that it has drained whenever the socket has, though its window may be used up and its
+    // buffer full.
     while (!this.closed && this.queuedBytes > 0 && !this.sink.writableNeedsDrain && this.sink.writeBufferLength === 0) {
       if (taken >= TURN_BYTES) {
         this.scheduled = setImmediate(this.flush);
@@ -128,7 +138,8 @@ export class Outbox {
     const first = this.chunks[this.head];
     assert(first !== undefined, 'queued bytes have a chunk');
     const left = first.byteLength - this.headSent;
-    if (left >= GATHER_BYTES || this.head + 1 === this.chunks.length) return this.takeFromHead(Math.min(left, SEND_BYTES));
+    if (left >= GATHER_BYTES || this.head + 1 === this.chunks.length)
+      return this.takeFromHead(Math.min(left, SEND_BYTES));
     const piece = Buffer.allocUnsafeSlow(Math.min(this.queuedBytes, GATHER_BYTES));
     let filled = 0;
     while (filled < piece.byteLength) {

@@ -1,14 +1,23 @@
 /**
- * One connection of a link, from the end of the handshake on: requests that wait for answers, answers that wait for handlers, and signs of
- * life. What it was given fails once when it ends; nothing of it goes over to the next connection.
+ * One connection of a link, from the end of the handshake on: requests that wait for answers, answers that wait for
+ * handlers, and signs of life. What it was given fails once when it ends; nothing of it goes over to the next
+ * connection.
  *
- * Flow control is by credit, never by not reading: two sides that stop reading while their own answers do not get away would wait for each
- * other for ever. Each side bounds what it asks for, in requests and in bytes there and back, by the smaller of its own limits and the
- * peer's, and refuses a peer that asks for more.
+ * Flow control is by credit, never by not reading: two sides that stop reading while their own answers do not get away
+ * would wait for each other for ever. Each side bounds what it asks for, in requests and in bytes there and back, by
+ * the smaller of its own limits and the peer's, and refuses a peer that asks for more.
  */
 import { ArchipelagoError, assert, EMPTY } from '../base/index.ts';
 import type { Channel } from './channel.ts';
-import { type FrameHeader, KIND_FAILURE, KIND_KEEP_ALIVE, KIND_MESSAGE, KIND_REPLY, KIND_REQUEST, ProtocolError } from './frame.ts';
+import {
+  type FrameHeader,
+  KIND_FAILURE,
+  KIND_KEEP_ALIVE,
+  KIND_MESSAGE,
+  KIND_REPLY,
+  KIND_REQUEST,
+  ProtocolError,
+} from './frame.ts';
 import { type Agreement, decodeError, encodeError } from './handshake.ts';
 import type { Completion, Handler, Limits, Link, Responder, Timing } from './types.ts';
 
@@ -28,7 +37,10 @@ export interface SessionOwner {
   handler(): Handler | null;
   /** Room appeared, for requests or in the queue. */
   progressed(): void;
-  /** Called once. The owner lets go of the session before it calls `failOutstanding`, so that what then asks again does not ask a dead one. */
+  /**
+   * Called once. The owner lets go of the session before it calls `failOutstanding`, so that what then asks again does
+   * not ask a dead one.
+   */
   ended(session: Session, error: ArchipelagoError): void;
 }
 
@@ -73,7 +85,11 @@ export class Session {
   }
 
   get writable(): boolean {
-    return this.pending.size < this.maxRequests && this.pendingBytes < this.maxBytes && this.queuedBytes < this.owner.limits.maxQueuedBytes;
+    return (
+      this.pending.size < this.maxRequests &&
+      this.pendingBytes < this.maxBytes &&
+      this.queuedBytes < this.owner.limits.maxQueuedBytes
+    );
   }
 
   canRequest(bytes: number): boolean {
@@ -92,7 +108,13 @@ export class Session {
   }
 
   /** The caller has checked `canRequest`. */
-  sendRequest(type: number, metadata: Uint8Array, payload: Uint8Array, completion: Completion, replyBytes: number): void {
+  sendRequest(
+    type: number,
+    metadata: Uint8Array,
+    payload: Uint8Array,
+    completion: Completion,
+    replyBytes: number,
+  ): void {
     this.checkSizes(metadata, payload);
     const bytes = payload.byteLength + replyBytes;
     assert(!this.ended && this.canRequest(bytes), 'a request has a connection and room');
@@ -102,13 +124,18 @@ export class Session {
     this.channel.send(KIND_REQUEST, id, type, metadata, payload, replyBytes);
   }
 
-  /** Called by the host's clock. `elapsedMs` is already cut to what a running process shows, so that our own pauses do not count. */
+  /**
+   * Called by the host's clock. `elapsedMs` is already cut to what a running process shows, so that our own pauses do
+   * not count.
+   */
   tick(elapsedMs: number): void {
     const { keepAliveMs, deadPeerMs } = this.owner.timing;
     this.silentMs = this.channel.takeHeard() ? 0 : this.silentMs + elapsedMs;
     this.unsaidMs = this.channel.takeSaid() ? 0 : this.unsaidMs + elapsedMs;
     if (this.silentMs >= deadPeerMs) {
-      this.end(new ArchipelagoError('unavailable', `${this.owner.link.name} was silent for ${Math.round(this.silentMs)} ms`));
+      this.end(
+        new ArchipelagoError('unavailable', `${this.owner.link.name} was silent for ${Math.round(this.silentMs)} ms`),
+      );
     } else if (this.unsaidMs >= keepAliveMs / 2) {
       this.channel.send(KIND_KEEP_ALIVE, 0, 0, EMPTY);
       this.unsaidMs = 0;
@@ -232,7 +259,12 @@ class Answer implements Responder {
 
   reply(status: number, metadata: Uint8Array, payload: Uint8Array = EMPTY): void {
     if (payload.byteLength > this.replyBytes || payload.byteLength > this.session.maxPayloadBytes) {
-      this.fail(new ArchipelagoError('internal', `reply of ${payload.byteLength} bytes where the requester allowed ${this.replyBytes}`));
+      this.fail(
+        new ArchipelagoError(
+          'internal',
+          `reply of ${payload.byteLength} bytes where the requester allowed ${this.replyBytes}`,
+        ),
+      );
     } else if (metadata.byteLength > this.session.maxMetadataBytes) {
       this.fail(new ArchipelagoError('internal', `reply with ${metadata.byteLength} bytes of metadata is too large`));
     } else {

@@ -78,9 +78,15 @@ export interface NetOptions {
   listen: string[];
   /** Hosts of another cluster are refused. */
   clusterId: string;
-  /** Separates the hosts of one node that share its identity: 'control' hosts talk to control hosts, 'data' hosts to data hosts. */
+  /**
+   * Separates the hosts of one node that share its identity: 'control' hosts talk to control hosts, 'data' hosts to
+   * data hosts.
+   */
   purpose: string;
-  /** The classes that this host connects, both by default: each costs a connection to every peer. All hosts of a purpose name the same ones. */
+  /**
+   * The classes that this host connects, both by default: each costs a connection to every peer. All hosts of a purpose
+   * name the same ones.
+   */
   traffic?: readonly Traffic[];
   /** What else both ends of a connection have to agree about. */
   agreement?: HostAgreement;
@@ -99,11 +105,16 @@ export interface WireVersions {
   newest: number;
 }
 
-/** Takes the answer to one request. Exactly one of its methods is called, once, and never before `request` has returned. */
+/**
+ * Takes the answer to one request. Exactly one of its methods is called, once, and never before `request` has returned.
+ */
 export interface Completion {
   /** The peer answered. Both arrays belong to the callee (see `Handler` for what that means). */
   replied(status: number, metadata: Uint8Array, payload: Uint8Array): void;
-  /** The link went down (`timeout`, outcome unknown), the request was never sent (`unavailable`), or the peer's handler failed with this error. */
+  /**
+   * The link went down (`timeout`, outcome unknown), the request was never sent (`unavailable`), or the peer's handler
+   * failed with this error.
+   */
   failed(error: ArchipelagoError): void;
 }
 
@@ -112,8 +123,8 @@ export interface Responder {
   /** Bytes of payload that the requester allowed for. */
   readonly replyBytes: number;
   /**
-   * `metadata` is copied; `payload` is given away: nobody may write to it any more. A payload above `replyBytes` reaches the requester as
-   * an `internal` error.
+   * `metadata` is copied; `payload` is given away: nobody may write to it any more. A payload above `replyBytes`
+   * reaches the requester as an `internal` error.
    */
   reply(status: number, metadata: Uint8Array, payload?: Uint8Array): void;
   /** The requester's `failed` gets an error with the same code, message and hint. */
@@ -121,13 +132,16 @@ export interface Responder {
 }
 
 /**
- * Takes what peers send on one class of traffic. Called synchronously, in the order of sending; a peer's next frame waits for the return.
+ * Takes what peers send on one class of traffic. Called synchronously, in the order of sending; a peer's next frame
+ * waits for the return.
  *
- * Ownership: `metadata` and `payload` belong to the handler, which may keep and change them without a copy; nothing of ours touches their
- * bytes again. Small ones are views into a received piece of at most 64 KiB, which stays in memory for as long as any of its views: who keeps
- * many small payloads for long copies them. A payload that came in several pieces has a buffer of its own.
+ * Ownership: `metadata` and `payload` belong to the handler, which may keep and change them without a copy; nothing of
+ * ours touches their bytes again. Small ones are views into a received piece of at most 64 KiB, which stays in memory
+ * for as long as any of its views: who keeps many small payloads for long copies them. A payload that came in several
+ * pieces has a buffer of its own.
  *
- * A handler may throw an ArchipelagoError from `request`: the peer gets it as its failure. Anything else that it throws stops the process.
+ * A handler may throw an ArchipelagoError from `request`: the peer gets it as its failure. Anything else that it throws
+ * stops the process.
  */
 export interface Handler {
   message(link: Link, type: number, metadata: Uint8Array, payload: Uint8Array): void;
@@ -150,13 +164,18 @@ export interface CallOptions {
 export const DEFAULT_REPLY_BYTES = 64 * 1024;
 
 export interface LinkState {
-  /** `idle`: the peer is not in the list, or it is the one that dials and it has not come. `refused`: one side said no in the handshake. */
+  /**
+   * `idle`: the peer is not in the list, or it is the one that dials and it has not come. `refused`: one side said no
+   * in the handshake.
+   */
   status: 'connected' | 'connecting' | 'refused' | 'idle';
   /** Why there is no connection, as far as it is known. */
   error: ArchipelagoError | null;
 }
 
-/** The way to one peer for one class of traffic. The object lives as long as its host, across any number of connections. */
+/**
+ * The way to one peer for one class of traffic. The object lives as long as its host, across any number of connections.
+ */
 export interface Link {
   readonly peerId: string;
   readonly traffic: Traffic;
@@ -174,24 +193,30 @@ export interface Link {
   /** Whether a request with these sizes would be taken now. */
   canRequest(payloadBytes: number, replyBytes?: number): boolean;
   /**
-   * Sends a message that needs no answer. False: not connected, or the queue is full, and the message is dropped. `metadata` is copied,
-   * `payload` is given away: nobody may write to it any more.
+   * Sends a message that needs no answer. False: not connected, or the queue is full, and the message is dropped.
+   * `metadata` is copied, `payload` is given away: nobody may write to it any more.
    */
   send(type: number, metadata: Uint8Array, payload?: Uint8Array): boolean;
   /**
-   * Gives the network at once what was sent in this turn of the event loop, which otherwise leaves at the end of it: for who goes on with
-   * something that the other side need not wait for. Each call may cost a system call.
+   * Gives the network at once what was sent in this turn of the event loop, which otherwise leaves at the end of it:
+   * for who goes on with something that the other side need not wait for. Each call may cost a system call.
    */
   flush(): void;
   /**
-   * Sends a request. `metadata` is copied; `payload` is lent until the completion is called. `replyBytes` bounds the payload of the reply and
-   * counts as outstanding, so that neither side's memory grows with a slow network. Without connection or room the completion fails with
-   * `unavailable`.
+   * Sends a request. `metadata` is copied; `payload` is lent until the completion is called. `replyBytes` bounds the
+   * payload of the reply and counts as outstanding, so that neither side's memory grows with a slow network. Without
+   * connection or room the completion fails with `unavailable`.
    */
-  request(type: number, metadata: Uint8Array, payload: Uint8Array | null, completion: Completion, replyBytes?: number): void;
+  request(
+    type: number,
+    metadata: Uint8Array,
+    payload: Uint8Array | null,
+    completion: Completion,
+    replyBytes?: number,
+  ): void;
   /**
-   * The same with a promise, for slow paths. After a `timeout` the outcome is unknown and, while the link is up, the request still holds its
-   * place until the peer answers; `payload` is lent that long.
+   * The same with a promise, for slow paths. After a `timeout` the outcome is unknown and, while the link is up, the
+   * request still holds its place until the peer answers; `payload` is lent that long.
    */
   call(type: number, metadata: Uint8Array, payload: Uint8Array | null, options: CallOptions): Promise<Reply>;
   /** Resolves when the link is connected, at once if it is. Rejects with the link's last error, or `timeout`. */
@@ -207,7 +232,10 @@ export function checkLimits(limits: Limits): void {
   assert(limits.maxPayloadBytes >= 1 && limits.maxMetadataBytes >= 1024, 'frames carry something');
   assert(limits.maxPayloadBytes + limits.maxMetadataBytes < 2 ** 31, 'a frame length fits its field');
   assert(limits.maxOutstandingRequests >= 1, 'a request can be sent');
-  assert(limits.maxOutstandingBytes >= 2 * limits.maxPayloadBytes, 'the largest request and its reply fit the outstanding bytes');
+  assert(
+    limits.maxOutstandingBytes >= 2 * limits.maxPayloadBytes,
+    'the largest request and its reply fit the outstanding bytes',
+  );
 }
 
 export function checkTiming(timing: Timing): void {

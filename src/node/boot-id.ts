@@ -1,4 +1,6 @@
-/** Which boot of the host this is. Two processes are on the same host, as long as it runs, when it is equal for both. */
+/**
+ * Which boot of the host this is. Two processes are on the same host, as long as it runs, when it is equal for both.
+ */
 import { readFileSync } from 'node:fs';
 
 let known: string | null = null;

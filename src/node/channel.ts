@@ -1,6 +1,6 @@
 /**
- * Requests and notices between a control process and its data process, over Node's IPC channel. Messages of one direction arrive in the order
- * of sending; an answer is one of them, so whoever gets it has seen what was sent before.
+ * Requests and notices between a control process and its data process, over Node's IPC channel. Messages of one
+ * direction arrive in the order of sending; an answer is one of them, so whoever gets it has seen what was sent before.
  */
 import { ArchipelagoError, assert, type ErrorBody } from '../base/index.ts';
 import type { Answer, Given, Served } from './protocol.ts';
@@ -23,7 +23,10 @@ type Method = (parameters: unknown) => unknown;
 export class Channel<Own, Theirs> {
   private readonly port: MessagePort;
   private readonly methods: Readonly<Record<string, Method>>;
-  private readonly waiting = new Map<number, { resolve: (value: unknown) => void; reject: (error: ArchipelagoError) => void }>();
+  private readonly waiting = new Map<
+    number,
+    { resolve: (value: unknown) => void; reject: (error: ArchipelagoError) => void }
+  >();
   private nextId = 1;
   private open = true;
 
@@ -35,8 +38,14 @@ export class Channel<Own, Theirs> {
     port.on('disconnect', () => this.disconnected());
   }
 
-  /** Rejects with the other side's error, `unavailable` when it has gone before, or `timeout` when it goes without an answer. */
-  request<Name extends keyof Theirs & string>(method: Name, parameters: Given<Theirs, Name>): Promise<Answer<Theirs, Name>> {
+  /**
+   * Rejects with the other side's error, `unavailable` when it has gone before, or `timeout` when it goes without an
+   * answer.
+   */
+  request<Name extends keyof Theirs & string>(
+    method: Name,
+    parameters: Given<Theirs, Name>,
+  ): Promise<Answer<Theirs, Name>> {
     return new Promise<unknown>((resolve, reject) => {
       const id = this.nextId++;
       this.waiting.set(id, { resolve, reject });
@@ -77,7 +86,8 @@ export class Channel<Own, Theirs> {
     // Begun at once: a notice that was sent after it may be the next call of this, in the same turn.
     new Promise((resolve) => resolve(method(message.parameters))).then(
       (value) => this.post({ kind: 'answer', id, value }),
-      (error: unknown) => this.post({ kind: 'answer', id, error: ArchipelagoError.from(error, message.method).toBody() }),
+      (error: unknown) =>
+        this.post({ kind: 'answer', id, error: ArchipelagoError.from(error, message.method).toBody() }),
     );
   }
 
@@ -90,10 +100,17 @@ export class Channel<Own, Theirs> {
 }
 
 function gone(): ArchipelagoError {
-  return new ArchipelagoError('unavailable', 'the other process of this node has ended', { hint: 'it is started again within seconds' });
+  return new ArchipelagoError('unavailable', 'the other process of this node has ended', {
+    hint: 'it is started again within seconds',
+  });
 }
 
-/** Not `unavailable`: it may have been done, so whoever asks again would be told that, say, the name of his own snapshot is taken. */
+/**
+ * Not `unavailable`: it may have been done, so whoever asks again would be told that, say, the name of his own snapshot
+ * is taken.
+ */
 function lost(): ArchipelagoError {
-  return new ArchipelagoError('timeout', 'the other process of this node has ended before it answered', { hint: 'look whether it was done' });
+  return new ArchipelagoError('timeout', 'the other process of this node has ended before it answered', {
+    hint: 'look whether it was done',
+  });
 }

@@ -18,7 +18,8 @@ export function describeIssue(issue: z.core.$ZodIssue, root: z.ZodObject, table:
   const choices = choicesOf(issue);
   if (value === undefined) return `the key '${where}' is missing${choices === null ? '' : `: it must be ${choices}`}`;
   if (choices !== null) return `'${where}': must be ${choices}, not ${describeValue(value)}`;
-  if (issue.code === 'invalid_type') return `'${where}': ${issue.message}: write ${syntaxOf(issue.expected, where)}, not ${describeValue(value)}`;
+  if (issue.code === 'invalid_type')
+    return `'${where}': ${issue.message}: write ${syntaxOf(issue.expected, where)}, not ${describeValue(value)}`;
   return `'${where}': ${issue.message} (the file has ${describeValue(value)})`;
 }
 
@@ -68,10 +69,15 @@ function memberOf(schema: z.core.$ZodType, key: PropertyKey, value: unknown): z.
 
 /** Without defaults and options; of a union the member of the value's kind. */
 function plain(schema: z.core.$ZodType, value: unknown): z.core.$ZodType {
-  if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault || schema instanceof z.ZodPrefault) return plain(schema.unwrap(), value);
+  if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault || schema instanceof z.ZodPrefault)
+    return plain(schema.unwrap(), value);
   if (schema instanceof z.ZodDiscriminatedUnion) {
     const kind = valueAt(value, ['kind']);
-    return plain(schema.options.find((option) => (option as z.ZodObject).shape['kind']?.safeParse(kind).success) ?? schema.options[0]!, value);
+    return plain(
+      schema.options.find((option) => (option as z.ZodObject).shape['kind']?.safeParse(kind).success) ??
+        schema.options[0]!,
+      value,
+    );
   }
   return schema;
 }

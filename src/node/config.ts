@@ -1,4 +1,7 @@
-/** `node.toml`: what one daemon is told. docs/configuration.md has the table of keys; a test keeps it equal to the schema here. */
+/**
+ * `node.toml`: what one daemon is told. docs/configuration.md has the table of keys; a test keeps it equal to the
+ * schema here.
+ */
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
@@ -18,8 +21,12 @@ const DEFAULT_DRIFT_PART = 1 / 20;
 const HEARTBEATS_AN_ELECTION = 3;
 const MAX_ERROR_CHARACTERS = 2_000;
 
-export const nodeName = z.string().refine((name) => nodeNameProblem(name) === null, { error: ({ input }) => nodeNameProblem(String(input))?.hint });
-export const tcpAddress = z.string().regex(/^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d{1,5}$/, 'must be a multiaddr as /ip4/127.0.0.1/tcp/7001');
+export const nodeName = z
+  .string()
+  .refine((name) => nodeNameProblem(name) === null, { error: ({ input }) => nodeNameProblem(String(input))?.hint });
+export const tcpAddress = z
+  .string()
+  .regex(/^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d{1,5}$/, 'must be a multiaddr as /ip4/127.0.0.1/tcp/7001');
 const hostAndPort = z.string().regex(/^(\[[0-9a-fA-F:]+\]|[^:\s]+):\d{1,5}$/, 'must have the form HOST:PORT');
 const path = z.string().min(1);
 const group = z.string().min(1).optional();
@@ -33,7 +40,10 @@ export const storeSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('file'),
     directory: path.describe('Where the objects are; shared by the nodes'),
-    sharedDirectory: z.boolean().default(false).describe('Several hosts share the directory: answer a write only when it is on disk'),
+    sharedDirectory: z
+      .boolean()
+      .default(false)
+      .describe('Several hosts share the directory: answer a write only when it is on disk'),
   }),
   z.strictObject({ kind: z.literal('memory') }),
   z.strictObject({
@@ -42,7 +52,11 @@ export const storeSchema = z.discriminatedUnion('kind', [
     client: z.string().min(1).default('client.admin').describe('The Ceph user'),
     mapsPool: z.string().min(1).default('maps').describe('The pool of maps, journals and headers'),
     blocksPool: z.string().min(1).default('blocks').describe('The pool of blocks'),
-    namespace: z.string().min(1).optional().describe("The namespace in both pools; the cluster's id when absent, so that clusters can share pools"),
+    namespace: z
+      .string()
+      .min(1)
+      .optional()
+      .describe("The namespace in both pools; the cluster's id when absent, so that clusters can share pools"),
     cacheBytes: z
       .int()
       .min(0)
@@ -62,13 +76,19 @@ const nbdSchema = z.strictObject({
 
 const httpSchema = z.strictObject({
   socket: path.default('admin.sock').describe('The Unix socket of the admin API'),
-  group: group.describe("The group of that socket, whose members may change and remove everything; the node's own when absent"),
+  group: group.describe(
+    "The group of that socket, whose members may change and remove everything; the node's own when absent",
+  ),
   mode: mode.describe('The mode of that socket'),
-  listen: hostAndPort.optional().describe('HOST:PORT where the admin API is served on TCP as well; not at all when absent'),
+  listen: hostAndPort
+    .optional()
+    .describe('HOST:PORT where the admin API is served on TCP as well; not at all when absent'),
   tokenFile: path.optional().describe('The file that holds the bearer token for TCP; needed with `listen`'),
   cert: path
     .optional()
-    .describe('The certificate for TLS on TCP, with what leads to its authority, in PEM; without it the token travels in the clear'),
+    .describe(
+      'The certificate for TLS on TCP, with what leads to its authority, in PEM; without it the token travels in the clear',
+    ),
   key: path.optional().describe('The private key of `cert`, in PEM'),
 });
 
@@ -87,11 +107,18 @@ const addressRange = z
   );
 
 const objectsSchema = z.strictObject({
-  listen: hostAndPort.optional().describe('HOST:PORT where files are served, by the Object Storage API; not at all when absent'),
+  listen: hostAndPort
+    .optional()
+    .describe('HOST:PORT where files are served, by the Object Storage API; not at all when absent'),
   cert: path.optional().describe('The certificate for TLS, with what leads to its authority, in PEM'),
   key: path.optional().describe('The private key of `cert`, in PEM'),
-  insecure: z.boolean().default(false).describe('Serve files without TLS beyond this host: keys and files travel in the clear'),
-  publicUrl: publicUrl.optional().describe('The URL that clients use, such as that of a TLS proxy; taken from each request when absent'),
+  insecure: z
+    .boolean()
+    .default(false)
+    .describe('Serve files without TLS beyond this host: keys and files travel in the clear'),
+  publicUrl: publicUrl
+    .optional()
+    .describe('The URL that clients use, such as that of a TLS proxy; taken from each request when absent'),
   trustedProxies: z
     .array(addressRange)
     .optional()
@@ -108,9 +135,15 @@ const raftSchema = z.strictObject({
 });
 
 const leaseSchema = z.strictObject({
-  durationMs: milliseconds(500, 120_000).default(2_000).describe('How long a node may serve after the last heartbeat that was answered'),
-  renewMs: milliseconds(50, 40_000).optional().describe('Between two heartbeats of a node to the leader; a quarter of the lease when absent'),
-  driftMs: milliseconds(10, 60_000).optional().describe('Allowance for clocks that run at different speeds; a twentieth of the lease when absent'),
+  durationMs: milliseconds(500, 120_000)
+    .default(2_000)
+    .describe('How long a node may serve after the last heartbeat that was answered'),
+  renewMs: milliseconds(50, 40_000)
+    .optional()
+    .describe('Between two heartbeats of a node to the leader; a quarter of the lease when absent'),
+  driftMs: milliseconds(10, 60_000)
+    .optional()
+    .describe('Allowance for clocks that run at different speeds; a twentieth of the lease when absent'),
 });
 
 const volumeSchema = z.strictObject({
@@ -119,7 +152,9 @@ const volumeSchema = z.strictObject({
     .min(0)
     .max(2 ** 40)
     .default(16 * 1024 * 1024)
-    .describe('How much a node copies a second, for all its volumes, to complete the blocks that clones have written in part; 0: nothing'),
+    .describe(
+      'How much a node copies a second, for all its volumes, to complete the blocks that clones have written in part; 0: nothing',
+    ),
 });
 
 const gcSchema = z.strictObject({
@@ -128,7 +163,9 @@ const gcSchema = z.strictObject({
     .min(0)
     .max(30 * 86_400_000)
     .default(600_000)
-    .describe('Between two collections of what nothing refers to; one also follows each removal. 0: only `archipelago gc run` collects'),
+    .describe(
+      'Between two collections of what nothing refers to; one also follows each removal. 0: only `archipelago gc run` collects',
+    ),
   maxOperationsPerSecond: z
     .int()
     .min(1)
@@ -162,17 +199,24 @@ export const nodeFileSchema = z.strictObject({
     .describe('Nodes and stores of another cluster are refused'),
   dataDirectory: path
     .default('.')
-    .describe("Where this node keeps its own, relative to the file's directory; all other paths are relative to this one"),
+    .describe(
+      "Where this node keeps its own, relative to the file's directory; all other paths are relative to this one",
+    ),
   listen: tcpAddress.describe('The address of the control process, for other nodes'),
   dataListen: tcpAddress.describe('The address of the data process, for other nodes'),
-  logLevel: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('What is logged, and all that is graver'),
+  logLevel: z
+    .enum(['debug', 'info', 'warn', 'error'])
+    .default('info')
+    .describe('What is logged, and all that is graver'),
   store: storeSchema.describe('`file`, `memory` (one node only) or `rados`'),
   nbd: nbdSchema.prefault({}),
   http: httpSchema.prefault({}),
   objects: objectsSchema.prefault({}),
   raft: raftSchema.prefault({}),
   lease: leaseSchema.prefault({}),
-  ioTimeoutMs: milliseconds(1_000, 86_400_000).default(300_000).describe('How long I/O waits for an owner or a quorum before it fails'),
+  ioTimeoutMs: milliseconds(1_000, 86_400_000)
+    .default(300_000)
+    .describe('How long I/O waits for an owner or a quorum before it fails'),
   volume: volumeSchema.prefault({}),
   gc: gcSchema.prefault({}),
   bootstrap: membersSchema
@@ -180,7 +224,9 @@ export const nodeFileSchema = z.strictObject({
     .describe(
       'The first members. Once `raft/` has a list of its own, only addresses are read here: they are tried besides those that the cluster knows',
     ),
-  join: membersSchema.optional().describe('Instead of `bootstrap` on a node that has joined: whom to find the cluster by'),
+  join: membersSchema
+    .optional()
+    .describe('Instead of `bootstrap` on a node that has joined: whom to find the cluster by'),
 });
 
 type NodeFile = z.output<typeof nodeFileSchema>;
@@ -230,17 +276,24 @@ export function loadConfig(file: string): NodeConfig {
 /** `file` is what messages name, and where relative paths begin. */
 export function parseConfig(text: string, file: string): NodeConfig {
   const invalid = (message: string, cause?: unknown) =>
-    new ArchipelagoError('invalid-argument', `${file}: ${abbreviate(message, MAX_ERROR_CHARACTERS)}`, { hint: 'see docs/configuration.md', cause });
+    new ArchipelagoError('invalid-argument', `${file}: ${abbreviate(message, MAX_ERROR_CHARACTERS)}`, {
+      hint: 'see docs/configuration.md',
+      cause,
+    });
   if (text.includes('\0')) throw invalid('the file is not UTF-8 text');
   let table: unknown;
   try {
     table = parse(text);
   } catch (error) {
     if (!(error instanceof TomlError)) throw error;
-    throw invalid(`not valid TOML at line ${error.line}, column ${error.column}: ${error.message.split('\n')[0]}`, error);
+    throw invalid(
+      `not valid TOML at line ${error.line}, column ${error.column}: ${error.message.split('\n')[0]}`,
+      error,
+    );
   }
   const result = nodeFileSchema.safeParse(table);
-  if (!result.success) throw invalid(result.error.issues.map((issue) => describeIssue(issue, nodeFileSchema, table)).join('; '));
+  if (!result.success)
+    throw invalid(result.error.issues.map((issue) => describeIssue(issue, nodeFileSchema, table)).join('; '));
   const problem = relationProblem(result.data);
   if (problem !== null) throw invalid(problem);
   return resolved(result.data, resolve(file));
@@ -254,7 +307,8 @@ function resolved(given: NodeFile, file: string): NodeConfig {
     return where && { ...where, tls: cert && key ? { certFile: absolute(cert), keyFile: absolute(key) } : null };
   };
   const objects = served(given.objects);
-  const store = given.store.kind === 'file' ? { ...given.store, directory: absolute(given.store.directory) } : given.store;
+  const store =
+    given.store.kind === 'file' ? { ...given.store, directory: absolute(given.store.directory) } : given.store;
   return {
     ...given,
     file,
@@ -276,7 +330,8 @@ function resolved(given: NodeFile, file: string): NodeConfig {
     },
     objects: objects && {
       ...objects,
-      publicUrl: given.objects.publicUrl === undefined ? null : new URL(given.objects.publicUrl).href.replace(/\/+$/, ''),
+      publicUrl:
+        given.objects.publicUrl === undefined ? null : new URL(given.objects.publicUrl).href.replace(/\/+$/, ''),
       trustedProxies: given.objects.trustedProxies ?? null,
     },
     lease: derivedLease(given.lease),
@@ -304,9 +359,26 @@ function hostPort(text: string | undefined): HostPort | null {
 }
 
 /** What single keys cannot tell. */
-function relationProblem({ raft, lease, nbd, http, objects, bootstrap, join, name, listen, dataListen, store }: NodeFile): string | null {
+function relationProblem({
+  raft,
+  lease,
+  nbd,
+  http,
+  objects,
+  bootstrap,
+  join,
+  name,
+  listen,
+  dataListen,
+  store,
+}: NodeFile): string | null {
   const ports = [listen, dataListen].map((address) => Number(address.slice(address.lastIndexOf('/') + 1)));
-  for (const port of [...ports, hostPort(nbd.listen)?.port ?? 0, hostPort(http.listen)?.port ?? 0, hostPort(objects.listen)?.port ?? 0]) {
+  for (const port of [
+    ...ports,
+    hostPort(nbd.listen)?.port ?? 0,
+    hostPort(http.listen)?.port ?? 0,
+    hostPort(objects.listen)?.port ?? 0,
+  ]) {
     if (port > 65_535) return `there is no port ${port}`;
   }
   if (listen === dataListen && ports[0] !== 0) return "'listen' and 'dataListen' must differ";
@@ -314,19 +386,26 @@ function relationProblem({ raft, lease, nbd, http, objects, bootstrap, join, nam
     return `'raft.electionTimeoutMs' must be at least ${HEARTBEATS_AN_ELECTION} times 'raft.heartbeatMs'`;
   }
   const { durationMs, renewMs, driftMs } = derivedLease(lease);
-  if (durationMs < RENEWALS_A_LEASE * renewMs) return `'lease.durationMs' must be at least ${RENEWALS_A_LEASE} times 'lease.renewMs'`;
+  if (durationMs < RENEWALS_A_LEASE * renewMs)
+    return `'lease.durationMs' must be at least ${RENEWALS_A_LEASE} times 'lease.renewMs'`;
   if (driftMs >= durationMs) return "'lease.driftMs' must be less than 'lease.durationMs'";
-  if (driftMs < durationMs * MIN_DRIFT_PART) return `'lease.driftMs' must be at least a ${1 / MIN_DRIFT_PART}th of 'lease.durationMs'`;
-  if (nbd.listen !== undefined && !nbd.insecure) return "'nbd.listen' needs TLS, which is not there yet, or 'nbd.insecure = true'";
+  if (driftMs < durationMs * MIN_DRIFT_PART)
+    return `'lease.driftMs' must be at least a ${1 / MIN_DRIFT_PART}th of 'lease.durationMs'`;
+  if (nbd.listen !== undefined && !nbd.insecure)
+    return "'nbd.listen' needs TLS, which is not there yet, or 'nbd.insecure = true'";
   if (http.listen !== undefined && http.tokenFile === undefined) return "'http.listen' needs 'http.tokenFile'";
-  if ((http.cert === undefined) !== (http.key === undefined)) return "'http.cert' and 'http.key' belong together: set both or neither";
-  if ((objects.cert === undefined) !== (objects.key === undefined)) return "'objects.cert' and 'objects.key' belong together: set both or neither";
-  if (objects.publicUrl !== undefined && objects.listen === undefined) return "'objects.publicUrl' needs 'objects.listen'";
+  if ((http.cert === undefined) !== (http.key === undefined))
+    return "'http.cert' and 'http.key' belong together: set both or neither";
+  if ((objects.cert === undefined) !== (objects.key === undefined))
+    return "'objects.cert' and 'objects.key' belong together: set both or neither";
+  if (objects.publicUrl !== undefined && objects.listen === undefined)
+    return "'objects.publicUrl' needs 'objects.listen'";
   const filesHost = hostPort(objects.listen)?.host ?? 'localhost';
   if (!isLoopback(filesHost) && objects.cert === undefined && !objects.insecure) {
     return "'objects.listen' beyond this host needs 'objects.cert' and 'objects.key', or 'objects.insecure = true'";
   }
-  if (bootstrap !== undefined && join !== undefined) return "'bootstrap' is for the first members and 'join' for later ones: a node has one of them";
+  if (bootstrap !== undefined && join !== undefined)
+    return "'bootstrap' is for the first members and 'join' for later ones: a node has one of them";
   const table = bootstrap === undefined ? 'join' : 'bootstrap';
   const names = (bootstrap ?? join)?.members.map((member) => member.name);
   if (names === undefined) return null;

@@ -4,7 +4,10 @@ import { ArchipelagoError, type Log, permissionHint } from '../base/index.ts';
 import type { NodeConfig } from './config.ts';
 
 /** Runs before anything is started, so that a node without a usable token fails at once. */
-export function checkTokenFile({ listen, tokenFile }: Pick<NodeConfig['http'], 'listen' | 'tokenFile'>, log: Log): void {
+export function checkTokenFile(
+  { listen, tokenFile }: Pick<NodeConfig['http'], 'listen' | 'tokenFile'>,
+  log: Log,
+): void {
   if (listen === null || tokenFile === null) return;
   let token: string;
   try {
@@ -12,22 +15,32 @@ export function checkTokenFile({ listen, tokenFile }: Pick<NodeConfig['http'], '
   } catch (error) {
     const context = `cannot read 'http.tokenFile', ${tokenFile}`;
     const remedy = permissionHint(error);
-    if (remedy !== null) throw new ArchipelagoError('forbidden', `${context}: permission denied`, { cause: error, hint: remedy });
+    if (remedy !== null)
+      throw new ArchipelagoError('forbidden', `${context}: permission denied`, { cause: error, hint: remedy });
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, context);
     const hint = 'write a long random token into it, for example with: openssl rand -hex 32';
-    throw new ArchipelagoError('not-found', `there is no file ${tokenFile}, which 'http.tokenFile' names`, { cause: error, hint });
+    throw new ArchipelagoError('not-found', `there is no file ${tokenFile}, which 'http.tokenFile' names`, {
+      cause: error,
+      hint,
+    });
   }
   if (token.trim() === '') {
-    throw new ArchipelagoError('invalid-argument', `'http.tokenFile', ${tokenFile}, is empty, and nobody could use the admin API on TCP`);
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `'http.tokenFile', ${tokenFile}, is empty, and nobody could use the admin API on TCP`,
+    );
   }
   if ((statSync(tokenFile).mode & 0o077) !== 0) {
-    log.warn({ tokenFile }, "others than its owner may use the file of 'http.tokenFile', whose token makes an administrator; give it mode 600");
+    log.warn(
+      { tokenFile },
+      "others than its owner may use the file of 'http.tokenFile', whose token makes an administrator; give it mode 600",
+    );
   }
 }
 
 /**
- * Reads the file at each call, so that a new token needs no restart. An unusable file gives the empty token, which admits no client: removing the file
- * revokes the token.
+ * Reads the file at each call, so that a new token needs no restart. An unusable file gives the empty token, which
+ * admits no client: removing the file revokes the token.
  */
 export function tokenReader(tokenFile: string, log: Log): () => string {
   let wasUsable = true;

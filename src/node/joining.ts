@@ -1,5 +1,6 @@
 /**
- * What nodes say to each other before they are members together: the token that people carry, and the two questions that a guest may ask.
+ * What nodes say to each other before they are members together: the token that people carry, and the two questions
+ * that a guest may ask.
  *
  * A token is, in base64url: one byte version, JSON, CRC-32 of all before it. Version 1: all of this file.
  */
@@ -19,7 +20,10 @@ const tokenSchema = z.strictObject({
   expiresAt: z.string(),
   /** As the node that invites uses it; another host may reach it elsewhere. */
   store: storeSchema,
-  /** The boot id of the only host that may use the store; left out where others may, and below feature level 3, whose nodes do not know it. */
+  /**
+   * The boot id of the only host that may use the store; left out where others may, and below feature level 3, whose
+   * nodes do not know it.
+   */
   host: z.string().optional(),
   /** Those to ask, in this order. */
   members: z.array(z.strictObject({ name: z.string(), peerId: z.string(), addresses: z.array(z.string()) })).min(1),
@@ -37,7 +41,10 @@ export function encodeToken(token: Token): string {
 /** Throws `invalid-argument` for what is no token, or not all of one, and `unsupported-version`. */
 export function decodeToken(text: string): Token {
   const damaged = (cause?: unknown) =>
-    new ArchipelagoError('invalid-argument', 'the token is damaged, or cut off', { cause, hint: 'copy all of what `cluster invite` has printed' });
+    new ArchipelagoError('invalid-argument', 'the token is damaged, or cut off', {
+      cause,
+      hint: 'copy all of what `cluster invite` has printed',
+    });
   // Mail wraps long lines, and quotes them with '>'.
   const trimmed = text.replace(/[\s>]/g, '');
   if (trimmed.length > MAX_TOKEN_CHARACTERS || !/^[A-Za-z0-9_-]+$/.test(trimmed)) throw damaged();
@@ -47,7 +54,11 @@ export function decodeToken(text: string): Token {
   if (crc32(body) !== bytes.readUInt32BE(body.byteLength)) throw damaged();
   if (body[0] !== TOKEN_VERSION) {
     const hint = 'run the version of the cluster here';
-    throw new ArchipelagoError('unsupported-version', `the token has version ${body[0]}; this program knows ${TOKEN_VERSION}`, { hint });
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `the token has version ${body[0]}; this program knows ${TOKEN_VERSION}`,
+      { hint },
+    );
   }
   return parsed(tokenSchema, body.subarray(1), damaged);
 }
@@ -108,10 +119,17 @@ export function encodeJson(value: object): Uint8Array {
 }
 
 function badAnswer(cause: unknown): ArchipelagoError {
-  return new ArchipelagoError('unsupported-version', 'the answer of the member cannot be read', { cause, hint: 'run the same version on all nodes' });
+  return new ArchipelagoError('unsupported-version', 'the answer of the member cannot be read', {
+    cause,
+    hint: 'run the same version on all nodes',
+  });
 }
 
-function parsed<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, failure: (cause: unknown) => ArchipelagoError): Value {
+function parsed<Value>(
+  schema: z.ZodType<Value>,
+  bytes: Uint8Array,
+  failure: (cause: unknown) => ArchipelagoError,
+): Value {
   let value: unknown;
   try {
     value = JSON.parse(Buffer.from(bytes).toString());

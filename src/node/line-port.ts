@@ -1,4 +1,6 @@
-/** A `MessagePort` over any socket: each message is a line of JSON. Those of one round of the event loop leave together. */
+/**
+ * A `MessagePort` over any socket: each message is a line of JSON. Those of one round of the event loop leave together.
+ */
 import { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { nextTurn } from '../base/index.ts';

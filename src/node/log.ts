@@ -5,18 +5,28 @@ import { escapeJsonControls, isJournal, JOURNAL_PREFIXES, type Log } from '../ba
 import type { NodeConfig } from './config.ts';
 
 /**
- * The control process renews leases, so it waits for no disk and no reader of its lines. Those that wait beyond this many bytes are dropped; the others are
- * written at the latest when it exits.
+ * The control process renews leases, so it waits for no disk and no reader of its lines. Those that wait beyond this
+ * many bytes are dropped; the others are written at the latest when it exits.
  */
 const UNHURRIED = { sync: false, maxLength: 4 << 20 };
 
 /** pino begins each line with `{"level":` and a number of two digits. */
 const LEVEL_OFFSET = '{"level":'.length;
 
-export function openLog(config: Pick<NodeConfig, 'name' | 'logLevel'>, role: 'control' | 'data' | 'front' | 'objects'): Log {
-  const streamWrite = isJournal(1) ? (line: string) => journalPrefix(line) + escapeJsonControls(line) : escapeJsonControls;
+export function openLog(
+  config: Pick<NodeConfig, 'name' | 'logLevel'>,
+  role: 'control' | 'data' | 'front' | 'objects',
+): Log {
+  const streamWrite = isJournal(1)
+    ? (line: string) => journalPrefix(line) + escapeJsonControls(line)
+    : escapeJsonControls;
   const logger = pino(
-    { level: config.logLevel, base: { node: config.name, role }, timestamp: pino.stdTimeFunctions.isoTime, hooks: { streamWrite } },
+    {
+      level: config.logLevel,
+      base: { node: config.name, role },
+      timestamp: pino.stdTimeFunctions.isoTime,
+      hooks: { streamWrite },
+    },
     openDestination(role === 'control' ? UNHURRIED : { sync: true }),
   );
   return logger as Log;
@@ -41,12 +51,15 @@ function openDestination(options: { sync: boolean }): DestinationStream {
 }
 
 /**
- * Ends the process at anything that nobody expected. An assertion that failed means that memory cannot be trusted, so nothing is tidied up:
- * the next start recovers as it does after a crash.
+ * Ends the process at anything that nobody expected. An assertion that failed means that memory cannot be trusted, so
+ * nothing is tidied up: the next start recovers as it does after a crash.
  */
 export function dieOnBugs(log: Log): void {
   const die = (error: unknown): void => {
-    log.error({ error: error instanceof Error ? error.stack : String(error) }, 'stopping at an error that nobody expected');
+    log.error(
+      { error: error instanceof Error ? error.stack : String(error) },
+      'stopping at an error that nobody expected',
+    );
     process.exit(1);
   };
   process.on('uncaughtException', die);

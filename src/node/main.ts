@@ -8,13 +8,19 @@ import type { NodeConfig } from './config.ts';
 import { stopOnlyAtTerminalHangup } from './hangup.ts';
 import { CONTROL_NODE_FLAGS } from './runtime.ts';
 
-const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as { version: string };
+const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
+  version: string;
+};
 
 const executable: Executable = {
   clock: systemClock,
   version,
   // The launcher, not this file: it finds the right Node, and prepares it where the package is installed.
-  command: [process.execPath, ...CONTROL_NODE_FLAGS, fileURLToPath(new URL('../../bin/archipelago.js', import.meta.url))],
+  command: [
+    process.execPath,
+    ...CONTROL_NODE_FLAGS,
+    fileURLToPath(new URL('../../bin/archipelago.js', import.meta.url)),
+  ],
   async makeIdentity(path) {
     // Brings libp2p's keys along, which only a first `up` needs.
     const { loadOrCreateIdentity } = await import('../net/index.ts');
@@ -94,11 +100,16 @@ const handlers: CliHandlers = {
       import('./host/enable.ts'),
     ]);
     const config = loadConfig(configFile);
-    return restore(config, file, { clock: systemClock, version, prepare: () => prepareRestoredNode(config, user, systemClock) });
+    return restore(config, file, {
+      clock: systemClock,
+      version,
+      prepare: () => prepareRestoredNode(config, user, systemClock),
+    });
   },
 };
 
 const status = await runCli(process.argv.slice(2), { handlers, clock: systemClock, version });
-// What a daemon had opened before its start failed could keep it alive, and its service manager would never start another.
+// What a daemon had opened before its start failed could keep it alive, and its service manager would never start
+// another.
 if (hasFailedToStart) process.exit(status);
 process.exitCode = status;

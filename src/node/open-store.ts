@@ -9,15 +9,26 @@ export async function openStore(config: NodeConfig, exists: boolean, log: Log, t
   const { store, clusterId } = config;
   if (store.kind === 'file' && exists) await checkFileStore(store.directory, clusterId);
   if (store.kind === 'file') {
-    const role = takeovers === undefined ? ({ reserve: 'use' } as const) : ({ reserve: 'maintain', takeovers } as const);
+    const role =
+      takeovers === undefined ? ({ reserve: 'use' } as const) : ({ reserve: 'maintain', takeovers } as const);
     return openFileStore({ ...store, clusterId, clock: systemClock, log, ...role });
   }
   if (store.kind === 'memory') return openMemoryStore();
   const shutOut = () => {
-    log.error({}, 'stopping: Ceph has put this client on its blocklist (`ceph osd blocklist ls`); another data process is another client');
+    log.error(
+      {},
+      'stopping: Ceph has put this client on its blocklist (`ceph osd blocklist ls`); another data process is another client',
+    );
     process.exit(1);
   };
-  return openRadosStore({ ...radosLocation(store, clusterId), cacheBytes: store.cacheBytes, mustExist: exists, shutOut, clock: systemClock, log });
+  return openRadosStore({
+    ...radosLocation(store, clusterId),
+    cacheBytes: store.cacheBytes,
+    mustExist: exists,
+    shutOut,
+    clock: systemClock,
+    log,
+  });
 }
 
 export function radosLocation(store: Extract<NodeConfig['store'], { kind: 'rados' }>, clusterId: string) {

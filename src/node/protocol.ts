@@ -1,14 +1,32 @@
 /**
- * What nodes ask of each other over the links of their control processes, and the two processes of a node over their `Channel`: a table of
- * methods for each side that answers. All of it travels as JSON, so there are no bytes and no undefined in it.
+ * What nodes ask of each other over the links of their control processes, and the two processes of a node over their
+ * `Channel`: a table of methods for each side that answers. All of it travels as JSON, so there are no bytes and no
+ * undefined in it.
  */
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
 import type { PartName, StoreStatus } from '../blocker/index.ts';
 import type { ClusterView, MembersView, NodeMeasurements, NodeView } from '../gateway/index.ts';
 import type { CollectionProgress } from '../mapper/index.ts';
 import type { FileCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
-import type { BegunCycle, Command, CommandValues, Freed, HeartbeatAnswer, NodeRecord, VolumeRecord } from '../registry/index.ts';
-import type { CheckResult, DiffPage, DiffRequest, HandOverResult, IoFigures, RemovedVolume, Resize, VolumeStats } from '../volume/index.ts';
+import type {
+  BegunCycle,
+  Command,
+  CommandValues,
+  Freed,
+  HeartbeatAnswer,
+  NodeRecord,
+  VolumeRecord,
+} from '../registry/index.ts';
+import type {
+  CheckResult,
+  DiffPage,
+  DiffRequest,
+  HandOverResult,
+  IoFigures,
+  RemovedVolume,
+  Resize,
+  VolumeStats,
+} from '../volume/index.ts';
 import type { NodeConfig } from './config.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from './data/left-logs.ts';
 import type { Note } from './notes/note.ts';
@@ -46,7 +64,9 @@ export type RegistryNotice =
   | { readonly removedNode: string }
   | { readonly level: number };
 
-/** Until when, on the host's monotonic clock in ms, this node's lease holds for what is owned under the liveness epoch. */
+/**
+ * Until when, on the host's monotonic clock in ms, this node's lease holds for what is owned under the liveness epoch.
+ */
 export interface LeaseNotice {
   readonly livenessEpoch: LivenessEpoch;
   readonly deadlineMs: number;
@@ -107,7 +127,10 @@ export interface DataRequests {
   own(request: { id: VolumeId }): { epoch: Epoch };
   resize(request: { id: VolumeId } & Resize): VolumeRecord;
   remove(request: { id: VolumeId }): RemovedVolume;
-  /** The owner gives the volume up when all that it had admitted has ended; it goes on with it where it has clients. Between nodes from level 3 on. */
+  /**
+   * The owner gives the volume up when all that it had admitted has ended; it goes on with it where it has clients.
+   * Between nodes from level 3 on.
+   */
   release(request: { id: VolumeId }): void;
   check(request: { id: VolumeId }): CheckResult;
   /** Of what is open there. Nodes of an older version tell of all, whatever is asked. */
@@ -128,10 +151,16 @@ export interface DataRequests {
   collection(): CollectionProgress | null;
 }
 
-/** What a node can be asked, by its own admin API or by another node. Two versions in a row ask each other: a method keeps its form. */
+/**
+ * What a node can be asked, by its own admin API or by another node. Two versions in a row ask each other: a method
+ * keeps its form.
+ */
 export interface NodeMethods extends DataRequests {
   status(): NodeStatus;
-  /** A part of it, where there is much: it is asked again as long as something moves. Nodes of version 0.2 do not tell what is left. */
+  /**
+   * A part of it, where there is much: it is asked again as long as something moves. Nodes of version 0.2 do not tell
+   * what is left.
+   */
   drain(): { node: string; moved: number; left?: number };
   drainState(): DrainState;
   /** From level 4 on. */
@@ -163,7 +192,10 @@ export interface DataMethods extends DataRequests {
   readCopies(): StoredPart[];
   /** Their sets, each once or more. */
   listCopies(): number[];
-  /** All volumes that have a log in the store, whether the registry knows them or not; under which epoch one was written, and how many blocks it reaches. */
+  /**
+   * All volumes that have a log in the store, whether the registry knows them or not; under which epoch one was
+   * written, and how many blocks it reaches.
+   */
   listLogs(): VolumeId[];
   epochOf(request: { id: VolumeId }): Epoch;
   blocksOf(request: MapSource): MapReport;
@@ -182,7 +214,10 @@ export interface DataMethods extends DataRequests {
   /** The node is being drained. From now on it acquires the object index only if no other node can. */
   avoidIndex(): void;
   owned(): { id: VolumeId; clients: number }[];
-  /** Looks at the store's directory before another node changes it, and again afterwards: answers what is still as it was. */
+  /**
+   * Looks at the store's directory before another node changes it, and again afterwards: answers what is still as it
+   * was.
+   */
   lookAtShared(request: { id: string }): void;
   judgeShared(request: { id: string }): string[];
   figures(): DataFigures;
@@ -209,12 +244,19 @@ export type Given<Table, Name extends keyof Table> = Table[Name] extends (...giv
     : Record<string, never>
   : never;
 
-export type Answer<Table, Name extends keyof Table> = Table[Name] extends (...given: never) => infer Value ? Value : never;
+export type Answer<Table, Name extends keyof Table> = Table[Name] extends (...given: never) => infer Value
+  ? Value
+  : never;
 
 /** How the methods of a table are called from elsewhere. */
-export type Ask<Table> = <Name extends keyof Table>(method: Name, parameters: Given<Table, Name>) => Promise<Answer<Table, Name>>;
+export type Ask<Table> = <Name extends keyof Table>(
+  method: Name,
+  parameters: Given<Table, Name>,
+) => Promise<Answer<Table, Name>>;
 
 /** Who answers them. */
 export type Served<Table> = {
-  readonly [Name in keyof Table]: (parameters: Given<Table, Name>) => Answer<Table, Name> | Promise<Answer<Table, Name>>;
+  readonly [Name in keyof Table]: (
+    parameters: Given<Table, Name>,
+  ) => Answer<Table, Name> | Promise<Answer<Table, Name>>;
 };

@@ -1,4 +1,7 @@
-/** Readiness notifications for systemd units of `Type=notify`. Node has no Unix datagram sockets, so `systemd-notify` sends them. */
+/**
+ * Readiness notifications for systemd units of `Type=notify`. Node has no Unix datagram sockets, so `systemd-notify`
+ * sends them.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { type Clock, type Log, pause } from '../base/index.ts';

@@ -5,7 +5,11 @@ export const KEY = '`store.sharedDirectory`';
 export const HOW_TO_SHARE = `stop all nodes, set ${KEY} to true in each node.toml, and start them; see docs/shared-directory.md`;
 
 export function lackingKey(): ArchipelagoError {
-  return new ArchipelagoError('conflict', `the store's directory is for one host, as long as ${KEY} is not set: others could lose flushed data`, {
-    hint: HOW_TO_SHARE,
-  });
+  return new ArchipelagoError(
+    'conflict',
+    `the store's directory is for one host, as long as ${KEY} is not set: others could lose flushed data`,
+    {
+      hint: HOW_TO_SHARE,
+    },
+  );
 }

@@ -24,10 +24,14 @@ export function refuseRemoved({ name, dataDirectory }: Home): void {
 export const DATA_PID_FILE = 'data.pid';
 
 /**
- * Throws `corrupt` where the whole of Raft's directory has vanished from under a node that ran before. It would begin as a new member of its
- * name: vote a second time in a term, and count for entries that it does not have.
+ * Throws `corrupt` where the whole of Raft's directory has vanished from under a node that ran before. It would begin
+ * as a new member of its name: vote a second time in a term, and count for entries that it does not have.
  */
-export function refuseWithoutLog({ name, dataDirectory, raftDirectory }: Home & Pick<NodeConfig, 'raftDirectory'>): void {
+export function refuseWithoutLog({
+  name,
+  dataDirectory,
+  raftDirectory,
+}: Home & Pick<NodeConfig, 'raftDirectory'>): void {
   if (existsSync(join(raftDirectory, 'log')) || !existsSync(join(dataDirectory, DATA_PID_FILE))) return;
   throw new ArchipelagoError('corrupt', `${raftDirectory} is gone, though node ${name} has run before`, {
     hint: `restore it as it was last, or remove ${name} from the cluster and let a new node join`,
@@ -41,7 +45,10 @@ export function warnOfClosedWays({ nbd, http }: Pick<NodeConfig, 'nbd' | 'http'>
     const directory = closedDirectory(socket, access.group);
     if (directory === null) continue;
     const hint = `put the socket into /run/archipelago, or type: setfacl -m g:${access.group}:x ${directory}`;
-    log.warn({ group: access.group, socket, directory, hint }, 'the group of a socket cannot get to it: its mode closes the directory');
+    log.warn(
+      { group: access.group, socket, directory, hint },
+      'the group of a socket cannot get to it: its mode closes the directory',
+    );
   }
 }
 

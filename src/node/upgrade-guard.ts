@@ -1,4 +1,7 @@
-/** An upgrade replaces the program's files under a running node. A child process that it starts from then on is of another version, and may speak another protocol. */
+/**
+ * An upgrade replaces the program's files under a running node. A child process that it starts from then on is of
+ * another version, and may speak another protocol.
+ */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { installation, type Log } from '../base/index.ts';
@@ -13,7 +16,10 @@ function identify(): string {
 
 const atStart = identify();
 
-/** Call it before restarting a child process. Without systemd, which restarts the whole node, trying the new files is better than exiting. */
+/**
+ * Call it before restarting a child process. Without systemd, which restarts the whole node, trying the new files is
+ * better than exiting.
+ */
 export function exitIfUpgraded(log: Log): void {
   if (!process.env['NOTIFY_SOCKET'] || identify() === atStart) return;
   log.error({}, 'stopping: a child process has ended after an upgrade; systemd restarts the node with the new version');

@@ -21,10 +21,15 @@ export interface AccountUsage {
 
 export interface UsageCalls {
   /** One page of accounts in name order. `next` is the `after` of the following page, or null after the last. */
-  accountUsage(request: { readonly after: string }): Promise<{ readonly accounts: readonly AccountUsage[]; readonly next: string | null }>;
+  accountUsage(request: {
+    readonly after: string;
+  }): Promise<{ readonly accounts: readonly AccountUsage[]; readonly next: string | null }>;
 }
 
-export async function accountUsage(table: Pick<Table, 'get' | 'scan'>, { after }: { after: string }): ReturnType<UsageCalls['accountUsage']> {
+export async function accountUsage(
+  table: Pick<Table, 'get' | 'scan'>,
+  { after }: { after: string },
+): ReturnType<UsageCalls['accountUsage']> {
   const page = await table.scan({ from: next(accountKey(after)), to: behind(ACCOUNTS), limit: PAGE_ENTRIES });
   const nameOf = ({ key }: TableEntry) => Buffer.from(key.subarray(ACCOUNTS.byteLength)).toString();
   const names = page.entries.map(nameOf);
@@ -38,7 +43,11 @@ export async function accountUsage(table: Pick<Table, 'get' | 'scan'>, { after }
 }
 
 /** Covers the accounts from `first` to `last`, inclusive. */
-async function unpackedBytesByAccount(table: Pick<Table, 'get' | 'scan'>, first: string, last: string): Promise<Map<string, number>> {
+async function unpackedBytesByAccount(
+  table: Pick<Table, 'get' | 'scan'>,
+  first: string,
+  last: string,
+): Promise<Map<string, number>> {
   const totals = new Map<string, number>();
   const disksOf = (account: string) => Buffer.concat([DISKS, Buffer.from(`${account}\0`)]);
   for (let from: Uint8Array | null = disksOf(first); from !== null; ) {

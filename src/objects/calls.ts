@@ -67,7 +67,10 @@ export interface Commit extends Place {
   readonly inPlace?: InPlaceCopy;
 }
 
-/** A copy onto its own source, whose data the gateway has read. The owner applies the change to the metadata that the object has when it commits. */
+/**
+ * A copy onto its own source, whose data the gateway has read. The owner applies the change to the metadata that the
+ * object has when it commits.
+ */
 export interface InPlaceCopy extends MetadataChange {
   /** Of the data that was read. */
   readonly etag: string;
@@ -112,7 +115,10 @@ export interface ContainerChange {
 }
 
 interface Seen extends Place {
-  /** Only for requests without an id: the upload that the gateway found there. Its tombstone counts as proof that the request was applied. */
+  /**
+   * Only for requests without an id: the upload that the gateway found there. Its tombstone counts as proof that the
+   * request was applied.
+   */
   readonly upload: string;
 }
 
@@ -141,9 +147,17 @@ export const REMOVED_AT_ONCE = 500;
 
 export interface ObjectCalls {
   /** What is there, at each level that is asked for. */
-  look(request: { readonly account: string; readonly container: string | null; readonly name: string | null }): Promise<Found>;
+  look(request: {
+    readonly account: string;
+    readonly container: string | null;
+    readonly name: string | null;
+  }): Promise<Found>;
   containers(request: { readonly account: string; readonly query: ListQuery }): Promise<PackedList>;
-  objects(request: { readonly account: string; readonly container: string; readonly query: ListQuery }): Promise<PackedList>;
+  objects(request: {
+    readonly account: string;
+    readonly container: string;
+    readonly query: ListQuery;
+  }): Promise<PackedList>;
   /** An empty value takes a header away. */
   changeAccount(request: { readonly account: string; readonly headers: Headers }): Promise<Refused | null>;
   changeContainer(request: ContainerChange): Promise<Refused | { readonly isNew: boolean }>;
@@ -155,7 +169,10 @@ export interface ObjectCalls {
   copySnapshot(request: SnapshotCopy): Promise<Refused | Committed>;
   changeObject(request: ObjectChange): Promise<Refused | Committed>;
   remove(request: ObjectRemoval): Promise<Refused | null>;
-  /** Without an id it must not be retried. Up to `REMOVED_AT_ONCE`, objects before containers; an answer for each, in the order of the request. */
+  /**
+   * Without an id it must not be retried. Up to `REMOVED_AT_ONCE`, objects before containers; an answer for each, in
+   * the order of the request.
+   */
   removeAll(request: { readonly account: string; readonly doomed: readonly Doomed[] }): Promise<(Refused | null)[]>;
 }
 
@@ -193,9 +210,15 @@ export interface OnceRequest {
 
 /** Sent between nodes from feature level 4. An owner that has not applied that level yet fails with `unavailable`. */
 interface ReceiptCalls {
-  /** A stamp for the ids of new requests. Below level 4 the gateway's own node returns null, and does not forward the call. */
+  /**
+   * A stamp for the ids of new requests. Below level 4 the gateway's own node returns null, and does not forward the
+   * call.
+   */
   stamp(request: Record<string, never>): Promise<string | null>;
-  /** Applies a change unless another attempt has, and returns its result. Null: the stamp has expired, and this attempt did nothing. */
+  /**
+   * Applies a change unless another attempt has, and returns its result. Null: the stamp has expired, and this attempt
+   * did nothing.
+   */
   once(request: OnceRequest): Promise<{ readonly result: unknown } | null>;
 }
 
@@ -203,8 +226,14 @@ interface ReceiptCalls {
 export interface GenerationCalls {
   /** A generation by which this gateway alone names blocks. */
   openGeneration(request: Record<string, never>): Promise<Generation>;
-  /** Those that it still needs, and those that it has released since it said so last. What it does not name for a minute is closed too. */
-  keepGenerations(request: { readonly generations: readonly Generation[]; readonly released: readonly Generation[] }): Promise<null>;
+  /**
+   * Those that it still needs, and those that it has released since it said so last. What it does not name for a minute
+   * is closed too.
+   */
+  keepGenerations(request: {
+    readonly generations: readonly Generation[];
+    readonly released: readonly Generation[];
+  }): Promise<null>;
   /** Gives up at once what was replaced or removed before the call, and is kept for those who still read it. */
   giveUpGraves(request: Record<string, never>): Promise<null>;
 }
@@ -216,7 +245,10 @@ export interface DiskQuery extends Place {
   readonly reading: DiskReading;
 }
 
-/** The disk that is in an object. Block `i` of it is block object `i` of its generation, and what has none reads as zeros. */
+/**
+ * The disk that is in an object. Block `i` of it is block object `i` of its generation, and what has none reads as
+ * zeros.
+ */
 export interface DiskLayout {
   readonly size: number;
   readonly blockBytes: number;
@@ -238,7 +270,10 @@ export interface LayOut extends DiskQuery {
 export interface DiskMap extends Omit<DiskLayout, 'blocks'> {
   /** Null for a disk of zeros. */
   readonly root: PageRef | null;
-  /** It names the map, and is open for a minute: by then a volume has to begin there. Until it is closed nothing that the map leads to is given up. */
+  /**
+   * It names the map, and is open for a minute: by then a volume has to begin there. Until it is closed nothing that
+   * the map leads to is given up.
+   */
   readonly generation: Generation;
 }
 
@@ -246,7 +281,9 @@ export interface DiskMap extends Omit<DiskLayout, 'blocks'> {
 export interface DiskCalls {
   /** Null where it was not laid out yet. Fails with `not-found` where there is no object. */
   mapDisk(request: DiskQuery): Promise<DiskMap | null>;
-  /** Keeps a layout for as long as the object is there. A later one, by somebody who did the same work, is not needed. */
+  /**
+   * Keeps a layout for as long as the object is there. A later one, by somebody who did the same work, is not needed.
+   */
   layOut(request: LayOut): Promise<Refused | null>;
 }
 

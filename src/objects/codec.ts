@@ -1,6 +1,7 @@
 /**
- * Records as they are stored: a byte with the version, then protobuf. Fields that are added later are optional, so this version reads them; what it must
- * not read gets a new version. Counters and times are doubles, which hold them exactly.
+ * Records as they are stored: a byte with the version, then protobuf. Fields that are added later are optional, so this
+ * version reads them; what it must not read gets a new version. Counters and times are doubles, which hold them
+ * exactly.
  */
 import protobuf from 'protobufjs/light.js';
 import { ArchipelagoError, EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
@@ -126,11 +127,32 @@ export function containerOf(entry: TableEntry | null): ContainerRecord | null {
 
 export function objectOf(entry: TableEntry | null): ObjectRecord | null {
   if (entry === null) return null;
-  const { upload, size, blockBytes, md5, contentType, modifiedAtMs, deleteAt, headers, snapshot: stored } = objects.decode(entry.value);
+  const {
+    upload,
+    size,
+    blockBytes,
+    md5,
+    contentType,
+    modifiedAtMs,
+    deleteAt,
+    headers,
+    snapshot: stored,
+  } = objects.decode(entry.value);
   const { blocks } = entry;
   const snapshot = stored ? snapshotOf(stored) : null;
   const etag = snapshot === null ? hexOf(md5) : snapshotTag(snapshot.id);
-  return { upload, size, blockBytes, blocks, snapshot, etag, contentType, headers, modifiedAtMs, deleteAt: deleteAt || null };
+  return {
+    upload,
+    size,
+    blockBytes,
+    blocks,
+    snapshot,
+    etag,
+    contentType,
+    headers,
+    modifiedAtMs,
+    deleteAt: deleteAt || null,
+  };
 }
 
 export function listedContainer(name: string, records: Buffer, start: number, end: number): ListedContainer {
@@ -165,7 +187,9 @@ export function graveOf(entry: TableEntry | null): Grave | null {
 }
 
 export function tenuresOf(entry: TableEntry | null): Tenure[] {
-  return entry === null ? [] : tenureLists.decode(entry.value).tenures.map(({ epoch, beganMs, endMs }) => ({ epoch, beganMs, endMs }));
+  return entry === null
+    ? []
+    : tenureLists.decode(entry.value).tenures.map(({ epoch, beganMs, endMs }) => ({ epoch, beganMs, endMs }));
 }
 
 /** The result of the request, as the first response had it. */
@@ -179,16 +203,25 @@ export function receiptEntry(key: Uint8Array, result: unknown): TableEntry {
   return { key, value: receipts.encode({ json: JSON.stringify(result) }), blocks: NO_BLOCKS };
 }
 
-export const accountEntry = (key: Uint8Array, record: AccountRecord): TableEntry => ({ key, value: accounts.encode(record), blocks: NO_BLOCKS });
+export const accountEntry = (key: Uint8Array, record: AccountRecord): TableEntry => ({
+  key,
+  value: accounts.encode(record),
+  blocks: NO_BLOCKS,
+});
 export const containerEntry = (key: Uint8Array, record: ContainerRecord): TableEntry => ({
   key,
   value: containers.encode(record),
   blocks: NO_BLOCKS,
 });
 
-export function objectEntry(key: Uint8Array, { etag, blocks, deleteAt, snapshot, ...fields }: ObjectRecord): TableEntry {
+export function objectEntry(
+  key: Uint8Array,
+  { etag, blocks, deleteAt, snapshot, ...fields }: ObjectRecord,
+): TableEntry {
   const md5 = snapshot === null ? Buffer.from(etag, 'hex') : EMPTY;
-  const kept = snapshot !== null && { snapshot: { id: snapshot.id, ...(snapshot.root !== null && { root: snapshot.root }) } };
+  const kept = snapshot !== null && {
+    snapshot: { id: snapshot.id, ...(snapshot.root !== null && { root: snapshot.root }) },
+  };
   return { key, value: objects.encode({ ...fields, md5, ...(deleteAt !== null && { deleteAt }), ...kept }), blocks };
 }
 
@@ -196,7 +229,11 @@ export function diskEntry(key: Uint8Array, { size, blockBytes, blocks }: DiskLay
   return { key, value: disks.encode({ size, blockBytes }), blocks };
 }
 
-export function graveEntry(key: Uint8Array, { etag, snapshot, ...fields }: Grave, blocks: TableEntry['blocks']): TableEntry {
+export function graveEntry(
+  key: Uint8Array,
+  { etag, snapshot, ...fields }: Grave,
+  blocks: TableEntry['blocks'],
+): TableEntry {
   const md5 = snapshot === null ? Buffer.from(etag, 'hex') : EMPTY;
   return { key, value: graves.encode({ ...fields, md5, ...(snapshot !== null && { snapshot }) }), blocks };
 }
@@ -207,9 +244,11 @@ export const bareEntry = (key: Uint8Array): TableEntry => ({ key, value: Uint8Ar
 function codec<Record extends object>(name: string, what = name.toLowerCase()) {
   const type = root.lookupType(name);
   return {
-    encode: (record: Record): Uint8Array => type.encode(record as object, protobuf.Writer.create().uint32(VERSION)).finish(),
+    encode: (record: Record): Uint8Array =>
+      type.encode(record as object, protobuf.Writer.create().uint32(VERSION)).finish(),
     decode(bytes: Uint8Array, start = 0, end = bytes.length): Record {
-      if (bytes[start] !== VERSION) throw new ArchipelagoError('unsupported-version', `a record of an ${what} has version ${bytes[start]}`);
+      if (bytes[start] !== VERSION)
+        throw new ArchipelagoError('unsupported-version', `a record of an ${what} has version ${bytes[start]}`);
       try {
         const reader = protobuf.Reader.create(bytes);
         reader.pos = start + 1;

@@ -1,4 +1,6 @@
-/** Maps of disks that begin as files. The blocks are in the store already: a map names them, and a volume begins there. */
+/**
+ * Maps of disks that begin as files. The blocks are in the store already: a map names them, and a volume begins there.
+ */
 import { newMap, type OpenTable } from '../mapper/index.ts';
 import type { DiskMap, DiskQuery } from './calls.ts';
 import type { ObjectService } from './object-service.ts';
@@ -24,12 +26,19 @@ export class DiskMaps {
     const disk = await service.disk(query);
     if (disk === null) return null;
     const { size, blockBytes } = disk;
-    return { size, blockBytes, generation, root: 'root' in disk ? disk.root : await this.write(newMap(disk.blocks, generation)) };
+    return {
+      size,
+      blockBytes,
+      generation,
+      root: 'root' in disk ? disk.root : await this.write(newMap(disk.blocks, generation)),
+    };
   }
 
   private async write({ pages, root }: ReturnType<typeof newMap>): Promise<DiskMap['root']> {
     const { table } = this.options;
-    await Promise.all(pages.map(({ generation, sequence, bytes }) => table.store.writePage(generation, sequence, bytes)));
+    await Promise.all(
+      pages.map(({ generation, sequence, bytes }) => table.store.writePage(generation, sequence, bytes)),
+    );
     if (pages.length > 0) await table.flush();
     return root;
   }

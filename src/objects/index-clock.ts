@@ -1,6 +1,7 @@
 /**
- * The time by which tombstones and receipts age: how long the object index has had an owner. Wall clocks jump, and the monotonic clocks of two hosts
- * cannot be compared, so each owner records in the index how long it has run. Time that was not recorded does not count: an age is never overestimated.
+ * The time by which tombstones and receipts age: how long the object index has had an owner. Wall clocks jump, and the
+ * monotonic clocks of two hosts cannot be compared, so each owner records in the index how long it has run. Time that
+ * was not recorded does not count: an age is never overestimated.
  */
 import type { Clock } from '../base/index.ts';
 import type { Table } from '../mapper/index.ts';
@@ -43,7 +44,10 @@ export class IndexClock {
     return BEFORE_ALL;
   }
 
-  /** Stores that this owner has run until `atMs`, and drops the tenures that `before` does not need for ages up to `longestAgeMs`. Needs feature level 4. */
+  /**
+   * Stores that this owner has run until `atMs`, and drops the tenures that `before` does not need for ages up to
+   * `longestAgeMs`. Needs feature level 4.
+   */
   async record(atMs: number, longestAgeMs: number): Promise<void> {
     const oldest = await this.before(longestAgeMs, atMs);
     const kept = (await this.tenures(atMs)).filter(({ epoch }) => epoch >= oldest.epoch);

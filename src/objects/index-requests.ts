@@ -1,6 +1,17 @@
-/** The gateway's side of exactly-once requests: it gives each change an id, and sends the same id with every attempt. `receipts.ts` is the owner's side. */
+/**
+ * The gateway's side of exactly-once requests: it gives each change an id, and sends the same id with every attempt.
+ * `receipts.ts` is the owner's side.
+ */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
-import { type AskFiles, type Change, type Commit, type FileCalls, isChange, type ObjectChange, type ObjectRemoval } from './calls.ts';
+import {
+  type AskFiles,
+  type Change,
+  type Commit,
+  type FileCalls,
+  isChange,
+  type ObjectChange,
+  type ObjectRemoval,
+} from './calls.ts';
 import type { Conditions } from './core/conditions.ts';
 import { receiptExpired } from './receipts.ts';
 
@@ -37,7 +48,10 @@ class ChangeRequest implements IndexRequest {
   private readonly request: unknown;
   private readonly ask: AskFiles;
   private readonly ids: RequestIds;
-  /** Null below feature level 4. A request that began without an id never gets one, because its first attempt left no receipt. */
+  /**
+   * Null below feature level 4. A request that began without an id never gets one, because its first attempt left no
+   * receipt.
+   */
   private id: string | null | undefined;
   /** An earlier attempt may have been applied, or may still be. */
   private isRetry = false;
@@ -66,7 +80,9 @@ class ChangeRequest implements IndexRequest {
     }
     this.id = undefined;
     this.isRetry = false;
-    throw new ArchipelagoError('unavailable', 'the request was delayed until its id had expired', { hint: 'try again' });
+    throw new ArchipelagoError('unavailable', 'the request was delayed until its id had expired', {
+      hint: 'try again',
+    });
   }
 
   private async sendWithoutId(): Promise<unknown> {
@@ -106,7 +122,8 @@ class RequestIds {
   /** Null below feature level 4. */
   async next(): Promise<string | null> {
     const { stamp: known } = this;
-    const stamp = known !== null && this.clock.nowMs() - known.askedAtMs < STAMP_MS ? known.value : await this.newStamp();
+    const stamp =
+      known !== null && this.clock.nowMs() - known.askedAtMs < STAMP_MS ? known.value : await this.newStamp();
     return stamp === null ? null : `${stamp}${this.sender}:${(this.count++).toString(36)}`;
   }
 
@@ -125,8 +142,9 @@ class RequestIds {
 }
 
 /**
- * Without an id, the owner takes the tombstone of the named upload as proof that a POST or DELETE was applied, even if another client caused it. A first
- * attempt therefore names no upload, provided that its conditions protect a newer object should the attempt arrive late.
+ * Without an id, the owner takes the tombstone of the named upload as proof that a POST or DELETE was applied, even if
+ * another client caused it. A first attempt therefore names no upload, provided that its conditions protect a newer
+ * object should the attempt arrive late.
  */
 function withoutTombstoneCheck(name: Change, request: unknown): unknown {
   if (name !== 'remove' && name !== 'changeObject') return request;

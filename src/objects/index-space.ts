@@ -1,6 +1,7 @@
 /**
- * The object index on a store that can run full. The store's reserve must hold a takeover, which copies the journal, and a checkpoint, which may rewrite
- * every page. So the journal is kept short on a small store, and the reserve grows with the index.
+ * The object index on a store that can run full. The store's reserve must hold a takeover, which copies the journal,
+ * and a checkpoint, which may rewrite every page. So the journal is kept short on a small store, and the reserve grows
+ * with the index.
  */
 import { ArchipelagoError, type Clock, type Log, type PageRef, pause } from '../base/index.ts';
 import type { BlockStore, IndexReserve } from '../blocker/index.ts';
@@ -12,7 +13,10 @@ const PAGE_BYTES = 32 << 10;
 const LEAST_RESERVED_BYTES = 64 << 10;
 /** Before a checkpoint that found no space is tried again. */
 const RETRY_MS = 5000;
-/** Where space is scarce, gateways release the generation of small uploads within this time (`block-names.ts`, `gateway-names.ts`). */
+/**
+ * Where space is scarce, gateways release the generation of small uploads within this time (`block-names.ts`,
+ * `gateway-names.ts`).
+ */
 const RELEASE_MS = 2000;
 /** Of one upload, the most that statistics can still lack at its commit. */
 const MAX_UNMEASURED_BYTES = 64 << 20;
@@ -56,8 +60,8 @@ export class IndexSpace {
   }
 
   /**
-   * For the step that makes the index grow: throws `no-space` when uploads are refused. `dataBytes` are those of a new upload. The owner sees the commits
-   * of all gateways, and Ceph's statistics may not show their data yet.
+   * For the step that makes the index grow: throws `no-space` when uploads are refused. `dataBytes` are those of a new
+   * upload. The owner sees the commits of all gateways, and Ceph's statistics may not show their data yet.
    */
   readonly admit = (dataBytes: number): void => {
     const { uploads, indexReserve } = this.options.store;
@@ -106,7 +110,9 @@ export class IndexSpace {
       log.warn({ error: String(error) }, 'a checkpoint of the object index failed');
     });
     this.checkpointing = null;
-    requestCollection().catch((error: unknown) => log.info({ error: String(error) }, 'garbage collection of superseded pages was not requested'));
+    requestCollection().catch((error: unknown) =>
+      log.info({ error: String(error) }, 'garbage collection of superseded pages was not requested'),
+    );
   }
 
   private updateReserve(): void {
@@ -114,7 +120,9 @@ export class IndexSpace {
     if (store.indexReserve === undefined || this.isReserving) return;
     this.isReserving = true;
     this.reserve(store.indexReserve)
-      .catch((error: unknown) => log.debug({ error: String(error) }, 'the reserve was not resized; the next change tries again'))
+      .catch((error: unknown) =>
+        log.debug({ error: String(error) }, 'the reserve was not resized; the next change tries again'),
+      )
       .finally(() => {
         this.isReserving = false;
       });

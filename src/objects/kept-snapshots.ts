@@ -1,4 +1,7 @@
-/** An object that was copied from a snapshot keeps its data through a hidden snapshot in the registry. A recovery finds those in the object index. */
+/**
+ * An object that was copied from a snapshot keeps its data through a hidden snapshot in the registry. A recovery finds
+ * those in the object index.
+ */
 import type { VolumeId } from '../base/index.ts';
 import type { StoredTable } from '../mapper/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
@@ -18,7 +21,10 @@ export interface SnapshotReferences {
 }
 
 /** The objects are scanned only if one of the snapshots is not known. */
-export async function snapshotReferences(table: StoredTable, known: ReadonlySet<VolumeId>): Promise<SnapshotReferences> {
+export async function snapshotReferences(
+  table: StoredTable,
+  known: ReadonlySet<VolumeId>,
+): Promise<SnapshotReferences> {
   const found: SnapshotReferences = { named: [], unknown: [] };
   for await (const { key } of table.entries(SNAPSHOTS, behind(SNAPSHOTS))) found.named.push(snapshotAt(key));
   const missing = new Set(found.named.filter((id) => !known.has(id)));

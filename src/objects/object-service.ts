@@ -1,6 +1,6 @@
 /**
- * The rules of accounts, containers and objects. The owner of a table runs them, one step after the other: whatever a step decides by, conditions and
- * counters too, it reads in that step.
+ * The rules of accounts, containers and objects. The owner of a table runs them, one step after the other: whatever a
+ * step decides by, conditions and counters too, it reads in that step.
  */
 import { ArchipelagoError, assert, type Clock, type Generation, type VolumeId } from '../base/index.ts';
 import { type Decision, type Table, type TableEntry, toText } from '../mapper/index.ts';
@@ -81,7 +81,10 @@ const GRAVE_MS = 2 * 3_600_000;
 const READINGS = ['auto', 'raw'] as const;
 /** Graves are in no order of time, so all of them are looked at. */
 const WALK_EVERY_MS = 10 * 60_000;
-/** An owner records its tenure only after this time, when it has closed the generations of all disk maps that previous owners made. */
+/**
+ * An owner records its tenure only after this time, when it has closed the generations of all disk maps that previous
+ * owners made.
+ */
 const RECORD_EVERY_MS = KEPT_OPEN_MS;
 
 export interface ObjectServiceOptions {
@@ -92,7 +95,9 @@ export interface ObjectServiceOptions {
   /** Asked in the step that commits: a generation that is closed before it stays so. */
   readonly isOpen: (generation: Generation) => boolean;
   readonly snapshots: KeptSnapshots;
-  /** Called in each step that makes the index grow, with the size of its new data. Throws `no-space` to refuse the step. */
+  /**
+   * Called in each step that makes the index grow, with the size of its new data. Throws `no-space` to refuse the step.
+   */
   readonly admit?: (dataBytes: number) => void;
 }
 
@@ -101,7 +106,10 @@ export interface KeptSnapshots {
   /** Makes one that has what another has. */
   keep(snapshotId: VolumeId): Promise<Pick<VolumeRecord, 'id' | 'root' | 'sizeBytes' | 'blockSizeBytes'>>;
   drop(snapshots: readonly VolumeId[]): Promise<unknown>;
-  /** Drops those that owners before have made, with ids from `from` up to `to`, which is not among them or null for no end, except `named`. */
+  /**
+   * Drops those that owners before have made, with ids from `from` up to `to`, which is not among them or null for no
+   * end, except `named`.
+   */
   dropUnnamed(from: VolumeId, to: VolumeId | null, named: readonly VolumeId[]): Promise<unknown>;
 }
 
@@ -142,21 +150,41 @@ export class ObjectService implements ObjectCalls {
     return { result: await this[name](request as never, attempt) };
   }
 
-  async look({ account, container, name }: { account: string; container: string | null; name: string | null }): Promise<Found> {
+  async look({
+    account,
+    container,
+    name,
+  }: {
+    account: string;
+    container: string | null;
+    name: string | null;
+  }): Promise<Found> {
     const { table } = this.options;
     const [accountFound, containerFound, objectFound] = await Promise.all([
       table.get(accountKey(account)),
       container === null ? null : table.get(containerKey(account, container)),
       container === null || name === null ? null : table.get(objectKey({ account, container, name })),
     ]);
-    return { account: accountOf(accountFound), container: containerOf(containerFound), object: this.living(objectOf(objectFound)) };
+    return {
+      account: accountOf(accountFound),
+      container: containerOf(containerFound),
+      object: this.living(objectOf(objectFound)),
+    };
   }
 
   containers({ account, query }: { account: string; query: ListQuery }): Promise<PackedList> {
     return this.list(containersOf(account), query);
   }
 
-  objects({ account, container, query }: { account: string; container: string; query: ListQuery }): Promise<PackedList> {
+  objects({
+    account,
+    container,
+    query,
+  }: {
+    account: string;
+    container: string;
+    query: ListQuery;
+  }): Promise<PackedList> {
     return this.list(objectsOf(account, container), query);
   }
 
@@ -172,7 +200,10 @@ export class ObjectService implements ObjectCalls {
     return packList(listing.found);
   }
 
-  changeAccount({ account, headers }: { account: string; headers: Headers }, attempt: Attempt | null = null): Promise<Refused | null> {
+  changeAccount(
+    { account, headers }: { account: string; headers: Headers },
+    attempt: Attempt | null = null,
+  ): Promise<Refused | null> {
     const key = accountKey(account);
     return this.receipts.change(attempt, [key], ([found = null]) => {
       const before = this.accountIn(found);
@@ -188,26 +219,33 @@ export class ObjectService implements ObjectCalls {
     attempt: Attempt | null = null,
   ): Promise<Refused | { isNew: boolean }> {
     const [accountAt, containerAt] = [accountKey(account), containerKey(account, container)];
-    return this.receipts.change<Refused | { isNew: boolean }>(attempt, [accountAt, containerAt], ([accountFound = null, containerFound = null]) => {
-      const before = containerOf(containerFound);
-      const isNew = before === null;
-      if (isNew && !mayCreate) return done(refusal('no-container'));
-      const now = this.options.clock.wallMs();
-      const after: ContainerRecord = {
-        ...(before ?? { objects: 0, bytes: 0, createdAtMs: now }),
-        headers: merged(before?.headers ?? {}, headers),
-        modifiedAtMs: now,
-      };
-      if (headersProblem(after.headers) !== null) return done(refusal('too-many-headers'));
-      if (isNew || hasGrown(before.headers, after.headers)) this.options.admit?.(0);
-      const put = [containerEntry(containerAt, after)];
-      const counted = this.accountIn(accountFound);
-      if (isNew) put.push(accountEntry(accountAt, { ...counted, containers: counted.containers + 1 }));
-      return done({ isNew }, put);
-    });
+    return this.receipts.change<Refused | { isNew: boolean }>(
+      attempt,
+      [accountAt, containerAt],
+      ([accountFound = null, containerFound = null]) => {
+        const before = containerOf(containerFound);
+        const isNew = before === null;
+        if (isNew && !mayCreate) return done(refusal('no-container'));
+        const now = this.options.clock.wallMs();
+        const after: ContainerRecord = {
+          ...(before ?? { objects: 0, bytes: 0, createdAtMs: now }),
+          headers: merged(before?.headers ?? {}, headers),
+          modifiedAtMs: now,
+        };
+        if (headersProblem(after.headers) !== null) return done(refusal('too-many-headers'));
+        if (isNew || hasGrown(before.headers, after.headers)) this.options.admit?.(0);
+        const put = [containerEntry(containerAt, after)];
+        const counted = this.accountIn(accountFound);
+        if (isNew) put.push(accountEntry(accountAt, { ...counted, containers: counted.containers + 1 }));
+        return done({ isNew }, put);
+      },
+    );
   }
 
-  removeContainer({ account, container }: { account: string; container: string }, attempt: Attempt | null = null): Promise<Refused | null> {
+  removeContainer(
+    { account, container }: { account: string; container: string },
+    attempt: Attempt | null = null,
+  ): Promise<Refused | null> {
     const [accountAt, containerAt] = [accountKey(account), containerKey(account, container)];
     return this.receipts.change(attempt, [accountAt, containerAt], ([accountFound = null, containerFound = null]) => {
       const before = containerOf(containerFound);
@@ -228,7 +266,18 @@ export class ObjectService implements ObjectCalls {
     assert(isNamed, 'an upload has its names of one generation');
     return this.make(request, attempt, null, (modifiedAtMs) => {
       this.options.admit?.(size);
-      return { upload, size, blockBytes, blocks, snapshot: null, etag, contentType, headers: merged({}, headers), deleteAt, modifiedAtMs };
+      return {
+        upload,
+        size,
+        blockBytes,
+        blocks,
+        snapshot: null,
+        etag,
+        contentType,
+        headers: merged({}, headers),
+        deleteAt,
+        modifiedAtMs,
+      };
     });
   }
 
@@ -241,7 +290,8 @@ export class ObjectService implements ObjectCalls {
       if (source === null) return refusal('no-object');
       if (judge(fromConditions, source) !== 'met') return refusal('unmet');
       // Each object has a snapshot of its own.
-      if (source.snapshot !== null) throw new ArchipelagoError('conflict', 'the file has become a copy of a snapshot', { hint: 'copy it again' });
+      if (source.snapshot !== null)
+        throw new ArchipelagoError('conflict', 'the file has become a copy of a snapshot', { hint: 'copy it again' });
       const metadata = copiedMetadata({ isFresh, contentType, headers, deleteAt }, source);
       if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
       this.options.admit?.(0);
@@ -268,7 +318,8 @@ export class ObjectService implements ObjectCalls {
       const data = { size, blockBytes, blocks: [], snapshot: { id, root }, etag: snapshotTag(id) };
       return { upload: request.upload, ...data, contentType, headers: merged({}, headers), deleteAt, modifiedAtMs };
     }).catch(async (error: unknown) => {
-      if (kept !== null && !isNamed && ArchipelagoError.from(error, 'copying a snapshot').code === 'no-space') await snapshots.drop([kept.id]);
+      if (kept !== null && !isNamed && ArchipelagoError.from(error, 'copying a snapshot').code === 'no-space')
+        await snapshots.drop([kept.id]);
       throw error;
     });
     // After another failure the outcome is unknown, and the next owner cleans up.
@@ -318,30 +369,50 @@ export class ObjectService implements ObjectCalls {
     { upload, headers, contentType, deleteAt, conditions, ...place }: ObjectChange,
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
-    return this.step<Refused | Committed>(place, attempt, tombstoneKeys(place, upload, attempt), ({ object }, [entry = null]) => {
-      const grave = matchingTombstone(entry, conditions);
-      if (grave !== null) return { result: committed(grave) };
-      if (object === null) return { result: refusal('no-object') };
-      if (judge(conditions, object) !== 'met') return { result: refusal('unmet') };
-      const changed = { headers: merged({}, headers), deleteAt, contentType: contentType ?? object.contentType };
-      if (hasGrown({ ...object.headers, type: object.contentType }, { ...changed.headers, type: changed.contentType })) this.options.admit?.(0);
-      const after = { ...object, ...changed, modifiedAtMs: this.options.clock.wallMs() };
-      return { result: committed(after), after };
-    });
+    return this.step<Refused | Committed>(
+      place,
+      attempt,
+      tombstoneKeys(place, upload, attempt),
+      ({ object }, [entry = null]) => {
+        const grave = matchingTombstone(entry, conditions);
+        if (grave !== null) return { result: committed(grave) };
+        if (object === null) return { result: refusal('no-object') };
+        if (judge(conditions, object) !== 'met') return { result: refusal('unmet') };
+        const changed = { headers: merged({}, headers), deleteAt, contentType: contentType ?? object.contentType };
+        if (
+          hasGrown({ ...object.headers, type: object.contentType }, { ...changed.headers, type: changed.contentType })
+        )
+          this.options.admit?.(0);
+        const after = { ...object, ...changed, modifiedAtMs: this.options.clock.wallMs() };
+        return { result: committed(after), after };
+      },
+    );
   }
 
   remove({ upload, conditions, ...place }: ObjectRemoval, attempt: Attempt | null = null): Promise<Refused | null> {
-    return this.step<Refused | null>(place, attempt, tombstoneKeys(place, upload, attempt), ({ object }, [entry = null]) => {
-      return matchingTombstone(entry, conditions) === null ? removed(object, conditions) : { result: null };
-    });
+    return this.step<Refused | null>(
+      place,
+      attempt,
+      tombstoneKeys(place, upload, attempt),
+      ({ object }, [entry = null]) => {
+        return matchingTombstone(entry, conditions) === null ? removed(object, conditions) : { result: null };
+      },
+    );
   }
 
-  async removeAll({ account, doomed }: { account: string; doomed: readonly Doomed[] }, attempt: Attempt | null = null): Promise<(Refused | null)[]> {
+  async removeAll(
+    { account, doomed }: { account: string; doomed: readonly Doomed[] },
+    attempt: Attempt | null = null,
+  ): Promise<(Refused | null)[]> {
     assert(doomed.length <= REMOVED_AT_ONCE, 'a request has an end');
     // Each target has a step of its own, and therefore a receipt of its own.
     const partOf = (place: number) => attempt && { ...attempt, id: `${attempt.id}.${place}` };
     const objects = doomed.map(({ container, name }, place) => {
-      return name === null ? null : this.step<Refused | null>({ account, container, name }, partOf(place), [], ({ object }) => removed(object, {}));
+      return name === null
+        ? null
+        : this.step<Refused | null>({ account, container, name }, partOf(place), [], ({ object }) =>
+            removed(object, {}),
+          );
     });
     const answers = await Promise.all(objects);
     // Whoever removes all objects of a container may name it too.
@@ -353,7 +424,8 @@ export class ObjectService implements ObjectCalls {
   /** The disk that is in an object; null where nobody has wanted one yet. */
   async disk({ reading, ...place }: DiskQuery): Promise<DiskLayout | SnapshotDisk | null> {
     const { object } = await this.look(place);
-    if (object === null) throw new ArchipelagoError('not-found', `there is no file /${place.account}/${place.container}/${place.name}`);
+    if (object === null)
+      throw new ArchipelagoError('not-found', `there is no file /${place.account}/${place.container}/${place.name}`);
     const { size, blockBytes, snapshot, upload } = object;
     if (snapshot !== null) return { size, blockBytes, root: snapshot.root };
     return diskOf(await this.options.table.get(diskKey(place, upload, reading)));
@@ -372,8 +444,8 @@ export class ObjectService implements ObjectCalls {
   }
 
   /**
-   * Removes objects whose time has come, and graves that were old enough at `atMs`; looks at up to `limit` of each. True while there is more to look at now:
-   * then it is to be called again, when others have had their turn.
+   * Removes objects whose time has come, and graves that were old enough at `atMs`; looks at up to `limit` of each.
+   * True while there is more to look at now: then it is to be called again, when others have had their turn.
    */
   async sweep(limit: number, atMs: number): Promise<boolean> {
     const { table, clock } = this.options;
@@ -397,12 +469,14 @@ export class ObjectService implements ObjectCalls {
   }
 
   /**
-   * Records the time until `atMs` for later owners, and removes expired receipts. An index in which nothing ages stays unchanged. Needs feature level 4,
-   * and generations that were unneeded at `atMs` must have been closed.
+   * Records the time until `atMs` for later owners, and removes expired receipts. An index in which nothing ages stays
+   * unchanged. Needs feature level 4, and generations that were unneeded at `atMs` must have been closed.
    */
   async recordTime(atMs: number): Promise<void> {
     if (atMs - this.recordedMs < RECORD_EVERY_MS) return;
-    const scans = await Promise.all([GRAVES, RECEIPTS].map((from) => this.options.table.scanValues({ from, to: behind(from), limit: 1 })));
+    const scans = await Promise.all(
+      [GRAVES, RECEIPTS].map((from) => this.options.table.scanValues({ from, to: behind(from), limit: 1 })),
+    );
     if (scans.every(({ entries, next }) => entries.length === 0 && next === null)) return;
     await this.indexClock.record(atMs, GRAVE_MS);
     this.recordedMs = atMs;
@@ -415,7 +489,9 @@ export class ObjectService implements ObjectCalls {
       const { entries, next } = await this.options.table.scan({ from, to: behind(GRAVES), limit: LISTED_AT_ONCE });
       const full = entries.filter((entry) => {
         const grave = graveOf(entry)!;
-        return (entry.blocks.length > 0 || grave.snapshot !== null) && isAfter({ epoch: this.options.epoch, atMs }, grave);
+        return (
+          (entry.blocks.length > 0 || grave.snapshot !== null) && isAfter({ epoch: this.options.epoch, atMs }, grave)
+        );
       });
       await this.dig(full, (entry) => graveEntry(entry.key, { ...graveOf(entry)!, snapshot: null }, []));
       from = next;
@@ -448,7 +524,9 @@ export class ObjectService implements ObjectCalls {
 
   private expire(key: Uint8Array): Promise<null> {
     const { seconds, place } = expiryOf(key);
-    return this.step(place, null, [], ({ before }) => (before?.deleteAt === seconds ? { result: null, after: null } : { result: null }));
+    return this.step(place, null, [], ({ before }) =>
+      before?.deleteAt === seconds ? { result: null, after: null } : { result: null },
+    );
   }
 
   /** One step on an object, and on all that follows from it. */
@@ -458,7 +536,11 @@ export class ObjectService implements ObjectCalls {
     more: readonly Uint8Array[],
     decide: (found: Surroundings, more: readonly (TableEntry | null)[]) => Step<Result>,
   ): Promise<Result> {
-    const [accountAt, containerAt, objectAt] = [accountKey(place.account), containerKey(place.account, place.container), objectKey(place)];
+    const [accountAt, containerAt, objectAt] = [
+      accountKey(place.account),
+      containerKey(place.account, place.container),
+      objectKey(place),
+    ];
     const keys = [accountAt, containerAt, objectAt, ...more];
     return this.receipts.change(attempt, keys, ([account = null, counting = null, there = null, ...rest]) => {
       const [container, before] = [containerOf(counting), objectOf(there)];
@@ -482,17 +564,28 @@ export class ObjectService implements ObjectCalls {
   }
 
   private graveOf(place: Place, { upload, etag, modifiedAtMs, blocks, snapshot }: ObjectRecord): TableEntry {
-    return graveEntry(graveKey(place, upload), { ...this.indexClock.now(), snapshot: snapshot?.id ?? null, etag, modifiedAtMs }, blocks);
+    return graveEntry(
+      graveKey(place, upload),
+      { ...this.indexClock.now(), snapshot: snapshot?.id ?? null, etag, modifiedAtMs },
+      blocks,
+    );
   }
 
   /** An account has a record from the first that is to be kept of it. */
   private accountIn(entry: TableEntry | null): AccountRecord {
-    return accountOf(entry) ?? { containers: 0, objects: 0, bytes: 0, createdAtMs: this.options.clock.wallMs(), headers: {} };
+    return (
+      accountOf(entry) ?? { containers: 0, objects: 0, bytes: 0, createdAtMs: this.options.clock.wallMs(), headers: {} }
+    );
   }
 
-  /** Null for an object whose time has come, which `sweep` has not seen yet. That is a time of wall clocks, as clients give it. */
+  /**
+   * Null for an object whose time has come, which `sweep` has not seen yet. That is a time of wall clocks, as clients
+   * give it.
+   */
   private living(object: ObjectRecord | null): ObjectRecord | null {
-    return object === null || object.deleteAt === null || object.deleteAt * 1000 > this.options.clock.wallMs() ? object : null;
+    return object === null || object.deleteAt === null || object.deleteAt * 1000 > this.options.clock.wallMs()
+      ? object
+      : null;
   }
 }
 
@@ -517,7 +610,11 @@ function removed(object: ObjectRecord | null, conditions: Conditions): Step<Refu
   return judge(conditions, object) === 'met' ? { result: null, after: null } : { result: refusal('unmet') };
 }
 
-function done<Result>(result: Result, put: readonly TableEntry[] = [], remove: readonly Uint8Array[] = []): Decision<Result> {
+function done<Result>(
+  result: Result,
+  put: readonly TableEntry[] = [],
+  remove: readonly Uint8Array[] = [],
+): Decision<Result> {
   return { result, put, remove };
 }
 

@@ -1,6 +1,6 @@
 /**
- * A list on its way from the owner of a table to a gateway. The records travel as they are stored, and the gateway reads them: the owner shares its event
- * loop with guests, and so does a node that passes the list on.
+ * A list on its way from the owner of a table to a gateway. The records travel as they are stored, and the gateway
+ * reads them: the owner shares its event loop with guests, and so does a node that passes the list on.
  */
 import { ArchipelagoError } from '../base/index.ts';
 import type { ByteString } from '../mapper/index.ts';
@@ -25,8 +25,14 @@ export function packList(rows: readonly (StoredRow | Subdirectory)[]): PackedLis
   };
 }
 
-/** Calls `list` once, or for several parts if it fails with `conflict`: the records are too large for one response between nodes. */
-export async function listInParts(query: ListQuery, list: (part: ListQuery) => Promise<PackedList>): Promise<PackedList> {
+/**
+ * Calls `list` once, or for several parts if it fails with `conflict`: the records are too large for one response
+ * between nodes.
+ */
+export async function listInParts(
+  query: ListQuery,
+  list: (part: ListQuery) => Promise<PackedList>,
+): Promise<PackedList> {
   try {
     return await list(query);
   } catch (error) {

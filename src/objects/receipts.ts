@@ -1,9 +1,10 @@
 /**
- * Applies each request at most once. The step that changes the object index also stores the result under the request's id, and every other attempt at
- * that request gets the stored result.
+ * Applies each request at most once. The step that changes the object index also stores the result under the request's
+ * id, and every other attempt at that request gets the stored result.
  *
- * An id begins with a stamp: an index time that an owner issued shortly before. New receipts are therefore adjacent in the index, and expired ones form
- * one key range. An attempt whose stamp is in that range is never applied, so correctness does not depend on how long an attempt is delayed.
+ * An id begins with a stamp: an index time that an owner issued shortly before. New receipts are therefore adjacent in
+ * the index, and expired ones form one key range. An attempt whose stamp is in that range is never applied, so
+ * correctness does not depend on how long an attempt is delayed.
  */
 import { ArchipelagoError } from '../base/index.ts';
 import type { Decision, Table, TableEntry } from '../mapper/index.ts';
@@ -44,7 +45,8 @@ export class Receipts {
       if (receipt !== null) return { result: receiptOf(receipt) as Result, put: [], remove: [] };
       if (this.horizon === null || attempt.id < this.horizon) throw receiptExpired();
       const decision = decide(found);
-      // A refused retry needs a receipt too: an earlier attempt may still arrive, and must not succeed after the client has seen the refusal.
+      // A refused retry needs a receipt too: an earlier attempt may still arrive, and must not succeed after the client
+      // has seen the refusal.
       if (decision.put.length === 0 && decision.remove.length === 0 && !attempt.isRetry) return decision;
       return { ...decision, put: [...decision.put, receiptEntry(key, decision.result)] };
     });
@@ -55,7 +57,8 @@ export class Receipts {
     const to = receiptKey(await this.advance(recordedMs));
     for (let from: Uint8Array | null = RECEIPTS; from !== null; ) {
       const { entries, next } = await this.table.scan({ from, to, limit: REMOVED_A_STEP });
-      if (entries.length > 0) await this.table.change([], () => ({ result: null, put: [], remove: entries.map(({ key }) => key) }));
+      if (entries.length > 0)
+        await this.table.change([], () => ({ result: null, put: [], remove: entries.map(({ key }) => key) }));
       from = next;
     }
   }
@@ -68,7 +71,11 @@ export class Receipts {
 }
 
 export function receiptExpired(): ArchipelagoError {
-  return new ArchipelagoError('timeout', 'the request was delayed until its receipt had expired, so its outcome is unknown', {
-    hint: 'check whether it took effect',
-  });
+  return new ArchipelagoError(
+    'timeout',
+    'the request was delayed until its receipt had expired, so its outcome is unknown',
+    {
+      hint: 'check whether it took effect',
+    },
+  );
 }

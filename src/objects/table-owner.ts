@@ -1,8 +1,18 @@
 /**
- * The table of files at one node: owns it when somebody asks for something and nobody else does, and answers for as long as it may. Ownership is that of a
- * volume, by the same commands, leases and fences; there is nothing to hand over, since the next owner reads the log.
+ * The table of files at one node: owns it when somebody asks for something and nobody else does, and answers for as
+ * long as it may. Ownership is that of a volume, by the same commands, leases and fences; there is nothing to hand
+ * over, since the next owner reads the log.
  */
-import { ArchipelagoError, assert, type Clock, type Epoch, type Log, nextTurn, type Timer, type VolumeId } from '../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  type Clock,
+  type Epoch,
+  type Log,
+  nextTurn,
+  type Timer,
+  type VolumeId,
+} from '../base/index.ts';
 import { OpenTable } from '../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { OwnershipLease, openOwnedLog, type VolumeContext } from '../volume/index.ts';
@@ -78,7 +88,10 @@ export class TableOwner {
     return this.record?.id === id;
   }
 
-  /** From now on `answer` does not acquire the index. Resolves when an acquisition in flight has ended, so that `owned` includes its result. */
+  /**
+   * From now on `answer` does not acquire the index. Resolves when an acquisition in flight has ended, so that `owned`
+   * includes its result.
+   */
   async stopAcquiring(): Promise<void> {
     this.isDrained = true;
     await Promise.allSettled([this.opening]);
@@ -94,12 +107,22 @@ export class TableOwner {
     return this.present === null ? [] : [{ id: this.present.table.store.volume, clients: 0 }];
   }
 
-  /** Becomes the owner if there is none. Fails with `stale-epoch` where another node is, and with `timeout` where the request may have been carried out. */
-  async answer<Name extends keyof FileCalls>(name: Name, request: Parameters<FileCalls[Name]>[0]): Promise<Awaited<ReturnType<FileCalls[Name]>>> {
+  /**
+   * Becomes the owner if there is none. Fails with `stale-epoch` where another node is, and with `timeout` where the
+   * request may have been carried out.
+   */
+  async answer<Name extends keyof FileCalls>(
+    name: Name,
+    request: Parameters<FileCalls[Name]>[0],
+  ): Promise<Awaited<ReturnType<FileCalls[Name]>>> {
     if ((name === 'stamp' || name === 'once') && this.context.level() < RECEIPTS_LEVEL) {
-      throw new ArchipelagoError('unavailable', `node ${this.context.node} has not applied feature level ${RECEIPTS_LEVEL} yet`, {
-        hint: 'try again',
-      });
+      throw new ArchipelagoError(
+        'unavailable',
+        `node ${this.context.node} has not applied feature level ${RECEIPTS_LEVEL} yet`,
+        {
+          hint: 'try again',
+        },
+      );
     }
     const owned = await this.opened(false);
     const call = owned.calls[name] as (request: unknown) => ReturnType<FileCalls[Name]>;
@@ -114,10 +137,14 @@ export class TableOwner {
     } catch (error) {
       if (owned.table.failed === null) throw error;
       await this.giveUp(owned);
-      throw new ArchipelagoError('timeout', 'the store failed during the request, and the object index must be opened again', {
-        cause: error,
-        hint: 'try again',
-      });
+      throw new ArchipelagoError(
+        'timeout',
+        'the store failed during the request, and the object index must be opened again',
+        {
+          cause: error,
+          hint: 'try again',
+        },
+      );
     } finally {
       owned.underWay.delete(ended);
     }
@@ -127,7 +154,10 @@ export class TableOwner {
     for (;;) {
       if (owned.lease.valid && !owned.isLost) return;
       const isExtended = !owned.isLost && (await new Promise<boolean>((resolve) => owned.lease.whenExtended(resolve)));
-      if (!isExtended) throw new ArchipelagoError('timeout', 'this node lost the object index before it could respond', { hint: 'try again' });
+      if (!isExtended)
+        throw new ArchipelagoError('timeout', 'this node lost the object index before it could respond', {
+          hint: 'try again',
+        });
     }
   }
 
@@ -142,7 +172,8 @@ export class TableOwner {
   }
 
   private async opened(evenIfDrained: boolean): Promise<Owned> {
-    if (this.isRepairing) throw new ArchipelagoError('unavailable', 'the object index is being repaired', { hint: 'try again' });
+    if (this.isRepairing)
+      throw new ArchipelagoError('unavailable', 'the object index is being repaired', { hint: 'try again' });
     if (this.present !== null) return this.present;
     this.opening ??= this.open(evenIfDrained).finally(() => {
       this.opening = null;
@@ -150,7 +181,10 @@ export class TableOwner {
     return this.opening;
   }
 
-  /** Runs a repair as the owner, while requests fail with `unavailable`. The ownership ends with it, so the next owner reads the repaired log. */
+  /**
+   * Runs a repair as the owner, while requests fail with `unavailable`. The ownership ends with it, so the next owner
+   * reads the repaired log.
+   */
   async whileClosed<Result>(repair: (index: ClosedIndex) => Promise<Result>): Promise<Result> {
     assert(!this.isRepairing, 'repairs run one at a time');
     this.isRepairing = true;
@@ -164,11 +198,20 @@ export class TableOwner {
       this.spentEpoch = epoch;
       try {
         const last = owned?.epoch === epoch ? owned : null;
-        return await repair({ record, memory: (await last?.table.state()) ?? null, idle: last?.generations.idle() ?? [] });
-      } finally {
-        await this.context.registry.propose<'releaseUnclean'>({ type: 'releaseUnclean', id, epoch }).catch((error: unknown) => {
-          this.log.warn({ epoch, error: String(error) }, 'the object index was not released after a repair; the next request releases it');
+        return await repair({
+          record,
+          memory: (await last?.table.state()) ?? null,
+          idle: last?.generations.idle() ?? [],
         });
+      } finally {
+        await this.context.registry
+          .propose<'releaseUnclean'>({ type: 'releaseUnclean', id, epoch })
+          .catch((error: unknown) => {
+            this.log.warn(
+              { epoch, error: String(error) },
+              'the object index was not released after a repair; the next request releases it',
+            );
+          });
       }
     } finally {
       this.isRepairing = false;
@@ -186,16 +229,30 @@ export class TableOwner {
   private async acquire(): Promise<{ acquired: CommandValues['acquire']; lease: OwnershipLease }> {
     const { context } = this;
     let { record } = this;
-    if (record === null) throw new ArchipelagoError('unavailable', 'this node has not heard of a table of files yet', { hint: 'try again' });
+    if (record === null)
+      throw new ArchipelagoError('unavailable', 'this node has not heard of a table of files yet', {
+        hint: 'try again',
+      });
     if (record.owner?.epoch === this.spentEpoch) {
-      record = await context.registry.propose<'releaseUnclean'>({ type: 'releaseUnclean', id: record.id, epoch: record.epoch });
+      record = await context.registry.propose<'releaseUnclean'>({
+        type: 'releaseUnclean',
+        id: record.id,
+        epoch: record.epoch,
+      });
     }
     const { id, owner } = record;
-    if (owner !== null && owner.node !== context.node) throw new ArchipelagoError('stale-epoch', `the files are with node ${owner.node}`);
+    if (owner !== null && owner.node !== context.node)
+      throw new ArchipelagoError('stale-epoch', `the files are with node ${owner.node}`);
     // An owner by an entry whose answer did not arrive is answered the same again.
     const before = (owner === null ? record.epoch : record.epoch - 1) as Epoch;
     const [livenessEpoch, nodeLease] = [context.livenessEpoch(), context.lease()];
-    const acquired = await context.registry.propose<'acquire'>({ type: 'acquire', id, node: context.node, livenessEpoch, epoch: before });
+    const acquired = await context.registry.propose<'acquire'>({
+      type: 'acquire',
+      id,
+      node: context.node,
+      livenessEpoch,
+      epoch: before,
+    });
     return { acquired, lease: new OwnershipLease(nodeLease, this.clock, acquired.record.revoked) };
   }
 
@@ -203,7 +260,8 @@ export class TableOwner {
     // A log is not opened again before it was closed.
     await this.closed;
     const { context } = this;
-    if (this.declines && !evenIfDrained) throw new ArchipelagoError('unavailable', `node ${context.node} is drained`, { hint: 'try again' });
+    if (this.declines && !evenIfDrained)
+      throw new ArchipelagoError('unavailable', `node ${context.node} is drained`, { hint: 'try again' });
     const { acquired, lease } = await this.acquire();
     const { id, epoch, openGenerations, uploads = [] } = acquired.record;
     const takeover = await context.blockStore.takeOver(id, epoch, acquired.clean);
@@ -224,7 +282,8 @@ export class TableOwner {
       {
         clock: this.clock,
         open: (count) => context.registry.propose<'openUploads'>({ type: 'openUploads', id, epoch, count }),
-        close: (closed) => context.registry.propose<'closeGenerations'>({ type: 'closeGenerations', id, epoch, generations: closed }),
+        close: (closed) =>
+          context.registry.propose<'closeGenerations'>({ type: 'closeGenerations', id, epoch, generations: closed }),
         // Garbage collection must notice if the records that name these generations' blocks get lost.
         settled: () => table.settled().then(() => table.noteEnd()),
       },
@@ -232,7 +291,14 @@ export class TableOwner {
       openGenerations.filter((each) => each !== acquired.generation),
     );
     const requestCollection = () => context.registry.propose<'requestCollection'>({ type: 'requestCollection' });
-    const space = new IndexSpace({ table, store: blockStore, generations, requestCollection, clock: this.clock, log: this.log });
+    const space = new IndexSpace({
+      table,
+      store: blockStore,
+      generations,
+      requestCollection,
+      clock: this.clock,
+      log: this.log,
+    });
     const service = new ObjectService({
       table: space.table,
       admit: space.admit,
@@ -278,7 +344,8 @@ export class TableOwner {
     owned.isTidied = true;
     await owned.table.noteEnd();
     const beganMs = this.clock.nowMs();
-    // First, since a volume can still be made of what is in a grave, with a map whose generation is open. One that is older than the grave is closed then.
+    // First, since a volume can still be made of what is in a grave, with a map whose generation is open. One that is
+    // older than the grave is closed then.
     await owned.generations.closeUnneeded();
     while (this.present === owned && (await owned.service.sweep(TIDIED_AT_ONCE, beganMs))) await nextTurn();
     if (this.clock.nowMs() - owned.foldedAtMs >= FOLD_MS) {
@@ -319,7 +386,11 @@ export class TableOwner {
   private async giveUp(owned: Owned): Promise<void> {
     if (this.present !== owned) return;
     this.leave(owned);
-    await this.context.registry.propose<'releaseUnclean'>({ type: 'releaseUnclean', id: owned.table.store.volume, epoch: owned.epoch });
+    await this.context.registry.propose<'releaseUnclean'>({
+      type: 'releaseUnclean',
+      id: owned.table.store.volume,
+      epoch: owned.epoch,
+    });
   }
 
   /** Gives it up, so that the next owner finds little to do. */
@@ -349,11 +420,22 @@ export class TableOwner {
   }
 }
 
-function keptSnapshots({ propose }: TableContext['registry'], clock: Clock, table: { id: VolumeId; epoch: Epoch }): KeptSnapshots {
+function keptSnapshots(
+  { propose }: TableContext['registry'],
+  clock: Clock,
+  table: { id: VolumeId; epoch: Epoch },
+): KeptSnapshots {
   return {
-    keep: (snapshotId) => propose<'keepSnapshot'>({ type: 'keepSnapshot', ...table, snapshotId, createdAt: new Date(clock.wallMs()).toISOString() }),
+    keep: (snapshotId) =>
+      propose<'keepSnapshot'>({
+        type: 'keepSnapshot',
+        ...table,
+        snapshotId,
+        createdAt: new Date(clock.wallMs()).toISOString(),
+      }),
     drop: (snapshots) => propose<'dropSnapshots'>({ type: 'dropSnapshots', ...table, snapshots: [...snapshots] }),
-    dropUnnamed: (from, to, named) => propose<'dropUnnamed'>({ type: 'dropUnnamed', ...table, from, to, named: [...named] }),
+    dropUnnamed: (from, to, named) =>
+      propose<'dropUnnamed'>({ type: 'dropUnnamed', ...table, from, to, named: [...named] }),
   };
 }
 
@@ -366,7 +448,10 @@ function callsOf(
 ): FileCalls {
   return {
     ...objectCalls((name, request) =>
-      (service[name as keyof ObjectCalls] as (request: unknown) => ReturnType<FileCalls[typeof name]>).call(service, request),
+      (service[name as keyof ObjectCalls] as (request: unknown) => ReturnType<FileCalls[typeof name]>).call(
+        service,
+        request,
+      ),
     ),
     accountUsage: (request) => accountUsage(table, request),
     stamp: async () => service.stamp(),

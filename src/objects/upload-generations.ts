@@ -1,6 +1,7 @@
 /**
- * The generations by which files are being stored, as the owner of the table has them. Gateways write blocks under them on their own, and say from time to
- * time which ones they still need. Collection looks at one that is closed, so it is closed only when nobody can have anything of it committed any more.
+ * The generations by which files are being stored, as the owner of the table has them. Gateways write blocks under them
+ * on their own, and say from time to time which ones they still need. Collection looks at one that is closed, so it is
+ * closed only when nobody can have anything of it committed any more.
  */
 import { ArchipelagoError, type Clock, type Generation } from '../base/index.ts';
 
@@ -80,15 +81,20 @@ export class UploadGenerations {
     if (this.neededAtMs.delete(generation)) this.over.add(generation);
   }
 
-  /** For a full store, which cannot wait a minute: ends the generations of previous owners that no gateway has reported in time. */
+  /**
+   * For a full store, which cannot wait a minute: ends the generations of previous owners that no gateway has reported
+   * in time.
+   */
   endUnreported(): void {
     const nowMs = this.options.clock.nowMs();
-    for (const generation of this.given) if (nowMs - (this.neededAtMs.get(generation) ?? nowMs) >= REPORTED_MS) this.end(generation);
+    for (const generation of this.given)
+      if (nowMs - (this.neededAtMs.get(generation) ?? nowMs) >= REPORTED_MS) this.end(generation);
   }
 
   /** Closes those of maps as well, so that no volume can be made by one that was written before. */
   async closeMaps(): Promise<void> {
-    if (this.given.size > 0) throw new ArchipelagoError('unavailable', 'the files have a new owner', { hint: 'try again in a minute' });
+    if (this.given.size > 0)
+      throw new ArchipelagoError('unavailable', 'the files have a new owner', { hint: 'try again in a minute' });
     for (const generation of this.maps) this.end(generation);
     await this.closeUnneeded();
   }

@@ -1,12 +1,12 @@
 /**
- * Applies committed entries: to the state machine, and to the client sessions that make a retry count once (thesis 6.3). Both are part of
- * the replicated state, so they go through snapshots and restarts together.
+ * Applies committed entries: to the state machine, and to the client sessions that make a retry count once (thesis
+ * 6.3). Both are part of the replicated state, so they go through snapshots and restarts together.
  *
- * A client is a member of the group; a session is one life of its process, numbered by its storage. So there is one session for each
- * member and nothing expires: a newer session ends the older one, whose process is dead.
+ * A client is a member of the group; a session is one life of its process, numbered by its storage. So there is one
+ * session for each member and nothing expires: a newer session ends the older one, whose process is dead.
  *
- * Keys of the stored state: `u/<key>` the state machine's; `c/<client>` u64 session, u64 acknowledged; `r/<client>/<16 hex digits>` the
- * result of that sequence.
+ * Keys of the stored state: `u/<key>` the state machine's; `c/<client>` u64 session, u64 acknowledged; `r/<client>/<16
+ * hex digits>` the result of that sequence.
  */
 import { assert, hex16, readCounter, viewOf, writeCounter } from '../base/index.ts';
 import type { Entry } from './core/types.ts';
@@ -37,7 +37,9 @@ export class Applier {
   private readonly machine: StateMachine;
   private readonly sessions = new Map<string, ProposerSession>();
   private changes = new Map<string, Uint8Array | null>();
-  /** Clients whose session is not stored as it is: most results come and go between two stores, and are never written. */
+  /**
+   * Clients whose session is not stored as it is: most results come and go between two stores, and are never written.
+   */
   private readonly changedSessions = new Set<string>();
   /** Of the values that wait to be stored. */
   pendingBytes = 0;
@@ -70,7 +72,8 @@ export class Applier {
     const outcome = this.applyOnce(session, entry);
     if (entry.acknowledged > session.acknowledged) {
       // Sequences are dense: this is a few each time, where a walk over all results would cost more than the command.
-      for (let sequence = session.acknowledged; sequence < entry.acknowledged; sequence++) session.results.delete(sequence);
+      for (let sequence = session.acknowledged; sequence < entry.acknowledged; sequence++)
+        session.results.delete(sequence);
       session.acknowledged = entry.acknowledged;
       this.changedSessions.add(entry.clientId);
     }
@@ -124,7 +127,12 @@ export class Applier {
     if (held !== undefined && held.number > entry.session) return null;
     if (held?.number === entry.session) return held;
     // Its results go with the next store; they are of no use to the new session.
-    const session: ProposerSession = { number: entry.session, acknowledged: 1, results: new Map(), stored: held?.stored ?? new Set() };
+    const session: ProposerSession = {
+      number: entry.session,
+      acknowledged: 1,
+      results: new Map(),
+      stored: held?.stored ?? new Set(),
+    };
     this.sessions.set(entry.clientId, session);
     this.changedSessions.add(entry.clientId);
     return session;
@@ -144,7 +152,12 @@ export class Applier {
   /** Storage lists `c/` before `r/`, so the session is there when its results come. */
   private loadSession(clientId: string, value: Uint8Array): void {
     const view = viewOf(value);
-    this.sessions.set(clientId, { number: readCounter(view, 0), acknowledged: readCounter(view, 8), results: new Map(), stored: new Set() });
+    this.sessions.set(clientId, {
+      number: readCounter(view, 0),
+      acknowledged: readCounter(view, 8),
+      results: new Map(),
+      stored: new Set(),
+    });
   }
 
   private loadResult(key: string, name: string, value: Uint8Array): void {

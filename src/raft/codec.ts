@@ -1,6 +1,7 @@
 /**
- * What frames and the disk have in common, in the same bytes (the schema is in `wire.ts`). A leader sends the same entries to each
- * member and stores them, and a follower stores what it was sent, so a run of entries is encoded once and copied from then on.
+ * What frames and the disk have in common, in the same bytes (the schema is in `wire.ts`). A leader sends the same
+ * entries to each member and stores them, and a follower stores what it was sent, so a run of entries is encoded once
+ * and copied from then on.
  */
 import { ArchipelagoError, assertCounter, EMPTY } from '../base/index.ts';
 import type { Configuration, Entry, EntryKind, LogIndex, ProposalEntry, SnapshotMeta, Term } from './core/types.ts';
@@ -16,7 +17,10 @@ interface EncodedRun {
   readonly bytes: Uint8Array;
 }
 
-/** As many batches as may be under way to the disk and to members that are all up to date; what is older is encoded again. */
+/**
+ * As many batches as may be under way to the disk and to members that are all up to date; what is older is encoded
+ * again.
+ */
 const MAX_RUNS = 8;
 const MAX_RUN_BYTES = 256 * 1024;
 const runs: EncodedRun[] = [];
@@ -101,7 +105,11 @@ export function readEntry(reader: ProtobufReader): Entry {
   return { index: index as LogIndex, term: term as Term, kind, data, clientId, session, sequence, acknowledged };
 }
 
-export function writeSnapshotMeta(writer: ProtobufWriter, field: number, { index, term, configuration }: SnapshotMeta): void {
+export function writeSnapshotMeta(
+  writer: ProtobufWriter,
+  field: number,
+  { index, term, configuration }: SnapshotMeta,
+): void {
   const start = writer.begin(field);
   writer.counter(1, counter(index));
   writer.counter(2, counter(term));

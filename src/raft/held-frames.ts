@@ -1,6 +1,7 @@
 /**
- * Frames for a member that takes no part yet. They wait as if they were still on their way, where frames may be late, and where they may be lost:
- * the newest are kept, and of those only what is small, such as votes and heartbeats. What a leader appends it sends again.
+ * Frames for a member that takes no part yet. They wait as if they were still on their way, where frames may be late,
+ * and where they may be lost: the newest are kept, and of those only what is small, such as votes and heartbeats. What
+ * a leader appends it sends again.
  */
 const MAX_FRAMES = 64;
 const MAX_FRAME_BYTES = 4096;

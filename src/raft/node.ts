@@ -1,6 +1,7 @@
 /**
- * One member of a group, running: it drives the core with messages and ticks and carries out its effects on storage, transport and state
- * machine. Everything happens in one turn of the event loop at a time; only the disk works beside it, one batch after another.
+ * One member of a group, running: it drives the core with messages and ticks and carries out its effects on storage,
+ * transport and state machine. Everything happens in one turn of the event loop at a time; only the disk works beside
+ * it, one batch after another.
  */
 import { ArchipelagoError, assert, type Timer } from '../base/index.ts';
 import { Applier } from './applier.ts';
@@ -31,8 +32,9 @@ import { decodeFrame, encodeFrame, type FrameBody } from './wire.ts';
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 /**
- * Applied changes are stored now and then, not with each batch of the log: the log has what they come from, and keys that change often, as
- * those of sessions do with every command, are then written once. After so many ticks or bytes they go along with the next batch.
+ * Applied changes are stored now and then, not with each batch of the log: the log has what they come from, and keys
+ * that change often, as those of sessions do with every command, are then written once. After so many ticks or bytes
+ * they go along with the next batch.
  */
 const STORE_TICKS = 10;
 const STORE_BYTES = 256 * 1024;
@@ -45,8 +47,8 @@ const NOW = Promise.resolve();
 type State = 'running' | 'stopped' | 'failed';
 
 /**
- * A running member. All calls come from the thread that opened it; each is one event that ends before the next begins, so they may come in any
- * order and from callbacks, but not from within `StateMachine.apply` or `RaftTransport.send`.
+ * A running member. All calls come from the thread that opened it; each is one event that ends before the next begins,
+ * so they may come in any order and from callbacks, but not from within `StateMachine.apply` or `RaftTransport.send`.
  */
 export class RaftNode {
   private readonly options: RaftOptions;
@@ -85,10 +87,10 @@ export class RaftNode {
   private durableVote: HardState;
 
   /**
-   * Reads and verifies what is stored, loads the state machine, and starts. Rejects with `corrupt` (damage, or synced records that are gone),
-   * `conflict` (another member's directory), `in-use`, `io-error` or `unsupported-version`, and has then changed nothing. The state is that of
-   * the last store before the end, up to a second old; the commands behind it are in the log and are applied again once a leader says that
-   * they are committed.
+   * Reads and verifies what is stored, loads the state machine, and starts. Rejects with `corrupt` (damage, or synced
+   * records that are gone), `conflict` (another member's directory), `in-use`, `io-error` or `unsupported-version`, and
+   * has then changed nothing. The state is that of the last store before the end, up to a second old; the commands
+   * behind it are in the log and are applied again once a leader says that they are committed.
    */
   static async open(options: RaftOptions): Promise<RaftNode> {
     const { id, directory, bootstrap, log } = options;
@@ -155,7 +157,11 @@ export class RaftNode {
         () => this.takePart(),
         (error: unknown) => this.fail(error),
       );
-    } else if (configuration.voters.length === 1 && configuration.voters[0] === id && configuration.outgoing.length === 0) {
+    } else if (
+      configuration.voters.length === 1 &&
+      configuration.voters[0] === id &&
+      configuration.outgoing.length === 0
+    ) {
       // A group of one need not wait for anybody.
       this.core.campaign();
     }
@@ -164,8 +170,8 @@ export class RaftNode {
   }
 
   /**
-   * Takes a frame that `from`, authenticated by the transport, sent. Its bytes are copied where they are kept. Frames that make no sense are
-   * logged and dropped, and so is everything once this member has stopped.
+   * Takes a frame that `from`, authenticated by the transport, sent. Its bytes are copied where they are kept. Frames
+   * that make no sense are logged and dropped, and so is everything once this member has stopped.
    */
   receive(from: NodeId, frame: Uint8Array): void {
     this.guard(() => {
@@ -182,7 +188,10 @@ export class RaftNode {
         return;
       }
       if (decoded.from !== from || decoded.to !== id) {
-        log.warn({ from, claims: decoded.from, to: decoded.to }, 'dropped a Raft frame that is not from its sender to this node');
+        log.warn(
+          { from, claims: decoded.from, to: decoded.to },
+          'dropped a Raft frame that is not from its sender to this node',
+        );
       } else if ('raft' in decoded) {
         this.core.step(decoded.raft);
         this.schedulePump();
@@ -196,13 +205,15 @@ export class RaftNode {
   }
 
   /**
-   * Resolves with the state machine's result once the command is durable on a quorum and was applied *here*. It goes to the leader from any
-   * member, and is tried again through changes of leader; however often it arrives, it is applied once (thesis 6.3). Proposals of one member are
-   * applied in the order of the calls, unless messages are lost on the way; who needs an order awaits.
+   * Resolves with the state machine's result once the command is durable on a quorum and was applied *here*. It goes to
+   * the leader from any member, and is tried again through changes of leader; however often it arrives, it is applied
+   * once (thesis 6.3). Proposals of one member are applied in the order of the calls, unless messages are lost on the
+   * way; who needs an order awaits.
    *
-   * `command` must not be changed any more. `timeoutMs` (default 10 000) is counted in whole ticks. Rejects with `unavailable` if certainly nobody
-   * has applied it or will (no leader took it, or 16 384 proposals or 64 MiB of them wait here already), or with `timeout` if its outcome is unknown.
-   * With `stop` and `fatal` whoever waits is rejected in the same way, and with what the state machine's `check` throws if that refuses it.
+   * `command` must not be changed any more. `timeoutMs` (default 10 000) is counted in whole ticks. Rejects with
+   * `unavailable` if certainly nobody has applied it or will (no leader took it, or 16 384 proposals or 64 MiB of them
+   * wait here already), or with `timeout` if its outcome is unknown. With `stop` and `fatal` whoever waits is rejected
+   * in the same way, and with what the state machine's `check` throws if that refuses it.
    */
   propose(command: Uint8Array, options: { timeoutMs?: number } = {}): Promise<Uint8Array> {
     if (this.state !== 'running') return Promise.reject(this.notRunning());
@@ -219,9 +230,9 @@ export class RaftNode {
   }
 
   /**
-   * Linearizable read (ReadIndex, thesis 6.4): once it resolves, the state machine here has everything that was committed anywhere before the
-   * call. It costs a round of heartbeats that began after it, shared by all barriers that wait, and writes nothing. Rejects with `unavailable` after
-   * `timeoutMs` (default 10 000); asking again is harmless.
+   * Linearizable read (ReadIndex, thesis 6.4): once it resolves, the state machine here has everything that was
+   * committed anywhere before the call. It costs a round of heartbeats that began after it, shared by all barriers that
+   * wait, and writes nothing. Rejects with `unavailable` after `timeoutMs` (default 10 000); asking again is harmless.
    */
   readBarrier(options: { timeoutMs?: number } = {}): Promise<void> {
     if (this.state !== 'running') return Promise.reject(this.notRunning());
@@ -251,14 +262,18 @@ export class RaftNode {
     return { ...this.durableVote, index, indexTerm: term };
   }
 
-  /** Whether an entry that was committed is in this member's log, or in its state; both as they are on its disk until it takes part. */
+  /**
+   * Whether an entry that was committed is in this member's log, or in its state; both as they are on its disk until it
+   * takes part.
+   */
   hasCommitted(index: number, term: number): boolean {
     return this.core.hasCommitted(index as Entry['index'], term as Term);
   }
 
   /**
-   * Asks for a change of leader (thesis 3.10), from any member; whether it came about shows in `status`. The leader takes no proposals until the
-   * target has caught up and campaigned, for an election timeout at most. A target that is no voter is ignored.
+   * Asks for a change of leader (thesis 3.10), from any member; whether it came about shows in `status`. The leader
+   * takes no proposals until the target has caught up and campaigned, for an election timeout at most. A target that is
+   * no voter is ignored.
    */
   transferLeadership(to: NodeId): void {
     this.guard(() => {
@@ -268,9 +283,10 @@ export class RaftNode {
   }
 
   /**
-   * Begins a change of members, on the leader only: one step where at most one voter changes, else through a joint configuration (thesis 4.1,
-   * 4.3). A new member should first be a learner, until `coreStatus` shows that it has caught up. It is through once `coreStatus` shows the wanted members and `membershipSettled`.
-   * Throws `unavailable` elsewhere, `in-use` while another change goes on, `invalid-argument` for members that cannot be.
+   * Begins a change of members, on the leader only: one step where at most one voter changes, else through a joint
+   * configuration (thesis 4.1, 4.3). A new member should first be a learner, until `coreStatus` shows that it has
+   * caught up. It is through once `coreStatus` shows the wanted members and `membershipSettled`. Throws `unavailable`
+   * elsewhere, `in-use` while another change goes on, `invalid-argument` for members that cannot be.
    */
   changeMembers(wanted: Members): void {
     if (this.state !== 'running') throw this.notRunning();
@@ -279,8 +295,9 @@ export class RaftNode {
   }
 
   /**
-   * Stops without saying good-bye to anyone: callers that lead may transfer leadership first. Whoever waits is rejected. Resolves when the
-   * directory is closed and another process may open it; all that was applied is stored then. A second call does nothing.
+   * Stops without saying good-bye to anyone: callers that lead may transfer leadership first. Whoever waits is
+   * rejected. Resolves when the directory is closed and another process may open it; all that was applied is stored
+   * then. A second call does nothing.
    */
   async stop(): Promise<void> {
     if (this.state === 'stopped') return;
@@ -303,7 +320,10 @@ export class RaftNode {
     return number;
   }
 
-  /** What has waited comes first: somebody may lead, or want this member's vote. Where nobody was heard, it has waited long enough to campaign. */
+  /**
+   * What has waited comes first: somebody may lead, or want this member's vote. Where nobody was heard, it has waited
+   * long enough to campaign.
+   */
   private takePart(): void {
     const frames = this.held?.take() ?? [];
     this.held = null;
@@ -351,7 +371,8 @@ export class RaftNode {
 
   private handle(ready: Ready): void {
     for (const message of ready.messages) {
-      if (message.type === 'append' && message.quiet && this.mayWait(message.to, ready)) this.notices.hold(message, this.sendNotices);
+      if (message.type === 'append' && message.quiet && this.mayWait(message.to, ready))
+        this.notices.hold(message, this.sendNotices);
       else this.sendMessage(message);
     }
     if (ready.snapshot !== null) {
@@ -375,7 +396,8 @@ export class RaftNode {
   private apply(entry: Entry): void {
     if (entry.kind !== 'command') return;
     const outcome = this.applier.apply(entry);
-    if (entry.clientId === this.options.id && entry.session === this.storage.starts) this.proposals.settle(entry.sequence, outcome);
+    if (entry.clientId === this.options.id && entry.session === this.storage.starts)
+      this.proposals.settle(entry.sequence, outcome);
   }
 
   private noteApplied(index: Entry['index']): void {
@@ -394,10 +416,14 @@ export class RaftNode {
     }
   }
 
-  /** A member that asked for one of the commands answers it when it is told of the commit, some commands press anyway, and a leader that resigns has no later append. */
+  /**
+   * A member that asked for one of the commands answers it when it is told of the commit, some commands press anyway,
+   * and a leader that resigns has no later append.
+   */
   private mayWait(to: NodeId, { committed }: Ready): boolean {
     const { stateMachine } = this.options;
-    const presses = ({ kind, clientId, data }: Entry) => clientId === to || (kind === 'command' && stateMachine.isUrgent?.(data) === true);
+    const presses = ({ kind, clientId, data }: Entry) =>
+      clientId === to || (kind === 'command' && stateMachine.isUrgent?.(data) === true);
     return this.core.role === 'leader' && !committed.some(presses);
   }
 
@@ -508,11 +534,15 @@ export class RaftNode {
 
   private async install(ready: Ready, snapshot: SnapshotMeta): Promise<void> {
     const { received } = this;
-    assert(received !== null && received.snapshot.index === snapshot.index, 'the core installs the snapshot that was received');
+    assert(
+      received !== null && received.snapshot.index === snapshot.index,
+      'the core installs the snapshot that was received',
+    );
     this.received = null;
     this.options.log.info({ from: received.from, index: snapshot.index }, 'installing a snapshot');
     await this.writing;
-    // Entries that waited for the disk are part of what the snapshot replaces; promises about them were true when made, or never sent.
+    // Entries that waited for the disk are part of what the snapshot replaces; promises about them were true when made,
+    // or never sent.
     const { hardState, messages } = this.writes.take();
     const newest = ready.hardState ?? hardState;
     await this.storage.install(received.staging, snapshot, newest);

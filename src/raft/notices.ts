@@ -1,7 +1,7 @@
 /**
- * Appends that only tell a commit index. The next append tells it as well, and under load it is under way soon, so such a notice waits for it: of
- * the frames that a commit costs, these are a third. It never waits long, since members that follow apply nothing before they are told, and it
- * never falls behind another message to its member.
+ * Appends that only tell a commit index. The next append tells it as well, and under load it is under way soon, so such
+ * a notice waits for it: of the frames that a commit costs, these are a third. It never waits long, since members that
+ * follow apply nothing before they are told, and it never falls behind another message to its member.
  */
 import type { Clock, Timer } from '../base/index.ts';
 import type { Message, MessageOf, NodeId } from './core/types.ts';
@@ -20,7 +20,9 @@ export class Notices {
     this.send = send;
   }
 
-  /** Keeps a quiet append back, in place of an older one to the same member. `due` sends it after 2 ms at the latest. */
+  /**
+   * Keeps a quiet append back, in place of an older one to the same member. `due` sends it after 2 ms at the latest.
+   */
   hold(message: MessageOf<'append'>, due: () => void): void {
     this.held.set(message.to, message);
     // Not wound up anew with each notice: that would put them off for as long as commits come.
@@ -33,7 +35,11 @@ export class Notices {
     if (held === undefined) return;
     this.held.delete(message.to);
     const { term, previousIndex, commit } = held;
-    const tellsIt = message.type === 'append' && message.term === term && message.previousIndex >= previousIndex && message.commit >= commit;
+    const tellsIt =
+      message.type === 'append' &&
+      message.term === term &&
+      message.previousIndex >= previousIndex &&
+      message.commit >= commit;
     if (!tellsIt) this.send(held);
   }
 

@@ -1,6 +1,7 @@
 /**
- * When a leader's own proposals leave. A batch costs messages and a sync at each member whatever it holds, so while two batches are under way, what
- * comes waits for the older one and then leaves together. It could not be committed before that one anyway.
+ * When a leader's own proposals leave. A batch costs messages and a sync at each member whatever it holds, so while two
+ * batches are under way, what comes waits for the older one and then leaves together. It could not be committed before
+ * that one anyway.
  */
 import type { RaftCore } from './core/core.ts';
 import type { Proposals } from './proposals.ts';
@@ -14,7 +15,10 @@ export class Pace {
   private readonly ends: number[] = [];
 
   /** Hands on all proposals that wait; false if they have to wait on. Asked again after each event. */
-  submit(core: Pick<RaftCore, 'role' | 'term' | 'commitIndex' | 'lastIndex'>, proposals: Pick<Proposals, 'submit'>): boolean {
+  submit(
+    core: Pick<RaftCore, 'role' | 'term' | 'commitIndex' | 'lastIndex'>,
+    proposals: Pick<Proposals, 'submit'>,
+  ): boolean {
     if (core.role !== 'leader') {
       proposals.submit();
       return true;

@@ -1,6 +1,6 @@
 /**
- * This node's own proposals, from `propose` to the answer. A proposal keeps its sequence number through every attempt, so however many of
- * them reach a log, one is applied.
+ * This node's own proposals, from `propose` to the answer. A proposal keeps its sequence number through every attempt,
+ * so however many of them reach a log, one is applied.
  */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import type { Outcome } from './applier.ts';
@@ -59,12 +59,27 @@ export class Proposals {
 
   add(command: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     if (this.waiting.size >= MAX_WAITING || this.bytes + command.byteLength > MAX_WAITING_BYTES) {
-      return Promise.reject(new ArchipelagoError('unavailable', `${this.waiting.size} proposals wait already`, { hint: 'try again later' }));
+      return Promise.reject(
+        new ArchipelagoError('unavailable', `${this.waiting.size} proposals wait already`, { hint: 'try again later' }),
+      );
     }
     return new Promise((resolve, reject) => {
       const sequence = this.nextSequence++;
-      const entry = { kind: 'command' as const, data: command, clientId: this.clientId, session: this.session, sequence };
-      this.waiting.set(sequence, { entry, deadlineMs: this.clock.nowMs() + timeoutMs, resolve, reject, sentAtMs: null, exposed: false });
+      const entry = {
+        kind: 'command' as const,
+        data: command,
+        clientId: this.clientId,
+        session: this.session,
+        sequence,
+      };
+      this.waiting.set(sequence, {
+        entry,
+        deadlineMs: this.clock.nowMs() + timeoutMs,
+        resolve,
+        reject,
+        sentAtMs: null,
+        exposed: false,
+      });
       this.bytes += command.byteLength;
     });
   }
@@ -88,7 +103,10 @@ export class Proposals {
     if (batch.length > 0) this.handOn(batch, now);
   }
 
-  /** Gives up what is overdue, and tries again what got no answer. `leading` tells that what was handed on is in this node's own log. */
+  /**
+   * Gives up what is overdue, and tries again what got no answer. `leading` tells that what was handed on is in this
+   * node's own log.
+   */
   tick(leading: boolean): void {
     const now = this.clock.nowMs();
     let retry = false;
@@ -149,6 +167,10 @@ export class Proposals {
 
 function overdue(exposed: boolean): ArchipelagoError {
   if (exposed)
-    return new ArchipelagoError('timeout', 'a proposal was not answered in time; it may still be applied', { hint: 'look whether it took effect' });
-  return new ArchipelagoError('unavailable', 'no leader took the proposal; it was not applied', { hint: 'check that a majority of the nodes runs' });
+    return new ArchipelagoError('timeout', 'a proposal was not answered in time; it may still be applied', {
+      hint: 'look whether it took effect',
+    });
+  return new ArchipelagoError('unavailable', 'no leader took the proposal; it was not applied', {
+    hint: 'check that a majority of the nodes runs',
+  });
 }

@@ -1,6 +1,6 @@
 /**
- * Protobuf as it is on the wire, without reflection: frames between members are many and small, and a general library spends more time on
- * them than the core does. Fields that are zero, false or empty are left out, as proto3 has it.
+ * Protobuf as it is on the wire, without reflection: frames between members are many and small, and a general library
+ * spends more time on them than the core does. Fields that are zero, false or empty are left out, as proto3 has it.
  */
 import { ArchipelagoError } from '../base/index.ts';
 
@@ -162,7 +162,10 @@ export class ProtobufReader {
     return copyOf(this.bytes, start, end);
   }
 
-  /** The number of the next field, or 0 at the end of the message. Its value must be read, or skipped, before the next one. */
+  /**
+   * The number of the next field, or 0 at the end of the message. Its value must be read, or skipped, before the next
+   * one.
+   */
   next(): number {
     if (this.at >= this.limit) return 0;
     const tag = this.varint();
@@ -286,5 +289,9 @@ function textOf(bytes: Uint8Array): string {
 }
 
 function unreadable(what: string, cause?: unknown): ArchipelagoError {
-  return new ArchipelagoError('invalid-argument', `a Raft frame that cannot be read: ${what}`, cause === undefined ? {} : { cause });
+  return new ArchipelagoError(
+    'invalid-argument',
+    `a Raft frame that cannot be read: ${what}`,
+    cause === undefined ? {} : { cause },
+  );
 }

@@ -1,4 +1,7 @@
-/** Read barriers that wait. One question to the leader is under way at a time; barriers that come meanwhile share the next one. */
+/**
+ * Read barriers that wait. One question to the leader is under way at a time; barriers that come meanwhile share the
+ * next one.
+ */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import type { ReadState } from './core/types.ts';
 
@@ -19,7 +22,10 @@ export class ReadBarriers {
   private readonly nextContext: () => number;
   private readonly retryMs: number;
 
-  /** `nextContext` gives numbers that are never used again, not even after a restart: else an old answer could come for a new question. */
+  /**
+   * `nextContext` gives numbers that are never used again, not even after a restart: else an old answer could come for
+   * a new question.
+   */
   constructor(clock: Clock, ask: (context: number) => void, nextContext: () => number, retryMs: number) {
     this.clock = clock;
     this.ask = ask;
@@ -92,7 +98,11 @@ export class ReadBarriers {
 function withoutOverdue(waiting: Waiting[], now: number): Waiting[] {
   return waiting.filter(({ deadlineMs, reject }) => {
     if (deadlineMs > now) return true;
-    reject(new ArchipelagoError('unavailable', 'no leader confirmed a read in time', { hint: 'check that a majority of the nodes runs' }));
+    reject(
+      new ArchipelagoError('unavailable', 'no leader confirmed a read in time', {
+        hint: 'check that a majority of the nodes runs',
+      }),
+    );
     return false;
   });
 }

@@ -1,6 +1,6 @@
 /**
- * Receives a snapshot beside the current state. Each chunk is durable before it is acknowledged, in order; when the last one is there and
- * the digest of the whole agrees, the core is asked whether it wants it.
+ * Receives a snapshot beside the current state. Each chunk is durable before it is acknowledged, in order; when the
+ * last one is there and the digest of the whole agrees, the core is asked whether it wants it.
  */
 import type { Log } from '../base/index.ts';
 import type { SnapshotMeta } from './core/types.ts';
@@ -54,7 +54,8 @@ export class SnapshotReceiver {
     if (this.working) return;
     this.working = true;
     try {
-      for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift()) await this.handle(next.from, next.chunk);
+      for (let next = this.queue.shift(); next !== undefined; next = this.queue.shift())
+        await this.handle(next.from, next.chunk);
     } finally {
       this.working = false;
     }

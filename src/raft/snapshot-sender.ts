@@ -1,6 +1,7 @@
 /**
- * Sends one snapshot to one member: the state's entries in key order, in chunks, a few ahead of their replies. The receiver says which chunk
- * it waits for; what is lost is sent again from there, and a receiver that was restarted resumes or starts over within the same transfer.
+ * Sends one snapshot to one member: the state's entries in key order, in chunks, a few ahead of their replies. The
+ * receiver says which chunk it waits for; what is lost is sent again from there, and a receiver that was restarted
+ * resumes or starts over within the same transfer.
  */
 import { assert, type Log } from '../base/index.ts';
 import type { LogIndex } from './core/types.ts';
@@ -35,8 +36,19 @@ export class SnapshotSender {
   private reading = false;
   private closed = false;
 
-  constructor(to: string, transfer: number, term: number, view: StateView, send: (chunk: Chunk) => void, log: Log, options: SenderOptions) {
-    assert(options.window >= 1 && options.resendTicks < options.giveUpTicks, 'chunks are sent again before a transfer is given up');
+  constructor(
+    to: string,
+    transfer: number,
+    term: number,
+    view: StateView,
+    send: (chunk: Chunk) => void,
+    log: Log,
+    options: SenderOptions,
+  ) {
+    assert(
+      options.window >= 1 && options.resendTicks < options.giveUpTicks,
+      'chunks are sent again before a transfer is given up',
+    );
     this.to = to;
     this.transfer = transfer;
     this.term = term;
@@ -61,7 +73,11 @@ export class SnapshotSender {
     if (this.reading || this.closed) return;
     this.reading = true;
     try {
-      while (!this.closed && this.next < this.acknowledged + this.options.window && (this.chunkCount === null || this.next < this.chunkCount)) {
+      while (
+        !this.closed &&
+        this.next < this.acknowledged + this.options.window &&
+        (this.chunkCount === null || this.next < this.chunkCount)
+      ) {
         await this.sendNext();
       }
     } finally {

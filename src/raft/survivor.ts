@@ -1,6 +1,7 @@
 /**
- * A group that has lost its majority for good goes on with one member that is left. That breaks what Raft promises: what the others had
- * acknowledged and this one lacks is lost, and they must never take part again. Both is for the caller to see to.
+ * A group that has lost its majority for good goes on with one member that is left. That breaks what Raft promises:
+ * what the others had acknowledged and this one lacks is lost, and they must never take part again. Both is for the
+ * caller to see to.
  */
 import { assert } from '../base/index.ts';
 import { Applier, machineKey } from './applier.ts';
@@ -20,19 +21,28 @@ export class Survivor {
   /** The term of that entry. */
   readonly indexTerm: Term;
 
-  /** The storage belongs to a member that does not run. Applies all of its log, whether it was committed or not: nobody else can tell any more. */
+  /**
+   * The storage belongs to a member that does not run. Applies all of its log, whether it was committed or not: nobody
+   * else can tell any more.
+   */
   static async open(storage: RaftStorage, machine: StateMachine): Promise<Survivor> {
     const applier = new Applier(machine);
     applier.load(await storage.readState());
-    for (const entry of storage.initial.entries) if (entry.kind === 'command' && entry.index > storage.applied) applier.apply(entry);
+    for (const entry of storage.initial.entries)
+      if (entry.kind === 'command' && entry.index > storage.applied) applier.apply(entry);
     return new Survivor(storage, applier);
   }
 
   /**
-   * Gives a member that has never taken part the state that a group had at a place in its log: `entries` as its state machine would load them. The storage
-   * must be closed and reopened.
+   * Gives a member that has never taken part the state that a group had at a place in its log: `entries` as its state
+   * machine would load them. The storage must be closed and reopened.
    */
-  static async plant(storage: RaftStorage, id: string, entries: readonly StateEntry[], place: { index: number; term: number }): Promise<void> {
+  static async plant(
+    storage: RaftStorage,
+    id: string,
+    entries: readonly StateEntry[],
+    place: { index: number; term: number },
+  ): Promise<void> {
     assert(storage.initial.base.index === 0 && storage.initial.entries.length === 0, 'the member has never taken part');
     await storage.readState();
     await Survivor.install(storage, id, entries, place);
@@ -75,11 +85,14 @@ export class Survivor {
   }
 
   /**
-   * Replaces the member's log and state by a newer state of the group, in which it is the only member. Neither its index nor its term goes back. The storage
-   * must be closed and reopened.
+   * Replaces the member's log and state by a newer state of the group, in which it is the only member. Neither its
+   * index nor its term goes back. The storage must be closed and reopened.
    */
   replaceState(id: string, entries: readonly StateEntry[], place: { index: number; term: number }): Promise<void> {
-    return Survivor.install(this.storage, id, entries, { index: Math.max(place.index, this.index), term: Math.max(place.term, this.newTerm) });
+    return Survivor.install(this.storage, id, entries, {
+      index: Math.max(place.index, this.index),
+      term: Math.max(place.term, this.newTerm),
+    });
   }
 
   /** Applies a command here, and adds it to the log as soon as `goOnAlone` writes that. */
@@ -92,12 +105,26 @@ export class Survivor {
   /** Makes the member the only one of its group. All that was added is in its log afterwards, or nothing. */
   async goOnAlone(id: string): Promise<void> {
     this.add('configuration', encodeConfiguration(configurationOf([id])));
-    await this.storage.write({ hardState: { term: this.newTerm, votedFor: null }, entries: this.added, applied: null, compactTo: null });
+    await this.storage.write({
+      hardState: { term: this.newTerm, votedFor: null },
+      entries: this.added,
+      applied: null,
+      compactTo: null,
+    });
   }
 
   private add(kind: EntryKind, data: Uint8Array): Entry {
     this.lastIndex = (this.lastIndex + 1) as LogIndex;
-    const entry = { index: this.lastIndex, term: this.newTerm, kind, data, clientId: '', session: 0, sequence: 0, acknowledged: 0 };
+    const entry = {
+      index: this.lastIndex,
+      term: this.newTerm,
+      kind,
+      data,
+      clientId: '',
+      session: 0,
+      sequence: 0,
+      acknowledged: 0,
+    };
     this.added.push(entry);
     return entry;
   }

@@ -1,6 +1,6 @@
 /**
- * Frames between members: protobuf, so that fields can be added. A frame of an unknown version, or with numbers that cannot be, is refused
- * as a whole.
+ * Frames between members: protobuf, so that fields can be added. A frame of an unknown version, or with numbers that
+ * cannot be, is refused as a whole.
  *
  * Version 1:
  *
@@ -10,7 +10,8 @@
  *     string clientId = 5; uint64 session = 6; uint64 sequence = 7; uint64 acknowledged = 8;
  *   }
  *   message Configuration {
- *     repeated string voters = 1; repeated string outgoing = 2; repeated string learners = 3; repeated string learnersNext = 4;
+ *     repeated string voters = 1; repeated string outgoing = 2; repeated string learners = 3; repeated string
+ *     learnersNext = 4;
  *   }
  *   message Snapshot { uint64 index = 1; uint64 term = 2; Configuration configuration = 3; }
  *   // One for all types: a field that a type does not have is absent.
@@ -24,7 +25,8 @@
  *   message StateEntry { string key = 1; bytes value = 2; }
  *   // Part of a snapshot. Chunks count from 0 within a transfer; the last one carries the digest of the whole.
  *   message Chunk {
- *     uint64 transfer = 1; uint64 term = 2; Snapshot snapshot = 3; uint64 sequence = 4; repeated StateEntry entries = 5;
+ *     uint64 transfer = 1; uint64 term = 2; Snapshot snapshot = 3; uint64 sequence = 4; repeated StateEntry entries =
+ *     5;
  *     bool last = 6; uint64 count = 7; uint32 sum = 8;
  *   }
  *   // 'next' is the chunk that the receiver waits for; with 'restart' it has none of this transfer.
@@ -251,9 +253,28 @@ function messageOf(from: string, to: string, entries: Entry[], target: string): 
     case 'voteReply':
       return { from, to, term, type, granted: number(6) !== 0 };
     case 'append':
-      return { from, to, term, type, previousIndex: index(7), previousTerm: number(8) as Term, entries, commit: index(10), quiet: number(19) !== 0 };
+      return {
+        from,
+        to,
+        term,
+        type,
+        previousIndex: index(7),
+        previousTerm: number(8) as Term,
+        entries,
+        commit: index(10),
+        quiet: number(19) !== 0,
+      };
     case 'appendReply':
-      return { from, to, term, type, rejected: number(11) !== 0, index: index(12), hintIndex: index(13), hintTerm: number(14) as Term };
+      return {
+        from,
+        to,
+        term,
+        type,
+        rejected: number(11) !== 0,
+        index: index(12),
+        hintIndex: index(13),
+        hintTerm: number(14) as Term,
+      };
     case 'heartbeat':
       return { from, to, term, type, commit: index(10), round: number(15) };
     case 'heartbeatReply':

@@ -1,6 +1,6 @@
 /**
- * Taking in what an earlier incarnation of the cluster has left in the store, from a copy of its registry. Ids stay as they are, since they name what is in
- * the store; nothing else of this incarnation has them.
+ * Taking in what an earlier incarnation of the cluster has left in the store, from a copy of its registry. Ids stay as
+ * they are, since they name what is in the store; nothing else of this incarnation has them.
  */
 import type { Epoch } from '../base/index.ts';
 import { command } from './command.ts';
@@ -17,8 +17,8 @@ const LEVEL = 3;
 
 export const adoptionCommands = {
   /**
-   * One that is there gets the name and, where that is larger, the size. Any other has no owner, as after a recovery. Refused once the adoption has ended,
-   * because from then on what nothing refers to is removed.
+   * One that is there gets the name and, where that is larger, the size. Any other has no owner, as after a recovery.
+   * Refused once the adoption has ended, because from then on what nothing refers to is removed.
    */
   adopt: command(
     { volume: volumeRecord },
@@ -27,12 +27,19 @@ export const adoptionCommands = {
       const known = state.volume(volume.id);
       const { suspended } = state.collection();
       if (known !== undefined) return suspended ? renewed(state, known, volume) : known.record;
-      if (!suspended) throw refusal('conflict', `volume ${volume.id} cannot be adopted: its data may have been removed since collection runs again`);
+      if (!suspended)
+        throw refusal(
+          'conflict',
+          `volume ${volume.id} cannot be adopted: its data may have been removed since collection runs again`,
+        );
       const first = firstNumber(state);
-      if (volume.id < 1 || volume.id >= first) throw refusal('invalid-argument', `volume ${volume.id} is of no earlier incarnation of the cluster`);
-      if (volume.importer !== null) throw refusal('invalid-argument', `the import of volume ${volume.id} did not come to its end`);
+      if (volume.id < 1 || volume.id >= first)
+        throw refusal('invalid-argument', `volume ${volume.id} is of no earlier incarnation of the cluster`);
+      if (volume.importer !== null)
+        throw refusal('invalid-argument', `the import of volume ${volume.id} did not come to its end`);
       if (volume.kind === 'table') {
-        if (state.idOfName(TABLE_NAME) !== undefined || volume.name !== TABLE_NAME) throw refusal('exists', 'the cluster has a table of its files');
+        if (state.idOfName(TABLE_NAME) !== undefined || volume.name !== TABLE_NAME)
+          throw refusal('exists', 'the cluster has a table of its files');
       } else {
         checkBlockSize(volume.blockSizeBytes);
         checkSize(volume.sizeBytes, volume.blockSizeBytes);
@@ -42,7 +49,15 @@ export const adoptionCommands = {
       checkTime(volume.createdAt);
       const isSnapshot = volume.kind === 'snapshot';
       const epoch = (isSnapshot ? 0 : Math.max(volume.epoch, first)) as Epoch;
-      const unused = { owner: null, revoked: false, hold: null, fenced: [], openGenerations: [], reservation: null, zeroFromBytes: null };
+      const unused = {
+        owner: null,
+        revoked: false,
+        hold: null,
+        fenced: [],
+        openGenerations: [],
+        reservation: null,
+        zeroFromBytes: null,
+      };
       return state.putVolume({ record: { ...volume, ...unused, epoch, clean: isSnapshot }, acquired: null });
     },
     LEVEL,
@@ -74,7 +89,10 @@ function renewed(state: State, known: StoredVolume, volume: VolumeRecord): Volum
   const isUnused = record.epoch === firstNumber(state);
   if (reverted !== undefined && reverted.logId !== record.reverted?.logId && isUnused) {
     const { logEnd: _, ...kept } = record;
-    return state.putVolume({ ...known, record: { ...kept, name, sizeBytes, root, reverted, ...(logEnd && { logEnd }) } });
+    return state.putVolume({
+      ...known,
+      record: { ...kept, name, sizeBytes, root, reverted, ...(logEnd && { logEnd }) },
+    });
   }
   // What was shrunk just now is still being cleared beyond its end.
   const grows = record.kind === 'volume' && sizeBytes > record.sizeBytes && record.zeroFromBytes === null;

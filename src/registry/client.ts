@@ -8,7 +8,9 @@ export interface Proposer<Options = unknown> {
   propose(command: Uint8Array, options?: Options): Promise<Uint8Array>;
 }
 
-/** Rejects with the registry's refusal as a typed error, or with the proposer's own: then the outcome may be unknown. */
+/**
+ * Rejects with the registry's refusal as a typed error, or with the proposer's own: then the outcome may be unknown.
+ */
 export async function propose<Type extends Command['type'], Options = unknown>(
   proposer: Proposer<Options>,
   command: Extract<Command, { type: Type }>,

@@ -19,17 +19,25 @@ const [first, ...others] = entries.map(([type, { fields }]) => z.strictObject({ 
 const command = z.discriminatedUnion('type', [first!, ...others]) as unknown as z.ZodType<Command>;
 
 const failure = z.strictObject({ error: errorBody });
-const results = Object.fromEntries(entries.map(([type, { value }]) => [type, z.union([z.strictObject({ ok: value }), failure])])) as unknown as {
+const results = Object.fromEntries(
+  entries.map(([type, { value }]) => [type, z.union([z.strictObject({ ok: value }), failure])]),
+) as unknown as {
   readonly [Of in Type]: z.ZodType<CommandResult<CommandValues[Of]>>;
 };
 
 /** Throws `invalid-argument` where a field has the wrong type, as a size that is no number. */
 export function encodeCommand(value: Command): Uint8Array {
   const checked = command.safeParse(value);
-  if (!checked.success) throw new ArchipelagoError('invalid-argument', `malformed command: ${firstIssue(checked.error)}`, { cause: checked.error });
+  if (!checked.success)
+    throw new ArchipelagoError('invalid-argument', `malformed command: ${firstIssue(checked.error)}`, {
+      cause: checked.error,
+    });
   const bytes = pack(checked.data, levelOf(checked.data));
   if (bytes.byteLength > MAX_COMMAND_BYTES) {
-    throw new ArchipelagoError('invalid-argument', `a command of ${bytes.byteLength} bytes is too long; the limit is ${MAX_COMMAND_BYTES}`);
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `a command of ${bytes.byteLength} bytes is too long; the limit is ${MAX_COMMAND_BYTES}`,
+    );
   }
   return bytes;
 }
@@ -49,7 +57,11 @@ export function typeOfCommand(bytes: Uint8Array): string {
 }
 
 /** Raft keeps results with its clients' sessions, so they are stored entries too. */
-export function encodeResult<Of extends Type>(type: Of, result: CommandResult<CommandValues[Of]>, level: number): Uint8Array {
+export function encodeResult<Of extends Type>(
+  type: Of,
+  result: CommandResult<CommandValues[Of]>,
+  level: number,
+): Uint8Array {
   return packChecked(results[type], result, level, `result of ${type}`);
 }
 

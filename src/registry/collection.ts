@@ -5,31 +5,42 @@ import { checkTime, quote } from './names.ts';
 import { begunCycle, collectionRecord, counter, errorBody, freed, livenessEpoch, node, time } from './records.ts';
 
 export function suspendedCollection(): ArchipelagoError {
-  return new ArchipelagoError('conflict', 'nothing is collected, since the registry lacks something that the store has', {
-    hint: 'take in what the store has first: archipelago gc adopt',
-  });
+  return new ArchipelagoError(
+    'conflict',
+    'nothing is collected, since the registry lacks something that the store has',
+    {
+      hint: 'take in what the store has first: archipelago gc adopt',
+    },
+  );
 }
 
 export const collectionCommands = {
-  /** Answered with the number that the next cycle will have; one that is under way may have passed what the sender means. */
+  /**
+   * Answered with the number that the next cycle will have; one that is under way may have passed what the sender
+   * means.
+   */
   requestCollection: command({}, counter, (state) => state.wantCollection().wanted),
 
   /** Ends whatever cycle runs: one that goes on all the same does no harm. */
-  beginCollection: command({ node, livenessEpoch, startedAt: time }, begunCycle, (state, { node, livenessEpoch, startedAt }) => {
-    checkTime(startedAt);
-    const known = state.node(node);
-    if (known?.livenessEpoch !== livenessEpoch) {
-      throw new ArchipelagoError(
-        'stale-epoch',
-        `node ${quote(node)} is not there under liveness epoch ${livenessEpoch}: its processes have restarted`,
-      );
-    }
-    const before = state.collection();
-    if (before.suspended) throw suspendedCollection();
-    const cycle = before.cycle + 1;
-    state.putCollection({ ...before, cycle, running: { cycle, node, livenessEpoch, startedAt } });
-    return { cycle, ...state.nextNumbers() };
-  }),
+  beginCollection: command(
+    { node, livenessEpoch, startedAt: time },
+    begunCycle,
+    (state, { node, livenessEpoch, startedAt }) => {
+      checkTime(startedAt);
+      const known = state.node(node);
+      if (known?.livenessEpoch !== livenessEpoch) {
+        throw new ArchipelagoError(
+          'stale-epoch',
+          `node ${quote(node)} is not there under liveness epoch ${livenessEpoch}: its processes have restarted`,
+        );
+      }
+      const before = state.collection();
+      if (before.suspended) throw suspendedCollection();
+      const cycle = before.cycle + 1;
+      state.putCollection({ ...before, cycle, running: { cycle, node, livenessEpoch, startedAt } });
+      return { cycle, ...state.nextNumbers() };
+    },
+  ),
 
   finishCollection: command(
     { cycle: counter, finishedAt: time, ...freed, error: errorBody.nullable() },
@@ -38,13 +49,18 @@ export const collectionCommands = {
       checkTime(finishedAt);
       const before = state.collection();
       const { running, totals } = before;
-      if (running?.cycle !== cycle) throw new ArchipelagoError('stale-epoch', `cycle ${cycle} is not the one that runs: another was begun since`);
+      if (running?.cycle !== cycle)
+        throw new ArchipelagoError('stale-epoch', `cycle ${cycle} is not the one that runs: another was begun since`);
       const { node, startedAt } = running;
       return state.putCollection({
         ...before,
         running: null,
         last: { cycle, node, startedAt, finishedAt, freedObjects, freedBytes, error },
-        totals: { cycles: totals.cycles + 1, freedObjects: totals.freedObjects + freedObjects, freedBytes: totals.freedBytes + freedBytes },
+        totals: {
+          cycles: totals.cycles + 1,
+          freedObjects: totals.freedObjects + freedObjects,
+          freedBytes: totals.freedBytes + freedBytes,
+        },
       });
     },
   ),

@@ -1,8 +1,10 @@
 /**
- * How a command is said: its fields, what its proposer learns, and what it does, in one place. `commands.ts` lists them all.
+ * How a command is said: its fields, what its proposer learns, and what it does, in one place. `commands.ts` lists them
+ * all.
  *
- * It first checks all that it names and throws a typed error, which becomes its answer; only then does it change anything. Its outcome depends on its
- * fields and on the state alone, which is the same on every node: never on the program's version, on tables of Unicode or on a clock.
+ * It first checks all that it names and throws a typed error, which becomes its answer; only then does it change
+ * anything. Its outcome depends on its fields and on the state alone, which is the same on every node: never on the
+ * program's version, on tables of Unicode or on a clock.
  */
 import type { z } from 'zod';
 import { FIRST_LEVEL } from './levels.ts';

@@ -1,4 +1,7 @@
-/** All commands, and what the others make of them. A new one goes into the table of its subject, with the feature level that brings it. */
+/**
+ * All commands, and what the others make of them. A new one goes into the table of its subject, with the feature level
+ * that brings it.
+ */
 import type { z } from 'zod';
 import type { ErrorBody } from '../base/index.ts';
 import { adoptionCommands } from './adoption.ts';
@@ -28,7 +31,10 @@ export const COMMANDS = {
 
 type Commands = typeof COMMANDS;
 
-/** What Raft replicates. It names what it expects, a volume's id and epoch for instance, so that an entry that commits late does no harm. */
+/**
+ * What Raft replicates. It names what it expects, a volume's id and epoch for instance, so that an entry that commits
+ * late does no harm.
+ */
 export type Command = {
   readonly [Type in keyof Commands]: { readonly type: Type } & {
     readonly [Key in keyof Commands[Type]['fields']]: Frozen<z.output<Commands[Type]['fields'][Key]>>;

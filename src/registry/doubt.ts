@@ -1,6 +1,6 @@
 /**
- * Doubtful volumes: a recovery kept them, but cannot vouch for their data. They are not served until an operator decides. The mark is a label, so that a
- * cluster at level 3 can have it too; its value is the reason.
+ * Doubtful volumes: a recovery kept them, but cannot vouch for their data. They are not served until an operator
+ * decides. The mark is a label, so that a cluster at level 3 can have it too; its value is the reason.
  */
 import { ArchipelagoError, MAX_LABEL_VALUE_BYTES } from '../base/index.ts';
 import { MAX_LABELS } from './names.ts';

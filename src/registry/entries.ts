@@ -61,7 +61,9 @@ const KINDS: Readonly<Record<string, keyof Entries>> = {
   v: 'volume',
 };
 
-export type Entry = { readonly [Kind in keyof Entries]: { readonly kind: Kind; readonly value: Entries[Kind] } }[keyof Entries];
+export type Entry = {
+  readonly [Kind in keyof Entries]: { readonly kind: Kind; readonly value: Entries[Kind] };
+}[keyof Entries];
 
 export function keyOf<Kind extends keyof Entries>(kind: Kind, value: Entries[Kind]): string {
   return FORMS[kind].keyOf(value);
@@ -71,11 +73,17 @@ export function encodeEntry<Kind extends keyof Entries>(kind: Kind, value: Entri
   return packChecked(FORMS[kind].schema, value, level, `${kind} entry`);
 }
 
-/** The entries of a state in which `node` is a member, even if it had been removed or had not joined yet. Only a recovery may do that. */
+/**
+ * The entries of a state in which `node` is a member, even if it had been removed or had not joined yet. Only a
+ * recovery may do that.
+ */
 export function withMember(entries: readonly StoredEntry[], node: NodeRecord, level: number): readonly StoredEntry[] {
   const key = keyOf('node', node);
   if (entries.some((entry) => entry.key === key)) return entries;
-  return [...entries.filter((entry) => entry.key !== keyOf('removedNode', node)), { key, value: encodeEntry('node', node, level) }];
+  return [
+    ...entries.filter((entry) => entry.key !== keyOf('removedNode', node)),
+    { key, value: encodeEntry('node', node, level) },
+  ];
 }
 
 /** Throws `unsupported-version`, or `corrupt`, also for a key that is not its value's. */

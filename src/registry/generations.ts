@@ -1,10 +1,11 @@
 /**
  * What of the store belongs to a volume: its log, and which generations are open.
  *
- * A generation is open while a map may still come to name an object or page of it that is not named now: its objects are left alone by
- * collection. It is closed by a command of an owner who knows that nobody names by it any more: the snapshot that followed its cut, the
- * release after which everything had been drained, the removal of the volume, or its return to a snapshot. The end of an ownership by itself closes nothing: what
- * the former owner, who may only have been paused, still appends to the log counts until the next one has taken the log over.
+ * A generation is open while a map may still come to name an object or page of it that is not named now: its objects
+ * are left alone by collection. It is closed by a command of an owner who knows that nobody names by it any more: the
+ * snapshot that followed its cut, the release after which everything had been drained, the removal of the volume, or
+ * its return to a snapshot. The end of an ownership by itself closes nothing: what the former owner, who may only have
+ * been paused, still appends to the log counts until the next one has taken the log over.
  */
 import type { Epoch, Generation, VolumeId } from '../base/index.ts';
 import type { VolumeRecord } from './records.ts';
@@ -45,7 +46,8 @@ export function generationProblem(record: VolumeRecord, nextGeneration: Generati
   }
   if (record.uploads !== undefined && kind !== 'table') return 'it is no table and has uploads';
   if (owner !== null && openGenerations.length === 0) return 'it has an owner and no open generation';
-  if ((clean || kind === 'snapshot') && openGenerations.length > 0) return 'it was left clean, and a generation is open';
+  if ((clean || kind === 'snapshot') && openGenerations.length > 0)
+    return 'it was left clean, and a generation is open';
   const pending = pendingReservation(record);
   if (pending !== null && !openGenerations.includes(pending)) return 'a generation is reserved and not open';
   return null;

@@ -4,7 +4,15 @@ import type { LivenessEpoch, VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
 import { changeable, liveNode, refusal, update, volumeOf } from './lookup.ts';
 import { quote } from './names.ts';
-import { type Hold, livenessEpoch, node, type StoredVolume, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
+import {
+  type Hold,
+  livenessEpoch,
+  node,
+  type StoredVolume,
+  type VolumeRecord,
+  volumeId,
+  volumeRecord,
+} from './records.ts';
 import type { State } from './state.ts';
 
 export const holdCommands = {
@@ -12,7 +20,10 @@ export const holdCommands = {
     opened(state, { ...command, sticky: false, force: false, counted: false }),
   ),
 
-  /** As `open`, and counted. A `sticky` hold outlives the node's processes. With `force`, who is in the way is fenced, as by `revoke`. */
+  /**
+   * As `open`, and counted. A `sticky` hold outlives the node's processes. With `force`, who is in the way is fenced,
+   * as by `revoke`.
+   */
   openFirmly: command(
     { id: volumeId, node, livenessEpoch, shared: z.boolean(), sticky: z.boolean(), force: z.boolean() },
     volumeRecord,
@@ -23,8 +34,14 @@ export const holdCommands = {
   close: command({ id: volumeId, node }, volumeRecord, (state, { id, node }) => {
     const volume = changeable(state, id);
     const { name, hold } = volume.record;
-    if (!isHolder(hold, node)) throw refusal('conflict', `volume ${quote(name)} is not open at node ${quote(node)}`, 'there is nothing to close');
-    if (hold?.mode === 'locked') throw refusal('in-use', `volume ${quote(name)} is locked by this node`, 'unlock it, which closes it as well');
+    if (!isHolder(hold, node))
+      throw refusal(
+        'conflict',
+        `volume ${quote(name)} is not open at node ${quote(node)}`,
+        'there is nothing to close',
+      );
+    if (hold?.mode === 'locked')
+      throw refusal('in-use', `volume ${quote(name)} is locked by this node`, 'unlock it, which closes it as well');
     return withoutHolder(state, volume, node);
   }),
 
@@ -35,27 +52,35 @@ export const holdCommands = {
     const others = livingOthers(state, volume, node);
     if (others.length > 0) throw isOpen(volume.record, others);
     const opening = openingOf(volume.record.hold, node);
-    return held(state, volume, { mode: 'locked', holders: [{ node, livenessEpoch, ...(opening !== null && { opening }) }] });
+    return held(state, volume, {
+      mode: 'locked',
+      holders: [{ node, livenessEpoch, ...(opening !== null && { opening }) }],
+    });
   }),
 
   unlock: command({ id: volumeId, node }, volumeRecord, (state, { id, node }) => {
     const volume = changeable(state, id);
     const { name, hold } = volume.record;
-    if (hold?.mode !== 'locked') throw refusal('conflict', `volume ${quote(name)} is not locked`, 'there is nothing to unlock');
+    if (hold?.mode !== 'locked')
+      throw refusal('conflict', `volume ${quote(name)} is not locked`, 'there is nothing to unlock');
     checkLock(volume.record, node);
     return withoutHolder(state, volume, node);
   }),
 
   /**
-   * Breaks the lock, the exclusive or the sticky hold of `holder`, which changes nothing from here on. Where it is the owner, its consent or a
-   * `grant` has to follow.
+   * Breaks the lock, the exclusive or the sticky hold of `holder`, which changes nothing from here on. Where it is the
+   * owner, its consent or a `grant` has to follow.
    */
   revoke: command({ id: volumeId, holder: node }, volumeRecord, (state, { id, holder }) => {
     const volume = changeable(state, id);
     const { name, hold } = volume.record;
     const held = hold?.holders.find((each) => each.node === holder);
     if (held === undefined || (hold?.mode === 'shared' && !held.sticky)) {
-      throw refusal('conflict', `volume ${quote(name)} is not locked by node ${quote(holder)} any more`, 'look it up again');
+      throw refusal(
+        'conflict',
+        `volume ${quote(name)} is not locked by node ${quote(holder)} any more`,
+        'look it up again',
+      );
     }
     return update(state, volume, { ...fencing(volume.record, [holder]), hold: without(hold, holder) });
   }),
@@ -105,7 +130,8 @@ function opened(state: State, { id, node, livenessEpoch, shared, sticky, force, 
     ...(sticky || before?.sticky ? { sticky: true as const } : {}),
     ...(opening !== null && { opening }),
   };
-  const broken = force && !goesWithOthers ? (hold?.holders.map((holder) => holder.node).filter((name) => name !== node) ?? []) : [];
+  const broken =
+    force && !goesWithOthers ? (hold?.holders.map((holder) => holder.node).filter((name) => name !== node) ?? []) : [];
   const holders = [...(goesWithOthers ? living : []), own];
   const record = opening !== null && opening > openings ? { ...volume.record, openings: opening } : volume.record;
   return held(state, { ...volume, record }, { mode: shared ? 'shared' : 'exclusive', holders }, broken);
@@ -117,16 +143,23 @@ export function dropStickyHolds(state: State, node: string): void {
   const ids = state.names().flatMap((name) => state.idOfName(name) ?? []);
   for (const id of ids.sort((a, b) => a - b)) {
     const volume = state.volume(id);
-    if (volume?.record.hold?.holders.some((holder) => holder.node === node && holder.sticky)) withoutHolder(state, volume, node);
+    if (volume?.record.hold?.holders.some((holder) => holder.node === node && holder.sticky))
+      withoutHolder(state, volume, node);
   }
 }
 
 /**
- * Nodes that change nothing from here on, until they open the volume again. An owner that was to give it up before still is: it answers nobody any
- * more, whoever has locked the volume since.
+ * Nodes that change nothing from here on, until they open the volume again. An owner that was to give it up before
+ * still is: it answers nobody any more, whoever has locked the volume since.
  */
-function fencing({ owner, fenced, revoked }: VolumeRecord, nodes: readonly string[]): Pick<VolumeRecord, 'fenced' | 'revoked'> {
-  return { fenced: [...new Set([...fenced, ...nodes])].sort(), revoked: revoked || (owner !== null && nodes.includes(owner.node)) };
+function fencing(
+  { owner, fenced, revoked }: VolumeRecord,
+  nodes: readonly string[],
+): Pick<VolumeRecord, 'fenced' | 'revoked'> {
+  return {
+    fenced: [...new Set([...fenced, ...nodes])].sort(),
+    revoked: revoked || (owner !== null && nodes.includes(owner.node)),
+  };
 }
 
 /** Nobody but the holder of a lock becomes the owner, or takes its lock away. */
@@ -157,11 +190,20 @@ function isCurrent(state: State, name: string, livenessEpoch: LivenessEpoch): bo
 }
 
 /** `broken`: nodes whose holds it takes the place of by force. */
-function held(state: State, volume: StoredVolume, { mode, holders }: Hold, broken: readonly string[] = []): VolumeRecord {
+function held(
+  state: State,
+  volume: StoredVolume,
+  { mode, holders }: Hold,
+  broken: readonly string[] = [],
+): VolumeRecord {
   const inOrder = holders.toSorted((a, b) => (a.node < b.node ? -1 : 1));
   const names = new Set(inOrder.map(({ node }) => node));
   const { fenced, revoked } = fencing(volume.record, broken);
-  return update(state, volume, { hold: { mode, holders: inOrder }, fenced: fenced.filter((node) => !names.has(node)), revoked });
+  return update(state, volume, {
+    hold: { mode, holders: inOrder },
+    fenced: fenced.filter((node) => !names.has(node)),
+    revoked,
+  });
 }
 
 function withoutHolder(state: State, volume: StoredVolume, node: string): VolumeRecord {

@@ -1,11 +1,11 @@
 /**
- * The feature level: which commands, fields and rules the cluster uses. It is part of the registry's state, so all nodes go over to a new one with the
- * same entry of the log. Nodes of two versions in a row work together at the level of the older one; the level is raised when none of the
- * older ones is left, and never falls.
+ * The feature level: which commands, fields and rules the cluster uses. It is part of the registry's state, so all
+ * nodes go over to a new one with the same entry of the log. Nodes of two versions in a row work together at the level
+ * of the older one; the level is raised when none of the older ones is left, and never falls.
  *
- * A level is needed by each new command, each new field, and each change in what an existing command does or refuses, since two versions that apply one
- * entry by different rules would drift apart unnoticed. Commands carry the level that they need as their version byte, and stored entries the level at
- * which they were written.
+ * A level is needed by each new command, each new field, and each change in what an existing command does or refuses,
+ * since two versions that apply one entry by different rules would drift apart unnoticed. Commands carry the level that
+ * they need as their version byte, and stored entries the level at which they were written.
  */
 import { assert } from '../base/index.ts';
 
@@ -25,7 +25,10 @@ export function versionOf(level: number): string {
   return version;
 }
 
-/** Whether a program of this version can work at the level. One that is no version, or comes before a release, counts as older. */
+/**
+ * Whether a program of this version can work at the level. One that is no version, or comes before a release, counts as
+ * older.
+ */
 export function knowsLevel(version: string, level: number): boolean {
   const has = VERSION.exec(version);
   const needs = VERSION.exec(versionOf(level));

@@ -1,6 +1,7 @@
 /**
- * What the registry knows about the log of a volume or of the object index. The store cannot tell a lost log from one that never existed, or a journal that
- * lost its end from a shorter one. So owners record here how far their log is durable, and a log that falls short of that is corrupt.
+ * What the registry knows about the log of a volume or of the object index. The store cannot tell a lost log from one
+ * that never existed, or a journal that lost its end from a shorter one. So owners record here how far their log is
+ * durable, and a log that falls short of that is corrupt.
  */
 import { command } from './command.ts';
 import { doubtOf, LOG_IS_MISSING } from './doubt.ts';
@@ -23,13 +24,17 @@ export const logCommands = {
     LOG_END_LEVEL,
   ),
 
-  /** An operator gives up what the log has lost: the next attempt to open it takes the log as it is. `epoch` is the last one given out. */
+  /**
+   * An operator gives up what the log has lost: the next attempt to open it takes the log as it is. `epoch` is the last
+   * one given out.
+   */
   forgetLog: command(
     { id: volumeId, epoch },
     volumeRecord,
     (state, { id, epoch }) => {
       const volume = changeable(state, id);
-      if (volume.record.kind !== 'volume') throw refusal('invalid-argument', 'the object index is no volume', 'archipelago objects repair');
+      if (volume.record.kind !== 'volume')
+        throw refusal('invalid-argument', 'the object index is no volume', 'archipelago objects repair');
       if (epoch !== volume.record.epoch) throw staleEpoch(volume.record, epoch);
       return update(state, volume, { logEnd: null });
     },
@@ -37,13 +42,17 @@ export const logCommands = {
   ),
 };
 
-/** Null where the log may be empty or missing. Without a recorded end, as below level 4, the result is what the rest of the record proves. */
+/**
+ * Null where the log may be empty or missing. Without a recorded end, as below level 4, the result is what the rest of
+ * the record proves.
+ */
 export function expectedLog(record: VolumeRecord): ExpectedLog | null {
   if (record.logEnd) return record.logEnd;
   // A revert since the recovery has replaced the log that the mark is about.
   if (doubtOf(record) === LOG_IS_MISSING && revertEpochOf(record) === 0) return 'anything';
   if (record.logEnd === null) return null;
-  // Each acquisition opens a generation. Only an owner that has served closes one, or passes the volume on without opening one.
+  // Each acquisition opens a generation. Only an owner that has served closes one, or passes the volume on without
+  // opening one.
   const wasServed = record.openGenerations.length < ownersOfLog(record);
   // The owner of the object index syncs its log before it does anything else.
   if (record.kind === 'table') return wasServed || record.uploads !== undefined ? 'anything' : null;

@@ -14,14 +14,19 @@ export function nextEpoch(record: VolumeRecord): Epoch {
 
 export function volumeOf(state: State, id: VolumeId): StoredVolume {
   const volume = state.volume(id);
-  if (volume === undefined) throw refusal('not-found', `there is no volume with id ${id}`, 'it was removed, or never made; list the volumes');
+  if (volume === undefined)
+    throw refusal('not-found', `there is no volume with id ${id}`, 'it was removed, or never made; list the volumes');
   return volume;
 }
 
 export function changeable(state: State, id: VolumeId): StoredVolume {
   const volume = volumeOf(state, id);
   if (volume.record.kind === 'snapshot') {
-    throw refusal('read-only', `${quote(volume.record.name)} is a snapshot, which never changes`, 'clone it, and change the clone');
+    throw refusal(
+      'read-only',
+      `${quote(volume.record.name)} is a snapshot, which never changes`,
+      'clone it, and change the clone',
+    );
   }
   return volume;
 }
@@ -35,9 +40,13 @@ export function ownedVolume(state: State, id: VolumeId, epoch: Epoch): StoredVol
 
 export function liveNode(state: State, name: string, livenessEpoch: LivenessEpoch): NodeRecord {
   const node = state.node(name);
-  if (node === undefined) throw refusal('not-found', `there is no node ${quote(name)}`, 'list the nodes with: archipelago cluster status');
+  if (node === undefined)
+    throw refusal('not-found', `there is no node ${quote(name)}`, 'list the nodes with: archipelago cluster status');
   if (node.livenessEpoch !== livenessEpoch) {
-    throw refusal('stale-epoch', `node ${quote(name)} has liveness epoch ${node.livenessEpoch}, not ${livenessEpoch}: its processes have restarted`);
+    throw refusal(
+      'stale-epoch',
+      `node ${quote(name)} has liveness epoch ${node.livenessEpoch}, not ${livenessEpoch}: its processes have restarted`,
+    );
   }
   if (!node.alive) throw refusal('stale-epoch', `node ${quote(name)} has expired: it takes a new liveness epoch first`);
   return node;

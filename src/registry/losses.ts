@@ -1,6 +1,6 @@
 /**
- * Commands about writes that a disk did not take. The store that failed is no place to remember that, and its volume's clients are at all nodes, so it
- * stands here until a flush has failed because of it.
+ * Commands about writes that a disk did not take. The store that failed is no place to remember that, and its volume's
+ * clients are at all nodes, so it stands here until a flush has failed because of it.
  */
 import { command } from './command.ts';
 import { changeable, ownedVolume, refusal, update } from './lookup.ts';
@@ -10,16 +10,22 @@ import { epoch, time, volumeId, volumeRecord } from './records.ts';
 const LEVEL = 3;
 
 export const lossCommands = {
-  /** The owner has found that some of what was written under `lostEpoch`, or before, may be gone. Known ones change nothing. */
+  /**
+   * The owner has found that some of what was written under `lostEpoch`, or before, may be gone. Known ones change
+   * nothing.
+   */
   noteLoss: command(
     { id: volumeId, epoch, lostEpoch: epoch, noticedAt: time },
     volumeRecord,
     (state, command) => {
       const volume = ownedVolume(state, command.id, command.epoch);
-      if (command.lostEpoch > command.epoch) throw refusal('invalid-argument', `epoch ${command.lostEpoch} has not come yet`);
+      if (command.lostEpoch > command.epoch)
+        throw refusal('invalid-argument', `epoch ${command.lostEpoch} has not come yet`);
       const known = volume.record.lostWrites;
       if (known !== undefined && known.epoch >= command.lostEpoch) return volume.record;
-      return update(state, volume, { lostWrites: { epoch: command.lostEpoch, noticedAt: command.noticedAt, told: false } });
+      return update(state, volume, {
+        lostWrites: { epoch: command.lostEpoch, noticedAt: command.noticedAt, told: false },
+      });
     },
     LEVEL,
   ),

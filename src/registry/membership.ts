@@ -1,4 +1,7 @@
-/** Commands about who belongs to the cluster. Raft's configuration follows what they leave behind; see `src/node/control/membership.ts`. */
+/**
+ * Commands about who belongs to the cluster. Raft's configuration follows what they leave behind; see
+ * `src/node/control/membership.ts`.
+ */
 import { z } from 'zod';
 import type { LivenessEpoch } from '../base/index.ts';
 import { command } from './command.ts';
@@ -45,13 +48,19 @@ export const membershipCommands = {
     const { id, secretHash, expiresAtMs } = invitation;
     if (!INVITATION_ID.test(id)) throw refusal('invalid-argument', `${quote(id)} is not the id of an invitation`);
     checkHash(secretHash);
-    if (expiresAtMs <= nowMs) throw refusal('invalid-argument', 'the invitation would have expired already', 'give it a time to live');
+    if (expiresAtMs <= nowMs)
+      throw refusal('invalid-argument', 'the invitation would have expired already', 'give it a time to live');
     // Deterministic, because the time is the command's. What has expired is of no use to anyone.
     const open = state.allInvitations().filter((each) => each.expiresAtMs > nowMs);
     const known = state.invitation(id);
-    if (known !== undefined && known.secretHash !== secretHash) throw refusal('exists', `there is an invitation ${quote(id)} already`);
+    if (known !== undefined && known.secretHash !== secretHash)
+      throw refusal('exists', `there is an invitation ${quote(id)} already`);
     if (open.length >= MAX_INVITATIONS) {
-      throw refusal('conflict', `${open.length} invitations are open, and no more are allowed`, 'use them, or wait until some have expired');
+      throw refusal(
+        'conflict',
+        `${open.length} invitations are open, and no more are allowed`,
+        'use them, or wait until some have expired',
+      );
     }
     for (const each of state.allInvitations()) if (each.expiresAtMs <= nowMs) state.removeInvitation(each.id);
     return state.putInvitation(invitation);
@@ -75,31 +84,52 @@ export const membershipCommands = {
     3,
   ),
 
-  /** A node that holds an invitation becomes a member. The same node asking again is answered the same, until it has been started. */
-  redeem: command({ invitationId: z.string(), secretHash: z.string(), nowMs: counter, ...identity }, nodeRecord, (state, command) => {
-    const { name, peerId, controlAddresses, dataAddresses, version } = command;
-    checkIdentity(state, command);
-    checkHash(command.secretHash);
-    const known = state.node(name);
-    const node = { name, peerId, controlAddresses, dataAddresses, livenessEpoch: NEVER_STARTED, alive: false, version };
-    // The answer to the first time was lost, and the invitation went with it. Its addresses may have changed since.
-    if (known?.peerId === peerId && known.livenessEpoch === NEVER_STARTED) return state.putNode(node);
-    checkIdentityIsNew(state, name, peerId);
-    const found = state.invitation(command.invitationId);
-    if (found === undefined || found.secretHash !== command.secretHash) {
-      throw refusal('forbidden', 'there is no such invitation: it was used, or has expired', 'make another one with `archipelago cluster invite`');
-    }
-    if (found.expiresAtMs <= command.nowMs) {
-      throw refusal('forbidden', 'the invitation has expired', 'make another one with `archipelago cluster invite`');
-    }
-    if (state.allNodes().length >= MAX_NODES) throw refusal('conflict', `a cluster has at most ${MAX_NODES} nodes`, 'remove one first');
-    state.removeInvitation(found.id);
-    return state.putNode(node);
-  }),
+  /**
+   * A node that holds an invitation becomes a member. The same node asking again is answered the same, until it has
+   * been started.
+   */
+  redeem: command(
+    { invitationId: z.string(), secretHash: z.string(), nowMs: counter, ...identity },
+    nodeRecord,
+    (state, command) => {
+      const { name, peerId, controlAddresses, dataAddresses, version } = command;
+      checkIdentity(state, command);
+      checkHash(command.secretHash);
+      const known = state.node(name);
+      const node = {
+        name,
+        peerId,
+        controlAddresses,
+        dataAddresses,
+        livenessEpoch: NEVER_STARTED,
+        alive: false,
+        version,
+      };
+      // The answer to the first time was lost, and the invitation went with it. Its addresses may have changed since.
+      if (known?.peerId === peerId && known.livenessEpoch === NEVER_STARTED) return state.putNode(node);
+      checkIdentityIsNew(state, name, peerId);
+      const found = state.invitation(command.invitationId);
+      if (found === undefined || found.secretHash !== command.secretHash) {
+        throw refusal(
+          'forbidden',
+          'there is no such invitation: it was used, or has expired',
+          'make another one with `archipelago cluster invite`',
+        );
+      }
+      if (found.expiresAtMs <= command.nowMs) {
+        throw refusal('forbidden', 'the invitation has expired', 'make another one with `archipelago cluster invite`');
+      }
+      if (state.allNodes().length >= MAX_NODES)
+        throw refusal('conflict', `a cluster has at most ${MAX_NODES} nodes`, 'remove one first');
+      state.removeInvitation(found.id);
+      return state.putNode(node);
+    },
+  ),
 
   /**
-   * `peerId` and `controlAddresses` count for a first member that has never been started, which the registry does not know. Without `force`
-   * it is refused while the node holds volumes; with it they are void, as after the death of the node's processes, which the sender vouches for.
+   * `peerId` and `controlAddresses` count for a first member that has never been started, which the registry does not
+   * know. Without `force` it is refused while the node holds volumes; with it they are void, as after the death of the
+   * node's processes, which the sender vouches for.
    */
   removeNode: command(
     { name: node, peerId: z.string(), controlAddresses: nodeAddresses.controlAddresses, force: z.boolean() },
@@ -117,7 +147,8 @@ export const membershipCommands = {
       }
       const held = state.volumesOf(name).length;
       // Also where the node was drained a moment ago: it may have become the owner of another volume since.
-      if (held > 0 && !force) throw refusal('in-use', `node ${quote(name)} holds ${held} volume${held === 1 ? '' : 's'}`, 'drain it first');
+      if (held > 0 && !force)
+        throw refusal('in-use', `node ${quote(name)} holds ${held} volume${held === 1 ? '' : 's'}`, 'drain it first');
       // Until it has expired it may answer its clients, so nobody may take its volumes over.
       if (held > 0 && record?.alive) {
         throw refusal(
@@ -134,8 +165,8 @@ export const membershipCommands = {
   ),
 
   /**
-   * All members know the level, and from here on it is used: there is no way back to an older program. Its version byte is the level itself, so that
-   * one that comes all the same says what is wrong.
+   * All members know the level, and from here on it is used: there is no way back to an older program. Its version byte
+   * is the level itself, so that one that comes all the same says what is wrong.
    */
   raiseLevel: command({ level: z.int().min(FIRST_LEVEL + 1) }, counter, (state, { level }) => {
     checkRaise(state, level);
@@ -149,10 +180,17 @@ export function checkRaise(state: State, level: number): void {
   if (older.length === 0) return;
   const named = older.map(({ name, version }) => `${quote(name)} (${version})`).sort();
   const hint = 'upgrade and start them first, or remove those that are gone: archipelago cluster remove NAME';
-  throw refusal('conflict', `feature level ${level} needs version ${versionOf(level)} on all nodes; older: ${named.join(', ')}`, hint);
+  throw refusal(
+    'conflict',
+    `feature level ${level} needs version ${versionOf(level)} on all nodes; older: ${named.join(', ')}`,
+    hint,
+  );
 }
 
-function checkIdentity(state: State, { name, peerId, controlAddresses, dataAddresses, version }: Omit<NodeRecord, 'livenessEpoch' | 'alive'>): void {
+function checkIdentity(
+  state: State,
+  { name, peerId, controlAddresses, dataAddresses, version }: Omit<NodeRecord, 'livenessEpoch' | 'alive'>,
+): void {
   checkNodeName(name);
   checkPeerId(peerId);
   checkAddresses(controlAddresses);
@@ -165,7 +203,8 @@ function checkIdentity(state: State, { name, peerId, controlAddresses, dataAddre
 
 /** A name, and the identity behind it, are members at most once in the life of a cluster. */
 function checkIdentityIsNew(state: State, name: string, peerId: string): void {
-  if (state.node(name) !== undefined) throw refusal('exists', `there is a node ${quote(name)} already`, 'choose another name');
+  if (state.node(name) !== undefined)
+    throw refusal('exists', `there is a node ${quote(name)} already`, 'choose another name');
   if (state.removedNode(name) !== undefined) {
     throw refusal(
       'removed',
@@ -180,7 +219,11 @@ function checkIdentityIsNew(state: State, name: string, peerId: string): void {
   }
   const other = state.allNodes().find((each) => each.peerId === peerId);
   if (other === undefined) return;
-  throw refusal('exists', `the identity ${peerId} belongs to node ${quote(other.name)}`, 'join with an empty directory');
+  throw refusal(
+    'exists',
+    `the identity ${peerId} belongs to node ${quote(other.name)}`,
+    'join with an empty directory',
+  );
 }
 
 /** What the node owned has no owner any more, and is not clean; what it imported is gone. */

@@ -1,6 +1,7 @@
 /**
- * What the registry refuses in a command, by the rules of `base/names.ts` and some that it alone has. Each `check…` throws `invalid-argument`
- * with a message that names the value and the rule. Messages are results: what is said there of words and rules holds here as well.
+ * What the registry refuses in a command, by the rules of `base/names.ts` and some that it alone has. Each `check…`
+ * throws `invalid-argument` with a message that names the value and the rule. Messages are results: what is said there
+ * of words and rules holds here as well.
  */
 import {
   ArchipelagoError,
@@ -50,7 +51,8 @@ export function checkBlockSize(blockSizeBytes: number): void {
 /** All labels of a volume. */
 export function checkLabels(labels: Readonly<Record<string, string>>): void {
   const entries = Object.entries(labels);
-  if (entries.length > MAX_LABELS) throw invalid(`${entries.length} labels are too many`, `a volume has at most ${MAX_LABELS}; remove some first`);
+  if (entries.length > MAX_LABELS)
+    throw invalid(`${entries.length} labels are too many`, `a volume has at most ${MAX_LABELS}; remove some first`);
   for (const [key, value] of entries) {
     refuseProblem(`label key ${quote(key)}`, labelKeyProblem(key));
     refuseProblem(`value ${quote(value)} of label ${quote(key)}`, labelValueProblem(value));
@@ -58,7 +60,8 @@ export function checkLabels(labels: Readonly<Record<string, string>>): void {
 }
 
 export function checkPeerId(peerId: string): void {
-  if (!PEER_ID.test(peerId)) throw invalid(`${quote(peerId)} is not a PeerId`, 'a PeerId is 1 to 128 letters and digits');
+  if (!PEER_ID.test(peerId))
+    throw invalid(`${quote(peerId)} is not a PeerId`, 'a PeerId is 1 to 128 letters and digits');
 }
 
 export function checkAddresses(addresses: readonly string[]): void {
@@ -72,24 +75,32 @@ export function checkAddresses(addresses: readonly string[]): void {
 }
 
 export function checkProgramVersion(version: string): void {
-  if (!VERSION.test(version)) throw invalid(`${quote(version)} is not a program version`, 'a version is 1 to 64 visible ASCII characters');
+  if (!VERSION.test(version))
+    throw invalid(`${quote(version)} is not a program version`, 'a version is 1 to 64 visible ASCII characters');
 }
 
 export function checkTime(time: string): void {
-  if (!TIME.test(time)) throw invalid(`${quote(time)} is not a time`, 'times are ISO 8601 in UTC, as 2026-01-31T12:00:00.000Z');
+  if (!TIME.test(time))
+    throw invalid(`${quote(time)} is not a time`, 'times are ISO 8601 in UTC, as 2026-01-31T12:00:00.000Z');
 }
 
 /** A value as messages show it: shortened, in quotes, and without a character that could upset a terminal. */
 export function quote(value: string): string {
   const shown = value.length > MAX_SHOWN ? `${value.slice(0, MAX_SHOWN)}…` : value;
-  return JSON.stringify(shown).replace(/\p{Cc}/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return JSON.stringify(shown).replace(
+    /\p{Cc}/gu,
+    (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }
 
 function invalid(message: string, hint: string): ArchipelagoError {
   return new ArchipelagoError('invalid-argument', message, { hint });
 }
 
-/** Of the table of files, and of snapshots that are for files alone. No volume can have such a name, and people are not shown them. */
+/**
+ * Of the table of files, and of snapshots that are for files alone. No volume can have such a name, and people are not
+ * shown them.
+ */
 export function isHidden(name: string): boolean {
   return name.startsWith('/');
 }

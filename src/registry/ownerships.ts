@@ -1,6 +1,6 @@
 /**
- * Commands about who owns a volume, and which nodes live. An end of an ownership that the owner did not ask for, or that leaves its store as it is,
- * is not clean: the next owner has to fence.
+ * Commands about who owns a volume, and which nodes live. An end of an ownership that the owner did not ask for, or
+ * that leaves its store as it is, is not clean: the next owner has to fence.
  */
 import { z } from 'zod';
 import type { LivenessEpoch } from '../base/index.ts';
@@ -29,8 +29,8 @@ export const ownershipCommands = {
   ...lossCommands,
 
   /**
-   * The new epoch is in the record; `generation` is the owner's naming generation. Asking again with the epoch before one's own is answered the
-   * same way.
+   * The new epoch is in the record; `generation` is the owner's naming generation. Asking again with the epoch before
+   * one's own is answered the same way.
    */
   acquire: command(
     { id: volumeId, node, livenessEpoch, epoch },
@@ -41,28 +41,42 @@ export const ownershipCommands = {
       liveNode(state, command.node, command.livenessEpoch);
       checkImporter(record, command.node);
       checkLock(record, command.node);
-      // An owner got its epoch under its node's current liveness epoch, because a start and an expiry void all others. So this is the same owner.
+      // An owner got its epoch under its node's current liveness epoch, because a start and an expiry void all others.
+      // So this is the same owner.
       const again = record.owner?.node === command.node && command.epoch === record.epoch - 1;
       if (again && acquired !== null) return { record, ...acquired };
       if (record.owner !== null || command.epoch !== record.epoch) throw staleEpoch(record, command.epoch);
       const epoch = nextEpoch(record);
       const generation = state.takeGeneration();
       const answer = { generation, clean: record.clean };
-      const owned = { ...record, owner: { node: command.node, epoch }, epoch, clean: false, openGenerations: withOpen(record, generation) };
+      const owned = {
+        ...record,
+        owner: { node: command.node, epoch },
+        epoch,
+        clean: false,
+        openGenerations: withOpen(record, generation),
+      };
       return { record: state.putVolume({ record: owned, acquired: answer }), ...answer };
     },
   ),
 
-  handOver: command({ id: volumeId, epoch, to: node, toLivenessEpoch: livenessEpoch }, volumeRecord, (state, command) => {
-    const { record } = ownedVolume(state, command.id, command.epoch);
-    liveNode(state, command.to, command.toLivenessEpoch);
-    checkImporter(record, command.to);
-    checkLock(record, command.to);
-    if (record.owner?.node === command.to)
-      throw refusal('invalid-argument', `volume ${quote(record.name)} is with node ${quote(command.to)} already`);
-    const epoch = nextEpoch(record);
-    return state.putVolume({ record: { ...record, owner: { node: command.to, epoch }, epoch, revoked: false }, acquired: null });
-  }),
+  handOver: command(
+    { id: volumeId, epoch, to: node, toLivenessEpoch: livenessEpoch },
+    volumeRecord,
+    (state, command) => {
+      const { record } = ownedVolume(state, command.id, command.epoch);
+      liveNode(state, command.to, command.toLivenessEpoch);
+      checkImporter(record, command.to);
+      checkLock(record, command.to);
+      if (record.owner?.node === command.to)
+        throw refusal('invalid-argument', `volume ${quote(record.name)} is with node ${quote(command.to)} already`);
+      const epoch = nextEpoch(record);
+      return state.putVolume({
+        record: { ...record, owner: { node: command.to, epoch }, epoch, revoked: false },
+        acquired: null,
+      });
+    },
+  ),
 
   release: command({ id: volumeId, epoch }, volumeRecord, (state, { id, epoch }) => {
     const { record } = ownedVolume(state, id, epoch);
@@ -75,8 +89,8 @@ export const ownershipCommands = {
   ),
 
   /**
-   * A leader has waited until the last lease of that liveness epoch was over. `term` is the one in which it waited: it counts only in an entry
-   * of that term, so never through a newer leader, which may have renewed the lease.
+   * A leader has waited until the last lease of that liveness epoch was over. `term` is the one in which it waited: it
+   * counts only in an entry of that term, so never through a newer leader, which may have renewed the lease.
    */
   expireNode: command({ node, livenessEpoch, term: counter }, nodeRecord, (state, command, term) => {
     checkTerm(command.term, term);
@@ -90,14 +104,20 @@ export const ownershipCommands = {
     return state.putNode({ ...node, alive: false });
   }),
 
-  /** A node whose processes have lived through its expiry takes a new liveness epoch. They have nothing left of what it owned. */
+  /**
+   * A node whose processes have lived through its expiry takes a new liveness epoch. They have nothing left of what it
+   * owned.
+   */
   reviveNode: command({ node, livenessEpoch }, nodeRecord, (state, command) => {
     const node = nodeOf(state, command.node, command.livenessEpoch);
     if (node.alive) throw refusal('conflict', `node ${quote(node.name)} has not expired`);
     return state.putNode({ ...node, livenessEpoch: (node.livenessEpoch + 1) as LivenessEpoch, alive: true });
   }),
 
-  /** Ends a revoked ownership: a leader has waited until every lease was over that was granted before. `term` as in `expireNode`. */
+  /**
+   * Ends a revoked ownership: a leader has waited until every lease was over that was granted before. `term` as in
+   * `expireNode`.
+   */
   grant: command({ id: volumeId, epoch, term: counter }, volumeRecord, (state, command, term) => {
     checkTerm(command.term, term);
     const { record } = ownedVolume(state, command.id, command.epoch);
@@ -113,12 +133,17 @@ export function voided(record: VolumeRecord): StoredVolume {
 
 function checkImporter({ name, importer }: VolumeRecord, node: string): void {
   if (importer === null || importer === node) return;
-  throw refusal('in-use', `volume ${quote(name)} is being imported by node ${quote(importer)}`, 'wait until the import has ended');
+  throw refusal(
+    'in-use',
+    `volume ${quote(name)} is being imported by node ${quote(importer)}`,
+    'wait until the import has ended',
+  );
 }
 
 /** A leader that was deposed has its proposals carried on by its successor, whose leases it knows nothing of. */
 function checkTerm(named: number, term: number): void {
-  if (named !== term) throw refusal('stale-epoch', `a leader of term ${named} has waited for leases to end, and this is term ${term}`);
+  if (named !== term)
+    throw refusal('stale-epoch', `a leader of term ${named} has waited for leases to end, and this is term ${term}`);
 }
 
 function nodeOf(state: State, name: string, livenessEpoch: LivenessEpoch): NodeRecord {

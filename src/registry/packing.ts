@@ -1,9 +1,10 @@
 /**
- * The form of all that the registry writes: one version byte, then UTF-8 JSON with its keys in the order of the schema, so that equal values have equal
- * bytes on all nodes. The version is a feature level (`levels.ts`).
+ * The form of all that the registry writes: one version byte, then UTF-8 JSON with its keys in the order of the schema,
+ * so that equal values have equal bytes on all nodes. The version is a feature level (`levels.ts`).
  *
- * Only shapes are checked here, both ways, so that no node writes what another cannot read. What a name or a size may be is a rule of the
- * registry (`names.ts`): breaking it is an answer, where a wrong shape in our own log stops the node.
+ * Only shapes are checked here, both ways, so that no node writes what another cannot read. What a name or a size may
+ * be is a rule of the registry (`names.ts`): breaking it is an answer, where a wrong shape in our own log stops the
+ * node.
  */
 import type { z } from 'zod';
 import { ArchipelagoError, assert, concatBytes } from '../base/index.ts';
@@ -27,9 +28,13 @@ export function unpack<Schema extends z.ZodType>(schema: Schema, bytes: Uint8Arr
   const level = bytes[0];
   if (level === undefined) throw corrupt(what, 'it is empty');
   if (level > LATEST_LEVEL) {
-    throw new ArchipelagoError('unsupported-version', `${what} has format version ${level}; this program knows up to ${LATEST_LEVEL}`, {
-      hint: 'upgrade this node to the version of the others',
-    });
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `${what} has format version ${level}; this program knows up to ${LATEST_LEVEL}`,
+      {
+        hint: 'upgrade this node to the version of the others',
+      },
+    );
   }
   if (level < FIRST_LEVEL) throw corrupt(what, `there is no format version ${level}`);
   let json: unknown;

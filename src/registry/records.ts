@@ -1,9 +1,9 @@
 /**
- * What the registry holds, as it is stored and as commands answer it: each record is said once, as the schema that checks its bytes, and its type
- * follows. Keys are written in the order that they have here.
+ * What the registry holds, as it is stored and as commands answer it: each record is said once, as the schema that
+ * checks its bytes, and its type follows. Keys are written in the order that they have here.
  *
- * A field that comes later is optional and stands last. Only commands of its level set it, so that below that level the bytes stay what older
- * programs read and write; without it, all is as it was before there was such a field.
+ * A field that comes later is optional and stands last. Only commands of its level set it, so that below that level the
+ * bytes stay what older programs read and write; without it, all is as it was before there was such a field.
  */
 import { z } from 'zod';
 import { type Epoch, ERROR_CODES, type Generation, type LivenessEpoch, type VolumeId } from '../base/index.ts';
@@ -27,7 +27,11 @@ export const labels = z.record(z.string(), z.string());
 export const time = z.string();
 
 /** An error code of a newer program reads as `internal`, as everywhere. */
-export const errorBody = z.strictObject({ code: z.enum(ERROR_CODES).catch('internal'), message: z.string(), hint: z.string().nullable() });
+export const errorBody = z.strictObject({
+  code: z.enum(ERROR_CODES).catch('internal'),
+  message: z.string(),
+  hint: z.string().nullable(),
+});
 
 export const pageRef = z.strictObject({
   generation,
@@ -37,14 +41,20 @@ export const pageRef = z.strictObject({
 });
 
 /**
- * `shared`: those nodes use the volume, and others may as well. `exclusive`: only that node's clients change it. `locked`: the same, and no
- * other node becomes its owner. A hold counts until it is given up. One whose node has a newer liveness epoch, so that it has died or expired
- * since, is still there, but an `open` of another node takes its place; that of a lock, or of a `sticky` hold, is taken by force only.
+ * `shared`: those nodes use the volume, and others may as well. `exclusive`: only that node's clients change it.
+ * `locked`: the same, and no other node becomes its owner. A hold counts until it is given up. One whose node has a
+ * newer liveness epoch, so that it has died or expired since, is still there, but an `open` of another node takes its
+ * place; that of a lock, or of a `sticky` hold, is taken by force only.
  */
 const hold = z.strictObject({
   mode: z.enum(['shared', 'exclusive', 'locked']),
-  /** At least one, in order of names; exactly one unless shared. `opening`: another number each time that a node opens the volume anew. */
-  holders: z.array(z.strictObject({ node, livenessEpoch, sticky: z.literal(true).optional(), opening: counter.optional() })).min(1),
+  /**
+   * At least one, in order of names; exactly one unless shared. `opening`: another number each time that a node opens
+   * the volume anew.
+   */
+  holders: z
+    .array(z.strictObject({ node, livenessEpoch, sticky: z.literal(true).optional(), opening: counter.optional() }))
+    .min(1),
 });
 
 export type Hold = Frozen<z.output<typeof hold>>;
@@ -61,12 +71,16 @@ export const volumeRecord = z.strictObject({
   kind: z.enum(['volume', 'snapshot', 'table']),
   sizeBytes: counter,
   blockSizeBytes: counter,
-  /** The snapshot that a clone was made of, or the volume that a snapshot was made of. It may have been removed since. */
+  /**
+   * The snapshot that a clone was made of, or the volume that a snapshot was made of. It may have been removed since.
+   */
   originId: volumeId.nullable(),
   /** Null also while the epoch's owner is gone: `epoch` keeps the last one given out. */
   owner: z.strictObject({ node, epoch }).nullable(),
   epoch,
-  /** The last owner left by a release: all is synced and nothing is under way in the store. True before the first owner. */
+  /**
+   * The last owner left by a release: all is synced and nothing is under way in the store. True before the first owner.
+   */
   clean: z.boolean(),
   /** The owner has to give the volume up: a lock of its node was broken. It does so by itself, or its lease ends. */
   revoked: z.boolean(),
@@ -78,19 +92,30 @@ export const volumeRecord = z.strictObject({
   root: pageRef.nullable(),
   /** By which the volume's map may still come to name something; see `generations.ts`. Ascending. */
   openGenerations: z.array(generation),
-  /** The last one for a snapshot, and by which owner: until it is resolved, that snapshot may refer to what the log does not show any more. */
+  /**
+   * The last one for a snapshot, and by which owner: until it is resolved, that snapshot may refer to what the log does
+   * not show any more.
+   */
   reservation: z.strictObject({ generation, epoch }).nullable(),
-  /** Set by a shrink until the owner has dropped the blocks beyond: from this byte on everything has to read as zeros. */
+  /**
+   * Set by a shrink until the owner has dropped the blocks beyond: from this byte on everything has to read as zeros.
+   */
   zeroFromBytes: counter.nullable(),
   /** The node that runs the import this volume is made by; it is removed when that node goes away before the end. */
   importer: node.nullable(),
   labels,
   createdAt: time,
-  /** The disk of the store did not take all that was written under that epoch, or before. `told`: a client's flush has failed for it. */
+  /**
+   * The disk of the store did not take all that was written under that epoch, or before. `told`: a client's flush has
+   * failed for it.
+   */
   lostWrites: z.strictObject({ epoch, noticedAt: time, told: z.boolean() }).optional(),
   /** How often clients were sent away, and whom the last time was for: an address, or null for all. */
   disconnected: z.strictObject({ count: counter, client: z.string().nullable() }).optional(),
-  /** It became what that snapshot was, by the command that gave out `epoch`. Since then its log is that of `logId`, which is no volume's id. */
+  /**
+   * It became what that snapshot was, by the command that gave out `epoch`. Since then its log is that of `logId`,
+   * which is no volume's id.
+   */
   reverted: z.strictObject({ snapshotId: volumeId, epoch, logId: volumeId }).optional(),
   /** Of a table: generations by which files are being stored that it may come to name. Ascending. */
   uploads: z.array(generation).optional(),
@@ -105,7 +130,10 @@ export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;
 /** A volume as the registry stores it. */
 export const storedVolume = z.strictObject({
   record: volumeRecord,
-  /** What the current owner's `acquire` was answered, for when it asks again. Null where there is no owner, and where it got the volume by a handover. */
+  /**
+   * What the current owner's `acquire` was answered, for when it asks again. Null where there is no owner, and where it
+   * got the volume by a handover.
+   */
   acquired: z.strictObject({ generation, clean: z.boolean() }).nullable(),
 });
 
@@ -120,7 +148,10 @@ export const nodeRecord = z.strictObject({
   ...nodeAddresses,
   /** 0 for a node that has joined and was never started. */
   livenessEpoch,
-  /** False once the liveness epoch has expired: the node owns nothing, and nothing can be given to it, until it has a new one. */
+  /**
+   * False once the liveness epoch has expired: the node owns nothing, and nothing can be given to it, until it has a
+   * new one.
+   */
   alive: z.boolean(),
   /** The program's version. */
   version: z.string(),

@@ -1,6 +1,6 @@
 /**
- * The state machine that Raft replicates: which volumes, snapshots and nodes there are, and who owns what. Equal entries in equal order
- * give equal states on every node, byte for byte; nothing here knows of time or chance.
+ * The state machine that Raft replicates: which volumes, snapshots and nodes there are, and who owns what. Equal
+ * entries in equal order give equal states on every node, byte for byte; nothing here knows of time or chance.
  */
 import { ArchipelagoError, assert, type VolumeId, volumeIdIn } from '../base/index.ts';
 import type { StateChange, StateMachine } from '../raft/index.ts';
@@ -14,7 +14,14 @@ import { type RegistryChange, State, type StoredEntry } from './state.ts';
 import { TABLE_NAME } from './tables.ts';
 
 /** Somebody's I/O waits until another node than the one that proposed it has applied it. */
-const URGENT: ReadonlySet<string> = new Set(['acquire', 'handOver', 'release', 'releaseUnclean', 'expireNode', 'grant'] satisfies Command['type'][]);
+const URGENT: ReadonlySet<string> = new Set([
+  'acquire',
+  'handOver',
+  'release',
+  'releaseUnclean',
+  'expireNode',
+  'grant',
+] satisfies Command['type'][]);
 
 interface Executable<Type extends Command['type']> {
   readonly execute: (state: State, command: Extract<Command, { type: Type }>, term: number) => CommandValues[Type];
@@ -31,8 +38,8 @@ export class Registry implements StateMachine {
   private busy = false;
 
   /**
-   * Applies one committed command. A refusal is an answer and changes nothing. A command that cannot be decoded throws, and the node must
-   * stop: skipping it would make its state another one than that of the other nodes.
+   * Applies one committed command. A refusal is an answer and changes nothing. A command that cannot be decoded throws,
+   * and the node must stop: skipping it would make its state another one than that of the other nodes.
    */
   apply(command: Uint8Array, index: number, term: number): { result: Uint8Array; changes: StateChange[] } {
     const decoded = decodeAt(command, index);
@@ -46,8 +53,8 @@ export class Registry implements StateMachine {
   }
 
   /**
-   * Keeps out of the log what some member could not read: a command of a level that the cluster is not at. Levels never fall, so what passes here is
-   * applied at its level or a higher one. Throws `conflict`.
+   * Keeps out of the log what some member could not read: a command of a level that the cluster is not at. Levels never
+   * fall, so what passes here is applied at its level or a higher one. Throws `conflict`.
    */
   check(command: Uint8Array): void {
     if (command[0] === undefined || command[0] <= this.state.level) return;
@@ -59,9 +66,13 @@ export class Registry implements StateMachine {
   private checkLevel(command: Command): void {
     const needed = levelOf(command);
     if (needed <= this.state.level || command.type === 'raiseLevel') return;
-    throw new ArchipelagoError('conflict', `'${command.type}' needs feature level ${needed}, and the cluster is at ${this.state.level}`, {
-      hint: 'when all nodes run the new version: archipelago cluster upgrade --finish',
-    });
+    throw new ArchipelagoError(
+      'conflict',
+      `'${command.type}' needs feature level ${needed}, and the cluster is at ${this.state.level}`,
+      {
+        hint: 'when all nodes run the new version: archipelago cluster upgrade --finish',
+      },
+    );
   }
 
   /** The feature level that the cluster is at; see `levels.ts`. */
@@ -69,7 +80,10 @@ export class Registry implements StateMachine {
     return this.state.level;
   }
 
-  /** How often the cluster has gone on from a registry that lacked something: each time its numbers begin anew, far above. */
+  /**
+   * How often the cluster has gone on from a registry that lacked something: each time its numbers begin anew, far
+   * above.
+   */
   get incarnation(): number {
     return incarnationOf(this.nextVolumeId);
   }
@@ -83,7 +97,10 @@ export class Registry implements StateMachine {
     return URGENT.has(typeOfCommand(command));
   }
 
-  /** Replaces everything by stored entries, in any order. Throws `corrupt` or `unsupported-version` and then changes nothing. */
+  /**
+   * Replaces everything by stored entries, in any order. Throws `corrupt` or `unsupported-version` and then changes
+   * nothing.
+   */
   load(entries: Iterable<{ key: string; value: Uint8Array }>): void {
     this.state = this.alone(() => State.load(entries));
     this.sortedNames = null;
@@ -121,7 +138,10 @@ export class Registry implements StateMachine {
     return this.state.idOfName(name) !== undefined;
   }
 
-  /** All volumes and snapshots in order of their names, or those after a name; those with an `importer` too, which people are not shown. */
+  /**
+   * All volumes and snapshots in order of their names, or those after a name; those with an `importer` too, which
+   * people are not shown.
+   */
   *volumes(after = ''): IterableIterator<VolumeRecord> {
     for (const record of this.records(after)) if (!isHidden(record.name)) yield record;
   }
@@ -167,7 +187,9 @@ export class Registry implements StateMachine {
 
   /** Those who may use files, in order of account and name. */
   users(): User[] {
-    return this.state.allUsers().sort((a, b) => (a.account === b.account ? order(a.name, b.name) : order(a.account, b.account)));
+    return this.state
+      .allUsers()
+      .sort((a, b) => (a.account === b.account ? order(a.name, b.name) : order(a.account, b.account)));
   }
 
   user(account: string, name: string): User | null {
@@ -184,7 +206,10 @@ export class Registry implements StateMachine {
     return record.originId === null ? null : (this.byId(record.originId)?.name ?? null);
   }
 
-  /** Calls the listener after each change, when queries show it already; it may query, and must not apply. Returns what ends it. */
+  /**
+   * Calls the listener after each change, when queries show it already; it may query, and must not apply. Returns what
+   * ends it.
+   */
   onChange(listener: (change: RegistryChange) => void): () => void {
     this.listeners.add(listener);
     return () => {
@@ -192,12 +217,18 @@ export class Registry implements StateMachine {
     };
   }
 
-  /** Has the listener told what each command has changed of the entries, and its place in the log. It is not told of a `load`. */
+  /**
+   * Has the listener told what each command has changed of the entries, and its place in the log. It is not told of a
+   * `load`.
+   */
   onStored(listener: StoredListener): void {
     this.storedListener = listener;
   }
 
-  private execute<Type extends Command['type']>(command: Extract<Command, { type: Type }>, term: number): CommandResult<CommandValues[Type]> {
+  private execute<Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+    term: number,
+  ): CommandResult<CommandValues[Type]> {
     try {
       this.checkLevel(command);
       const { execute } = COMMANDS[command.type] as unknown as Executable<Type>;

@@ -1,13 +1,22 @@
 /**
- * What the registry holds, with its indexes, and what the command at hand changed of it. Every record is frozen: whoever has one keeps
- * what it was.
+ * What the registry holds, with its indexes, and what the command at hand changed of it. Every record is frozen:
+ * whoever has one keeps what it was.
  */
 import { ArchipelagoError, assert, type Generation, type VolumeId } from '../base/index.ts';
 import type { StateChange } from '../raft/index.ts';
 import { decodeEntry, type Entries, type Entry, encodeEntry, keyOf } from './entries.ts';
 import { generationProblem } from './generations.ts';
 import { FIRST_LEVEL } from './levels.ts';
-import type { CollectionRecord, Counters, Invitation, NodeRecord, RemovedNode, StoredVolume, User, VolumeRecord } from './records.ts';
+import type {
+  CollectionRecord,
+  Counters,
+  Invitation,
+  NodeRecord,
+  RemovedNode,
+  StoredVolume,
+  User,
+  VolumeRecord,
+} from './records.ts';
 
 const NO_COLLECTION: CollectionRecord = {
   cycle: 0,
@@ -65,7 +74,10 @@ export class State {
     return state;
   }
 
-  /** All that is stored, as it is at this call. Each is encoded when it is taken, so that whoever has many to take can do so bit by bit. */
+  /**
+   * All that is stored, as it is at this call. Each is encoded when it is taken, so that whoever has many to take can
+   * do so bit by bit.
+   */
   entries(): Iterable<StoredEntry> {
     const all: Entry[] = [
       { kind: 'counters', value: this.counters },
@@ -287,14 +299,16 @@ export class State {
   }
 
   private loadRemoved(node: RemovedNode): void {
-    if (this.nodes.has(node.name)) throw new ArchipelagoError('corrupt', `registry contradicts itself: node ${node.name} is there and was removed`);
+    if (this.nodes.has(node.name))
+      throw new ArchipelagoError('corrupt', `registry contradicts itself: node ${node.name} is there and was removed`);
     this.removed.set(node.name, freeze(node));
   }
 
   private loadVolume(volume: StoredVolume): void {
     const { id } = volume.record;
     const problem = this.volumes.has(id) ? 'it is there twice' : this.contradiction(volume);
-    if (problem !== null) throw new ArchipelagoError('corrupt', `registry contradicts itself: volume ${id}: ${problem}`);
+    if (problem !== null)
+      throw new ArchipelagoError('corrupt', `registry contradicts itself: volume ${id}: ${problem}`);
     this.index(volume);
   }
 
@@ -304,19 +318,27 @@ export class State {
     const holder = this.idsByName.get(name);
     if (holder !== undefined && holder !== id) return `its name is volume ${holder}'s`;
     if (id < 1 || id >= this.counters.nextVolumeId) return 'its id was never given out';
-    if (record.reverted !== undefined && record.reverted.logId >= this.counters.nextVolumeId) return "its log's id was never given out";
-    if (owner !== null && owner.epoch !== epoch) return `its owner has epoch ${owner.epoch}, and ${epoch} was the last one`;
+    if (record.reverted !== undefined && record.reverted.logId >= this.counters.nextVolumeId)
+      return "its log's id was never given out";
+    if (owner !== null && owner.epoch !== epoch)
+      return `its owner has epoch ${owner.epoch}, and ${epoch} was the last one`;
     if (owner !== null && !this.nodes.has(owner.node)) return `its owner ${owner.node} is no node`;
     if (owner === null && record.revoked) return 'it is revoked and has no owner';
-    if (record.hold !== null && record.hold.mode !== 'shared' && record.hold.holders.length !== 1) return 'two nodes have it for themselves';
+    if (record.hold !== null && record.hold.mode !== 'shared' && record.hold.holders.length !== 1)
+      return 'two nodes have it for themselves';
     if (owner !== null && record.clean) return 'it has an owner and is clean';
     if (importer !== null && !this.nodes.has(importer)) return `its importer ${importer} is no node`;
-    if (importer !== null && owner !== null && owner.node !== importer) return 'it is owned by another node than its importer';
+    if (importer !== null && owner !== null && owner.node !== importer)
+      return 'it is owned by another node than its importer';
     if (acquired !== null && owner === null) return 'it was acquired and has no owner';
     if (acquired !== null && (acquired.generation < 1 || acquired.generation >= this.counters.nextGeneration))
       return 'its generation was never given out';
-    if (zeroFromBytes !== null && zeroFromBytes !== record.sizeBytes) return 'it grew before it was cleared beyond its end';
-    if (kind === 'snapshot' && (owner !== null || epoch !== 0 || importer !== null || zeroFromBytes !== null || record.hold !== null))
+    if (zeroFromBytes !== null && zeroFromBytes !== record.sizeBytes)
+      return 'it grew before it was cleared beyond its end';
+    if (
+      kind === 'snapshot' &&
+      (owner !== null || epoch !== 0 || importer !== null || zeroFromBytes !== null || record.hold !== null)
+    )
       return 'it is a snapshot and was owned or opened';
     return generationProblem(record, this.counters.nextGeneration);
   }
@@ -343,7 +365,8 @@ export class State {
 }
 
 function* encoded(entries: readonly Entry[], level: number): Generator<StoredEntry> {
-  for (const { kind, value } of entries) yield { key: keyOf(kind, value as never), value: encodeEntry(kind, value as never, level) };
+  for (const { kind, value } of entries)
+    yield { key: keyOf(kind, value as never), value: encodeEntry(kind, value as never, level) };
 }
 
 function holdersOf({ owner, importer }: VolumeRecord): string[] {

@@ -1,6 +1,7 @@
 /**
- * Commands about the table that has the names of all files. It is owned as a volume is, by the same commands. What its entries refer to is written by other
- * processes than its owner, each under generations of its own: the owner has them opened, and closed once nobody can tell it any more of what they name.
+ * Commands about the table that has the names of all files. It is owned as a volume is, by the same commands. What its
+ * entries refer to is written by other processes than its owner, each under generations of its own: the owner has them
+ * opened, and closed once nobody can tell it any more of what they name.
  */
 import { z } from 'zod';
 import { type Epoch, MIN_BLOCK_BYTES, type VolumeId } from '../base/index.ts';
@@ -29,9 +30,17 @@ export const tableCommands = {
       const id = state.idOfName(TABLE_NAME);
       if (id !== undefined) return volumeOf(state, id).record;
       // A table may be among what is still to be adopted.
-      if (state.collection().suspended) throw refusal('unavailable', 'files are stored again when everything was adopted', 'archipelago gc adopt');
+      if (state.collection().suspended)
+        throw refusal('unavailable', 'files are stored again when everything was adopted', 'archipelago gc adopt');
       checkTime(createdAt);
-      const nothing = { sizeBytes: 0, blockSizeBytes: MIN_BLOCK_BYTES, originId: null, root: null, importer: null, labels: {} };
+      const nothing = {
+        sizeBytes: 0,
+        blockSizeBytes: MIN_BLOCK_BYTES,
+        originId: null,
+        root: null,
+        importer: null,
+        labels: {},
+      };
       return addVolume(state, { name: TABLE_NAME, kind: 'table', createdAt, ...nothing });
     },
     LEVEL,
@@ -43,7 +52,8 @@ export const tableCommands = {
     z.array(generation),
     (state, { id, epoch, count }) => {
       const table = ownedTable(state, id, epoch);
-      if (count < 1 || count > MOST_OPENED) throw refusal('invalid-argument', `${count} generations are not from 1 to ${MOST_OPENED}`);
+      if (count < 1 || count > MOST_OPENED)
+        throw refusal('invalid-argument', `${count} generations are not from 1 to ${MOST_OPENED}`);
       const opened = Array.from({ length: count }, () => state.takeGeneration());
       update(state, table, { uploads: [...(table.record.uploads ?? []), ...opened] });
       return opened;
@@ -52,8 +62,9 @@ export const tableCommands = {
   ),
 
   /**
-   * A volume out of a file. Its map was made by the owner of the table under `generation`, and has blocks that the file had then. As long as that generation is
-   * open the table has them too, if only in a grave; so collection finds them there, or here.
+   * A volume out of a file. Its map was made by the owner of the table under `generation`, and has blocks that the file
+   * had then. As long as that generation is open the table has them too, if only in a grave; so collection finds them
+   * there, or here.
    */
   cloneFile: command(
     {
@@ -76,7 +87,17 @@ export const tableCommands = {
       checkNew(state, name);
       const labels = account === '' && state.level >= NO_ACCOUNT_LEVEL ? {} : { [ACCOUNT_LABEL]: account };
       checkLabels(labels);
-      return addVolume(state, { name, kind: 'volume', sizeBytes, blockSizeBytes, originId: null, root, importer: null, labels, createdAt });
+      return addVolume(state, {
+        name,
+        kind: 'volume',
+        sizeBytes,
+        blockSizeBytes,
+        originId: null,
+        root,
+        importer: null,
+        labels,
+        createdAt,
+      });
     },
     LEVEL,
   ),
@@ -92,7 +113,17 @@ export const tableCommands = {
       checkTime(createdAt);
       const { sizeBytes, blockSizeBytes, root } = record;
       const name = keptName(epoch, state.nextNumbers().nextVolumeId);
-      return addVolume(state, { name, kind: 'snapshot', sizeBytes, blockSizeBytes, originId: null, root, importer: null, labels: {}, createdAt });
+      return addVolume(state, {
+        name,
+        kind: 'snapshot',
+        sizeBytes,
+        blockSizeBytes,
+        originId: null,
+        root,
+        importer: null,
+        labels: {},
+        createdAt,
+      });
     },
     LEVEL,
   ),
@@ -111,8 +142,8 @@ export const tableCommands = {
   ),
 
   /**
-   * Removes those that owners before have had made and not named: of the ids from `from` up to `to`, which is not among them, or null for no end, all but
-   * `named`. An owner names none that was made before it.
+   * Removes those that owners before have had made and not named: of the ids from `from` up to `to`, which is not among
+   * them, or null for no end, all but `named`. An owner names none that was made before it.
    */
   dropUnnamed: command(
     { id: volumeId, epoch, from: volumeId, to: volumeId.nullable(), named: z.array(volumeId) },
@@ -123,7 +154,13 @@ export const tableCommands = {
       const isUnnamed = (name: string): boolean => {
         const snapshot = state.idOfName(name) as VolumeId;
         const madeUnder = keptUnder(name);
-        return madeUnder !== null && madeUnder < epoch && snapshot >= from && (to === null || snapshot < to) && !kept.has(snapshot);
+        return (
+          madeUnder !== null &&
+          madeUnder < epoch &&
+          snapshot >= from &&
+          (to === null || snapshot < to) &&
+          !kept.has(snapshot)
+        );
       };
       const dropped = state
         .names()
@@ -136,7 +173,10 @@ export const tableCommands = {
     LEVEL,
   ),
 
-  /** The owner knows that the table will not come to name anything of these that it does not name now. Its own stays open. */
+  /**
+   * The owner knows that the table will not come to name anything of these that it does not name now. Its own stays
+   * open.
+   */
   closeGenerations: command(
     { id: volumeId, epoch, generations: z.array(generation) },
     volumeRecord,
@@ -164,6 +204,7 @@ export function keptUnder(name: string | undefined): number | null {
 
 function ownedTable(state: State, id: VolumeId, of: Epoch): StoredVolume {
   const table = ownedVolume(state, id, of);
-  if (table.record.kind !== 'table') throw refusal('invalid-argument', `volume ${quote(table.record.name)} has no files`);
+  if (table.record.kind !== 'table')
+    throw refusal('invalid-argument', `volume ${quote(table.record.name)} has no files`);
   return table;
 }

@@ -80,7 +80,11 @@ export const userCommands = {
 function userOf(state: State, { account, name }: Pick<User, 'account' | 'name'>): User {
   const user = state.user({ account, name });
   if (user !== undefined) return user;
-  throw refusal('not-found', `there is no user ${quote(name)} in account ${quote(account)}`, 'list them with `archipelago account ls`');
+  throw refusal(
+    'not-found',
+    `there is no user ${quote(name)} in account ${quote(account)}`,
+    'list them with `archipelago account ls`',
+  );
 }
 
 function checkTokenSecret(secret: string): void {
@@ -88,5 +92,6 @@ function checkTokenSecret(secret: string): void {
 }
 
 function checkKeyHash(hash: string): void {
-  if (!KEY_HASH.test(hash)) throw refusal('invalid-argument', 'the hash of the key is not 1 to 255 visible ASCII characters');
+  if (!KEY_HASH.test(hash))
+    throw refusal('invalid-argument', 'the hash of the key is not 1 to 255 visible ASCII characters');
 }

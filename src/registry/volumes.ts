@@ -1,6 +1,6 @@
 /**
- * Commands about volumes and snapshots. Volumes are named by id where the sender has looked at one already, so that a reused name is never hit by
- * mistake.
+ * Commands about volumes and snapshots. Volumes are named by id where the sender has looked at one already, so that a
+ * reused name is never hit by mistake.
  */
 import { z } from 'zod';
 import { type ArchipelagoError, type Epoch, volumeIdIn } from '../base/index.ts';
@@ -8,7 +8,18 @@ import { command } from './command.ts';
 import { pendingReservation, withOpen } from './generations.ts';
 import { changeable, liveNode, nextEpoch, ownedVolume, refusal, staleEpoch, update, volumeOf } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime, checkVolumeName, quote } from './names.ts';
-import { epoch, generation, labels, livenessEpoch, node, pageRef, time, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
+import {
+  epoch,
+  generation,
+  labels,
+  livenessEpoch,
+  node,
+  pageRef,
+  time,
+  type VolumeRecord,
+  volumeId,
+  volumeRecord,
+} from './records.ts';
 import type { State } from './state.ts';
 
 const FIRST_EPOCH = 0 as Epoch;
@@ -26,7 +37,10 @@ export const volumeCommands = {
       sizeBytes: size,
       blockSizeBytes: size,
       labels,
-      /** The node whose import makes the volume. A start of its processes voids it, even one that was applied before this command. */
+      /**
+       * The node whose import makes the volume. A start of its processes voids it, even one that was applied before
+       * this command.
+       */
       importer: z.strictObject({ node, livenessEpoch }).nullable(),
       createdAt: time,
     },
@@ -60,37 +74,45 @@ export const volumeCommands = {
   }),
 
   /** `sizeBytes` null: the snapshot's own size. */
-  clone: command({ snapshotId: volumeId, name, sizeBytes: size.nullable(), createdAt: time }, volumeRecord, (state, command) => {
-    const { snapshotId, name, createdAt } = command;
-    const { record } = volumeOf(state, snapshotId);
-    if (record.kind !== 'snapshot') {
-      throw refusal(
-        'invalid-argument',
-        `${quote(record.name)} is a volume, and only snapshots are cloned`,
-        'make a snapshot of it first, and clone that',
-      );
-    }
-    const sizeBytes = command.sizeBytes ?? record.sizeBytes;
-    checkSize(sizeBytes, record.blockSizeBytes);
-    if (sizeBytes < record.sizeBytes) {
-      const hint = 'clone it at its own size and shrink the clone';
-      throw refusal('invalid-argument', `size ${sizeBytes} is below that of snapshot ${quote(record.name)}, ${record.sizeBytes}`, hint);
-    }
-    checkTime(createdAt);
-    checkNew(state, name);
-    const { blockSizeBytes, root } = record;
-    return addVolume(state, {
-      name,
-      kind: 'volume',
-      sizeBytes,
-      blockSizeBytes,
-      originId: snapshotId,
-      root,
-      importer: null,
-      labels: inherited(state, record),
-      createdAt,
-    });
-  }),
+  clone: command(
+    { snapshotId: volumeId, name, sizeBytes: size.nullable(), createdAt: time },
+    volumeRecord,
+    (state, command) => {
+      const { snapshotId, name, createdAt } = command;
+      const { record } = volumeOf(state, snapshotId);
+      if (record.kind !== 'snapshot') {
+        throw refusal(
+          'invalid-argument',
+          `${quote(record.name)} is a volume, and only snapshots are cloned`,
+          'make a snapshot of it first, and clone that',
+        );
+      }
+      const sizeBytes = command.sizeBytes ?? record.sizeBytes;
+      checkSize(sizeBytes, record.blockSizeBytes);
+      if (sizeBytes < record.sizeBytes) {
+        const hint = 'clone it at its own size and shrink the clone';
+        throw refusal(
+          'invalid-argument',
+          `size ${sizeBytes} is below that of snapshot ${quote(record.name)}, ${record.sizeBytes}`,
+          hint,
+        );
+      }
+      checkTime(createdAt);
+      checkNew(state, name);
+      const { blockSizeBytes, root } = record;
+      return addVolume(state, {
+        name,
+        kind: 'volume',
+        sizeBytes,
+        blockSizeBytes,
+        originId: snapshotId,
+        root,
+        importer: null,
+        labels: inherited(state, record),
+        createdAt,
+      });
+    },
+  ),
 
   /** For a snapshot. The one before, if it was not used, will not be. */
   reserveGeneration: command({ id: volumeId, epoch }, generation, (state, { id, epoch }) => {
@@ -109,74 +131,104 @@ export const volumeCommands = {
   }),
 
   /**
-   * `generation` was reserved for it, and names everything since its cut. Refused while `zeroFromBytes` is set: the owner clears it first, so that
-   * nothing beyond the end gets into the snapshot.
+   * `generation` was reserved for it, and names everything since its cut. Refused while `zeroFromBytes` is set: the
+   * owner clears it first, so that nothing beyond the end gets into the snapshot.
    */
-  snapshot: command({ id: volumeId, epoch, generation, name, root: pageRef.nullable(), createdAt: time }, volumeRecord, (state, command) => {
-    const { name, root, createdAt, generation } = command;
-    const volume = ownedVolume(state, command.id, command.epoch);
-    const { record } = volume;
-    refuseTable(record);
-    if (record.importer !== null) throw refusal('in-use', `volume ${quote(record.name)} is still being imported`, 'wait until the import has ended');
-    if (record.zeroFromBytes !== null) throw beyondEnd(record);
-    if (pendingReservation(record) !== generation) {
-      const hint = 'take the snapshot again';
-      throw refusal('conflict', `generation ${generation} is not reserved for a snapshot of volume ${quote(record.name)}`, hint);
-    }
-    checkTime(createdAt);
-    checkNew(state, name);
-    const { id, sizeBytes, blockSizeBytes } = record;
-    update(state, volume, { openGenerations: [generation], reservation: null });
-    return addVolume(state, {
-      name,
-      kind: 'snapshot',
-      sizeBytes,
-      blockSizeBytes,
-      originId: id,
-      root,
-      importer: null,
-      labels: inherited(state, record),
-      createdAt,
-    });
-  }),
-
-  /**
-   * `epoch` is the last one given out: a volume without an owner is resized by this alone. Growing one whose `zeroFromBytes` is set is
-   * refused: the owner clears it first.
-   */
-  resize: command({ id: volumeId, epoch, sizeBytes: size, shrink: z.boolean() }, volumeRecord, (state, { id, epoch, sizeBytes, shrink }) => {
-    const volume = changeable(state, id);
-    const { record } = volume;
-    if (epoch !== record.epoch) throw staleEpoch(record, epoch);
-    checkSize(sizeBytes, record.blockSizeBytes);
-    if (sizeBytes === record.sizeBytes) return record;
-    if (sizeBytes > record.sizeBytes) {
+  snapshot: command(
+    { id: volumeId, epoch, generation, name, root: pageRef.nullable(), createdAt: time },
+    volumeRecord,
+    (state, command) => {
+      const { name, root, createdAt, generation } = command;
+      const volume = ownedVolume(state, command.id, command.epoch);
+      const { record } = volume;
+      refuseTable(record);
+      if (record.importer !== null)
+        throw refusal(
+          'in-use',
+          `volume ${quote(record.name)} is still being imported`,
+          'wait until the import has ended',
+        );
       if (record.zeroFromBytes !== null) throw beyondEnd(record);
-      return update(state, volume, { sizeBytes });
-    }
-    if (!shrink) {
-      const hint = 'shrinking drops the data beyond the new end: allow it with --shrink';
-      throw refusal('conflict', `size ${sizeBytes} is below that of volume ${quote(record.name)}, ${record.sizeBytes}`, hint);
-    }
-    return update(state, volume, { sizeBytes, zeroFromBytes: Math.min(record.zeroFromBytes ?? sizeBytes, sizeBytes) });
-  }),
-
-  /** `zeroFromBytes` is the value whose blocks were dropped; after another shrink it is not the record's, and refused. */
-  clearZeroFrom: command({ id: volumeId, epoch, zeroFromBytes: size }, volumeRecord, (state, { id, epoch, zeroFromBytes }) => {
-    const volume = ownedVolume(state, id, epoch);
-    const { record } = volume;
-    if (record.zeroFromBytes === null) return record;
-    if (record.zeroFromBytes !== zeroFromBytes) {
-      const message = `volume ${quote(record.name)} reads as zeros from byte ${record.zeroFromBytes} on, not ${zeroFromBytes}`;
-      throw refusal('in-use', message, 'it was shrunk again: drop the blocks from there on first');
-    }
-    return update(state, volume, { zeroFromBytes: null });
-  }),
+      if (pendingReservation(record) !== generation) {
+        const hint = 'take the snapshot again';
+        throw refusal(
+          'conflict',
+          `generation ${generation} is not reserved for a snapshot of volume ${quote(record.name)}`,
+          hint,
+        );
+      }
+      checkTime(createdAt);
+      checkNew(state, name);
+      const { id, sizeBytes, blockSizeBytes } = record;
+      update(state, volume, { openGenerations: [generation], reservation: null });
+      return addVolume(state, {
+        name,
+        kind: 'snapshot',
+        sizeBytes,
+        blockSizeBytes,
+        originId: id,
+        root,
+        importer: null,
+        labels: inherited(state, record),
+        createdAt,
+      });
+    },
+  ),
 
   /**
-   * The volume becomes what a snapshot of it is. Its map begins at that root, in a log of its own: so what a former owner still writes, or the log before
-   * says, is read by nobody, and collection finds it as that of a removed volume. Whoever comes from before is refused by the new epoch, and clients
-   * that nobody has seen are sent away.
+   * `epoch` is the last one given out: a volume without an owner is resized by this alone. Growing one whose
+   * `zeroFromBytes` is set is refused: the owner clears it first.
+   */
+  resize: command(
+    { id: volumeId, epoch, sizeBytes: size, shrink: z.boolean() },
+    volumeRecord,
+    (state, { id, epoch, sizeBytes, shrink }) => {
+      const volume = changeable(state, id);
+      const { record } = volume;
+      if (epoch !== record.epoch) throw staleEpoch(record, epoch);
+      checkSize(sizeBytes, record.blockSizeBytes);
+      if (sizeBytes === record.sizeBytes) return record;
+      if (sizeBytes > record.sizeBytes) {
+        if (record.zeroFromBytes !== null) throw beyondEnd(record);
+        return update(state, volume, { sizeBytes });
+      }
+      if (!shrink) {
+        const hint = 'shrinking drops the data beyond the new end: allow it with --shrink';
+        throw refusal(
+          'conflict',
+          `size ${sizeBytes} is below that of volume ${quote(record.name)}, ${record.sizeBytes}`,
+          hint,
+        );
+      }
+      return update(state, volume, {
+        sizeBytes,
+        zeroFromBytes: Math.min(record.zeroFromBytes ?? sizeBytes, sizeBytes),
+      });
+    },
+  ),
+
+  /**
+   * `zeroFromBytes` is the value whose blocks were dropped; after another shrink it is not the record's, and refused.
+   */
+  clearZeroFrom: command(
+    { id: volumeId, epoch, zeroFromBytes: size },
+    volumeRecord,
+    (state, { id, epoch, zeroFromBytes }) => {
+      const volume = ownedVolume(state, id, epoch);
+      const { record } = volume;
+      if (record.zeroFromBytes === null) return record;
+      if (record.zeroFromBytes !== zeroFromBytes) {
+        const message = `volume ${quote(record.name)} reads as zeros from byte ${record.zeroFromBytes} on, not ${zeroFromBytes}`;
+        throw refusal('in-use', message, 'it was shrunk again: drop the blocks from there on first');
+      }
+      return update(state, volume, { zeroFromBytes: null });
+    },
+  ),
+
+  /**
+   * The volume becomes what a snapshot of it is. Its map begins at that root, in a log of its own: so what a former
+   * owner still writes, or the log before says, is read by nobody, and collection finds it as that of a removed volume.
+   * Whoever comes from before is refused by the new epoch, and clients that nobody has seen are sent away.
    */
   revert: command(
     { id: volumeId, epoch, snapshotId: volumeId },
@@ -186,10 +238,15 @@ export const volumeCommands = {
       const snapshot = volumeOf(state, snapshotId).record;
       if (snapshot.kind !== 'snapshot' || snapshot.originId !== id) {
         const hint = 'only its own snapshots can take its place; make a new volume of any other with `volume clone`';
-        throw refusal('invalid-argument', `${quote(snapshot.name)} is no snapshot of volume ${quote(record.name)}`, hint);
+        throw refusal(
+          'invalid-argument',
+          `${quote(snapshot.name)} is no snapshot of volume ${quote(record.name)}`,
+          hint,
+        );
       }
       if (record.owner !== null || epoch !== record.epoch) throw staleEpoch(record, epoch);
-      if (record.hold?.mode === 'locked') throw refusal('in-use', `volume ${quote(record.name)} is locked`, 'unlock it first');
+      if (record.hold?.mode === 'locked')
+        throw refusal('in-use', `volume ${quote(record.name)} is locked`, 'unlock it first');
       const { lostWrites: _, logEnd: __, disconnected, ...kept } = record;
       const next = nextEpoch(record);
       const reverted: VolumeRecord = {
@@ -219,28 +276,36 @@ export const volumeCommands = {
   }),
 
   /** A value of null removes the label. */
-  label: command({ id: volumeId, labels: z.record(z.string(), z.string().nullable()) }, volumeRecord, (state, command) => {
-    const volume = volumeOf(state, command.id);
-    const labels = new Map(Object.entries(volume.record.labels));
-    for (const [key, value] of Object.entries(command.labels)) {
-      if (value === null) labels.delete(key);
-      else labels.set(key, value);
-    }
-    const merged = Object.fromEntries(labels);
-    checkLabels(merged);
-    return update(state, volume, { labels: sorted(merged) });
-  }),
+  label: command(
+    { id: volumeId, labels: z.record(z.string(), z.string().nullable()) },
+    volumeRecord,
+    (state, command) => {
+      const volume = volumeOf(state, command.id);
+      const labels = new Map(Object.entries(volume.record.labels));
+      for (const [key, value] of Object.entries(command.labels)) {
+        if (value === null) labels.delete(key);
+        else labels.set(key, value);
+      }
+      const merged = Object.fromEntries(labels);
+      checkLabels(merged);
+      return update(state, volume, { labels: sorted(merged) });
+    },
+  ),
 
   /** `epoch` is the last one given out, owner or not. */
   remove: command({ id: volumeId, epoch }, volumeRecord, (state, { id, epoch }) => {
     const { record } = volumeOf(state, id);
     if (epoch !== record.epoch) throw staleEpoch(record, epoch);
-    if (record.hold?.mode === 'locked') throw refusal('in-use', `volume ${quote(record.name)} is locked`, 'unlock it first');
+    if (record.hold?.mode === 'locked')
+      throw refusal('in-use', `volume ${quote(record.name)} is locked`, 'unlock it first');
     return state.removeVolume(record.id);
   }),
 };
 
-type NewVolume = Pick<VolumeRecord, 'name' | 'kind' | 'sizeBytes' | 'blockSizeBytes' | 'originId' | 'root' | 'importer' | 'labels' | 'createdAt'>;
+type NewVolume = Pick<
+  VolumeRecord,
+  'name' | 'kind' | 'sizeBytes' | 'blockSizeBytes' | 'originId' | 'root' | 'importer' | 'labels' | 'createdAt'
+>;
 
 export function addVolume(state: State, volume: NewVolume): VolumeRecord {
   const record = {
@@ -278,7 +343,11 @@ function sorted(labels: Readonly<Record<string, string>>): Record<string, string
 /** `id:42` stands for a volume by its id, which no other may hide. */
 export function checkNew(state: State, name: string): void {
   if (state.level >= 3 && volumeIdIn(name) !== null) {
-    throw refusal('invalid-argument', `the name ${quote(name)} is kept for the volume with that id`, 'choose a name without "id:"');
+    throw refusal(
+      'invalid-argument',
+      `the name ${quote(name)} is kept for the volume with that id`,
+      'choose a name without "id:"',
+    );
   }
   checkFree(state, name);
 }
@@ -289,10 +358,18 @@ export function checkFree(state: State, name: string): void {
   if (id === undefined) return;
   const { kind, importer } = volumeOf(state, id).record;
   const what = importer === null ? `a ${kind}` : `a volume that node ${quote(importer)} is importing`;
-  throw refusal('exists', `the name ${quote(name)} is taken by ${what}`, 'choose another name; volumes and snapshots share one name space');
+  throw refusal(
+    'exists',
+    `the name ${quote(name)} is taken by ${what}`,
+    'choose another name; volumes and snapshots share one name space',
+  );
 }
 
 function beyondEnd({ name, zeroFromBytes }: VolumeRecord): ArchipelagoError {
   const hint = 'it works as soon as the owner is done; a volume without an owner gets one with its next client';
-  return refusal('in-use', `volume ${quote(name)} was shrunk to ${zeroFromBytes} bytes, and its old data is still being dropped`, hint);
+  return refusal(
+    'in-use',
+    `volume ${quote(name)} was shrunk to ${zeroFromBytes} bytes, and its old data is still being dropped`,
+    hint,
+  );
 }

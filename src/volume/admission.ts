@@ -1,6 +1,6 @@
 /**
- * Where the I/O of clients here goes now: to whoever serves the volume, or into a queue as long as nobody does. What an owner of before has not answered comes back,
- * and goes to the next one.
+ * Where the I/O of clients here goes now: to whoever serves the volume, or into a queue as long as nobody does. What an
+ * owner of before has not answered comes back, and goes to the next one.
  */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
@@ -92,10 +92,17 @@ export class Admission {
       return;
     }
     this.sequences?.retire(io);
-    io.done(fits ? abandonedError() : new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk'));
+    io.done(
+      fits
+        ? abandonedError()
+        : new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk'),
+    );
   }
 
-  /** What was forwarded and has no answer is served here now: the owner before may have done it, and have said so in its handover. */
+  /**
+   * What was forwarded and has no answer is served here now: the owner before may have done it, and have said so in its
+   * handover.
+   */
   private passForwarded(io: VolumeIo): void {
     const { sequence } = io;
     this.sequences?.retire(io);

@@ -24,7 +24,10 @@ export interface CheckedMap {
   readonly writtenElsewhere: ReadonlyMap<Generation, string>;
 }
 
-/** Follows the map's root, whose pages and objects nobody changes or removes meanwhile. Memory grows with the objects of one page. */
+/**
+ * Follows the map's root, whose pages and objects nobody changes or removes meanwhile. Memory grows with the objects of
+ * one page.
+ */
 export async function checkMap(store: BlockStore, map: CheckedMap): Promise<CheckResult> {
   const { root, sizeBytes, blockSizeBytes, writtenElsewhere } = map;
   const problems: string[] = [];
@@ -38,7 +41,8 @@ export async function checkMap(store: BlockStore, map: CheckedMap): Promise<Chec
     object: (generation: Generation, index: number) => {
       if (generation > 0) objects.push({ generation, index });
       const writer = writtenElsewhere.get(generation);
-      if (writer !== undefined) note(`block ${index}: its object of generation ${generation} may be changed by volume '${writer}'`);
+      if (writer !== undefined)
+        note(`block ${index}: its object of generation ${generation} may be changed by volume '${writer}'`);
     },
   });
   walk.add(root);
@@ -59,11 +63,15 @@ export async function checkMap(store: BlockStore, map: CheckedMap): Promise<Chec
 }
 
 /**
- * The generations whose objects the given volumes may change in place, as the registry and their headers say. A generation has one writer:
- * what any other map refers to is never among these. A header says more than holds when its volume has made a snapshot since, but never of
- * that snapshot's generations, because it is replaced before the snapshot exists.
+ * The generations whose objects the given volumes may change in place, as the registry and their headers say. A
+ * generation has one writer: what any other map refers to is never among these. A header says more than holds when its
+ * volume has made a snapshot since, but never of that snapshot's generations, because it is replaced before the
+ * snapshot exists.
  */
-export async function writtenGenerations(store: BlockStore, volumes: readonly VolumeRecord[]): Promise<Map<Generation, string>> {
+export async function writtenGenerations(
+  store: BlockStore,
+  volumes: readonly VolumeRecord[],
+): Promise<Map<Generation, string>> {
   const written = new Map<Generation, string>();
   const add = async (record: VolumeRecord): Promise<void> => {
     const { name, openGenerations } = record;
@@ -82,7 +90,12 @@ export async function writtenGenerations(store: BlockStore, volumes: readonly Vo
   return written;
 }
 
-async function checkObjects(store: BlockStore, objects: readonly ObjectName[], endIndex: number, note: (problem: string) => void): Promise<void> {
+async function checkObjects(
+  store: BlockStore,
+  objects: readonly ObjectName[],
+  endIndex: number,
+  note: (problem: string) => void,
+): Promise<void> {
   for (let at = 0; at < objects.length; at += PARALLEL) {
     const some = objects.slice(at, at + PARALLEL);
     const found = await Promise.all(some.map((name) => store.objectExists(name)));

@@ -1,6 +1,7 @@
 /**
- * The flushes of one client. When a disk did not take what it was given, the registry says so, and the next flush of each client that was attached
- * fails, whatever the store says by then: the kernel tells of a loss only once. A client that attaches later is told only if nobody was before.
+ * The flushes of one client. When a disk did not take what it was given, the registry says so, and the next flush of
+ * each client that was attached fails, whatever the store says by then: the kernel tells of a loss only once. A client
+ * that attaches later is told only if nobody was before.
  */
 import { ArchipelagoError, type Epoch } from '../base/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
@@ -34,8 +35,8 @@ export class ClientFlushes {
   }
 
   /**
-   * What the client is to hear. It is decided at the end: a flush may have waited for the very owner who found out. One that has failed for the loss itself
-   * has told of it.
+   * What the client is to hear. It is decided at the end: a flush may have waited for the very owner who found out. One
+   * that has failed for the loss itself has told of it.
    */
   answer(error: ArchipelagoError | null): ArchipelagoError | null {
     const { record } = this.volume;
@@ -58,9 +59,13 @@ export class ClientFlushes {
 }
 
 function lostError({ name, lostWrites }: VolumeRecord): ArchipelagoError {
-  return new ArchipelagoError('io-error', `the disk of the store did not take all that was written to volume '${name}' (${lostWrites?.noticedAt})`, {
-    hint: 'check the disk of the store, and the file system in the volume',
-  });
+  return new ArchipelagoError(
+    'io-error',
+    `the disk of the store did not take all that was written to volume '${name}' (${lostWrites?.noticedAt})`,
+    {
+      hint: 'check the disk of the store, and the file system in the volume',
+    },
+  );
 }
 
 /** Stands in for a client's flush, and is used again. */

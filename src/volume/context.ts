@@ -13,8 +13,9 @@ import type { MergePace } from './serving/merge.ts';
 /** The narrow way to the registry. */
 export interface RegistryPort {
   /**
-   * Resolves when the command was applied, after this process has been told of the records that it changed. It retries until the outcome is
-   * known, however long a quorum is away: who proposed a handover or a snapshot must not go on before. Rejects with the registry's refusal.
+   * Resolves when the command was applied, after this process has been told of the records that it changed. It retries
+   * until the outcome is known, however long a quorum is away: who proposed a handover or a snapshot must not go on
+   * before. Rejects with the registry's refusal.
    */
   propose<Type extends Command['type']>(command: Extract<Command, { type: Type }>): Promise<CommandValues[Type]>;
 }

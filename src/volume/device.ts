@@ -1,6 +1,6 @@
 /**
- * What a volume looks like to a front end (NBD today): a device that takes I/O objects. The front end owns and pools these objects, so
- * that a small request costs no promise, closure or allocation.
+ * What a volume looks like to a front end (NBD today): a device that takes I/O objects. The front end owns and pools
+ * these objects, so that a small request costs no promise, closure or allocation.
  */
 import { ArchipelagoError, EMPTY, type Epoch, type VolumeId } from '../base/index.ts';
 import type { IoMeter } from './meter.ts';
@@ -21,9 +21,9 @@ export function changes(kind: IoKind): boolean {
 }
 
 /**
- * One I/O. A front end subclasses it, fills it and submits it; from then on it and the bytes behind `data` belong to the device until
- * `done` was called, and after that it may be used again. Fields that only devices use are declared here too, so that queues need no
- * wrapper objects.
+ * One I/O. A front end subclasses it, fills it and submits it; from then on it and the bytes behind `data` belong to
+ * the device until `done` was called, and after that it may be used again. Fields that only devices use are declared
+ * here too, so that queues need no wrapper objects.
  */
 export abstract class VolumeIo {
   /** The device may make a zero of a write of nothing but zeros. */
@@ -39,7 +39,10 @@ export abstract class VolumeIo {
 
   /** For a read: the front end can do without zeros in `data` and looks at `hole`. */
   takesHoles = false;
-  /** Set by the device, in place of filling `data`, where a read that `takesHoles` found nothing allocated in all of its range. */
+  /**
+   * Set by the device, in place of filling `data`, where a read that `takesHoles` found nothing allocated in all of its
+   * range.
+   */
   hole = false;
 
   /** For the device that has the I/O: the next one in a queue. */
@@ -55,17 +58,24 @@ export abstract class VolumeIo {
   /** For the meter. */
   meterPlace = 0;
 
-  /** Called exactly once for each submission, perhaps before `submit` returns, in any order among I/Os. Null means success. */
+  /**
+   * Called exactly once for each submission, perhaps before `submit` returns, in any order among I/Os. Null means
+   * success.
+   */
   abstract done(error: ArchipelagoError | null): void;
 
-  /** For the device: its owner has moved before the answer. True when whoever submitted the I/O takes it back to send it again. */
+  /**
+   * For the device: its owner has moved before the answer. True when whoever submitted the I/O takes it back to send it
+   * again.
+   */
   moved(): boolean {
     return false;
   }
 
   /**
-   * For the device: nobody waits for the answer any more. What it only holds by then it does not begin, but ends with `abandonedError`: a guest
-   * whose host was thought dead may have been started at another node meanwhile, and have written over it.
+   * For the device: nobody waits for the answer any more. What it only holds by then it does not begin, but ends with
+   * `abandonedError`: a guest whose host was thought dead may have been started at another node meanwhile, and have
+   * written over it.
    */
   isAbandoned(): boolean {
     return false;
@@ -107,8 +117,9 @@ export interface Device extends DeviceDescription {
   /** Refuses by `done(error)`: `invalid-argument` past the end, `read-only` for a change of a snapshot. */
   submit(io: VolumeIo): void;
   /**
-   * The extents from `offsetBytes` on, exact to sub-blocks, covering at least one byte and at most `lengthBytes`; neighbours differ in their
-   * state. At most `maxExtents` of them: whoever needs few says so, because looking costs reads.
+   * The extents from `offsetBytes` on, exact to sub-blocks, covering at least one byte and at most `lengthBytes`;
+   * neighbours differ in their state. At most `maxExtents` of them: whoever needs few says so, because looking costs
+   * reads.
    */
   extents(offsetBytes: number, lengthBytes: number, maxExtents?: number): Promise<Extent[]>;
   /** Detaches the client. All its I/O must be done. */
@@ -118,13 +129,20 @@ export interface Device extends DeviceDescription {
 /** Where front ends get their devices: by name, on whichever node. */
 export interface DeviceDirectory {
   /**
-   * Attaches a client. Fails with `not-found`, or `unavailable` when nobody can serve the volume in time. With an `opening` it is `not-found` too where this
-   * node has not had the volume open ever since. A host device is refused as `unavailable` while the volume is being removed.
+   * Attaches a client. Fails with `not-found`, or `unavailable` when nobody can serve the volume in time. With an
+   * `opening` it is `not-found` too where this node has not had the volume open ever since. A host device is refused as
+   * `unavailable` while the volume is being removed.
    */
   attach(name: string, opening?: number | null, isHostDevice?: boolean): Promise<Device>;
-  /** For a client that another process of this node had attached. Its I/O waits until somebody serves the volume. Throws `not-found`. */
+  /**
+   * For a client that another process of this node had attached. Its I/O waits until somebody serves the volume. Throws
+   * `not-found`.
+   */
   reattach(attachment: Attachment): Device;
-  /** What a device of that name would be, for who only looks: nobody becomes an owner, and no owner is waited for. Fails as `attach`. */
+  /**
+   * What a device of that name would be, for who only looks: nobody becomes an owner, and no owner is waited for. Fails
+   * as `attach`.
+   */
   describe(name: string): DeviceDescription | Promise<DeviceDescription>;
   /** Name of each volume and snapshot, for NBD's LIST. */
   names(): string[];

@@ -1,4 +1,7 @@
-/** What has to be done to one snapshot to make it what another one, or a volume, is: told from the maps alone, no data is read. */
+/**
+ * What has to be done to one snapshot to make it what another one, or a volume, is: told from the maps alone, no data
+ * is read.
+ */
 import { ArchipelagoError, type PageRef } from '../base/index.ts';
 import type { BlockStore } from '../blocker/index.ts';
 import { type DiffStep, diffMaps, SUB_BLOCKS } from '../mapper/index.ts';
@@ -31,7 +34,10 @@ export interface DiffPage {
 }
 
 /** The next extents, ascending, neighbours joined. Takes as much memory as the maps are high, however much differs. */
-export async function diffPage(store: BlockStore, { from, to, sizeBytes, blockSizeBytes, start }: DiffRequest): Promise<DiffPage> {
+export async function diffPage(
+  store: BlockStore,
+  { from, to, sizeBytes, blockSizeBytes, start }: DiffRequest,
+): Promise<DiffPage> {
   const subBlockBytes = blockSizeBytes / SUB_BLOCKS;
   const extents: DiffExtent[] = [];
   const steps = diffMaps(from, to, start);

@@ -1,7 +1,8 @@
 /**
- * A volume follows its writer: the first write of a client moves the ownership to the client's node, unless a client at the owner writes too.
- * Reads and later writes never do, so two writers do not pull the volume to and fro, and where an administrator has put it, it stays until
- * a client attaches anew. The write itself does not wait for any of this; it is forwarded meanwhile.
+ * A volume follows its writer: the first write of a client moves the ownership to the client's node, unless a client at
+ * the owner writes too. Reads and later writes never do, so two writers do not pull the volume to and fro, and where an
+ * administrator has put it, it stays until a client attaches anew. The write itself does not wait for any of this; it
+ * is forwarded meanwhile.
  */
 import { ArchipelagoError, type Clock, type Epoch, type LivenessEpoch, type Log, type Timer } from '../base/index.ts';
 import type { Ownership } from './context.ts';
@@ -42,7 +43,9 @@ export class WritingClients {
     this.unheard = null;
   }
 
-  /** Tells the owner of a first write that it has not heard of. What is not heard is told to the next session's owner. */
+  /**
+   * Tells the owner of a first write that it has not heard of. What is not heard is told to the next session's owner.
+   */
   tell(owner: OwnerElsewhere): void {
     const { unheard } = this;
     if (unheard === null) return;
@@ -88,7 +91,10 @@ export class FollowWriter {
     this.log = log;
   }
 
-  /** Another node's client has written for the first time. Of several within one stay, the first that is still there gets the volume. */
+  /**
+   * Another node's client has written for the first time. Of several within one stay, the first that is still there
+   * gets the volume.
+   */
   wrote(writer: Writer): void {
     const { ownership } = this.volume;
     if (ownership === null || this.waiting?.writer.present()) return;
@@ -114,7 +120,13 @@ export class FollowWriter {
 
   private follow(writer: Writer, epoch: Epoch): void {
     const { ownership, writers } = this.volume;
-    if (ownership?.epoch !== epoch || writers.any || !writer.present() || this.volume.changeRefusal(writer.node) !== null) return;
+    if (
+      ownership?.epoch !== epoch ||
+      writers.any ||
+      !writer.present() ||
+      this.volume.changeRefusal(writer.node) !== null
+    )
+      return;
     if (ownership.placed && writer.attachedEpoch < epoch) return;
     this.volume.handOver(writer, epoch).then(
       () => this.log.info({ to: writer.node }, 'moved to where it is written'),

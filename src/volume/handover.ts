@@ -1,7 +1,8 @@
 /**
- * Giving a volume to another node. Guests wait from the moment at which nothing is admitted any more until the next owner serves, so all that can
- * be done before is: the journal is shortened, and the next owner loads the map and is told what is unsynced. What it is told counts for this
- * one attempt. What is left for the stop is to wait for the store, to tell the rest, and one registry command.
+ * Giving a volume to another node. Guests wait from the moment at which nothing is admitted any more until the next
+ * owner serves, so all that can be done before is: the journal is shortened, and the next owner loads the map and is
+ * told what is unsynced. What it is told counts for this one attempt. What is left for the stop is to wait for the
+ * store, to tell the rest, and one registry command.
  */
 import { ArchipelagoError, assert, type Epoch, type VolumeId } from '../base/index.ts';
 import type { ObjectName, UnsyncedWatch } from '../blocker/index.ts';
@@ -9,13 +10,24 @@ import type { Link } from '../net/index.ts';
 import type { NodeRecord, VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from './context.ts';
 import type { AnsweredWindows } from './forwarding/sequences.ts';
-import { DONE, encodeAnswered, encodeObjectNames, HAND_OVER, handOverCodec, PREPARE, prepareCodec } from './forwarding/wire.ts';
+import {
+  DONE,
+  encodeAnswered,
+  encodeObjectNames,
+  HAND_OVER,
+  handOverCodec,
+  PREPARE,
+  prepareCodec,
+} from './forwarding/wire.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 import type { Volume } from './volume.ts';
 
 /** How long an operation waits for the volume to be opened here. */
 const OPEN_TIMEOUT_MS = 10_000;
-/** How long the link to the next owner may be down: both nodes may have started a moment ago, on a machine that is busy with just that. */
+/**
+ * How long the link to the next owner may be down: both nodes may have started a moment ago, on a machine that is busy
+ * with just that.
+ */
 const CONNECT_TIMEOUT_MS = 5_000;
 /** How long the next owner may take to take a message. */
 const TELL_TIMEOUT_MS = 2000;
@@ -46,12 +58,16 @@ export interface HandOverTarget extends Pick<NodeRecord, 'name' | 'livenessEpoch
   readonly isWanted?: () => boolean;
 }
 
-/** Gives the volume to a node, whose data process has to be reachable. Nothing is in the store's hands when the entry is proposed. */
+/**
+ * Gives the volume to a node, whose data process has to be reachable. Nothing is in the store's hands when the entry is
+ * proposed.
+ */
 export function handOverVolume(context: VolumeContext, volume: Volume, to: HandOverTarget): Promise<HandOverResult> {
   return volume.exclusively(async () => {
     const placed = to.onlyUnder === undefined;
     const expected = (epoch: Epoch | undefined): void => {
-      if (!placed && epoch !== to.onlyUnder) throw new ArchipelagoError('stale-epoch', 'the volume has moved meanwhile');
+      if (!placed && epoch !== to.onlyUnder)
+        throw new ArchipelagoError('stale-epoch', 'the volume has moved meanwhile');
     };
     // What has been given up while this waited for its turn is not taken back, only to be given away.
     expected(volume.record.owner?.epoch);
@@ -62,7 +78,10 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
       return { epoch: served.epoch, pauseMs: 0 };
     }
     const link = context.linkTo(to.name);
-    if (!link) throw new ArchipelagoError('unavailable', `node ${to.name} is not known here`, { hint: 'see `archipelago cluster status`' });
+    if (!link)
+      throw new ArchipelagoError('unavailable', `node ${to.name} is not known here`, {
+        hint: 'see `archipelago cluster status`',
+      });
     await link.waitUp(CONNECT_TIMEOUT_MS).catch((error: unknown) => {
       throw notTaken(to.name, error);
     });
@@ -72,12 +91,16 @@ export function handOverVolume(context: VolumeContext, volume: Volume, to: HandO
     try {
       await telling.ahead();
       steps.ended('prepared');
-      if (to.isWanted?.() === false) throw new ArchipelagoError('stale-epoch', 'nobody needs the volume there any more');
+      if (to.isWanted?.() === false)
+        throw new ArchipelagoError('stale-epoch', 'nobody needs the volume there any more');
       const record = await volume.whileStopped(served, () => pass(context, volume, served, to, telling, steps));
       await volume.whenAdmitting(SETTLE_TIMEOUT_MS);
       steps.ended('admitted');
       const pauseMs = steps.sinceMs('prepared');
-      context.log.info({ volume: record.id, to: to.name, epoch: record.epoch, unsynced: telling.told, ...steps.tookMs }, 'handed over');
+      context.log.info(
+        { volume: record.id, to: to.name, epoch: record.epoch, unsynced: telling.told, ...steps.tookMs },
+        'handed over',
+      );
       return { epoch: record.epoch, pauseMs };
     } finally {
       telling.end();
@@ -102,7 +125,13 @@ async function pass(
   await telling.finish();
   steps.ended('told');
   const { id } = volume.record;
-  const record = await context.registry.propose<'handOver'>({ type: 'handOver', id, epoch, to: to.name, toLivenessEpoch: to.livenessEpoch });
+  const record = await context.registry.propose<'handOver'>({
+    type: 'handOver',
+    id,
+    epoch,
+    to: to.name,
+    toLivenessEpoch: to.livenessEpoch,
+  });
   steps.ended('agreed');
   return record;
 }
@@ -184,13 +213,19 @@ class Telling {
   }
 
   private tell(names: readonly ObjectName[]): Promise<void> {
-    return this.call(PREPARE, prepareCodec.encode({ volume: this.volume, epoch: this.epoch, attempt: this.attempt, told: this.told }), names);
+    return this.call(
+      PREPARE,
+      prepareCodec.encode({ volume: this.volume, epoch: this.epoch, attempt: this.attempt, told: this.told }),
+      names,
+    );
   }
 
   private async call(type: number, message: Uint8Array, names: readonly ObjectName[]): Promise<void> {
-    const reply = await this.link.call(type, message, encodeObjectNames(names), { timeoutMs: TELL_TIMEOUT_MS }).catch((error: unknown) => {
-      throw notTaken(this.link.name, error);
-    });
+    const reply = await this.link
+      .call(type, message, encodeObjectNames(names), { timeoutMs: TELL_TIMEOUT_MS })
+      .catch((error: unknown) => {
+        throw notTaken(this.link.name, error);
+      });
     if (reply.status !== DONE) throw notTaken(this.link.name, null);
     this.told += names.length;
   }
@@ -200,7 +235,10 @@ class Telling {
 function notTaken(node: string, cause: unknown): unknown {
   if (cause instanceof ArchipelagoError && cause.code !== 'unavailable' && cause.code !== 'timeout') return cause;
   const why = cause instanceof ArchipelagoError ? `: ${cause.message}` : '';
-  return new ArchipelagoError('unavailable', `node ${node} did not take the handover${why}`, { cause, hint: 'see `archipelago cluster status`' });
+  return new ArchipelagoError('unavailable', `node ${node} did not take the handover${why}`, {
+    cause,
+    hint: 'see `archipelago cluster status`',
+  });
 }
 
 type Step = 'prepared' | 'drained' | 'told' | 'agreed' | 'admitted';

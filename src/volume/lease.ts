@@ -1,4 +1,7 @@
-/** Until when this process may answer for the volumes it owns. The control process moves the deadline; lateness only shortens service. */
+/**
+ * Until when this process may answer for the volumes it owns. The control process moves the deadline; lateness only
+ * shortens service.
+ */
 import type { Clock, LivenessEpoch, Timer } from '../base/index.ts';
 
 export class Lease {
@@ -55,8 +58,9 @@ export interface ServingLease {
 }
 
 /**
- * The node's lease as it counts for one ownership. Once the ownership is revoked, only what was granted before counts: the leader gives the volume
- * to others when that is over, though this node goes on renewing its lease, and may hear of it late.
+ * The node's lease as it counts for one ownership. Once the ownership is revoked, only what was granted before counts:
+ * the leader gives the volume to others when that is over, though this node goes on renewing its lease, and may hear of
+ * it late.
  */
 export class OwnershipLease implements ServingLease {
   private readonly lease: Lease;
@@ -85,8 +89,8 @@ export class OwnershipLease implements ServingLease {
 }
 
 /**
- * The lease of this node, for one liveness epoch after the other. What is owned keeps the lease of the liveness epoch that it was acquired
- * under: that one is never extended again once the node has another, so what has expired stays so.
+ * The lease of this node, for one liveness epoch after the other. What is owned keeps the lease of the liveness epoch
+ * that it was acquired under: that one is never extended again once the node has another, so what has expired stays so.
  */
 export class NodeLease {
   private readonly clock: Clock;

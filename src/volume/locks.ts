@@ -13,8 +13,8 @@ export function isOpenSince({ hold }: Pick<VolumeRecord, 'hold'>, node: string, 
 }
 
 /**
- * A host device reconnects at once, so disconnecting it does not help a removal. While a volume has this label, only nodes that have it open serve host
- * devices. The Ganeti provider sets it.
+ * A host device reconnects at once, so disconnecting it does not help a removal. While a volume has this label, only
+ * nodes that have it open serve host devices. The Ganeti provider sets it.
  */
 export const REMOVING_LABEL = 'archipelago/removing';
 
@@ -31,5 +31,7 @@ export function changeRefusal({ name, hold, fenced }: VolumeRecord, node: string
   const holder = hold === null || hold.mode === 'shared' ? undefined : hold.holders[0]?.node;
   if (holder === undefined || holder === node) return null;
   const how = hold?.mode === 'locked' ? 'locked by' : 'open exclusively at';
-  return new ArchipelagoError('read-only', `volume '${name}' is ${how} node ${holder}; others only read it`, { hint: 'close it there first' });
+  return new ArchipelagoError('read-only', `volume '${name}' is ${how} node ${holder}; others only read it`, {
+    hint: 'close it there first',
+  });
 }

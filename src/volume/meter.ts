@@ -6,7 +6,14 @@ import type { IoKind, VolumeIo } from './device.ts';
 export const IO_NAMES = ['read', 'write', 'flush', 'zero'] as const;
 
 /** The codes that count as failures; by any other a client is refused what it must not ask for. */
-export const FAILURES = ['io-error', 'corrupt', 'no-space', 'unavailable', 'timeout', 'internal'] as const satisfies readonly ErrorCode[];
+export const FAILURES = [
+  'io-error',
+  'corrupt',
+  'no-space',
+  'unavailable',
+  'timeout',
+  'internal',
+] as const satisfies readonly ErrorCode[];
 
 /** By kind, as in `IO_NAMES`. */
 export interface IoFigures {
@@ -80,7 +87,9 @@ export class IoMeter {
     return {
       io: this.io.figures(),
       bytes: [...this.bytes],
-      failures: IO_NAMES.map((_, kind) => [...this.failures.subarray(kind * FAILURES.length, (kind + 1) * FAILURES.length)]),
+      failures: IO_NAMES.map((_, kind) => [
+        ...this.failures.subarray(kind * FAILURES.length, (kind + 1) * FAILURES.length),
+      ]),
       waiting: this.beganMs.length - this.freePlaces,
       oldestMs: oldest === FREE ? 0 : this.clock.nowMs() - oldest,
       store: this.store.figures(),

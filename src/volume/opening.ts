@@ -1,4 +1,6 @@
-/** Taking over what the store has of a volume, in the way in which this process has become its owner, and ending that. */
+/**
+ * Taking over what the store has of a volume, in the way in which this process has become its owner, and ending that.
+ */
 import { ArchipelagoError, assert, type Epoch, type Log } from '../base/index.ts';
 import { OpenMap } from '../mapper/index.ts';
 import { logOf } from '../registry/generations.ts';
@@ -31,7 +33,10 @@ export async function openMap(
       epoch,
       initialRoot: record.root,
       warm: handedOver?.takeTree() ?? null,
-      naming: 'prepared' in beginning ? { nextPageSequence: beginning.nextPageSequence } : { generation: beginning.generation },
+      naming:
+        'prepared' in beginning
+          ? { nextPageSequence: beginning.nextPageSequence }
+          : { generation: beginning.generation },
       bootId: context.bootId,
       cache: context.pageCache,
       log,
@@ -50,10 +55,15 @@ export async function openMap(
 }
 
 /**
- * Notes lost writes in the registry. When that is news, the ownership ends with it: no node forwards to the next one before it knows, and so none passes
- * on a flush that has to fail.
+ * Notes lost writes in the registry. When that is news, the ownership ends with it: no node forwards to the next one
+ * before it knows, and so none passes on a flush that has to fail.
  */
-async function isNews({ registry, clock }: VolumeContext, { id, lostWrites }: VolumeRecord, epoch: Epoch, lostEpoch: Epoch): Promise<boolean> {
+async function isNews(
+  { registry, clock }: VolumeContext,
+  { id, lostWrites }: VolumeRecord,
+  epoch: Epoch,
+  lostEpoch: Epoch,
+): Promise<boolean> {
   if (lostWrites !== undefined && lostWrites.epoch >= lostEpoch) return false;
   const noticedAt = new Date(clock.wallMs()).toISOString();
   try {
@@ -68,8 +78,9 @@ async function isNews({ registry, clock }: VolumeContext, { id, lostWrites }: Vo
 }
 
 /**
- * Closes what was served under an ownership that has ended; everything that was admitted was given back before. A map with many objects open
- * takes long to close, so guests look for the next owner first. What the map still does meanwhile, it does under its own epoch.
+ * Closes what was served under an ownership that has ended; everything that was admitted was given back before. A map
+ * with many objects open takes long to close, so guests look for the next owner first. What the map still does
+ * meanwhile, it does under its own epoch.
  */
 export class Closing {
   private readonly log: Log;

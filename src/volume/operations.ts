@@ -1,6 +1,6 @@
 /**
- * What an owner does to a whole volume: snapshot, release, resize, remove. One at a time for each volume. Each proposes a command
- * that names its epoch, and stays stopped for what depends on it until the outcome has been applied here.
+ * What an owner does to a whole volume: snapshot, release, resize, remove. One at a time for each volume. Each proposes
+ * a command that names its epoch, and stays stopped for what depends on it until the outcome has been applied here.
  */
 import { ArchipelagoError, type Epoch, pause, type VolumeId } from '../base/index.ts';
 import { logOf } from '../registry/generations.ts';
@@ -22,10 +22,18 @@ function mapOf(served: ServedVolume) {
   return owned.map;
 }
 
-/** Consistent at the moment when everything that was admitted has been answered; I/O goes on while it is made durable. */
-export async function snapshotVolume(context: VolumeContext, volume: Volume, name: string, volumeName?: string): Promise<VolumeRecord> {
+/**
+ * Consistent at the moment when everything that was admitted has been answered; I/O goes on while it is made durable.
+ */
+export async function snapshotVolume(
+  context: VolumeContext,
+  volume: Volume,
+  name: string,
+  volumeName?: string,
+): Promise<VolumeRecord> {
   for (;;) {
-    // What an owner before has under way would land in the snapshot. A handover need not wait for this, so it is no part of the operation itself.
+    // What an owner before has under way would land in the snapshot. A handover need not wait for this, so it is no
+    // part of the operation itself.
     await (await volume.own(OPEN_TIMEOUT_MS)).claimAll();
     const record = await snapshotClaimed(context, volume, name, volumeName);
     if (record !== null) return record;
@@ -33,14 +41,20 @@ export async function snapshotVolume(context: VolumeContext, volume: Volume, nam
 }
 
 /** Null when there is something to claim again, under a new ownership. */
-function snapshotClaimed(context: VolumeContext, volume: Volume, name: string, volumeName?: string): Promise<VolumeRecord | null> {
+function snapshotClaimed(
+  context: VolumeContext,
+  volume: Volume,
+  name: string,
+  volumeName?: string,
+): Promise<VolumeRecord | null> {
   return volume.exclusively(async () => {
     const served = await volume.own(OPEN_TIMEOUT_MS);
     const map = mapOf(served);
     if (map.hasUnclean) return null;
     const { id } = volume.record;
     const { epoch } = served;
-    // After the cut every write needs room, also one over what is there: on a full store guests are better off without the snapshot.
+    // After the cut every write needs room, also one over what is there: on a full store guests are better off without
+    // the snapshot.
     await map.store.expectRoom?.(map.naming);
     // Most of the work while I/O goes on, so that little is left for the cut; and while the registry is asked.
     const prepared = map.shortenJournal();
@@ -49,9 +63,11 @@ function snapshotClaimed(context: VolumeContext, volume: Volume, name: string, v
     });
     const generation = await context.registry.propose<'reserveGeneration'>({ type: 'reserveGeneration', id, epoch });
     try {
-      // The answer has brought all that the registry had before it: whoever asks for the volume of this name gets no other's.
+      // The answer has brought all that the registry had before it: whoever asks for the volume of this name gets no
+      // other's.
       const called = volume.record.name;
-      if (called !== (volumeName ?? called)) throw new ArchipelagoError('stale-epoch', `volume '${volumeName}' is called '${called}' now`);
+      if (called !== (volumeName ?? called))
+        throw new ArchipelagoError('stale-epoch', `volume '${volumeName}' is called '${called}' now`);
       await prepared;
       const cut = await volume.whileStopped(served, async () => {
         const taken = await map.cut(generation);
@@ -60,18 +76,32 @@ function snapshotClaimed(context: VolumeContext, volume: Volume, name: string, v
       });
       await cut.durable;
       const createdAt = new Date(context.clock.wallMs()).toISOString();
-      return await context.registry.propose<'snapshot'>({ type: 'snapshot', id, epoch, generation, name, root: cut.root, createdAt });
-    } catch (error) {
-      // Collection waits for snapshots that are under way; on a full disk, which is what may have failed this one, it would wait for ever.
-      await context.registry.propose<'cancelReservation'>({ type: 'cancelReservation', id, epoch, generation }).catch(() => {
-        // The ownership is gone, and the reservation with it.
+      return await context.registry.propose<'snapshot'>({
+        type: 'snapshot',
+        id,
+        epoch,
+        generation,
+        name,
+        root: cut.root,
+        createdAt,
       });
+    } catch (error) {
+      // Collection waits for snapshots that are under way; on a full disk, which is what may have failed this one, it
+      // would wait for ever.
+      await context.registry
+        .propose<'cancelReservation'>({ type: 'cancelReservation', id, epoch, generation })
+        .catch(() => {
+          // The ownership is gone, and the reservation with it.
+        });
       throw error;
     }
   });
 }
 
-/** Gives the volume up, with everything synced and folded, so that the next owner finds nothing to do. Not if `isWanted` by then. */
+/**
+ * Gives the volume up, with everything synced and folded, so that the next owner finds nothing to do. Not if `isWanted`
+ * by then.
+ */
 export function releaseVolume(context: VolumeContext, volume: Volume, isWanted = () => false): Promise<void> {
   return volume.exclusively(async () => {
     const served = volume.served;
@@ -108,7 +138,12 @@ export function resizeVolume(
     const refusesClients = force === false && sizeBytes < volume.record.sizeBytes && volume.record.importer === null;
     if (refusesClients) await whenLeft(context, () => volume.clients + otherClients());
     return volume.whileStopped(served, async () => {
-      if (refusesClients) refuseClients(volume.record, volume.clients + otherClients(), 'with --force they get errors beyond the new end');
+      if (refusesClients)
+        refuseClients(
+          volume.record,
+          volume.clients + otherClients(),
+          'with --force they get errors beyond the new end',
+        );
       // Growing over space that a shrink has not dropped yet would bring old data back.
       await dropShrunkSpace(context, volume.record, served);
       await context.registry.propose<'resize'>({ type: 'resize', id, epoch, sizeBytes, shrink });
@@ -125,7 +160,11 @@ export interface RemovedVolume {
 }
 
 /** Removes a volume that no client is attached to, here or through `otherClients` at other nodes. */
-export function removeVolume(context: VolumeContext, volume: Volume, otherClients: () => number): Promise<RemovedVolume> {
+export function removeVolume(
+  context: VolumeContext,
+  volume: Volume,
+  otherClients: () => number,
+): Promise<RemovedVolume> {
   return volume.exclusively(async () => {
     const { id } = volume.record;
     const propose = async (epoch: Epoch): Promise<VolumeRecord> => {
@@ -140,9 +179,13 @@ export function removeVolume(context: VolumeContext, volume: Volume, otherClient
     });
     const blocks = served?.pages.blocks ?? null;
     await (served === null ? propose(volume.record.epoch) : volume.whileStopped(served, () => propose(served.epoch)));
-    // It is gone once the registry says so. A fold under way may take long to end, and what is left here if this process dies, collection removes.
+    // It is gone once the registry says so. A fold under way may take long to end, and what is left here if this
+    // process dies, collection removes.
     removeLogLater(context, logOf(volume.record), served).catch((error: unknown) => {
-      context.log.warn({ error: String(error), volume: id }, 'the log of a removed volume could not be removed; the next collection tries again');
+      context.log.warn(
+        { error: String(error), volume: id },
+        'the log of a removed volume could not be removed; the next collection tries again',
+      );
     });
     return { blocks };
   });
@@ -155,10 +198,16 @@ async function whenLeft({ clock }: VolumeContext, clients: () => number): Promis
 }
 
 /** For what is done only while no client is attached. */
-export function refuseClients({ kind, name }: VolumeRecord, clients: number, otherWay = '`archipelago volume disconnect` sends them away'): void {
+export function refuseClients(
+  { kind, name }: VolumeRecord,
+  clients: number,
+  otherWay = '`archipelago volume disconnect` sends them away',
+): void {
   if (clients === 0) return;
   const hint = `detach them first; ${otherWay}`;
-  throw new ArchipelagoError('in-use', `${kind} '${name}' has ${clients} attached client${clients === 1 ? '' : 's'}`, { hint });
+  throw new ArchipelagoError('in-use', `${kind} '${name}' has ${clients} attached client${clients === 1 ? '' : 's'}`, {
+    hint,
+  });
 }
 
 async function removeLogLater(context: VolumeContext, id: VolumeId, served: ServedVolume | null): Promise<void> {

@@ -1,4 +1,6 @@
-/** Opens the log of a volume or of the object index for its new owner, and keeps the registry's record of that log true. */
+/**
+ * Opens the log of a volume or of the object index for its new owner, and keeps the registry's record of that log true.
+ */
 import { ArchipelagoError, type Generation } from '../base/index.ts';
 import type { BlockStore, Takeover } from '../blocker/index.ts';
 import { mayHaveGaps, type OpenLogOptions, type OpenMap } from '../mapper/index.ts';
@@ -7,7 +9,10 @@ import type { VolumeContext } from './context.ts';
 
 type OpenedLog = Pick<OpenMap, 'fold' | 'flush' | 'noteEnd' | 'close'>;
 
-/** `record` is of this ownership. A log with less than the record expects is `corrupt`. Closes the takeover's store on failure. */
+/**
+ * `record` is of this ownership. A log with less than the record expects is `corrupt`. Closes the takeover's store on
+ * failure.
+ */
 export async function openOwnedLog<Options extends OpenLogOptions, Opened extends OpenedLog>(
   { registry, level, blockStore, clock }: Pick<VolumeContext, 'registry' | 'level' | 'blockStore' | 'clock'>,
   record: VolumeRecord,
@@ -17,14 +22,18 @@ export async function openOwnedLog<Options extends OpenLogOptions, Opened extend
   const { takeover, epoch } = options;
   const ends = {
     isEnabled: () => level() >= LOG_END_LEVEL,
-    record: (end: NonNullable<VolumeRecord['logEnd']>) => registry.propose<'noteLog'>({ type: 'noteLog', id: record.id, epoch, end }),
+    record: (end: NonNullable<VolumeRecord['logEnd']>) =>
+      registry.propose<'noteLog'>({ type: 'noteLog', id: record.id, epoch, end }),
     clock: record.kind === 'volume' ? clock : null,
   };
   let log: Opened | null = null;
   try {
-    const expected = expectedLog(record) ?? (mayBeLostLog(record, takeover) ? await expectedByBlocks(blockStore, record.openGenerations) : null);
+    const expected =
+      expectedLog(record) ??
+      (mayBeLostLog(record, takeover) ? await expectedByBlocks(blockStore, record.openGenerations) : null);
     log = await openTaken(open, { ...options, expected, ends });
-    if (ends.isEnabled() && !record.logEnd) await recordCreation(log, record.kind === 'volume' && takeover.header === null);
+    if (ends.isEnabled() && !record.logEnd)
+      await recordCreation(log, record.kind === 'volume' && takeover.header === null);
     return log;
   } catch (error) {
     await (log ?? takeover.store).close();
@@ -33,9 +42,10 @@ export async function openOwnedLog<Options extends OpenLogOptions, Opened extend
 }
 
 /**
- * Where the disk did not take the end of a journal, the page cache may have forgotten some of it and still have what follows. That is no damage: what was
- * flushed counts, as after a power failure. It is known for sure only once a sync has failed; where one has, the log is read that way from the start, since a
- * record may be there whose data is not. Who has recorded anything since has read it so, and what that owner was answered counts like anything else.
+ * Where the disk did not take the end of a journal, the page cache may have forgotten some of it and still have what
+ * follows. That is no damage: what was flushed counts, as after a power failure. It is known for sure only once a sync
+ * has failed; where one has, the log is read that way from the start, since a record may be there whose data is not.
+ * Who has recorded anything since has read it so, and what that owner was answered counts like anything else.
  */
 export async function openTaken<Options extends OpenLogOptions, Opened>(
   open: (options: Options) => Promise<Opened>,
@@ -53,7 +63,10 @@ export async function openTaken<Options extends OpenLogOptions, Opened>(
   }
 }
 
-/** Runs before the first write is acknowledged. The checkpoint has the root of a clone, so a recovery can read the volume from its log alone. */
+/**
+ * Runs before the first write is acknowledged. The checkpoint has the root of a clone, so a recovery can read the
+ * volume from its log alone.
+ */
 async function recordCreation(log: OpenedLog, needsCheckpoint: boolean): Promise<void> {
   try {
     if (needsCheckpoint) await log.fold();
@@ -75,6 +88,7 @@ function mayBeLostLog(record: VolumeRecord, { store, header, segments, from, isC
 
 /** An owner writes blocks only after its first journal record. */
 async function expectedByBlocks(store: BlockStore, generations: readonly Generation[]): Promise<ExpectedLog | null> {
-  for await (const batch of store.list('object', (generation) => generations.includes(generation))) if (batch.length > 0) return 'anything';
+  for await (const batch of store.list('object', (generation) => generations.includes(generation)))
+    if (batch.length > 0) return 'anything';
   return null;
 }

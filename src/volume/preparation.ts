@@ -1,6 +1,6 @@
 /**
- * The other side of a handover (`handover.ts`): what the owner tells this node before it stops. It counts for one attempt only; everything but
- * the last word may be thrown away at any time, because that word is refused then.
+ * The other side of a handover (`handover.ts`): what the owner tells this node before it stops. It counts for one
+ * attempt only; everything but the last word may be thrown away at any time, because that word is refused then.
  */
 import type { Epoch, VolumeId } from '../base/index.ts';
 import { type BlockStore, type ObjectName, ObjectNames, type VolumeStore } from '../blocker/index.ts';
@@ -103,7 +103,10 @@ export class Preparations {
     this.context = context;
   }
 
-  /** The first message of an attempt has no names, and is answered when much of the map is loaded. False for what no handover can come of. */
+  /**
+   * The first message of an attempt has no names, and is answered when much of the map is loaded. False for what no
+   * handover can come of.
+   */
   async prepare(message: AttemptMessage, names: readonly ObjectName[], record: VolumeRecord): Promise<boolean> {
     if (message.told > 0 || names.length > 0) return this.current?.add(message, names) ?? false;
     if (message.epoch <= record.epoch || (this.current !== null && !this.current.isOlderThan(message))) return false;

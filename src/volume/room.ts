@@ -1,9 +1,10 @@
 /**
- * Changes that a full store has refused, each as a whole. They wait for room, ten seconds at most, and their clients are told `no-space` then:
- * QEMU pauses a guest for that, which somebody has to continue.
+ * Changes that a full store has refused, each as a whole. They wait for room, ten seconds at most, and their clients
+ * are told `no-space` then: QEMU pauses a guest for that, which somebody has to continue.
  *
- * What waits here is not in the store's hands and holds no block, so it keeps no read and no change of owner waiting. What comes after it may
- * be done before it, as with any two requests that are under way at a time; but once it was answered, nothing of it is ever done.
+ * What waits here is not in the store's hands and holds no block, so it keeps no read and no change of owner waiting.
+ * What comes after it may be done before it, as with any two requests that are under way at a time; but once it was
+ * answered, nothing of it is ever done.
  */
 import { type ArchipelagoError, assert, type Clock, type Timer } from '../base/index.ts';
 import { abandonedError, type VolumeIo } from './device.ts';

@@ -5,7 +5,11 @@ import type { VolumeContext } from './context.ts';
 import type { ServedVolume } from './serving/served-volume.ts';
 
 /** A shrink whose blocks were not dropped yet is finished before anything else is done. */
-export async function dropShrunkSpace({ registry }: VolumeContext, { id, zeroFromBytes }: VolumeRecord, served: ServedVolume): Promise<void> {
+export async function dropShrunkSpace(
+  { registry }: VolumeContext,
+  { id, zeroFromBytes }: VolumeRecord,
+  served: ServedVolume,
+): Promise<void> {
   if (zeroFromBytes === null) return;
   assert(served.owned !== null, 'shrunk space is dropped by the owner');
   await served.truncate(zeroFromBytes);

@@ -17,7 +17,8 @@ export async function* readSnapshot(
 ): AsyncGenerator<Uint8Array> {
   const pages = new PagedTree(blockStore, root, pageCache);
   const served = new ServedVolume({ blockStore, pages, owned: null, sizeBytes, blockSizeBytes });
-  const read = (offset: number) => Piece.read(served, offset, Math.min(PIECE_BYTES - (offset % PIECE_BYTES), end - offset));
+  const read = (offset: number) =>
+    Piece.read(served, offset, Math.min(PIECE_BYTES - (offset % PIECE_BYTES), end - offset));
   try {
     yield* readAhead(start, end, read);
   } finally {

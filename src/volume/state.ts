@@ -1,6 +1,6 @@
 /**
- * What this process does with a volume, by what is set of it. In each state a session with an owner of before may still be ending; until then it may be the target,
- * and gives back what it gets.
+ * What this process does with a volume, by what is set of it. In each state a session with an owner of before may still
+ * be ending; until then it may be the target, and gives back what it gets.
  */
 import { assert } from '../base/index.ts';
 import type { RemoteVolume } from './forwarding/remote-volume.ts';
@@ -29,7 +29,10 @@ export interface VolumeParts {
 /** Fails for parts that do not go together. */
 export function stateOf({ served, remote, target, stopped }: VolumeParts): VolumeState {
   assert(target === null || target === served || target === remote, 'I/O goes to who is known to serve the volume');
-  assert(!stopped || (served !== null && target !== served), 'only what is served here is stopped, and takes nothing then');
+  assert(
+    !stopped || (served !== null && target !== served),
+    'only what is served here is stopped, and takes nothing then',
+  );
   if (stopped) return 'stopped';
   if (served !== null) return target === served ? 'serving' : 'opened';
   if (remote !== null) return target === null ? 'connecting' : 'forwarding';

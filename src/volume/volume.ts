@@ -1,7 +1,7 @@
 /**
- * A volume as this process sees it: serves it while this node owns it, passes I/O on to the owner otherwise, and holds I/O in between. Events
- * (a new registry record, a client, an ended session) only note that something changed; one step at a time then brings what this process
- * does in line with the record, so that no two changes interleave.
+ * A volume as this process sees it: serves it while this node owns it, passes I/O on to the owner otherwise, and holds
+ * I/O in between. Events (a new registry record, a client, an ended session) only note that something changed; one step
+ * at a time then brings what this process does in line with the record, so that no two changes interleave.
  */
 import { ArchipelagoError, assert, type Epoch, type Log, OneAtATime } from '../base/index.ts';
 import type { ObjectName } from '../blocker/index.ts';
@@ -23,7 +23,10 @@ import { dropShrunkSpace } from './shrink.ts';
 import { stateOf, type VolumeState } from './state.ts';
 import { MAX_RETRY_MS, Steps } from './steps.ts';
 
-/** How long a command waits for a volume that lacks the space to open. Other takeovers return what they have used of the reserve meanwhile. */
+/**
+ * How long a command waits for a volume that lacks the space to open. Other takeovers return what they have used of the
+ * reserve meanwhile.
+ */
 const NO_SPACE_WAIT_MS = 5000;
 
 export class Volume {
@@ -85,15 +88,22 @@ export class Volume {
 
   /** A client here was told of lost writes. */
   lossTold({ epoch: lostEpoch }: NonNullable<VolumeRecord['lostWrites']>): void {
-    this.context.registry.propose<'lossTold'>({ type: 'lossTold', id: this.record.id, lostEpoch }).catch((error: unknown) => {
-      // Then the next client is told too.
-      this.log.warn({ error: String(error) }, 'not noted that a client was told of lost writes');
-    });
+    this.context.registry
+      .propose<'lossTold'>({ type: 'lossTold', id: this.record.id, lostEpoch })
+      .catch((error: unknown) => {
+        // Then the next client is told too.
+        this.log.warn({ error: String(error) }, 'not noted that a client was told of lost writes');
+      });
   }
 
   /** For `followWriter`. */
   handOver({ node: name, livenessEpoch, present }: Writer, epoch: Epoch): Promise<unknown> {
-    return handOverVolume(this.context, this, { name, livenessEpoch, onlyUnder: epoch, isWanted: () => present() && !this.writers.any });
+    return handOverVolume(this.context, this, {
+      name,
+      livenessEpoch,
+      onlyUnder: epoch,
+      isWanted: () => present() && !this.writers.any,
+    });
   }
 
   /** Non-null while this process serves the volume as its owner. */
@@ -102,7 +112,12 @@ export class Volume {
   }
 
   private get state(): VolumeState {
-    return stateOf({ served: this.servedVolume, remote: this.remote, target: this.admission.target, stopped: this.suspended });
+    return stateOf({
+      served: this.servedVolume,
+      remote: this.remote,
+      target: this.admission.target,
+      stopped: this.suspended,
+    });
   }
 
   /** Why clients of `node` may not change the volume, or null. */
@@ -119,7 +134,8 @@ export class Volume {
     if (record.revoked) this.servedVolume?.owned?.lease.revoke?.();
     if (record.owner?.node !== this.context.node) this.forgetHandOver(record.epoch);
     // A session that is still being opened with an owner of before need not be waited for: that one may be dead.
-    if (this.remote !== null && this.remote !== this.admission.target && this.remote.epoch !== record.owner?.epoch) this.remote.end();
+    if (this.remote !== null && this.remote !== this.admission.target && this.remote.epoch !== record.owner?.epoch)
+      this.remote.end();
     const takenAway = this.remote?.epoch === record.epoch && record.owner === null && !record.clean;
     if (takenAway || (missed && this.remote !== null && this.remote.epoch < record.epoch)) this.remote?.abandon();
     if (this.servedVolume && !this.suspended) this.servedVolume.sizeBytes = record.sizeBytes;
@@ -134,10 +150,14 @@ export class Volume {
     this.steps.want();
   }
 
-  /** Maintenance may be waiting for answers that a lost lease holds back: when the ownership is gone too, they will never be given. */
+  /**
+   * Maintenance may be waiting for answers that a lost lease holds back: when the ownership is gone too, they will
+   * never be given.
+   */
   private revokeSuspended(): void {
     const served = this.servedVolume;
-    if (served && this.suspended && !this.owns(served.epoch)) void served.revoke((io) => this.admission.takeBackRevoked(io));
+    if (served && this.suspended && !this.owns(served.epoch))
+      void served.revoke((io) => this.admission.takeBackRevoked(io));
   }
 
   clientsChanged(by: 1 | -1): void {
@@ -146,7 +166,10 @@ export class Volume {
     this.steps.want();
   }
 
-  /** The last word of the owner before to its successor; the registry entry follows. False when it is not of the attempt that was prepared. */
+  /**
+   * The last word of the owner before to its successor; the registry entry follows. False when it is not of the attempt
+   * that was prepared.
+   */
   receiveHandOver(message: AttemptMessage, names: readonly ObjectName[], told: LastWord): boolean {
     const prepared = this.preparations.finish(message, names);
     if (prepared === null) return false;
@@ -156,8 +179,8 @@ export class Volume {
   }
 
   /**
-   * Makes this process the owner, if there is none, and resolves once it serves. Rejects when another node is the owner. `from`: what the
-   * record says of earlier epochs is out of date, as the caller knows from elsewhere.
+   * Makes this process the owner, if there is none, and resolves once it serves. Rejects when another node is the
+   * owner. `from`: what the record says of earlier epochs is out of date, as the caller knows from elsewhere.
    */
   async own(timeoutMs: number, from = 0 as Epoch): Promise<ServedVolume> {
     const beganMs = this.context.clock.nowMs();
@@ -172,12 +195,16 @@ export class Volume {
           throw new ArchipelagoError('stale-epoch', `volume '${this.record.name}' is owned by node ${owner.node}`);
         if (!behind && this.servedVolume?.epoch === owner?.epoch && this.servedVolume?.admits) return this.servedVolume;
         if (this.context.clock.nowMs() >= deadlineMs)
-          throw this.lastError ?? new ArchipelagoError('timeout', `volume '${this.record.name}' could not be opened in time`);
+          throw (
+            this.lastError ??
+            new ArchipelagoError('timeout', `volume '${this.record.name}' could not be opened in time`)
+          );
         // Once: what fails is tried again at its own pace, and what goes on ends by itself.
         if (!asked) this.steps.want();
         await this.signal.next(deadlineMs);
         if (this.hopeless) throw this.hopeless;
-        if (this.lastError?.code === 'no-space' && this.context.clock.nowMs() - beganMs >= NO_SPACE_WAIT_MS) throw this.lastError;
+        if (this.lastError?.code === 'no-space' && this.context.clock.nowMs() - beganMs >= NO_SPACE_WAIT_MS)
+          throw this.lastError;
       }
     } finally {
       this.wanted--;
@@ -214,7 +241,8 @@ export class Volume {
     const mine = !this.removed && owner?.node === this.context.node ? owner : null;
     if (this.servedVolume && this.servedVolume.epoch !== mine?.epoch) {
       await this.stopServing();
-      // That may have taken long, and the record is not what it was: an acquisition now could forget what was told for a handover to this node.
+      // That may have taken long, and the record is not what it was: an acquisition now could forget what was told for
+      // a handover to this node.
       this.steps.want();
       return;
     }
@@ -234,19 +262,33 @@ export class Volume {
     else if (owner === null && (this.clients > 0 || this.wanted > 0)) await this.acquire();
   }
 
-  /** Its store has failed in a way that only a takeover gets over. What has failed was answered so; what comes now is held for the next owner. */
+  /**
+   * Its store has failed in a way that only a takeover gets over. What has failed was answered so; what comes now is
+   * held for the next owner.
+   */
   private async giveUpFailed(served: ServedVolume): Promise<void> {
     this.admission.close(served);
-    await this.context.registry.propose<'releaseUnclean'>({ type: 'releaseUnclean', id: this.record.id, epoch: served.epoch });
+    await this.context.registry.propose<'releaseUnclean'>({
+      type: 'releaseUnclean',
+      id: this.record.id,
+      epoch: served.epoch,
+    });
     this.steps.want();
   }
 
   private async acquire(): Promise<void> {
     const { id, epoch } = this.record;
     const livenessEpoch = this.context.livenessEpoch();
-    // A handover under this epoch did not come about; what was told for it is out of date. For a later one it is not: this node may be behind.
+    // A handover under this epoch did not come about; what was told for it is out of date. For a later one it is not:
+    // this node may be behind.
     this.forgetHandOver((epoch + 1) as Epoch);
-    const acquired = await this.context.registry.propose<'acquire'>({ type: 'acquire', id, node: this.context.node, livenessEpoch, epoch });
+    const acquired = await this.context.registry.propose<'acquire'>({
+      type: 'acquire',
+      id,
+      node: this.context.node,
+      livenessEpoch,
+      epoch,
+    });
     this.acquired = { ...acquired, epoch: acquired.record.epoch };
     this.steps.want();
   }
@@ -261,7 +303,8 @@ export class Volume {
   private async startServing(epoch: Epoch): Promise<void> {
     // Each attempt copies and syncs the log, so a damaged one is tried again only when somebody needs the volume.
     if (this.refusedEpoch === epoch && this.servedVolume === null && this.clients === 0 && this.wanted === 0) return;
-    // One that was opened and could not drop its shrunk space yet goes on from there: a log is never opened twice under one epoch.
+    // One that was opened and could not drop its shrunk space yet goes on from there: a log is never opened twice under
+    // one epoch.
     this.servedVolume ??= await this.open(epoch);
     const served = this.servedVolume;
     if (this.admission.target === served) return;
@@ -274,15 +317,23 @@ export class Volume {
 
   /** Opens the map under `epoch`. The result admits nothing yet. */
   private async open(epoch: Epoch): Promise<ServedVolume> {
-    // A store tells whether an owner before may still be writing, and knows of its own that they have ended once they are closed.
+    // A store tells whether an owner before may still be writing, and knows of its own that they have ended once they
+    // are closed.
     await this.closing.end();
-    // What an owner told counts for its handover alone: one that was aborted may name the epoch that was acquired after its death.
+    // What an owner told counts for its handover alone: one that was aborted may name the epoch that was acquired after
+    // its death.
     const acquired = this.acquired?.epoch === epoch;
     const handedOver = !acquired && this.handedOver?.epoch === epoch ? this.handedOver : null;
     if (!handedOver && !acquired) {
       // Owner by an entry whose answer did not arrive: asked again, it is answered the same.
       const livenessEpoch = this.context.livenessEpoch();
-      const again = { type: 'acquire', id: this.record.id, node: this.context.node, livenessEpoch, epoch: (epoch - 1) as Epoch } as const;
+      const again = {
+        type: 'acquire',
+        id: this.record.id,
+        node: this.context.node,
+        livenessEpoch,
+        epoch: (epoch - 1) as Epoch,
+      } as const;
       this.acquired = { ...(await this.context.registry.propose<'acquire'>(again)), epoch };
     }
     const { context, log } = this;
@@ -374,7 +425,10 @@ export class Volume {
     const { owner, name } = this.record;
     const reason = this.lastError?.message ?? (owner ? `its owner is node ${owner.node}` : 'it has no owner');
     const hint = 'see `archipelago cluster status`';
-    return new ArchipelagoError('unavailable', `nobody could serve volume '${name}' in time: ${reason}`, { hint, cause: this.lastError });
+    return new ArchipelagoError('unavailable', `nobody could serve volume '${name}' in time: ${reason}`, {
+      hint,
+      cause: this.lastError,
+    });
   }
 
   // ---- for maintenance (`operations.ts`) ----
@@ -385,8 +439,8 @@ export class Volume {
   }
 
   /**
-   * Runs `work` while the served volume is drained and admits nothing; I/O is held meanwhile. Afterwards it is served again, unless the
-   * registry has given it to someone else or removed it.
+   * Runs `work` while the served volume is drained and admits nothing; I/O is held meanwhile. Afterwards it is served
+   * again, unless the registry has given it to someone else or removed it.
    */
   async whileStopped<Result>(served: ServedVolume, work: () => Promise<Result>): Promise<Result> {
     assert(!this.suspended, 'one at a time stops a volume');
@@ -414,7 +468,9 @@ export class Volume {
 
   private expectOwned(served: ServedVolume): void {
     if (this.servedVolume === served && this.owns(served.epoch)) return;
-    throw new ArchipelagoError('stale-epoch', `volume '${this.record.name}' has got another owner meanwhile`, { hint: 'try again' });
+    throw new ArchipelagoError('stale-epoch', `volume '${this.record.name}' has got another owner meanwhile`, {
+      hint: 'try again',
+    });
   }
 
   /** Resolves when I/O is admitted again, here or by forwarding, or nobody needs that; false when it took too long. */
@@ -442,7 +498,8 @@ export class Volume {
         }
       }
       if (this.removed) throw goneError(this.record);
-      if (offsetBytes >= this.record.sizeBytes) throw new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk');
+      if (offsetBytes >= this.record.sizeBytes)
+        throw new ArchipelagoError('invalid-argument', 'past the end of the volume, which has shrunk');
       if (this.hopeless || this.context.clock.nowMs() >= deadlineMs) throw this.whyNotServed;
       // Where it has moved, or stopped for a moment, is told by a change; a link that lost the answer may tell nothing.
       if (this.admission.target === target || this.admission.target === null)

@@ -24,7 +24,14 @@ import { SessionServer } from './forwarding/session-server.ts';
 import { type HandOverResult, handOverVolume } from './handover.ts';
 import { isOpenSince, REMOVING_LABEL, refusesHostDevices } from './locks.ts';
 import type { IoMeter } from './meter.ts';
-import { type RemovedVolume, type Resize, releaseVolume, removeVolume, resizeVolume, snapshotVolume } from './operations.ts';
+import {
+  type RemovedVolume,
+  type Resize,
+  releaseVolume,
+  removeVolume,
+  resizeVolume,
+  snapshotVolume,
+} from './operations.ts';
 import { ServedVolume } from './serving/served-volume.ts';
 import { Volume } from './volume.ts';
 
@@ -66,7 +73,8 @@ export class Volumes implements DeviceDirectory {
   /** `missed`: what happened to it in between was not told. */
   update(record: VolumeRecord, missed = false): void {
     const before = this.records.get(record.id);
-    if (before && before.name !== record.name && this.idsByName.get(before.name) === record.id) this.idsByName.delete(before.name);
+    if (before && before.name !== record.name && this.idsByName.get(before.name) === record.id)
+      this.idsByName.delete(before.name);
     this.records.set(record.id, record);
     this.idsByName.set(record.name, record.id);
     const volume = this.open.get(record.id);
@@ -78,7 +86,9 @@ export class Volumes implements DeviceDirectory {
   /** A lock of this node was broken: gives the volume up, so that nobody has to wait for the end of a lease. */
   private consent(id: VolumeId): void {
     // What hinders it is no matter: once every lease is over that was granted before, the volume is taken away.
-    this.release(id).catch((error: unknown) => this.context.log.info({ volume: id, error: String(error) }, 'a revoked volume was not given up'));
+    this.release(id).catch((error: unknown) =>
+      this.context.log.info({ volume: id, error: String(error) }, 'a revoked volume was not given up'),
+    );
   }
 
   /** As after a restart, or where the changes in between are not known any more: everything that the registry has. */
@@ -113,16 +123,22 @@ export class Volumes implements DeviceDirectory {
   // ---- clients ----
 
   names(): string[] {
-    return [...this.records.values()].filter(({ name, importer }) => !isHidden(name) && importer === null).map(({ name }) => name);
+    return [...this.records.values()]
+      .filter(({ name, importer }) => !isHidden(name) && importer === null)
+      .map(({ name }) => name);
   }
 
   async attach(name: string, opening: number | null = null, isHostDevice = false): Promise<Device> {
     const record = this.usable(name);
     this.checkOpening(record.id, opening);
     if (isHostDevice && refusesHostDevices(record, this.context.node)) {
-      throw new ArchipelagoError('unavailable', `${record.kind} '${record.name}' is being removed: it has the label ${REMOVING_LABEL}`, {
-        hint: 'if the removal was interrupted, remove the label',
-      });
+      throw new ArchipelagoError(
+        'unavailable',
+        `${record.kind} '${record.name}' is being removed: it has the label ${REMOVING_LABEL}`,
+        {
+          hint: 'if the removal was interrupted, remove the label',
+        },
+      );
     }
     if (record.kind === 'snapshot') return this.attachSnapshot(record);
     const volume = this.volumeById(record.id);
@@ -150,9 +166,13 @@ export class Volumes implements DeviceDirectory {
   checkOpening(id: VolumeId, opening: number | null): void {
     const record = this.records.get(id);
     if (record === undefined || opening === null || isOpenSince(record, this.context.node, opening)) return;
-    throw new ArchipelagoError('not-found', `node ${this.context.node} has closed volume '${record.name}' since this device was made`, {
-      hint: 'take the device away, and make another',
-    });
+    throw new ArchipelagoError(
+      'not-found',
+      `node ${this.context.node} has closed volume '${record.name}' since this device was made`,
+      {
+        hint: 'take the device away, and make another',
+      },
+    );
   }
 
   describe(name: string): DeviceDescription {
@@ -215,7 +235,10 @@ export class Volumes implements DeviceDirectory {
     const volume = this.volumeById(id);
     if (volume) return volume;
     const record = this.records.get(id);
-    if (record) throw new ArchipelagoError('read-only', `'${record.name}' is a snapshot`, { hint: 'clone it, and change the clone' });
+    if (record)
+      throw new ArchipelagoError('read-only', `'${record.name}' is a snapshot`, {
+        hint: 'clone it, and change the clone',
+      });
     throw new ArchipelagoError('not-found', `volume ${id} does not exist`);
   }
 
@@ -242,7 +265,9 @@ export class Volumes implements DeviceDirectory {
   }
 
   async resize(id: VolumeId, resize: Resize): Promise<VolumeRecord> {
-    const record = await this.briefly(id, (volume) => resizeVolume(this.context, volume, resize, () => this.sessions.clientsOf(volume)));
+    const record = await this.briefly(id, (volume) =>
+      resizeVolume(this.context, volume, resize, () => this.sessions.clientsOf(volume)),
+    );
     // Who asks again gets the same answer: it does not tell of an owner that is none any more.
     return this.records.get(id) ?? record;
   }
@@ -260,20 +285,29 @@ export class Volumes implements DeviceDirectory {
       const root = await this.root(id);
       const { sizeBytes, blockSizeBytes } = this.records.get(id) ?? record;
       const others = [...this.records.values()].filter((other) => other.kind === 'volume' && other.id !== id);
-      return checkMap(blockStore, { root, sizeBytes, blockSizeBytes, writtenElsewhere: await writtenGenerations(blockStore, others) });
+      return checkMap(blockStore, {
+        root,
+        sizeBytes,
+        blockSizeBytes,
+        writtenElsewhere: await writtenGenerations(blockStore, others),
+      });
     };
     const first = await look();
-    if (!this.records.has(id)) throw new ArchipelagoError('not-found', `'${record.name}' was removed while it was checked`);
+    if (!this.records.has(id))
+      throw new ArchipelagoError('not-found', `'${record.name}' was removed while it was checked`);
     if (record.kind === 'snapshot' || first.problems.length === 0) return first;
-    // Since the first look, collection may have removed what the volume no longer refers to. That is not in its map at the second look, and
-    // what is really missing is.
+    // Since the first look, collection may have removed what the volume no longer refers to. That is not in its map at
+    // the second look, and what is really missing is.
     const second = await look();
     if (first.problems.length >= MAX_PROBLEMS) return second;
     const problems = new Set(second.problems);
     return { ...second, problems: first.problems.filter((problem) => problems.has(problem)) };
   }
 
-  /** Where the map of this moment begins. What is below stays as it is until collection finds that the volume does not need it any more. */
+  /**
+   * Where the map of this moment begins. What is below stays as it is until collection finds that the volume does not
+   * need it any more.
+   */
   async root(id: VolumeId): Promise<PageRef | null> {
     const record = this.records.get(id);
     if (record?.kind === 'snapshot') return record.root;
@@ -358,12 +392,19 @@ export class Volumes implements DeviceDirectory {
 }
 
 function notFound(name: string): ArchipelagoError {
-  return new ArchipelagoError('not-found', `there is no volume or snapshot '${name}'`, { hint: 'list them with `archipelago volume ls`' });
+  return new ArchipelagoError('not-found', `there is no volume or snapshot '${name}'`, {
+    hint: 'list them with `archipelago volume ls`',
+  });
 }
 
 function withinBounds(io: VolumeIo, sizeBytes: number): boolean {
   if (io.offset + io.length <= sizeBytes) return true;
-  io.done(new ArchipelagoError('invalid-argument', `I/O of ${io.length} bytes at ${io.offset} is past the end of the volume (${sizeBytes} bytes)`));
+  io.done(
+    new ArchipelagoError(
+      'invalid-argument',
+      `I/O of ${io.length} bytes at ${io.offset} is past the end of the volume (${sizeBytes} bytes)`,
+    ),
+  );
   return false;
 }
 
@@ -449,7 +490,9 @@ class SnapshotDevice implements Device {
   submit(io: VolumeIo): void {
     this.meter?.began(io);
     if (io.kind !== IO_READ && io.kind !== IO_FLUSH)
-      io.done(new ArchipelagoError('read-only', 'a snapshot does not change', { hint: 'clone it, and write to the clone' }));
+      io.done(
+        new ArchipelagoError('read-only', 'a snapshot does not change', { hint: 'clone it, and write to the clone' }),
+      );
     else if (this.opened.removed) io.done(new ArchipelagoError('not-found', `snapshot '${this.name}' was removed`));
     else if (withinBounds(io, this.sizeBytes)) this.opened.served.submit(io);
   }

@@ -1,7 +1,21 @@
-/** bin/archipelago.js under a Node that says it is old: copied beside what it may find there, since this checkout has a pinned Node. */
+/**
+ * bin/archipelago.js under a Node that says it is old: copied beside what it may find there, since this checkout has a
+ * pinned Node.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, cpSync, fstatSync, mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  cpSync,
+  fstatSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -30,7 +44,9 @@ function putPackage(place: string): void {
 }
 
 function launch(args: readonly string[], nodeOptions: readonly string[] = []): ChildProcess {
-  return spawn(process.execPath, [...nodeOptions, join(home, 'bin/archipelago.js'), ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+  return spawn(process.execPath, [...nodeOptions, join(home, 'bin/archipelago.js'), ...args], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
 }
 
 async function ended(child: ChildProcess) {
@@ -79,7 +95,10 @@ it('leaves a Node that is newer than it was tested on for the pinned one, and ru
 
 it('does not start itself for ever where the pinned Node is too old as well', async () => {
   symlinkSync(process.execPath, pinnedNode());
-  expect(await ended(launch(['up'], ['--import', PRETEND_OLD]))).toMatchObject({ code: 1, err: expect.stringMatching(/or later is needed/) });
+  expect(await ended(launch(['up'], ['--import', PRETEND_OLD]))).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/or later is needed/),
+  });
 });
 
 it('passes signals on to the pinned Node', async () => {
@@ -95,29 +114,38 @@ it('dies of the signal that the pinned Node died of', async () => {
   expect((await ended(launch([], ['--import', PRETEND_OLD]))).signal).toBe('SIGKILL');
 });
 
-it.each(['archipelago', 'node_modules/archipelago'])('runs the sources in %s, and those of the processes that they start', async (place) => {
-  putPackage(place);
-  addSource('word.ts', "export const word: string = 'source';");
-  addSource(
-    'node/main.ts',
-    `
+it.each(['archipelago', 'node_modules/archipelago'])(
+  'runs the sources in %s, and those of the processes that they start',
+  async (place) => {
+    putPackage(place);
+    addSource('word.ts', "export const word: string = 'source';");
+    addSource(
+      'node/main.ts',
+      `
     import { fork } from 'node:child_process';
     import { word } from '../word.ts';
     console.log(word as string, ...process.argv.slice(2));
     fork(new URL('./child.ts', import.meta.url), [], { execArgv: [] });
   `,
-  );
-  addSource('node/child.ts', "import { word } from '../word.ts'; console.log('child', word as string);");
-  expect(await ended(launch(['x']))).toEqual({ code: 0, signal: null, out: 'source x\nchild source\n', err: '' });
-});
+    );
+    addSource('node/child.ts', "import { word } from '../word.ts'; console.log('child', word as string);");
+    expect(await ended(launch(['x']))).toEqual({ code: 0, signal: null, out: 'source x\nchild source\n', err: '' });
+  },
+);
 
 it('says what went wrong when the program cannot be loaded', async () => {
-  expect(await ended(launch(['x']))).toMatchObject({ code: 1, err: expect.stringMatching(/^archipelago: cannot start: /) });
+  expect(await ended(launch(['x']))).toMatchObject({
+    code: 1,
+    err: expect.stringMatching(/^archipelago: cannot start: /),
+  });
 });
 
 it('uses a compile cache of its own where the default directory cannot be written', async () => {
   mkdirSync(join(home, 'src/node'), { recursive: true });
-  writeFileSync(join(home, 'src/node/main.ts'), "import module from 'node:module'; console.log(module.getCompileCacheDir());");
+  writeFileSync(
+    join(home, 'src/node/main.ts'),
+    "import module from 'node:module'; console.log(module.getCompileCacheDir());",
+  );
   // A file in place of the directory fails for root too.
   writeFileSync(join(root, 'node-compile-cache'), '');
   const { out } = await ended(spawn(process.execPath, [join(home, 'bin/archipelago.js')], { env: { TMPDIR: root } }));
@@ -128,7 +156,10 @@ it('gives each line of a fatal error the priority `err` in the journal', async (
   const log = openSync(join(root, 'journal'), 'w');
   const { dev, ino } = fstatSync(log);
   const args = ['--import', PRETEND_OLD, join(home, 'bin/archipelago.js')];
-  await once(spawn(process.execPath, args, { stdio: ['ignore', 'ignore', log], env: { JOURNAL_STREAM: `${dev}:${ino}` } }), 'exit');
+  await once(
+    spawn(process.execPath, args, { stdio: ['ignore', 'ignore', log], env: { JOURNAL_STREAM: `${dev}:${ino}` } }),
+    'exit',
+  );
   closeSync(log);
   expect(readFileSync(join(root, 'journal'), 'utf8')).toMatch(/^(<3>.+\n){3}$/);
 });
@@ -146,6 +177,8 @@ it.each([
 
 it('the installed command uses the Node on the PATH where none is pinned', async () => {
   addSource('node/main.ts', "console.log('source');");
-  const child = spawn(join(home, 'bin/archipelago'), [], { env: { PATH: `${dirname(process.execPath)}:${process.env['PATH']}` } });
+  const child = spawn(join(home, 'bin/archipelago'), [], {
+    env: { PATH: `${dirname(process.execPath)}:${process.env['PATH']}` },
+  });
   expect(await ended(child)).toMatchObject({ code: 0, out: 'source\n' });
 });

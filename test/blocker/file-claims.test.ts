@@ -9,7 +9,19 @@ import { isDead, type OwnerProcess, parseOwner, thisProcess } from '../../src/bl
 import type { LogParts } from '../../src/blocker/file/parts.ts';
 import { takeLogOver } from '../../src/blocker/file/takeover.ts';
 import type { BlockStore, FileStoreOptions } from '../../src/blocker/index.ts';
-import { done, epochOf, expectBytes, expectCode, generationOf, joined, owner, pattern, readOf, volumeId, zeros } from '../contract/store-support.ts';
+import {
+  done,
+  epochOf,
+  expectBytes,
+  expectCode,
+  generationOf,
+  joined,
+  owner,
+  pattern,
+  readOf,
+  volumeId,
+  zeros,
+} from '../contract/store-support.ts';
 import { filesSyncing, freshDirectory, openFiles, removeDirectory } from './support.ts';
 
 const generation = generationOf(7);
@@ -147,7 +159,9 @@ describe('a claim', () => {
   it('that cannot be made durable leaves the object as it was, and can be repeated', async () => {
     let failures = 1;
     const files = filesSyncing((what, sync) =>
-      what.includes('/claims/') && failures-- > 0 ? Promise.reject(Object.assign(new Error('planted'), { code: 'EIO' })) : sync(),
+      what.includes('/claims/') && failures-- > 0
+        ? Promise.reject(Object.assign(new Error('planted'), { code: 'EIO' }))
+        : sync(),
     );
     const [old, now] = [await owner(await daemon(), 1, 1), await owner(await daemon({ files }), 1, 2, false)];
     await done((waiter) => old.object(generation, 1).create(0, pattern(1, 4096), waiter));
@@ -182,14 +196,27 @@ describe('the process of an owner', () => {
     ['is of another pid namespace', { pidNamespace: 'pid:[1]', pid: 2 ** 22 + 1 }, false],
     ['has a pid that nobody has', { pid: 2 ** 22 + 1 }, true],
     ['has a pid that another process has got since', { startTime: '1' }, true],
-    ['belongs to somebody else', { pid: 1, startTime: readFileSync('/proc/1/stat', 'latin1').split(') ')[1]?.split(' ')[19] ?? '' }, false],
+    [
+      'belongs to somebody else',
+      { pid: 1, startTime: readFileSync('/proc/1/stat', 'latin1').split(') ')[1]?.split(' ')[19] ?? '' },
+      false,
+    ],
   ])('%s', (_name, change, dead) => {
     expect(isDead(they(change), us)).toBe(dead);
   });
 
   it('is known from what is written of it, and from nothing else', () => {
     expect(parseOwner(JSON.stringify(us))).toEqual(us);
-    for (const text of [null, '', '{', 'null', '[]', '{}', JSON.stringify({ ...us, pid: 'x' }), JSON.stringify({ ...us, pid: -1 })]) {
+    for (const text of [
+      null,
+      '',
+      '{',
+      'null',
+      '[]',
+      '{}',
+      JSON.stringify({ ...us, pid: 'x' }),
+      JSON.stringify({ ...us, pid: -1 }),
+    ]) {
       expect(parseOwner(text)).toBeNull();
     }
   });
@@ -208,7 +235,9 @@ describe('the process of an owner', () => {
   });
 
   it('counts as alive while it is paused', async () => {
-    const child = fork(new URL('./other-process.ts', import.meta.url), [directory, 'cluster', 'work'], { stdio: 'inherit' });
+    const child = fork(new URL('./other-process.ts', import.meta.url), [directory, 'cluster', 'work'], {
+      stdio: 'inherit',
+    });
     const exited = once(child, 'exit');
     await once(child, 'message');
     child.kill('SIGSTOP');
@@ -219,7 +248,9 @@ describe('the process of an owner', () => {
   });
 
   it('is dead if it was killed', async () => {
-    const child = fork(new URL('./other-process.ts', import.meta.url), [directory, 'cluster', 'work'], { stdio: 'inherit' });
+    const child = fork(new URL('./other-process.ts', import.meta.url), [directory, 'cluster', 'work'], {
+      stdio: 'inherit',
+    });
     const exited = once(child, 'exit');
     await once(child, 'message');
     child.kill('SIGKILL');

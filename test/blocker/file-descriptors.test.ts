@@ -4,7 +4,14 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/index.ts';
 import { Slowness } from '../../src/blocker/file/pace.ts';
 import { Residency } from '../../src/blocker/file/residency.ts';
-import type { BlockObject, BlockStore, FileStoreOptions, StoreWaiter, VolumeStore, WritableBlockObject } from '../../src/blocker/index.ts';
+import type {
+  BlockObject,
+  BlockStore,
+  FileStoreOptions,
+  StoreWaiter,
+  VolumeStore,
+  WritableBlockObject,
+} from '../../src/blocker/index.ts';
 import { done, expectBytes, generationOf, owner, pattern, readOf } from '../contract/store-support.ts';
 import { freshDirectory, openFiles, realClock, removeDirectory } from './support.ts';
 
@@ -67,8 +74,10 @@ async function atOnce(start: (waiter: StoreWaiter) => boolean): Promise<boolean>
   return result;
 }
 
-const reads = (object: BlockObject, offset: number, length: number) => atOnce((waiter) => object.read(offset, new Uint8Array(length), waiter));
-const writes = (object: WritableBlockObject, offset: number, length: number) => atOnce((waiter) => object.write(offset, pattern(1, length), waiter));
+const reads = (object: BlockObject, offset: number, length: number) =>
+  atOnce((waiter) => object.read(offset, new Uint8Array(length), waiter));
+const writes = (object: WritableBlockObject, offset: number, length: number) =>
+  atOnce((waiter) => object.write(offset, pattern(1, length), waiter));
 
 describe('descriptors', () => {
   it('are bounded, and objects work on without theirs', async () => {
@@ -76,7 +85,8 @@ describe('descriptors', () => {
     const objects: WritableBlockObject[] = [];
     for (let index = 0; index < 50; index++) objects.push(await created(index));
     await openObjectsAre(8);
-    for (const [index, object] of objects.entries()) expectBytes(await readOf(object, 0, 4 * KIB), pattern(index, 4 * KIB));
+    for (const [index, object] of objects.entries())
+      expectBytes(await readOf(object, 0, 4 * KIB), pattern(index, 4 * KIB));
     for (const object of objects) await done((waiter) => object.write(4 * KIB, pattern(7, 512), waiter));
     await openObjectsAre(8);
     await volume.sync();
@@ -237,7 +247,11 @@ describe('residency', () => {
   it('counts a hole from the first whole page on', () => {
     const residency = new Residency();
     residency.markHole(100, 10_000);
-    expect([residency.covers(0, 1), residency.covers(4096, 4096), residency.covers(8192, 1808)]).toEqual([false, true, true]);
+    expect([residency.covers(0, 1), residency.covers(4096, 4096), residency.covers(8192, 1808)]).toEqual([
+      false,
+      true,
+      true,
+    ]);
     residency.clear();
     residency.markHole(100, 200);
     expect(residency.covers(100, 100)).toBe(false);

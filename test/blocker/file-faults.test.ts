@@ -6,7 +6,17 @@ import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { systemFiles } from '../../src/blocker/file/file-system.ts';
 import type { FileVolumeStore } from '../../src/blocker/file/volume-store.ts';
 import type { BlockStore, VolumeStore } from '../../src/blocker/index.ts';
-import { done, epochOf, expectBytes, expectCode, generationOf, owner, pattern, readOf, volumeId } from '../contract/store-support.ts';
+import {
+  done,
+  epochOf,
+  expectBytes,
+  expectCode,
+  generationOf,
+  owner,
+  pattern,
+  readOf,
+  volumeId,
+} from '../contract/store-support.ts';
 import { FaultySyncs, freshDirectory, openFiles, removeDirectory } from './support.ts';
 
 const generation = generationOf(7);
@@ -191,7 +201,9 @@ describe('a sync', () => {
     expect(volume.unsynced()).toEqual([{ generation, index: 1 }]);
     await done((waiter) => volume.object(generation, 1).write(0, pattern(9, 512), waiter));
     const ended: string[] = [];
-    const later = [volume.sync(), volume.sync(), volume.sync()].map((sync) => sync.then(() => void ended.push('later')));
+    const later = [volume.sync(), volume.sync(), volume.sync()].map((sync) =>
+      sync.then(() => void ended.push('later')),
+    );
     void first.then(() => ended.push('first'));
     syncs.resume();
     syncs.holding = /data .*blocks/;
@@ -260,11 +272,18 @@ describe('a sync', () => {
     await done((waiter) => volume.appendJournal(1, 0, pattern(1, 10), waiter));
     syncs.log.length = 0;
     await volume.sync();
-    const order = syncs.log.map((line) => /(data|directory) .*?(blocks|pages|volumes)/.exec(line)?.slice(1, 3).join(' '));
+    const order = syncs.log.map((line) =>
+      /(data|directory) .*?(blocks|pages|volumes)/.exec(line)?.slice(1, 3).join(' '),
+    );
     expect(order.filter((call) => call?.endsWith('volumes'))).toEqual(['data volumes', 'directory volumes']);
     const others = order.filter((call) => !call?.endsWith('volumes'));
     expect(others.slice(0, 4).sort()).toEqual(['data blocks', 'data blocks', 'data blocks', 'data pages']);
-    expect(others.slice(4).sort()).toEqual(['directory blocks', 'directory blocks', 'directory pages', 'directory pages']);
+    expect(others.slice(4).sort()).toEqual([
+      'directory blocks',
+      'directory blocks',
+      'directory pages',
+      'directory pages',
+    ]);
     syncs.log.length = 0;
     // A directory once for what was added to it, and nothing where nothing was done.
     await done((waiter) => volume.object(generation, 1).write(0, pattern(2, 512), waiter));

@@ -1,4 +1,7 @@
-/** A simulated disk that does not take what is in the page cache, which forgets it: somebody is told of each loss, and what comes after it is safe again. */
+/**
+ * A simulated disk that does not take what is in the page cache, which forgets it: somebody is told of each loss, and
+ * what comes after it is safe again.
+ */
 import { beforeEach, expect, it } from 'vitest';
 import { FileGround } from '../../chaos/sim/file/ground.ts';
 import type { WorldStore } from '../../chaos/sim/volume/setting.ts';
@@ -45,8 +48,10 @@ function loseWrites(): void {
   for (const file of ground.disk.files()) if (file.failWriteBack()) file.forget();
 }
 
-const takeOver = (epoch: number, clean = false): Promise<Takeover> => now(store.takeOver(volumeId(1), epochOf(epoch), clean));
-const create = (its: VolumeStore, index: number) => now(done((waiter) => its.object(generation, index).create(0, pattern(index, 512), waiter)));
+const takeOver = (epoch: number, clean = false): Promise<Takeover> =>
+  now(store.takeOver(volumeId(1), epochOf(epoch), clean));
+const create = (its: VolumeStore, index: number) =>
+  now(done((waiter) => its.object(generation, index).create(0, pattern(index, 512), waiter)));
 const claim = (its: VolumeStore, index: number) => now(done((waiter) => its.object(generation, index).claim(waiter)));
 
 async function read(its: VolumeStore, index: number): Promise<Uint8Array> {
@@ -136,7 +141,14 @@ it('takes no record along that was appended after it was told', async () => {
   const openMap = async (number: number): Promise<OpenMap> => {
     const [epoch, naming] = [epochOf(number), { generation: generationOf(number) }];
     const takeover = await takeOver(number);
-    const common = { blockStore: store, volume: volumeId(1), initialRoot: null, bootId: 'boot', cache: new PageCache(), log: silentLog };
+    const common = {
+      blockStore: store,
+      volume: volumeId(1),
+      initialRoot: null,
+      bootId: 'boot',
+      cache: new PageCache(),
+      log: silentLog,
+    };
     return now(openTaken(OpenMap.open, { ...common, takeover, epoch, naming }));
   };
   const failed = await openMap(1);

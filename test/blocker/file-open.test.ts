@@ -4,7 +4,17 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { type FileSystem, systemFiles } from '../../src/blocker/file/file-system.ts';
 import { prepareDirectory } from '../../src/blocker/file/superblock.ts';
-import { done, epochOf, expectBytes, expectCode, generationOf, owner, pattern, readOf, volumeId } from '../contract/store-support.ts';
+import {
+  done,
+  epochOf,
+  expectBytes,
+  expectCode,
+  generationOf,
+  owner,
+  pattern,
+  readOf,
+  volumeId,
+} from '../contract/store-support.ts';
 import type { Report } from './other-process.ts';
 import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 
@@ -49,12 +59,21 @@ describe('a directory', () => {
     await (await openFiles(directory)).close();
     const superblock = `${directory}/superblock`;
     writeFileSync(superblock, readFileSync(superblock, 'utf8').replace('"version":1', '"version":3'));
-    await expect(openFiles(directory)).rejects.toMatchObject({ code: 'unsupported-version', hint: expect.stringContaining('newer') });
+    await expect(openFiles(directory)).rejects.toMatchObject({
+      code: 'unsupported-version',
+      hint: expect.stringContaining('newer'),
+    });
   });
 
   it('with a damaged superblock is refused', async () => {
     await (await openFiles(directory)).close();
-    for (const text of ['', '{"format":"archipelago-st', '[]', 'null', '{"format":"other","version":1,"clusterId":"cluster"}']) {
+    for (const text of [
+      '',
+      '{"format":"archipelago-st',
+      '[]',
+      'null',
+      '{"format":"other","version":1,"clusterId":"cluster"}',
+    ]) {
       writeFileSync(`${directory}/superblock`, text);
       await expectCode(openFiles(directory), 'corrupt');
     }
@@ -74,7 +93,8 @@ describe('a directory', () => {
   it('is made a store also when the server says at first that it is not there', async () => {
     let refusals = 2;
     const mkdir = async (...args: Parameters<typeof systemFiles.promises.mkdir>) => {
-      if (String(args[0]).endsWith('/pages') && refusals-- > 0) throw Object.assign(new Error('no such file or directory'), { code: 'ENOENT' });
+      if (String(args[0]).endsWith('/pages') && refusals-- > 0)
+        throw Object.assign(new Error('no such file or directory'), { code: 'ENOENT' });
       return systemFiles.promises.mkdir(...args);
     };
     const files = { ...systemFiles, promises: { ...systemFiles.promises, mkdir } } as FileSystem;
@@ -88,7 +108,9 @@ describe('a directory', () => {
     const [ours, theirs] = [reports.slice(0, 2), reports.slice(2)].map((list) => list.map(({ error }) => error));
     // Whoever came first, its cluster has it, and nobody else.
     const clusterId = (JSON.parse(readFileSync(`${directory}/superblock`, 'utf8')) as { clusterId: string }).clusterId;
-    expect([ours, theirs]).toEqual(clusterId === 'cluster' ? [[null, null], ['conflict']] : [['conflict', 'conflict'], [null]]);
+    expect([ours, theirs]).toEqual(
+      clusterId === 'cluster' ? [[null, null], ['conflict']] : [['conflict', 'conflict'], [null]],
+    );
     expect(readdirSync(directory).sort()).toEqual(['blocks', 'pages', 'superblock', 'syncs', 'volumes']);
   });
 
@@ -118,8 +140,12 @@ describe('a process that was the owner', () => {
     const store = await openFiles(directory);
     const { header, segments, store: volume } = await store.takeOver(volumeId(1), epochOf(2), false);
     expectBytes(header as Uint8Array, pattern(1, 100));
-    expectBytes(segments[0]?.bytes.subarray(0, answered * 10) as Uint8Array, new Uint8Array(Buffer.alloc(answered * 10, pattern(2, 10))));
-    for (let index = 0; index < answered; index++) expectBytes(await readOf(volume.object(generationOf(1), index), 0, 512), pattern(index, 512));
+    expectBytes(
+      segments[0]?.bytes.subarray(0, answered * 10) as Uint8Array,
+      new Uint8Array(Buffer.alloc(answered * 10, pattern(2, 10))),
+    );
+    for (let index = 0; index < answered; index++)
+      expectBytes(await readOf(volume.object(generationOf(1), index), 0, 512), pattern(index, 512));
     await volume.sync();
     await store.close();
   });
@@ -135,12 +161,16 @@ describe('a process that was the owner', () => {
     await volume.writeHeader(pattern(6, 100));
     // The logs of before are gone, so the other will find out at its next segment or header.
     await volume.sync();
-    while (existsSync(`${directory}/volumes/0000000000000001/0000000000000001`)) await new Promise((resolve) => setImmediate(resolve));
+    while (existsSync(`${directory}/volumes/0000000000000001/0000000000000001`))
+      await new Promise((resolve) => setImmediate(resolve));
     child.kill('SIGCONT');
     expect((await report(child)).error).toBe('stale-epoch');
     const next = await store.takeOver(volumeId(1), epochOf(3), true);
     expectBytes(next.header as Uint8Array, pattern(6, 100));
-    expect(next.segments.map((segment) => segment.number)).toEqual([...segments.map((segment) => segment.number), number]);
+    expect(next.segments.map((segment) => segment.number)).toEqual([
+      ...segments.map((segment) => segment.number),
+      number,
+    ]);
     for (const [at, segment] of segments.entries()) expectBytes(next.segments[at]?.bytes as Uint8Array, segment.bytes);
     await store.close();
   });

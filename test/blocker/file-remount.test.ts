@@ -1,4 +1,7 @@
-/** A file system that goes away and comes back while the host runs on: what was not synced is gone, though the boot id is the same. */
+/**
+ * A file system that goes away and comes back while the host runs on: what was not synced is gone, though the boot id
+ * is the same.
+ */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -63,7 +66,8 @@ it('a log of an earlier version, which names no mount, counts as before; one tha
     expect(await isCacheLost(store, 1, true)).toBe(false);
     const log = (epoch: number) => `${directory}/volumes/0000000000000001/${epoch.toString(16).padStart(16, '0')}`;
     const forget = (epoch: number) => {
-      for (const name of readdirSync(log(epoch))) if (name === 'mount' || name.startsWith('cache.')) rmSync(`${log(epoch)}/${name}`);
+      for (const name of readdirSync(log(epoch)))
+        if (name === 'mount' || name.startsWith('cache.')) rmSync(`${log(epoch)}/${name}`);
     };
     forget(1);
     expect(await isCacheLost(store, 2, true)).toBe(true);

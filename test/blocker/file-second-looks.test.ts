@@ -1,4 +1,7 @@
-/** What has to be looked at once more, since others change it meanwhile: by a takeover, by whoever reads a log, and by an owner whose sync ends. */
+/**
+ * What has to be looked at once more, since others change it meanwhile: by a takeover, by whoever reads a log, and by
+ * an owner whose sync ends.
+ */
 import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
@@ -7,7 +10,16 @@ import { thisProcess } from '../../src/blocker/file/owner-process.ts';
 import type { LogParts } from '../../src/blocker/file/parts.ts';
 import { takeLogOver } from '../../src/blocker/file/takeover.ts';
 import type { BlockStore } from '../../src/blocker/index.ts';
-import { done, epochOf, expectBytes, expectCode, generationOf, owner, pattern, volumeId } from '../contract/store-support.ts';
+import {
+  done,
+  epochOf,
+  expectBytes,
+  expectCode,
+  generationOf,
+  owner,
+  pattern,
+  volumeId,
+} from '../contract/store-support.ts';
 import { FaultySyncs, freshDirectory, openFiles, removeDirectory } from './support.ts';
 
 const generation = generationOf(7);
@@ -42,7 +54,15 @@ describe('a takeover', () => {
   /** The parts of another process, which does something when its new log is about to be written. */
   function interrupted(meanwhile: (parts: LogParts) => void, files: FileSystem = systemFiles): LogParts {
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
-    const parts = { directory, bootId, files, process: thisProcess(bootId), isDead: () => false, isShared: false, isAlone: false };
+    const parts = {
+      directory,
+      bootId,
+      files,
+      process: thisProcess(bootId),
+      isDead: () => false,
+      isShared: false,
+      isAlone: false,
+    };
     let looks = 0;
     return {
       ...parts,
@@ -66,7 +86,8 @@ describe('a takeover', () => {
     expect(existsSync(`${logOf(2)}/claims`)).toBe(false);
   });
 
-  // Counterexample: the former owner folds between the look at its header and the look at its journal, so that records are in neither.
+  // Counterexample: the former owner folds between the look at its header and the look at its journal, so that records
+  // are in neither.
   it('takes a header and the journal that belongs to it', async () => {
     const first = await owner(store, 1, 1);
     await first.writeHeader(pattern(1, 100));
@@ -172,10 +193,12 @@ describe('an owner', () => {
     next.adoptUnsynced(left);
     syncs.log.length = 0;
     await next.sync();
-    for (const place of ['blocks', 'blocks/0000000000000007']) expect(syncs.log).toContain(`directory ${directory}/${place}`);
+    for (const place of ['blocks', 'blocks/0000000000000007'])
+      expect(syncs.log).toContain(`directory ${directory}/${place}`);
   });
 
-  // Counterexample: the kernel tells of an error once, and another process that syncs the same file system at that time is told.
+  // Counterexample: the kernel tells of an error once, and another process that syncs the same file system at that time
+  // is told.
   it('waits for syncs of others that may have been told of an error in its place', async () => {
     await owner(store, 1, 1);
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();

@@ -83,7 +83,11 @@ describe('an owner on another host', () => {
       remembered.set(path, names);
       return names;
     };
-    const forgetful = await openFiles(directory, { bootId: 'elsewhere', files: { ...sharedFiles, readdirSync }, sharedDirectory: true });
+    const forgetful = await openFiles(directory, {
+      bootId: 'elsewhere',
+      files: { ...sharedFiles, readdirSync },
+      sharedDirectory: true,
+    });
     const before = await forgetful.takeOver(VOLUME, 1 as Epoch, false);
     await there.takeOver(VOLUME, 2 as Epoch, false);
     const object = before.store.object(GENERATION, 0);
@@ -113,8 +117,13 @@ describe('an owner on another host', () => {
 
   it('has lost nothing that was answered when its server failed to sync', async () => {
     let fails = false;
-    const fsync: FileSystem['fsync'] = (fd, done) => (fails ? done(Object.assign(new Error('EIO'), { code: 'EIO' })) : sharedFiles.fsync(fd, done));
-    const unlucky = await openFiles(directory, { bootId: 'elsewhere', files: { ...sharedFiles, fsync }, sharedDirectory: true });
+    const fsync: FileSystem['fsync'] = (fd, done) =>
+      fails ? done(Object.assign(new Error('EIO'), { code: 'EIO' })) : sharedFiles.fsync(fd, done);
+    const unlucky = await openFiles(directory, {
+      bootId: 'elsewhere',
+      files: { ...sharedFiles, fsync },
+      sharedDirectory: true,
+    });
     fails = true;
     const before = await unlucky.takeOver(VOLUME, 1 as Epoch, false);
     await storeCall((waiter) => before.store.appendJournal(0, 0, old, waiter));
@@ -126,8 +135,13 @@ describe('an owner on another host', () => {
 
   it('has failed for good when its header may have been replaced: the next one would write pages anew that the first one names', async () => {
     let fails = false;
-    const fsync: FileSystem['fsync'] = (fd, done) => (fails ? done(Object.assign(new Error('EIO'), { code: 'EIO' })) : systemFiles.fsync(fd, done));
-    const unlucky = await openFiles(directory, { bootId: 'elsewhere', files: onServer({ ...systemFiles, fsync }), sharedDirectory: true });
+    const fsync: FileSystem['fsync'] = (fd, done) =>
+      fails ? done(Object.assign(new Error('EIO'), { code: 'EIO' })) : systemFiles.fsync(fd, done);
+    const unlucky = await openFiles(directory, {
+      bootId: 'elsewhere',
+      files: onServer({ ...systemFiles, fsync }),
+      sharedDirectory: true,
+    });
     const { store } = await unlucky.takeOver(VOLUME, 1 as Epoch, false);
     await store.writeHeader(old);
     fails = true;

@@ -1,4 +1,7 @@
-/** The file driver over a simulated disk: that it keeps the contract of stores there, that its worlds replay, and a few clean seeds. */
+/**
+ * The file driver over a simulated disk: that it keeps the contract of stores there, that its worlds replay, and a few
+ * clean seeds.
+ */
 import { describe, expect, it } from 'vitest';
 import { FileCalls } from '../../chaos/sim/file/calls.ts';
 import { FileDisk } from '../../chaos/sim/file/disk.ts';

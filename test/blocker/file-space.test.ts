@@ -6,7 +6,17 @@ import { eventually } from '../../chaos/process/wait.ts';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { Turns } from '../../src/base/index.ts';
 import type { FileStoreOptions } from '../../src/blocker/index.ts';
-import { done, epochOf, expectBytes, expectCode, generationOf, owner, pattern, readOf, volumeId } from '../contract/store-support.ts';
+import {
+  done,
+  epochOf,
+  expectBytes,
+  expectCode,
+  generationOf,
+  owner,
+  pattern,
+  readOf,
+  volumeId,
+} from '../contract/store-support.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';
 import { freshDirectory, openFiles, removeDirectory } from './support.ts';
@@ -101,32 +111,35 @@ suite('the reserve', () => {
     };
   }
 
-  it.each(['tmpfs', 'ext4'] as const)('serves takeovers and checkpoints on a full %s, and is restored each time', async (kind) => {
-    const { open, filler, pieces } = await setUp(kind);
-    const store = await open({ takeovers: new Turns() });
-    let volume = await owner(store);
-    await done((waiter) => volume.object(generation, 1).create(0, pattern(1, MIB), waiter));
-    await done((waiter) => volume.appendJournal(1, 0, pattern(2, 500_000), waiter));
-    await volume.sync();
-    const whole = pieces();
-    for (const epoch of [2, 3, 4]) {
-      fillUp(filler);
-      const taken = await store.takeOver(volumeId(1), epochOf(epoch), false);
-      volume = taken.store;
-      expectBytes(taken.segments[0]?.bytes as Uint8Array, pattern(2, 500_000));
-      await done((waiter) => volume.object(generation, 1).claim(waiter));
-      await done((waiter) => volume.appendJournal(epoch, 0, pattern(3, 10_000), waiter, true));
-      await volume.writePage(generation, epoch, pattern(4, 100_000));
-      await volume.writeHeader(pattern(epoch, 100));
+  it.each(['tmpfs', 'ext4'] as const)(
+    'serves takeovers and checkpoints on a full %s, and is restored each time',
+    async (kind) => {
+      const { open, filler, pieces } = await setUp(kind);
+      const store = await open({ takeovers: new Turns() });
+      let volume = await owner(store);
+      await done((waiter) => volume.object(generation, 1).create(0, pattern(1, MIB), waiter));
+      await done((waiter) => volume.appendJournal(1, 0, pattern(2, 500_000), waiter));
       await volume.sync();
-      await store.writeNote(`node ${epoch}`, pattern(5, 256));
-      await store.copies.writePart({ set: epoch, part: 0 }, pattern(6, 50_000));
-      expectBytes(await readOf(volume.object(generation, 1), 0, MIB), pattern(1, MIB));
-      expect(pieces()).toBeLessThan(whole);
-      rmSync(filler);
-      await eventually('the reserve is restored', () => pieces() >= whole);
-    }
-  });
+      const whole = pieces();
+      for (const epoch of [2, 3, 4]) {
+        fillUp(filler);
+        const taken = await store.takeOver(volumeId(1), epochOf(epoch), false);
+        volume = taken.store;
+        expectBytes(taken.segments[0]?.bytes as Uint8Array, pattern(2, 500_000));
+        await done((waiter) => volume.object(generation, 1).claim(waiter));
+        await done((waiter) => volume.appendJournal(epoch, 0, pattern(3, 10_000), waiter, true));
+        await volume.writePage(generation, epoch, pattern(4, 100_000));
+        await volume.writeHeader(pattern(epoch, 100));
+        await volume.sync();
+        await store.writeNote(`node ${epoch}`, pattern(5, 256));
+        await store.copies.writePart({ set: epoch, part: 0 }, pattern(6, 50_000));
+        expectBytes(await readOf(volume.object(generation, 1), 0, MIB), pattern(1, MIB));
+        expect(pieces()).toBeLessThan(whole);
+        rmSync(filler);
+        await eventually('the reserve is restored', () => pieces() >= whole);
+      }
+    },
+  );
 
   it('keeps released space from guests, and admits their overwrites', async () => {
     const { disk, open, filler } = await setUp('tmpfs');
@@ -142,7 +155,9 @@ suite('the reserve', () => {
     const refusal = { code: 'no-space', message: 'the store has no space left' };
     for (const offset of [0, MIB + 4096])
       await expect(done((waiter) => sparse.write(offset, pattern(2, 4096), waiter))).rejects.toMatchObject(refusal);
-    await expect(done((waiter) => volume.object(generation, 3).create(0, pattern(2, 512), waiter))).rejects.toMatchObject(refusal);
+    await expect(
+      done((waiter) => volume.object(generation, 3).create(0, pattern(2, 512), waiter)),
+    ).rejects.toMatchObject(refusal);
     await expect(volume.expectRoom?.(generation)).rejects.toMatchObject(refusal);
     await done((waiter) => sparse.write(MIB + 512, pattern(3, 512), waiter));
     await done((waiter) => zeros.write(0, pattern(3, 8192), waiter));
@@ -230,7 +245,9 @@ suite('the reserve', () => {
       let written = 0;
       const upload = async (gateway: number) => {
         const store = await open({ reserve: 'use' });
-        const uploading = fill((index) => store.writeBlock(generationOf(gateway), index, Buffer.alloc(MIB / 4, 1)).then(() => void written++));
+        const uploading = fill((index) =>
+          store.writeBlock(generationOf(gateway), index, Buffer.alloc(MIB / 4, 1)).then(() => void written++),
+        );
         await expectCode(uploading, 'no-space');
       };
       await Promise.all([2, 3, 4].map(upload));
@@ -248,7 +265,10 @@ suite('the reserve', () => {
     fillUp(filler);
     const store = await open();
     expect((await store.status()).availableBytes).toBe(0);
-    await expect(store.takeOver(volumeId(1), epochOf(2), false)).rejects.toMatchObject({ code: 'no-space', message: 'the store has no space left' });
+    await expect(store.takeOver(volumeId(1), epochOf(2), false)).rejects.toMatchObject({
+      code: 'no-space',
+      message: 'the store has no space left',
+    });
     rmSync(filler);
     const taken = await store.takeOver(volumeId(1), epochOf(2), false);
     await taken.store.sync();

@@ -13,11 +13,17 @@ it('comes to its end all the same, and says so', async () => {
   const at = (name: string) => join(directory, name);
   writeFileSync(at('note'), '');
   // In place of the program, so that it takes as long as the test likes.
-  writeFileSync(at('sync'), '#!/bin/sh\ntouch "$2/begun"\nwhile ! [ -e "$2/go" ]; do sleep 0.01; done\n', { mode: 0o755 });
+  writeFileSync(at('sync'), '#!/bin/sh\ntouch "$2/begun"\nwhile ! [ -e "$2/go" ]; do sleep 0.01; done\n', {
+    mode: 0o755,
+  });
   const module = new URL('../../src/blocker/file/file-system.ts', import.meta.url).href;
   const script = `const { systemFiles } = await import('${module}'); await systemFiles.syncfs('${directory}', '${at('note')}');`;
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` };
-  const child = spawn(process.execPath, ['--input-type=module', '--eval', script], { env, detached: true, stdio: 'ignore' });
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', script], {
+    env,
+    detached: true,
+    stdio: 'ignore',
+  });
   await waitFor(() => expect(existsSync(at('begun'))).toBe(true));
   process.kill(-child.pid!, 'SIGKILL');
   await new Promise((resolve) => child.once('exit', resolve));

@@ -1,4 +1,7 @@
-/** Takeovers hold up nobody: neither the event loop while a log is slow to read, nor the flush of a volume that was taken over before. */
+/**
+ * Takeovers hold up nobody: neither the event loop while a log is slow to read, nor the flush of a volume that was
+ * taken over before.
+ */
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
@@ -26,7 +29,10 @@ afterEach(async () => {
   removeDirectory(directory);
 });
 
-/** Whoever reads the log of the first owner waits, at a pipe in the place of one of its files, until the result is called. */
+/**
+ * Whoever reads the log of the first owner waits, at a pipe in the place of one of its files, until the result is
+ * called.
+ */
 function slowLog(): () => Promise<void> {
   const path = `${volumePath(directory, ID)}/${hex16(1)}/${LOST}`;
   execFileSync('mkfifo', [path]);

@@ -3,9 +3,15 @@ import { Turns } from '../../src/base/index.ts';
 import { blockStoreContract } from '../contract/block-store.ts';
 import { openTwice } from './support.ts';
 
-blockStoreContract('file, with a thread for logs', () => openTwice({ takeovers: new Turns() }), { guardsObjects: false, randomRuns: 2 });
+blockStoreContract('file, with a thread for logs', () => openTwice({ takeovers: new Turns() }), {
+  guardsObjects: false,
+  randomRuns: 2,
+});
 
 // All descriptors are wanted by somebody else all the time.
 blockStoreContract('file, 2 descriptors', () => openTwice({ maxDescriptors: 2 }), { guardsObjects: false });
 
-blockStoreContract('file, shared by several hosts', () => openTwice({ sharedDirectory: true }), { guardsObjects: false, randomRuns: 10 });
+blockStoreContract('file, shared by several hosts', () => openTwice({ sharedDirectory: true }), {
+  guardsObjects: false,
+  randomRuns: 10,
+});

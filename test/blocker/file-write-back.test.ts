@@ -1,4 +1,7 @@
-/** A disk that does not take what is in the page cache: the kernel counts it as clean then, tells of it once, and forgets it when it likes. */
+/**
+ * A disk that does not take what is in the page cache: the kernel counts it as clean then, tells of it once, and
+ * forgets it when it likes.
+ */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, it } from 'vitest';

@@ -82,7 +82,8 @@ describe('the cache of immutable objects', () => {
       [4 * PART, 2 * PART],
     ]);
     for (const { answer } of store.asked) answer();
-    for (const result of await Promise.all(reads)) expect(Buffer.compare(result, store.expected(1, 0, 4 * PART))).toBe(0);
+    for (const result of await Promise.all(reads))
+      expect(Buffer.compare(result, store.expected(1, 0, 4 * PART))).toBe(0);
     expect(Buffer.compare(await beyond, store.expected(1, 2 * PART, 4 * PART))).toBe(0);
   });
 
@@ -137,7 +138,11 @@ describe('the cache of immutable objects', () => {
   it('lets go of an object that nobody holds and that has no parts', async () => {
     const store = openStore({ atOnce: true });
     const cache = new ObjectCache(PART, store.open);
-    const [first, again, second] = [cache.object(generation, 1), cache.object(generation, 1), cache.object(generation, 2)];
+    const [first, again, second] = [
+      cache.object(generation, 1),
+      cache.object(generation, 1),
+      cache.object(generation, 2),
+    ];
     await read(first, 0, 1);
     first.release();
     again.release();

@@ -1,4 +1,7 @@
-/** Another daemon on the store of a test: `other-process.ts DIRECTORY CLUSTER open|work [on]`. Reports to the test that forked it. */
+/**
+ * Another daemon on the store of a test: `other-process.ts DIRECTORY CLUSTER open|work [on]`. Reports to the test that
+ * forked it.
+ */
 import { done, generationOf, owner, pattern } from '../contract/store-support.ts';
 import { openFiles } from './support.ts';
 

@@ -42,13 +42,17 @@ export async function openTwice(options: Partial<FileStoreOptions> = {}): Promis
   };
 }
 
-/** The system's file calls, each sync through `by`, which is told what it is for: `data PATH`, `directory PATH` or `file system PATH`. */
+/**
+ * The system's file calls, each sync through `by`, which is told what it is for: `data PATH`, `directory PATH` or `file
+ * system PATH`.
+ */
 export function filesSyncing(by: (what: string, sync: () => Promise<void>) => Promise<void>): FileSystem {
   type Sync = FileSystem['fsync'];
   const through =
     (what: string, sync: Sync): Sync =>
     (fd, done) => {
-      const call = () => new Promise<void>((resolve, reject) => sync(fd, (error) => (error === null ? resolve() : reject(error))));
+      const call = () =>
+        new Promise<void>((resolve, reject) => sync(fd, (error) => (error === null ? resolve() : reject(error))));
       by(`${what} ${readlinkSync(`/proc/self/fd/${fd}`)}`, call).then(() => done(null), done);
     };
   return {

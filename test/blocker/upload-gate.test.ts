@@ -14,7 +14,10 @@ function setUp(lagMs: number) {
   const store = {
     usedBytes: 0,
     undone: 0,
-    measure: async (): Promise<SpaceMeasurement> => ({ usedBytes: store.usedBytes, spareBytes: 50 * MIB - store.usedBytes }),
+    measure: async (): Promise<SpaceMeasurement> => ({
+      usedBytes: store.usedBytes,
+      spareBytes: 50 * MIB - store.usedBytes,
+    }),
   };
   const gate = new UploadGate({ measure: () => store.measure(), lagMs, clock });
   const write = (bytes: number, work: () => unknown = () => undefined) =>

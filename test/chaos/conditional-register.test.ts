@@ -1,12 +1,19 @@
 /** The linearizability checker for conditional requests, on short histories. */
 import { expect, it } from 'vitest';
-import { type ConditionalOperation, type ConditionalRequest, checkConditional } from '../../chaos/checkers/conditional-register.ts';
+import {
+  type ConditionalOperation,
+  type ConditionalRequest,
+  checkConditional,
+} from '../../chaos/checkers/conditional-register.ts';
 
 type Row = [call: number, end: number, request: ConditionalRequest, outcome: ConditionalOperation['outcome']];
 
 const put = (etag: string, more = {}): ConditionalRequest => ({ kind: 'put', etag, metadata: '', ...more });
 const post = (metadata: string): ConditionalRequest => ({ kind: 'post', metadata });
-const get = (etag: string | null, metadata = ''): ConditionalRequest => ({ kind: 'get', seen: etag === null ? null : { etag, metadata } });
+const get = (etag: string | null, metadata = ''): ConditionalRequest => ({
+  kind: 'get',
+  seen: etag === null ? null : { etag, metadata },
+});
 const SWAP = put('b', { match: 'a' });
 const DELETE: ConditionalRequest = { kind: 'delete', match: 'a' };
 

@@ -4,7 +4,10 @@ import type { SweptStore } from '../../chaos/damage/store.ts';
 import { sweep } from '../../chaos/damage/sweep.ts';
 
 /** Runs the named cases of the damage sweep. A name that the sweep does not have fails too. */
-export async function expectOutcomes(newStore: () => SweptStore, expected: Record<string, AllowanceName | 'error' | 'no effect'>): Promise<void> {
+export async function expectOutcomes(
+  newStore: () => SweptStore,
+  expected: Record<string, AllowanceName | 'error' | 'no effect'>,
+): Promise<void> {
   const results = await sweep({ newStore, isChosen: (name) => name in expected });
   const outcomes = results.map(({ name, violation, allowances, errors }) => [
     name,

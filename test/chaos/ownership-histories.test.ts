@@ -1,4 +1,7 @@
-/** Each history that a rule of the ownership protocol prevents: clean with the production code, found out with the rule left out. */
+/**
+ * Each history that a rule of the ownership protocol prevents: clean with the production code, found out with the rule
+ * left out.
+ */
 import { describe, expect, it } from 'vitest';
 import { tellHistory } from '../../chaos/sim/ownership/histories/history.ts';
 import { HISTORIES } from '../../chaos/sim/ownership/histories/index.ts';

@@ -28,7 +28,9 @@ describe('a write that may be repeated until it is answered', () => {
 
   it('may come back, once, before its answer, and may not', () => {
     expect(isLinearizable(history(10))).toBe(true);
-    expect(isLinearizable([...history(10), { id: 6, kind: 'read', key: 'k', value: 'a', call: 9, return: 12 }])).toBe(true);
+    expect(isLinearizable([...history(10), { id: 6, kind: 'read', key: 'k', value: 'a', call: 9, return: 12 }])).toBe(
+      true,
+    );
   });
 
   it('does not come back after its answer', () => {

@@ -1,11 +1,20 @@
 /** What judges a guest has to notice each way in which its disk may fail it. */
 import { expect, it } from 'vitest';
-import { bootSector, problemsOfDisk, problemsOfReports, SECTOR_BYTES, sectorOf } from '../../chaos/process/qemu/guest.ts';
+import {
+  bootSector,
+  problemsOfDisk,
+  problemsOfReports,
+  SECTOR_BYTES,
+  sectorOf,
+} from '../../chaos/process/qemu/guest.ts';
 
 const LAST = 5;
 
 function disk(...numbers: (number | null)[]): Buffer {
-  return Buffer.concat([bootSector(), ...numbers.map((number) => (number === null ? Buffer.alloc(SECTOR_BYTES) : sectorOf(number)))]);
+  return Buffer.concat([
+    bootSector(),
+    ...numbers.map((number) => (number === null ? Buffer.alloc(SECTOR_BYTES) : sectorOf(number))),
+  ]);
 }
 
 function reports(...texts: string[]) {

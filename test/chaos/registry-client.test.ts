@@ -1,4 +1,7 @@
-/** The client of the soak at a registry whose nodes sleep: it finds nothing in one that does what it promises, and what is wrong in one that does not. */
+/**
+ * The client of the soak at a registry whose nodes sleep: it finds nothing in one that does what it promises, and what
+ * is wrong in one that does not.
+ */
 import { expect, it } from 'vitest';
 import { Violation } from '../../chaos/checkers/checker.ts';
 import { RegistryClient } from '../../chaos/process/registry-client.ts';
@@ -16,7 +19,10 @@ interface Volume {
   labels: Record<string, string>;
 }
 
-/** One registry behind three nodes. A request to a node that sleeps has no answer, and is carried out when the node wakes up, or never. */
+/**
+ * One registry behind three nodes. A request to a node that sleeps has no answer, and is carried out when the node
+ * wakes up, or never.
+ */
 class SleepyCluster {
   calls = 0;
   private readonly prng: Prng;
@@ -36,7 +42,9 @@ class SleepyCluster {
   }
 
   admin(node: string): AdminClient {
-    return { call: async (method: string, path: string, body?: unknown) => this.call(node, method, path, body) } as unknown as AdminClient;
+    return {
+      call: async (method: string, path: string, body?: unknown) => this.call(node, method, path, body),
+    } as unknown as AdminClient;
   }
 
   wakeAll(): void {
@@ -73,7 +81,8 @@ class SleepyCluster {
   }
 
   private carryOut(method: string, path: string, body: unknown): unknown {
-    if (method === 'GET') return this.shown.filter(({ labels }) => path.endsWith(encodeURIComponent(`by=${labels['by']}`)));
+    if (method === 'GET')
+      return this.shown.filter(({ labels }) => path.endsWith(encodeURIComponent(`by=${labels['by']}`)));
     const [, name = '', operation] = /^\/v1\/volumes(?:\/([^/]+)(?:\/(.+))?)?$/.exec(path) ?? [];
     if (name === '') return this.create(body as Volume);
     const volume = this.volumes.get(name);

@@ -14,8 +14,17 @@ function made(count = 0): VolumeModel {
 }
 
 /** As a node shows it after the changes 1 to `last`, or after those named. */
-function shown(last: number, changes = Array.from({ length: last }, (_, place) => place + 1), name = 'a', id = '7'): Shown {
-  return { id, name, labels: { by: 'a.0', last: String(last), ...Object.fromEntries(changes.map((number) => [`change-${number}`, ''])) } };
+function shown(
+  last: number,
+  changes = Array.from({ length: last }, (_, place) => place + 1),
+  name = 'a',
+  id = '7',
+): Shown {
+  return {
+    id,
+    name,
+    labels: { by: 'a.0', last: String(last), ...Object.fromEntries(changes.map((number) => [`change-${number}`, ''])) },
+  };
 }
 
 function checkerOf(look: () => void): string | null {
@@ -78,7 +87,11 @@ describe('what a volume may not show', () => {
     ['a lost change', 'committed-survives', (volume) => volume.observe([shown(1, [1])], HERE)],
     ['an older last change', 'order', (volume) => volume.observe([shown(1, [1, 2])], HERE)],
     ['half of a change', 'states-agree', (volume) => volume.observe([shown(3, [1, 2])], HERE)],
-    ['a change that was refused', 'applied-once', (volume) => volume.observe([shown(volume.nextChange().number)], HERE)],
+    [
+      'a change that was refused',
+      'applied-once',
+      (volume) => volume.observe([shown(volume.nextChange().number)], HERE),
+    ],
     ['a name that nobody gave it', 'order', (volume) => volume.observe([shown(2, [1, 2], 'b')], HERE)],
     ['another id', 'applied-once', (volume) => volume.observe([shown(2, [1, 2], 'a', '8')], HERE)],
     ['itself twice', 'applied-once', (volume) => volume.observe([shown(2), shown(2, [1, 2], 'b', '8')], HERE)],

@@ -1,4 +1,7 @@
-/** A seed determines its run: no real timer, I/O or thread takes part, and the run is of the same kind with a planted bug and without. */
+/**
+ * A seed determines its run: no real timer, I/O or thread takes part, and the run is of the same kind with a planted
+ * bug and without.
+ */
 import { AsyncLocalStorage, createHook } from 'node:async_hooks';
 import { describe, expect, it } from 'vitest';
 import { type Outcome, runWorld, type Scenario } from '../../chaos/sim/scenario.ts';
@@ -33,13 +36,18 @@ describe('a seed', () => {
 
 describe('a run', () => {
   // The fleet scenario has the nodes of the ownership scenario.
-  it.each(['raft', 'ownership', 'volume', 'file', 'table'])('of the %s scenario waits for no real timer, I/O or thread', async (name) => {
-    const inRun = new AsyncLocalStorage<true>();
-    const resources = new Set<string>();
-    const hook = createHook({ init: (_id, type) => void (inRun.getStore() && resources.add(type)) }).enable();
-    await inRun.run(true, () => runClean(scenarioOf(name), 3)).finally(() => hook.disable());
-    expect(resources).toContain('Immediate');
-    // Node runs each of these in the order of creation, whatever the load.
-    expect([...resources].filter((type) => !['PROMISE', 'Microtask', 'TickObject', 'Immediate'].includes(type))).toEqual([]);
-  });
+  it.each(['raft', 'ownership', 'volume', 'file', 'table'])(
+    'of the %s scenario waits for no real timer, I/O or thread',
+    async (name) => {
+      const inRun = new AsyncLocalStorage<true>();
+      const resources = new Set<string>();
+      const hook = createHook({ init: (_id, type) => void (inRun.getStore() && resources.add(type)) }).enable();
+      await inRun.run(true, () => runClean(scenarioOf(name), 3)).finally(() => hook.disable());
+      expect(resources).toContain('Immediate');
+      // Node runs each of these in the order of creation, whatever the load.
+      expect(
+        [...resources].filter((type) => !['PROMISE', 'Microtask', 'TickObject', 'Immediate'].includes(type)),
+      ).toEqual([]);
+    },
+  );
 });

@@ -43,16 +43,26 @@ describe('a record', () => {
     ['fails another checker', { 4: new Violation('one-owner', 'two owners') }],
     ['crashes', { 4: BROKEN_HOOK }],
   ])('is refused, with the command that searches for a new seed, if the run %s', async (_outcome, withBug) => {
-    expect(await checkRecord(scripted(withBug), BUG)).toContain('npm run sim -- --scenario scripted --bug loses-writes --record');
+    expect(await checkRecord(scripted(withBug), BUG)).toContain(
+      'npm run sim -- --scenario scripted --bug loses-writes --record',
+    );
   });
 
   it('is refused if the seed fails without the bug too', async () => {
-    expect(await checkRecord(scripted({ 4: EXPECTED }, { 4: EXPECTED }), BUG)).toContain('Seed 4 fails without a planted bug');
+    expect(await checkRecord(scripted({ 4: EXPECTED }, { 4: EXPECTED }), BUG)).toContain(
+      'Seed 4 fails without a planted bug',
+    );
   });
 });
 
 describe('the search for a new seed', () => {
-  const scenario = scripted({ 1: BROKEN_HOOK, 2: new Stuck('no leader'), 3: new Stuck('no leader'), 5: EXPECTED, 6: EXPECTED });
+  const scenario = scripted({
+    1: BROKEN_HOOK,
+    2: new Stuck('no leader'),
+    3: new Stuck('no leader'),
+    5: EXPECTED,
+    6: EXPECTED,
+  });
 
   it('skips crashes and other detectors, and lists the first seed of each', async () => {
     const { seed, others } = await searchSeed(scenario, BUG, 1, 5);
@@ -66,6 +76,8 @@ describe('the search for a new seed', () => {
   });
 
   it('refuses a seed that fails without the bug too', async () => {
-    await expect(searchSeed(scripted({ 1: EXPECTED }, { 1: EXPECTED }), BUG, 1, 5)).rejects.toThrow('Seed 1 fails without a planted bug');
+    await expect(searchSeed(scripted({ 1: EXPECTED }, { 1: EXPECTED }), BUG, 1, 5)).rejects.toThrow(
+      'Seed 1 fails without a planted bug',
+    );
   });
 });

@@ -1,4 +1,7 @@
-/** The tests that all simulator scenarios share: clean runs, planted bugs at their recorded seeds, fresh seeds, and the search for planted bugs. */
+/**
+ * The tests that all simulator scenarios share: clean runs, planted bugs at their recorded seeds, fresh seeds, and the
+ * search for planted bugs.
+ */
 import { expect, it } from 'vitest';
 import { checkRecord, searchSeed } from '../../chaos/sim/recorded-seeds.ts';
 import { type Report, replayCommand, runWorld, type Scenario } from '../../chaos/sim/scenario.ts';
@@ -23,7 +26,8 @@ export async function sumCleanRuns(
 ): Promise<Map<string, number>> {
   const sums = new Map<string, number>();
   for (const seed of seeds) {
-    for (const [name, count] of Object.entries(select(await runClean(scenario, seed)))) sums.set(name, (sums.get(name) ?? 0) + count);
+    for (const [name, count] of Object.entries(select(await runClean(scenario, seed))))
+      sums.set(name, (sums.get(name) ?? 0) + count);
   }
   return sums;
 }
@@ -50,7 +54,10 @@ export function itRunsFreshSeeds(scenario: Scenario, count: number): void {
   });
 }
 
-/** The search ignores the recorded seed: it shows that the scenario still reaches each bug within `budget` seeds from seed 1. */
+/**
+ * The search ignores the recorded seed: it shows that the scenario still reaches each bug within `budget` seeds from
+ * seed 1.
+ */
 export function itFindsBugsBySearch(scenario: Scenario, budget: number): void {
   for (const bug of scenario.bugs) {
     it(`a search of ${budget} seeds finds ${bug.name} through '${bug.caughtBy}'`, async () => {

@@ -1,4 +1,7 @@
-/** The part of the contract of stores that keeps a paused owner from doing harm: claims, and what a takeover tells of the owner before. */
+/**
+ * The part of the contract of stores that keeps a paused owner from doing harm: claims, and what a takeover tells of
+ * the owner before.
+ */
 import { describe, expect, it } from 'vitest';
 import type { VolumeStore } from '../../src/blocker/index.ts';
 import type { StorePromises } from './block-store.ts';
@@ -21,13 +24,18 @@ import {
 const MIB = 1 << 20;
 const generation = generationOf(7);
 
-const create = (volume: VolumeStore, index: number, data: Uint8Array) => done((waiter) => volume.object(generation, index).create(0, data, waiter));
+const create = (volume: VolumeStore, index: number, data: Uint8Array) =>
+  done((waiter) => volume.object(generation, index).create(0, data, waiter));
 const write = (volume: VolumeStore, index: number, data: Uint8Array, offset = 0) =>
   done((waiter) => volume.object(generation, index).write(offset, data, waiter));
 const claim = (volume: VolumeStore, index: number) => done((waiter) => volume.object(generation, index).claim(waiter));
 const read = (volume: VolumeStore, index: number, length = 512) => readOf(volume.object(generation, index), 0, length);
 
-export function blockStoreClaimContract(name: string, open: () => Promise<StoreUnderTest>, promises: StorePromises): void {
+export function blockStoreClaimContract(
+  name: string,
+  open: () => Promise<StoreUnderTest>,
+  promises: StorePromises,
+): void {
   describe(`${name}: claims`, () => claimContract(open));
   describe(`${name}: stale owners`, () => staleContract(open, promises));
   describe(`${name}: what a takeover tells of the owner before`, () => quietContract(open));
@@ -139,7 +147,9 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
       () => write(old, 1, pattern(2, 512)),
       () => done((waiter) => handle.create(0, pattern(2, 512), waiter)),
     ]) {
-      await start().catch((error: unknown) => expect(['stale-epoch', 'exists']).toContain((error as { code: string }).code));
+      await start().catch((error: unknown) =>
+        expect(['stale-epoch', 'exists']).toContain((error as { code: string }).code),
+      );
       expectBytes(await read(now, 1, 200_512), joined(pattern(1, 200_000), zeros(512)));
     }
     await write(now, 1, pattern(3, 512));
@@ -263,7 +273,10 @@ function quietContract(open: () => Promise<StoreUnderTest>): void {
         expect(error).toMatchObject({ code: 'stale-epoch' });
         return null;
       });
-      const [other, { from, quiet: isQuiet, store }] = await Promise.all([taking, at.store.takeOver(volumeId(1), epochOf(last), false)]);
+      const [other, { from, quiet: isQuiet, store }] = await Promise.all([
+        taking,
+        at.store.takeOver(volumeId(1), epochOf(last), false),
+      ]);
       // The one between was refused before anybody saw it, or its changes may be under way as far as anybody knows.
       expect([from, isQuiet]).toEqual(other === null && from === first ? [first, true] : [between, false]);
       await other?.store.close();

@@ -1,4 +1,6 @@
-/** The part of the contract of stores that collection relies on: listing, removal, and reading logs without owning them. */
+/**
+ * The part of the contract of stores that collection relies on: listing, removal, and reading logs without owning them.
+ */
 import { describe, expect, it } from 'vitest';
 import { LIST_BATCH } from '../../src/blocker/batches.ts';
 import type { BlockStore, CollectedKind, ObjectName, VolumeStore } from '../../src/blocker/index.ts';
@@ -20,7 +22,11 @@ const KIB = 1024;
 const all = () => true;
 const text = ({ generation, index }: ObjectName) => `${generation}/${index}`;
 
-async function listed(store: BlockStore, kind: CollectedKind, wanted: (generation: number) => boolean = all): Promise<string[]> {
+async function listed(
+  store: BlockStore,
+  kind: CollectedKind,
+  wanted: (generation: number) => boolean = all,
+): Promise<string[]> {
   const names: string[] = [];
   for await (const batch of store.list(kind, wanted)) {
     expect(batch.length).toBeLessThanOrEqual(LIST_BATCH);
@@ -101,7 +107,9 @@ function listingContract(open: () => Promise<StoreUnderTest>): void {
     const volume = await owner(at.store);
     for (const sequence of [1, 2]) await volume.writePage(generationOf(7), sequence, pattern(sequence, 5000));
     await volume.sync();
-    expect((await at.other.remove('page', [{ generation: generationOf(7), index: 1 }])).bytes).toBeGreaterThanOrEqual(5000);
+    expect((await at.other.remove('page', [{ generation: generationOf(7), index: 1 }])).bytes).toBeGreaterThanOrEqual(
+      5000,
+    );
     await expectCode(at.store.readPage(generationOf(7), 1), 'not-found');
     expectBytes(await at.store.readPage(generationOf(7), 2), pattern(2, 5000));
   });
@@ -138,7 +146,9 @@ function readLogContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(log?.segments[1]?.bytes as Uint8Array, pattern(3, 70));
     await done((waiter) => volume.appendJournal(4, 70, pattern(4, 10), waiter));
     await volume.dropSegments(4);
-    expect((await at.other.readLog(volumeId(1)))?.segments.map(({ number, bytes }) => [number, bytes.byteLength])).toEqual([[4, 80]]);
+    expect(
+      (await at.other.readLog(volumeId(1)))?.segments.map(({ number, bytes }) => [number, bytes.byteLength]),
+    ).toEqual([[4, 80]]);
   });
 
   it('reads the log of the owner that took over last', async () => {
@@ -146,7 +156,9 @@ function readLogContract(open: () => Promise<StoreUnderTest>): void {
     await first.writeHeader(pattern(1, 300));
     const second = await at.other.takeOver(volumeId(1), epochOf(5), false);
     // In vain, or refused.
-    await first.writeHeader(pattern(7, 300)).catch((error: unknown) => expect(error).toMatchObject({ code: 'stale-epoch' }));
+    await first
+      .writeHeader(pattern(7, 300))
+      .catch((error: unknown) => expect(error).toMatchObject({ code: 'stale-epoch' }));
     const log = await at.store.readLog(volumeId(1));
     expect(log?.epoch).toBe(5);
     expectBytes(log?.header as Uint8Array, pattern(1, 300));

@@ -25,7 +25,8 @@ export function blockStoreCopyContract(name: string, open: () => Promise<StoreUn
       for (const name of names) await at.store.copies.writePart(name, pattern(1, 10));
       const listed = [...(await at.other.copies.listParts())].sort((a, b) => b.set - a.set || a.part - b.part);
       expect(listed).toEqual(names);
-      for (const kind of ['object', 'page'] as const) for await (const batch of at.store.list(kind, () => true)) expect(batch).toEqual([]);
+      for (const kind of ['object', 'page'] as const)
+        for await (const batch of at.store.list(kind, () => true)) expect(batch).toEqual([]);
       for await (const batch of at.store.listLogs()) expect(batch).toEqual([]);
       expect(await at.store.copies.removePart(PART)).toBe(true);
       expect(await at.other.copies.removePart(PART)).toBe(false);

@@ -1,7 +1,14 @@
 /** The part of the contract of stores that is about logs, takeovers and durability. */
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
-import { type BlockStore, type ObjectName, ObjectNames, type Takeover, type VolumeStore, type WritableBlockObject } from '../../src/blocker/index.ts';
+import {
+  type BlockStore,
+  type ObjectName,
+  ObjectNames,
+  type Takeover,
+  type VolumeStore,
+  type WritableBlockObject,
+} from '../../src/blocker/index.ts';
 import type { StorePromises } from './block-store.ts';
 import {
   done,
@@ -20,7 +27,11 @@ import {
 
 const generation = generationOf(7);
 
-export function blockStoreLogContract(name: string, open: () => Promise<StoreUnderTest>, promises: StorePromises): void {
+export function blockStoreLogContract(
+  name: string,
+  open: () => Promise<StoreUnderTest>,
+  promises: StorePromises,
+): void {
   describe(`${name}: the log`, () => logContract(open));
   describe(`${name}: takeover`, () => takeoverContract(open));
   if (!promises.durableAtOnce) describe(`${name}: sync`, () => syncContract(open));
@@ -29,7 +40,8 @@ export function blockStoreLogContract(name: string, open: () => Promise<StoreUnd
 const append = (volume: VolumeStore, segment: number, position: number, bytes: Uint8Array) =>
   done((waiter) => volume.appendJournal(segment, position, bytes, waiter));
 
-const takeOver = (store: BlockStore, epoch: number, clean = true): Promise<Takeover> => store.takeOver(volumeId(1), epochOf(epoch), clean);
+const takeOver = (store: BlockStore, epoch: number, clean = true): Promise<Takeover> =>
+  store.takeOver(volumeId(1), epochOf(epoch), clean);
 
 function logContract(open: () => Promise<StoreUnderTest>): void {
   const at = eachTest(open);
@@ -186,7 +198,8 @@ function takeoverContract(open: () => Promise<StoreUnderTest>): void {
       () => old.writeHeader(pattern(7, 10)),
       () => old.dropSegments(2),
     ];
-    for (const attempt of attempts) await attempt().catch((error: unknown) => expect(error).toMatchObject({ code: 'stale-epoch' }));
+    for (const attempt of attempts)
+      await attempt().catch((error: unknown) => expect(error).toMatchObject({ code: 'stale-epoch' }));
     await append(now.store, 2, 10, pattern(3, 10));
     const { header, segments } = await takeOver(at.store, 3);
     expectBytes(header as Uint8Array, pattern(1, 10));
@@ -209,7 +222,9 @@ function takeoverContract(open: () => Promise<StoreUnderTest>): void {
       // A second failover, with nothing done in between.
       known = await takeOver(at.store, 3 * round + 1, false);
       expect(known.header).toEqual(now.header);
-      expect(known.segments.filter(({ bytes }) => bytes.byteLength > 0)).toEqual(now.segments.filter(({ bytes }) => bytes.byteLength > 0));
+      expect(known.segments.filter(({ bytes }) => bytes.byteLength > 0)).toEqual(
+        now.segments.filter(({ bytes }) => bytes.byteLength > 0),
+      );
       length = known.segments.find(({ number }) => number === 1)?.bytes.byteLength ?? 0;
     }
   });
@@ -235,7 +250,11 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
   it('tells what completed changes have left unsynced, until a sync', async () => {
     const volume = await owner(at.store);
     expect(volume.unsynced()).toEqual([]);
-    const [one, two, three] = [volume.object(generation, 1), volume.object(generation, 2), volume.object(generationOf(8), 1)];
+    const [one, two, three] = [
+      volume.object(generation, 1),
+      volume.object(generation, 2),
+      volume.object(generationOf(8), 1),
+    ];
     await done((waiter) => one.create(0, pattern(1, 512), waiter));
     await done((waiter) => two.create(0, pattern(1, 200_000), waiter));
     await done((waiter) => three.create(0, pattern(1, 512), waiter));
@@ -254,7 +273,8 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
 
   it('adopts what the owner before has left', async () => {
     const first = await owner(at.store, 1, 1);
-    for (const index of [1, 2]) await done((waiter) => first.object(generation, index).create(0, pattern(index, 512), waiter));
+    for (const index of [1, 2])
+      await done((waiter) => first.object(generation, index).create(0, pattern(index, 512), waiter));
     const left = first.unsynced();
     await first.close();
     const second = await owner(at.other, 1, 2);
@@ -276,7 +296,8 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
     const watch = volume.watchUnsynced();
     expect(names(watch.take())).toEqual(expect.arrayContaining(names(volume.unsynced())));
     await volume.sync();
-    const write = (place: number) => done((waiter) => (objects[place] as WritableBlockObject).write(0, pattern(2, 512), waiter));
+    const write = (place: number) =>
+      done((waiter) => (objects[place] as WritableBlockObject).write(0, pattern(2, 512), waiter));
     await write(0);
     expect(names(watch.take())).toEqual(expect.arrayContaining(names(volume.unsynced())));
     // Told before, and unsynced again since.
@@ -292,7 +313,8 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
 
   it('takes a set of names as it is, and leaves out what is written or removed here', async () => {
     const first = await owner(at.store, 1, 1);
-    for (const index of [1, 2, 3]) await done((waiter) => first.object(generation, index).create(0, pattern(index, 512), waiter));
+    for (const index of [1, 2, 3])
+      await done((waiter) => first.object(generation, index).create(0, pattern(index, 512), waiter));
     const left = new ObjectNames();
     for (const name of first.unsynced()) left.add(name);
     await first.close();

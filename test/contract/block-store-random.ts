@@ -3,7 +3,16 @@ import fc from 'fast-check';
 import { describe, it } from 'vitest';
 import type { BlockStore, VolumeStore, WritableBlockObject } from '../../src/blocker/index.ts';
 import type { StorePromises } from './block-store.ts';
-import { done, expectBytes, expectCode, generationOf, owner, pattern, readOf, type StoreUnderTest } from './store-support.ts';
+import {
+  done,
+  expectBytes,
+  expectCode,
+  generationOf,
+  owner,
+  pattern,
+  readOf,
+  type StoreUnderTest,
+} from './store-support.ts';
 
 const OBJECTS = 4;
 const OBJECT_BYTES = 400_000;
@@ -26,7 +35,20 @@ const length = fc.oneof(fc.constantFrom(0, 1, 512, 4096, 65_536, 65_537), fc.int
 const offset = fc.oneof(fc.constantFrom(0, 512, 4096, 65_536), fc.integer({ min: 0, max: OBJECT_BYTES - 150_000 }));
 
 const operation: fc.Arbitrary<Operation> = fc.record({
-  kind: fc.constantFrom<Kind>('read', 'read', 'write', 'write', 'write', 'create', 'create', 'zero', 'zero', 'remove', 'release', 'claim'),
+  kind: fc.constantFrom<Kind>(
+    'read',
+    'read',
+    'write',
+    'write',
+    'write',
+    'create',
+    'create',
+    'zero',
+    'zero',
+    'remove',
+    'release',
+    'claim',
+  ),
   object: fc.nat(OBJECTS - 1),
   offset,
   length,
@@ -36,12 +58,21 @@ const operation: fc.Arbitrary<Operation> = fc.record({
 const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 9,
-    arbitrary: fc.record({ together: fc.uniqueArray(operation, { minLength: 1, maxLength: OBJECTS, selector: ({ object }) => object }) }),
+    arbitrary: fc.record({
+      together: fc.uniqueArray(operation, { minLength: 1, maxLength: OBJECTS, selector: ({ object }) => object }),
+    }),
   },
-  { weight: 1, arbitrary: fc.record({ next: fc.constantFrom('sync' as const, 'take over' as const, 'fail over' as const) }) },
+  {
+    weight: 1,
+    arbitrary: fc.record({ next: fc.constantFrom('sync' as const, 'take over' as const, 'fail over' as const) }),
+  },
 );
 
-export function blockStoreRandomContract(name: string, open: () => Promise<StoreUnderTest>, { randomRuns = 40 }: StorePromises): void {
+export function blockStoreRandomContract(
+  name: string,
+  open: () => Promise<StoreUnderTest>,
+  { randomRuns = 40 }: StorePromises,
+): void {
   describe(`${name}: random operations`, () => {
     it('agree with a naive twin', async () => {
       const steps = fc.array(step, { minLength: 1, maxLength: 40 });
@@ -80,7 +111,8 @@ async function play(store: BlockStore, steps: readonly Step[]): Promise<void> {
     }
   }
   await volume.sync();
-  for (const [index, bytes] of twin) expectBytes(await readOf(store.immutableObject(generationOf(1), index), 0, OBJECT_BYTES), bytes);
+  for (const [index, bytes] of twin)
+    expectBytes(await readOf(store.immutableObject(generationOf(1), index), 0, OBJECT_BYTES), bytes);
   for (let index = 0; index < OBJECTS; index++) {
     const exists = await store.objectExists({ generation: generationOf(1), index });
     if (exists !== twin.has(index)) throw new Error(`object ${index} ${exists ? 'exists' : 'is missing'}`);
@@ -91,7 +123,12 @@ function handlesOf(volume: VolumeStore): WritableBlockObject[] {
   return Array.from({ length: OBJECTS }, (_, index) => volume.object(generationOf(1), index));
 }
 
-async function perform(volume: VolumeStore, handles: WritableBlockObject[], twin: Map<number, Uint8Array>, one: Operation): Promise<void> {
+async function perform(
+  volume: VolumeStore,
+  handles: WritableBlockObject[],
+  twin: Map<number, Uint8Array>,
+  one: Operation,
+): Promise<void> {
   const object = handles[one.object] as WritableBlockObject;
   const bytes = twin.get(one.object);
   const data = pattern(one.seed, one.length);

@@ -205,7 +205,8 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
       [4, 5, 6].map((seed) => (seed === 5 ? at.other : at.store).writeBlock(generation, 3, pattern(seed, KIB))),
     );
     expect(racing.filter(({ status }) => status === 'fulfilled')).toHaveLength(1);
-    for (const outcome of racing) if (outcome.status === 'rejected') expect(outcome.reason).toMatchObject({ code: 'exists' });
+    for (const outcome of racing)
+      if (outcome.status === 'rejected') expect(outcome.reason).toMatchObject({ code: 'exists' });
     expect(await at.store.remove('object', [{ generation, index: 1 }])).toMatchObject({ count: 1 });
     await expectCode(readOf(at.store.immutableObject(generation, 1), 0, 1), 'not-found');
   });
@@ -247,7 +248,8 @@ function concurrencyContract(open: () => Promise<StoreUnderTest>): void {
       );
       const winners = [...outcomes.keys()].filter((seed) => outcomes[seed]?.status === 'fulfilled');
       expect(winners).toHaveLength(1);
-      for (const outcome of outcomes) if (outcome.status === 'rejected') expect(outcome.reason).toMatchObject({ code: 'exists' });
+      for (const outcome of outcomes)
+        if (outcome.status === 'rejected') expect(outcome.reason).toMatchObject({ code: 'exists' });
       expectBytes(await readOf(object, 0, length), pattern(winners[0] as number, length));
     }
   });
@@ -259,7 +261,10 @@ function concurrencyContract(open: () => Promise<StoreUnderTest>): void {
       done((waiter) => object.write(2 * MIB, pattern(2, 2 * MIB), waiter)),
       done((waiter) => object.zero(512 * KIB, 512 * KIB, waiter)),
     ]);
-    expectBytes(await readOf(object, 0, 4 * MIB), joined(pattern(1, 512 * KIB), zeros(1536 * KIB), pattern(2, 2 * MIB)));
+    expectBytes(
+      await readOf(object, 0, 4 * MIB),
+      joined(pattern(1, 512 * KIB), zeros(1536 * KIB), pattern(2, 2 * MIB)),
+    );
     await Promise.all([
       done((waiter) => object.zero(MIB, 3 * MIB, waiter)),
       done((waiter) => object.write(4 * MIB, pattern(3, 4 * KIB), waiter)),
@@ -273,7 +278,9 @@ function concurrencyContract(open: () => Promise<StoreUnderTest>): void {
   it('serves many operations at a time, on many objects and on one', async () => {
     const volume = await owner(at.store);
     const objects = Array.from({ length: 40 }, (_, index) => volume.object(generation, index));
-    await Promise.all(objects.map((object, index) => done((waiter) => object.create(0, pattern(index, 16 * KIB), waiter))));
+    await Promise.all(
+      objects.map((object, index) => done((waiter) => object.create(0, pattern(index, 16 * KIB), waiter))),
+    );
     for (const object of objects) object.release();
     // New handles, so that each driver has to look them up again while many wait.
     const again = objects.map((_, index) => volume.object(generation, index));
@@ -288,7 +295,8 @@ function concurrencyContract(open: () => Promise<StoreUnderTest>): void {
     await Promise.all(
       again.map(async (object, index) => {
         expectBytes(await readOf(object, 0, 16 * KIB), pattern(index, 16 * KIB));
-        for (let part = 0; part < 7; part++) expectBytes(await readOf(object, (16 + 4 * part) * KIB, 4 * KIB), pattern(index + part, 4 * KIB));
+        for (let part = 0; part < 7; part++)
+          expectBytes(await readOf(object, (16 + 4 * part) * KIB, 4 * KIB), pattern(index + part, 4 * KIB));
         expectBytes(await readOf(object, 44 * KIB, 128 * KIB), pattern(index + 7, 128 * KIB));
       }),
     );

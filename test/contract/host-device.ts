@@ -1,4 +1,7 @@
-/** What every driver of host devices does: a keeper makes a device of a volume, and that goes on whatever happens to the nodes. */
+/**
+ * What every driver of host devices does: a keeper makes a device of a volume, and that goes on whatever happens to the
+ * nodes.
+ */
 import { expect, it } from 'vitest';
 import { type DeviceHost, DeviceWriter, keep, release, signal } from '../../chaos/process/devices.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
@@ -26,11 +29,15 @@ export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHos
     expect(await run(`dd if=${device} bs=4096 count=1 iflag=direct 2> /dev/null | head -c 14`)).toBe('from elsewhere');
     await release(host(), '1');
     const reader = await keep(host(), '1', 'plain', 'yes');
-    await expect(run(`dd if=/dev/zero of=${reader} bs=4096 count=1 conv=fsync`)).rejects.toThrow(/denied|not permitted|[Rr]ead-only/);
+    await expect(run(`dd if=/dev/zero of=${reader} bs=4096 count=1 conv=fsync`)).rejects.toThrow(
+      /denied|not permitted|[Rr]ead-only/,
+    );
     await release(host(), '1');
   });
 
-  it('serves files while nodes die and restart, its owner moves, and the volume grows', { timeout: DEVICE_TIMEOUT_MS }, async () => {
+  it('serves files while nodes die and restart, its owner moves, and the volume grows', {
+    timeout: DEVICE_TIMEOUT_MS,
+  }, async () => {
     await cluster().createVolume('busy', '32M');
     const device = await keep(host(), '2', 'busy');
     const writer = await DeviceWriter.start(host(), device);

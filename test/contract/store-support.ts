@@ -11,7 +11,10 @@ export interface StoreUnderTest {
 }
 
 /** Opens the store anew for each test. */
-export function eachTest(open: () => Promise<StoreUnderTest>): { readonly store: NodeStore; readonly other: NodeStore } {
+export function eachTest(open: () => Promise<StoreUnderTest>): {
+  readonly store: NodeStore;
+  readonly other: NodeStore;
+} {
   let current: StoreUnderTest;
   beforeEach(async () => {
     current = await open();

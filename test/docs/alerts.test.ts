@@ -1,4 +1,6 @@
-/** Each rule of docs/alerts.yml, by `promtool`: it fires in the state that it is for, and not in the one beside that. */
+/**
+ * Each rule of docs/alerts.yml, by `promtool`: it fires in the state that it is for, and not in the one beside that.
+ */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -10,7 +12,10 @@ const FILE = resolve('docs/alerts.yml');
 const TEXT = readFileSync(FILE, 'utf8');
 const ALERTS = [...TEXT.matchAll(/^ +- alert: (\w+)$/gm)].map(([, name]) => name!);
 
-/** Values in the notation of promtool, by default one for each minute: `1x60` is 1 for an hour, `0+2x60` grows by 2. Names begin with `archipelago_`. */
+/**
+ * Values in the notation of promtool, by default one for each minute: `1x60` is 1 for an hour, `0+2x60` grows by 2.
+ * Names begin with `archipelago_`.
+ */
 type Series = Readonly<Record<string, string>>;
 
 interface Case {
@@ -24,8 +29,14 @@ interface Case {
   readonly every?: string;
 }
 
-const voters = (count: number, up: number): Series => ({ cluster_voters: `${count}x60`, 'cluster_voters_up{instance="n1"}': `${up}x60` });
-const room = (available: number): Series => ({ store_available_bytes: `${available}x60`, store_used_bytes: `${100 - available}x60` });
+const voters = (count: number, up: number): Series => ({
+  cluster_voters: `${count}x60`,
+  'cluster_voters_up{instance="n1"}': `${up}x60`,
+});
+const room = (available: number): Series => ({
+  store_available_bytes: `${available}x60`,
+  store_used_bytes: `${100 - available}x60`,
+});
 const links = (control: number, data: number): Series => ({
   'link_up{instance="n1",peer="n3",process="control"}': '0x60',
   'link_up{instance="n2",peer="n3",process="control"}': `${control}x60`,
@@ -49,10 +60,16 @@ const CASES: Readonly<Record<string, Case>> = {
   ArchipelagoLinkDown: { fires: links(1, 1), quiet: links(0, 0), notYetAt: '4m' },
   ArchipelagoSlowLink: { fires: { link_rtt_seconds: '0.2x60' }, quiet: { link_rtt_seconds: '0.01x10 0.9 0.01x49' } },
   ArchipelagoSlowLog: { fires: syncs(1), quiet: syncs(0) },
-  ArchipelagoLeaderChanges: { fires: { raft_leader_changes_total: '0+1x60' }, quiet: { raft_leader_changes_total: '0x20 1x3 2x3 3x34' } },
+  ArchipelagoLeaderChanges: {
+    fires: { raft_leader_changes_total: '0+1x60' },
+    quiet: { raft_leader_changes_total: '0x20 1x3 2x3 3x34' },
+  },
   ArchipelagoNoLease: { fires: { lease_valid: '1x10 0x50' }, quiet: { lease_valid: '1x10 0 1x49' } },
   ArchipelagoLeaseLost: { fires: { lease_lost_total: '0x20 1x40' }, quiet: { lease_lost_total: '1x60' } },
-  ArchipelagoTakeovers: { fires: { 'node_lives_total{node="n1"}': '3+1x60' }, quiet: { 'node_lives_total{node="n1"}': '7x25 8x35' } },
+  ArchipelagoTakeovers: {
+    fires: { 'node_lives_total{node="n1"}': '3+1x60' },
+    quiet: { 'node_lives_total{node="n1"}': '7x25 8x35' },
+  },
   ArchipelagoDataProcessSilent: { fires: { data_process_up: '0x60' }, quiet: { data_process_up: '1x29 0 1x30' } },
   ArchipelagoErrors: {
     fires: { 'io_errors_total{op="write",code="no-space"}': '0x28 1x32' },
@@ -69,13 +86,20 @@ const CASES: Readonly<Record<string, Case>> = {
     every: '5m',
   },
   ArchipelagoStoreSilent: { fires: { store_silent: '1x60' }, quiet: { store_silent: '0x60' } },
-  ArchipelagoOldCopy: { fires: { store_copy_behind_seconds: '0+60x60' }, quiet: { store_copy_behind_seconds: '0.3x60' } },
+  ArchipelagoOldCopy: {
+    fires: { store_copy_behind_seconds: '0+60x60' },
+    quiet: { store_copy_behind_seconds: '0.3x60' },
+  },
   // The tests' clock begins in 1970.
   ArchipelagoLostWrites: {
     fires: { 'lost_writes_timestamp_seconds{volume="disk"}': '60x60' },
     quiet: { 'lost_writes_timestamp_seconds{volume="disk"}': '-86400x60' },
   },
-  ArchipelagoCollectionFails: { fires: { collection_last_failed: '1x90' }, quiet: { collection_last_failed: '1x45 0x45' }, at: '80m' },
+  ArchipelagoCollectionFails: {
+    fires: { collection_last_failed: '1x90' },
+    quiet: { collection_last_failed: '1x45 0x45' },
+    at: '80m',
+  },
   ArchipelagoTwoVersions: {
     fires: { 'build_info{instance="n1",version="1"}': '1x310', 'build_info{instance="n2",version="2"}': '1x310' },
     quiet: { 'build_info{instance="n1",version="1"}': '1x310', 'build_info{instance="n2",version="1"}': '1x310' },
@@ -91,7 +115,9 @@ function look(alert: string, series: Series, at: string, isThere: boolean, inter
   return {
     interval,
     input_series: Object.entries(series).map(([name, values]) => ({ series: `archipelago_${name}`, values })),
-    promql_expr_test: [{ expr: `count(${firing}) or vector(0)`, eval_time: at, exp_samples: [{ labels: '{}', value: isThere ? 1 : 0 }] }],
+    promql_expr_test: [
+      { expr: `count(${firing}) or vector(0)`, eval_time: at, exp_samples: [{ labels: '{}', value: isThere ? 1 : 0 }] },
+    ],
   };
 }
 
@@ -117,14 +143,20 @@ requireTools(['promtool'])('alerts', () => {
 
 it('the guide lists every alert, with where to go on', () => {
   const rules = [...TEXT.matchAll(/- alert: (\w+)[\s\S]*?severity: (\w+)[\s\S]*?runbook: docs\/operating.md(#\S+)/g)];
-  const rows = [...readFileSync('docs/operating.md', 'utf8').matchAll(/^\| `(Archipelago\w+)` \| (\w+) \| .{20,} \| \[.+\]\((#\S+)\) \|$/gm)];
+  const rows = [
+    ...readFileSync('docs/operating.md', 'utf8').matchAll(
+      /^\| `(Archipelago\w+)` \| (\w+) \| .{20,} \| \[.+\]\((#\S+)\) \|$/gm,
+    ),
+  ];
   expect(rows.map(([, ...row]) => row)).toEqual(rules.map(([, ...rule]) => rule));
   expect(rows.map(([, name]) => name)).toEqual(ALERTS);
 });
 
 it('alerts speak of metrics that there are, and say what it is and how bad', () => {
   const metrics = new Map(
-    [...readFileSync('docs/metrics.md', 'utf8').matchAll(/^\| `(archipelago_\w+)` \| (\w+) \|/gm)].map(([, name, type]) => [name, type]),
+    [...readFileSync('docs/metrics.md', 'utf8').matchAll(/^\| `(archipelago_\w+)` \| (\w+) \|/gm)].map(
+      ([, name, type]) => [name, type],
+    ),
   );
   for (const rule of TEXT.split(/^ +- alert: /m).slice(1)) {
     for (const [name] of rule.matchAll(/archipelago_\w+/g)) {
@@ -132,6 +164,7 @@ it('alerts speak of metrics that there are, and say what it is and how bad', () 
       expect(type, name).toBeDefined();
     }
     expect(rule).toMatch(/severity: (critical|warning)/);
-    for (const annotation of ['summary', 'description']) expect(rule).toMatch(new RegExp(`^ +${annotation}: .{10,}`, 'm'));
+    for (const annotation of ['summary', 'description'])
+      expect(rule).toMatch(new RegExp(`^ +${annotation}: .{10,}`, 'm'));
   }
 });

@@ -24,7 +24,9 @@ it('every link between pages has an end', () => {
       .filter((link) => {
         const [path, anchor] = link.split('#');
         const target = path ? normalize(join(dirname(page), path)) : page;
-        return !existsSync(target) || (anchor !== undefined && target.endsWith('.md') && !anchorsOf(target).includes(anchor));
+        return (
+          !existsSync(target) || (anchor !== undefined && target.endsWith('.md') && !anchorsOf(target).includes(anchor))
+        );
       })
       .map((link) => `${page}: ${link}`);
   });

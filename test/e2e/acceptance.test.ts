@@ -20,7 +20,9 @@ suite('as in the original', () => {
     const { status, error } = await cli(...args);
     return [status, error?.code];
   };
-  /** The names of all objects. Those of removed volumes may go at any time, with their directories; no name comes back. */
+  /**
+   * The names of all objects. Those of removed volumes may go at any time, with their directories; no name comes back.
+   */
   const objects = () => new Set(filesBelow(join(cluster().directory, 'store', 'blocks')));
   const objectsSince = (before: ReadonlySet<string>) => [...objects()].filter((name) => !before.has(name)).length;
 
@@ -57,10 +59,17 @@ suite('as in the original', () => {
     expect(await failure('volume', 'create', 'second', '--size', '16M')).toEqual([4, 'exists']);
     expect(await failure('volume', 'create', 'second-zero', '--size', '0')).toEqual([2, 'invalid-argument']);
     await cluster().json('volume', 'snapshot', 'second', 'second-then');
-    expect(await failure('volume', 'clone', 'second-then', 'second-small', '--size', '4M')).toEqual([2, 'invalid-argument']);
+    expect(await failure('volume', 'clone', 'second-then', 'second-small', '--size', '4M')).toEqual([
+      2,
+      'invalid-argument',
+    ]);
     expect(await failure('volume', 'clone', 'second-then', 'second')).toEqual([4, 'exists']);
     expect(await failure('volume', 'create', 'second-then', '--size', '8M')).toEqual([4, 'exists']);
-    expect(await cluster().info('second')).toMatchObject({ size: before.size, id: before.id, createdAt: before.createdAt });
+    expect(await cluster().info('second')).toMatchObject({
+      size: before.size,
+      id: before.id,
+      createdAt: before.createdAt,
+    });
     const names = (await cluster().json<VolumeInfo[]>('volume', 'ls')).map(({ name }) => name);
     expect(names.filter((name) => name.startsWith('second'))).toEqual(['second', 'second-then']);
   });
@@ -70,7 +79,8 @@ suite('as in the original', () => {
     await qemuIo(uri('third', 'n2'), 'write -P 3 0 8M', 'flush');
     const { id } = await cluster().json<VolumeInfo>('volume', 'rm', 'third');
     expect(await failure('volume', 'rm', 'third')).toEqual([3, 'not-found']);
-    for (const node of cluster().names) expect((await tryQemuIo(uri('third', node), 'write -P 4 0 4k')).status).not.toBe(0);
+    for (const node of cluster().names)
+      expect((await tryQemuIo(uri('third', node), 'write -P 4 0 4k')).status).not.toBe(0);
     const anew = await cluster().createVolume('third', '8M');
     expect(anew.id).not.toBe(id);
     expect(anew.allocatedBytes).toBe(0);
@@ -86,15 +96,25 @@ suite('as in the original', () => {
   n = min(65536, h.get_size() - at)
   assert h.pread(n, at) == bytes(n), at
 print(h.get_size())`;
-    for (const node of cluster().names) expect((await nbdsh(uri('fourth', node), program)).trim()).toBe(String(100 * GIB));
-    const map = JSON.parse(await run('nbdinfo', ['--map', '--json', uri('fourth')])) as { offset: number; length: number; type: number }[];
+    for (const node of cluster().names)
+      expect((await nbdsh(uri('fourth', node), program)).trim()).toBe(String(100 * GIB));
+    const map = JSON.parse(await run('nbdinfo', ['--map', '--json', uri('fourth')])) as {
+      offset: number;
+      length: number;
+      type: number;
+    }[];
     // Hole and zero.
     expect(map.map(({ type }) => type)).toEqual(map.map(() => 3));
     expect(map.reduce((sum, { length }) => sum + length, 0)).toBe(100 * GIB);
     expect((await cluster().info('fourth')).allocatedBytes).toBe(0);
     expect(objectsSince(before)).toBe(0);
 
-    await qemuIo(uri('fourth'), `write -P 7 ${70 * GIB} 4k`, `read -P 0 ${70 * GIB - MIB} 1M`, `read -P 0 ${70 * GIB + 4096} 4M`);
+    await qemuIo(
+      uri('fourth'),
+      `write -P 7 ${70 * GIB} 4k`,
+      `read -P 0 ${70 * GIB - MIB} 1M`,
+      `read -P 0 ${70 * GIB + 4096} 4M`,
+    );
     expect(objectsSince(before)).toBe(1);
     expect((await cluster().info('fourth')).allocatedBytes).toBe(4 * MIB);
   });
@@ -104,7 +124,9 @@ print(h.get_size())`;
     await qemuIo(uri('fifth'), 'write -P 9 3M 6M');
     // It may have followed its writer.
     await cluster().migrate('fifth', 'n2');
-    const infos = await Promise.all([...cluster().names, ...cluster().names].map((node) => cluster().info('fifth', node)));
+    const infos = await Promise.all(
+      [...cluster().names, ...cluster().names].map((node) => cluster().info('fifth', node)),
+    );
     for (const info of infos) expect(info).toEqual({ ...infos[0], clients: info.clients });
     expect(infos[0]).toMatchObject({ size: 16 * MIB, allocatedBytes: 12 * MIB, owner: { node: 'n2' } });
     const read = [...cluster().names, ...cluster().names].map((node) => uri('fifth', node));
@@ -129,7 +151,10 @@ def refused(what, *args):
 size = h.get_size()
 print(refused(h.pwrite, b'x' * 512, size), refused(h.pwrite, b'x' * 1024, size - 512), refused(h.pread, 1024, size - 512), refused(h.pread, 1, 1 << 40))
 print(h.pread(512, size - 512) == b'\\x06' * 512)`;
-      expect((await nbdsh(uri('sixth', node), program)).trim().split('\n')).toEqual(['ENOSPC ENOSPC EINVAL EINVAL', 'True']);
+      expect((await nbdsh(uri('sixth', node), program)).trim().split('\n')).toEqual([
+        'ENOSPC ENOSPC EINVAL EINVAL',
+        'True',
+      ]);
     }
     expect((await cluster().info('sixth')).size).toBe(5 * MIB);
   });
@@ -142,7 +167,11 @@ print(h.pread(512, size - 512) == b'\\x06' * 512)`;
     );
     await Promise.all(writes);
     expect(objectsSince(before)).toBe(1);
-    await qemuIo(uri('seventh'), ...Array.from({ length: 7 }, (_, place) => `read -P ${place + 1} ${4096 + place * 512} 512`), 'read -P 0 0 4k');
+    await qemuIo(
+      uri('seventh'),
+      ...Array.from({ length: 7 }, (_, place) => `read -P ${place + 1} ${4096 + place * 512} 512`),
+      'read -P 0 0 4k',
+    );
 
     // The same of one client, that has all seven in flight.
     const program = `size = 4096
@@ -185,20 +214,37 @@ for what in [lambda: h.pwrite(b'x' * 512, 0), lambda: h.zero(512, 0), lambda: h.
     await cluster().createVolume('tenth', '6M', 'n1');
     await qemuIo(uri('tenth'), 'write -P 10 0 6M');
     await cluster().json('volume', 'snapshot', 'tenth', 'tenth-then');
-    const clone = (name: string, ...args: string[]) => cluster().json<VolumeInfo>('volume', 'clone', 'tenth-then', name, ...args);
-    expect(await clone('tenth-large', '--size', '20M')).toMatchObject({ origin: 'tenth-then', size: 20 * MIB, kind: 'volume' });
+    const clone = (name: string, ...args: string[]) =>
+      cluster().json<VolumeInfo>('volume', 'clone', 'tenth-then', name, ...args);
+    expect(await clone('tenth-large', '--size', '20M')).toMatchObject({
+      origin: 'tenth-then',
+      size: 20 * MIB,
+      kind: 'volume',
+    });
     await clone('tenth-sibling');
     const before = await Promise.all(['tenth', 'tenth-then', 'tenth-sibling'].map((name) => checksum(uri(name))));
     expect(new Set(before).size).toBe(1);
     for (const node of cluster().names) await qemuIo(uri('tenth-large', node), 'read -P 10 0 6M', 'read -P 0 6M 14M');
-    await qemuIo(uri('tenth-large', 'n2'), 'write -P 11 5M 2M', 'write -P 12 18M 2M', 'discard 0 1M', 'read -P 0 0 1M', 'read -P 10 1M 4M');
-    await qemuIo(uri('tenth-sibling', 'n3'), 'write -P 13 512 512', 'read -P 10 0 512', 'read -P 13 512 512', 'read -P 10 1k 5M');
+    await qemuIo(
+      uri('tenth-large', 'n2'),
+      'write -P 11 5M 2M',
+      'write -P 12 18M 2M',
+      'discard 0 1M',
+      'read -P 0 0 1M',
+      'read -P 10 1M 4M',
+    );
+    await qemuIo(
+      uri('tenth-sibling', 'n3'),
+      'write -P 13 512 512',
+      'read -P 10 0 512',
+      'read -P 13 512 512',
+      'read -P 10 1k 5M',
+    );
     const sibling = await checksum(uri('tenth-sibling'));
     await qemuIo(uri('tenth-large', 'n1'), 'read -P 11 5M 2M', 'read -P 0 7M 11M', 'read -P 12 18M 2M');
-    expect(await Promise.all(['tenth', 'tenth-then', 'tenth-sibling'].map((name) => checksum(uri(name, 'n2'))))).toEqual([
-      ...before.slice(0, 2),
-      sibling,
-    ]);
+    expect(
+      await Promise.all(['tenth', 'tenth-then', 'tenth-sibling'].map((name) => checksum(uri(name, 'n2')))),
+    ).toEqual([...before.slice(0, 2), sibling]);
   });
 
   it('11: a renamed volume is found under its new name only, with its data, and can be snapshotted', async () => {
@@ -228,7 +274,10 @@ for what in [lambda: h.pwrite(b'x' * 512, 0), lambda: h.zero(512, 0), lambda: h.
         maps.push([name, sum, await run('nbdinfo', ['--map', uri(name, (await cluster().owner(name)) ?? 'n1')])]);
       }
       // Ownership begins anew.
-      return { volumes: (await cluster().json<VolumeInfo[]>('volume', 'ls')).map(({ owner: _, clients: __, ...rest }) => rest), maps };
+      return {
+        volumes: (await cluster().json<VolumeInfo[]>('volume', 'ls')).map(({ owner: _, clients: __, ...rest }) => rest),
+        maps,
+      };
     };
     const before = await shown();
     expect(before.volumes.length).toBeGreaterThan(10);

@@ -1,4 +1,6 @@
-/** What users, scripts and clients get wrong: each gets an error that names it, and nothing is lost or changed by it. */
+/**
+ * What users, scripts and clients get wrong: each gets an error that names it, and nothing is lost or changed by it.
+ */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -26,7 +28,9 @@ function failureOf({ status, stdout, stderr }: CliResult): [number | null, strin
 it('a token that is not there yet is waited for', async () => {
   const join = `(sleep 2; echo cut) | "$0" "$1" cluster join - --name n9 --json`;
   const { stderr } = await runToEnd('bash', ['-c', join, process.execPath, LAUNCHER]);
-  expect(JSON.parse(stderr)).toMatchObject({ error: { code: 'invalid-argument', message: 'the token is damaged, or cut off' } });
+  expect(JSON.parse(stderr)).toMatchObject({
+    error: { code: 'invalid-argument', message: 'the token is damaged, or cut off' },
+  });
 });
 
 suite('commands that cannot be done', () => {
@@ -101,7 +105,9 @@ suite('commands that cannot be done', () => {
       environment: { ARCHIPELAGO_SOCKET: cluster().node('n1').adminSocket },
     });
     expect([status, stdout]).toEqual([3, '']);
-    expect(stderr).toBe("error: there is no volume or snapshot 'nothing'\nhint: list them with `archipelago volume ls`\n");
+    expect(stderr).toBe(
+      "error: there is no volume or snapshot 'nothing'\nhint: list them with `archipelago volume ls`\n",
+    );
   });
 
   it('are told apart from names that only look bad', async () => {
@@ -129,7 +135,9 @@ suite('commands that cannot be done', () => {
       expect(await cluster().json('volume', 'rm', name)).toMatchObject({ name });
     }
     const script = 'archipelago volume create --size 1M -- "$1" && archipelago volume rm --json -- "$1"';
-    expect(JSON.parse((await pipeline(cluster(), script, '--dash')).stdout.split('\n')[1]!)).toMatchObject({ name: '--dash' });
+    expect(JSON.parse((await pipeline(cluster(), script, '--dash')).stdout.split('\n')[1]!)).toMatchObject({
+      name: '--dash',
+    });
   });
 
   it('remove a volume or snapshot with a client attached, on whatever node', async () => {
@@ -161,12 +169,27 @@ suite('clients that send nonsense', () => {
       ['an option of 4 GiB', (socket) => void socket.write(Buffer.concat([u32(3), option(7, 0xffff_ffff)]))],
       ['half an option', (socket) => void socket.end(Buffer.concat([u32(3), option(7, 20), Buffer.alloc(5)]))],
       ['noise for requests', (socket) => enter(socket, 'disk', noise(50_000))],
-      ['a write of 4 GiB', (socket) => enter(socket, 'disk', Buffer.concat([request(1, 40 * MIB, 0xffff_ffff), Buffer.alloc(MIB)]))],
+      [
+        'a write of 4 GiB',
+        (socket) => enter(socket, 'disk', Buffer.concat([request(1, 40 * MIB, 0xffff_ffff), Buffer.alloc(MIB)])),
+      ],
       ['a read of 4 GiB', (socket) => enter(socket, 'disk', request(0, 0, 0xffff_ffff))],
-      ['half a write, and the end', (socket) => enter(socket, 'disk', Buffer.concat([request(1, 40 * MIB, 65_536), Buffer.alloc(1000, 1)]), true)],
-      ['half a header, and the end', (socket) => enter(socket, 'disk', request(1, 40 * MIB, 65_536).subarray(0, 11), true)],
-      ['a write past the end', (socket) => enter(socket, 'disk', Buffer.concat([request(1, 64 * MIB - 512, 4096), Buffer.alloc(4096)]))],
-      ['a write at 2^63', (socket) => enter(socket, 'disk', Buffer.concat([request(1, 2n ** 63n, 4096), Buffer.alloc(4096)]))],
+      [
+        'half a write, and the end',
+        (socket) => enter(socket, 'disk', Buffer.concat([request(1, 40 * MIB, 65_536), Buffer.alloc(1000, 1)]), true),
+      ],
+      [
+        'half a header, and the end',
+        (socket) => enter(socket, 'disk', request(1, 40 * MIB, 65_536).subarray(0, 11), true),
+      ],
+      [
+        'a write past the end',
+        (socket) => enter(socket, 'disk', Buffer.concat([request(1, 64 * MIB - 512, 4096), Buffer.alloc(4096)])),
+      ],
+      [
+        'a write at 2^63',
+        (socket) => enter(socket, 'disk', Buffer.concat([request(1, 2n ** 63n, 4096), Buffer.alloc(4096)])),
+      ],
     ];
     for (let round = 0; round < 3; round++) {
       for (const [, misbehave] of bad) {
@@ -176,7 +199,10 @@ suite('clients that send nonsense', () => {
         await misbehave(socket);
         const closed = new Promise((resolve) => socket.once('close', resolve));
         // It may be cut off at once, or left alone; a while later it is gone.
-        await Promise.race([closed, eventually('it was heard', () => socket.bytesRead > 18, 300).catch(() => undefined)]);
+        await Promise.race([
+          closed,
+          eventually('it was heard', () => socket.bytesRead > 18, 300).catch(() => undefined),
+        ]);
         socket.resume().destroy();
       }
     }
@@ -189,7 +215,9 @@ suite('clients that send nonsense', () => {
   });
 
   it('in great numbers, and silent, leave room for others', async () => {
-    const sockets = Array.from({ length: 200 }, () => connect(cluster().node('n1').nbdSocket).on('error', () => undefined));
+    const sockets = Array.from({ length: 200 }, () =>
+      connect(cluster().node('n1').nbdSocket).on('error', () => undefined),
+    );
     await Promise.all(sockets.map((socket) => once(socket, 'connect')));
     await qemuIo(cluster().uri('disk', 'n1'), 'write -P 8 40M 64k', 'read -P 8 40M 64k');
     for (const socket of sockets) socket.destroy();
@@ -198,9 +226,13 @@ suite('clients that send nonsense', () => {
 
 /** A libnbd client that stays attached until `leave`. */
 async function attached(cluster: Cluster, volume: string, node: string): Promise<{ leave: () => Promise<void> }> {
-  const client = spawn('nbdsh', ['--uri', cluster.uri(volume, node), '-c', "print('attached', flush=True)\nimport sys\nsys.stdin.read()"], {
-    stdio: ['pipe', 'pipe', 'inherit'],
-  });
+  const client = spawn(
+    'nbdsh',
+    ['--uri', cluster.uri(volume, node), '-c', "print('attached', flush=True)\nimport sys\nsys.stdin.read()"],
+    {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    },
+  );
   const ended = once(client, 'close');
   await once(client.stdout, 'data');
   return {

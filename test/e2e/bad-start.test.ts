@@ -16,7 +16,10 @@ const suite = requireTools(['qemu-io']);
 
 /** Runs the CLI where there is no cluster around. */
 async function alone(args: readonly string[], directory: string): Promise<[number | null, string, string]> {
-  const ended = await runToEnd(process.execPath, [LAUNCHER, ...args, '--json'], { directory, environment: { ARCHIPELAGO_SOCKET: '' } });
+  const ended = await runToEnd(process.execPath, [LAUNCHER, ...args, '--json'], {
+    directory,
+    environment: { ARCHIPELAGO_SOCKET: '' },
+  });
   return failureOf(ended);
 }
 
@@ -51,7 +54,9 @@ suite('without a cluster', () => {
   ])('%j', async (args, status, code, message) => {
     const directory = temporaryDirectory();
     expect(await alone(args, directory)).toEqual([status, code, expect.stringMatching(message)]);
-    expect(readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())).toEqual([]);
+    expect(readdirSync(directory, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile())).toEqual(
+      [],
+    );
   });
 });
 
@@ -86,8 +91,16 @@ suite('up', () => {
   it('on a directory that runs, and with another shape, leaves it alone', async () => {
     const before = cluster().nodes;
     expect(failureOf(await up())).toEqual([4, 'already-running', expect.stringContaining(cluster().directory)]);
-    expect(failureOf(await up('--nodes', '3'))).toEqual([2, 'invalid-argument', expect.stringMatching(/--nodes 1, not 3/)]);
-    expect(failureOf(await up('--store', 'memory'))).toEqual([2, 'invalid-argument', expect.stringMatching(/--store file, not memory/)]);
+    expect(failureOf(await up('--nodes', '3'))).toEqual([
+      2,
+      'invalid-argument',
+      expect.stringMatching(/--nodes 1, not 3/),
+    ]);
+    expect(failureOf(await up('--store', 'memory'))).toEqual([
+      2,
+      'invalid-argument',
+      expect.stringMatching(/--store file, not memory/),
+    ]);
     expect(cluster().nodes).toEqual(before);
     await isThere();
   });
@@ -96,7 +109,8 @@ suite('up', () => {
     await cluster().down();
     const ends = await Promise.all([up(), up(), up()]);
     expect(ends.map(({ status }) => status).sort()).toEqual([0, 4, 4]);
-    for (const end of ends.filter(({ status }) => status !== 0)) expect(['in-use', 'already-running']).toContain(failureOf(end)[1]);
+    for (const end of ends.filter(({ status }) => status !== 0))
+      expect(['in-use', 'already-running']).toContain(failureOf(end)[1]);
     const { pids } = (await cluster().status()).nodes[0]!;
     expect(pids.control).toBe(cluster().node('n1').pid);
     await isThere();
@@ -104,7 +118,9 @@ suite('up', () => {
 
   it('names the port that is in use', async () => {
     for (const key of ['listen', 'dataListen']) {
-      const [, host, port] = new RegExp(`^${key} = "/ip4/(.*)/tcp/(\\d+)"`, 'm').exec(readFileSync(file('n1/node.toml'), 'utf8'))!;
+      const [, host, port] = new RegExp(`^${key} = "/ip4/(.*)/tcp/(\\d+)"`, 'm').exec(
+        readFileSync(file('n1/node.toml'), 'utf8'),
+      )!;
       const [status, code, message] = await refusedWith(async () => {
         const server = createServer().listen(Number(port), host);
         await once(server, 'listening');
@@ -117,9 +133,30 @@ suite('up', () => {
   });
 
   it.each<[string, string, (bytes: Buffer) => Buffer | string, number, string, RegExp]>([
-    ['an unknown key', 'n1/node.toml', (bytes) => `frobnicate = 1\n${bytes}`, 2, 'invalid-argument', /node\.toml.*frobnicate/s],
-    ['an unknown key of a table', 'n1/node.toml', (bytes) => `${bytes}\n[lease]\nlength = 3\n`, 2, 'invalid-argument', /node\.toml.*length/s],
-    ['a value out of range', 'n1/node.toml', (bytes) => `${bytes}\n[raft]\nheartbeatMs = 0\n`, 2, 'invalid-argument', /node\.toml.*heartbeatMs/s],
+    [
+      'an unknown key',
+      'n1/node.toml',
+      (bytes) => `frobnicate = 1\n${bytes}`,
+      2,
+      'invalid-argument',
+      /node\.toml.*frobnicate/s,
+    ],
+    [
+      'an unknown key of a table',
+      'n1/node.toml',
+      (bytes) => `${bytes}\n[lease]\nlength = 3\n`,
+      2,
+      'invalid-argument',
+      /node\.toml.*length/s,
+    ],
+    [
+      'a value out of range',
+      'n1/node.toml',
+      (bytes) => `${bytes}\n[raft]\nheartbeatMs = 0\n`,
+      2,
+      'invalid-argument',
+      /node\.toml.*heartbeatMs/s,
+    ],
     ['half a line', 'n1/node.toml', (bytes) => `${bytes}\nname = "n`, 2, 'invalid-argument', /node\.toml/],
     [
       'a store of a newer format',
@@ -220,7 +257,9 @@ suite('up', () => {
 
   it('in the foreground stops with Ctrl-C and keeps its data', async () => {
     await cluster().down();
-    const child = spawn(process.execPath, [LAUNCHER, 'up', '--data', cluster().directory], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(process.execPath, [LAUNCHER, 'up', '--data', cluster().directory], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     const ended = once(child, 'close');
     let said = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
@@ -241,7 +280,11 @@ suite('up', () => {
   it('over stale sockets and pids of a node that was killed', async () => {
     await cluster().killAll();
     expect(existsSync(file('n1/admin.sock'))).toBe(true);
-    expect(failureOf(await cluster().cli(['volume', 'ls']))).toEqual([5, 'unavailable', expect.stringMatching(/admin\.sock/)]);
+    expect(failureOf(await cluster().cli(['volume', 'ls']))).toEqual([
+      5,
+      'unavailable',
+      expect.stringMatching(/admin\.sock/),
+    ]);
     await cluster().up();
     await isThere();
     rmSync(file('cluster.json'));

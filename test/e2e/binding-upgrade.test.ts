@@ -1,4 +1,7 @@
-/** The binding to librados in an npm installation. The archives have no dependencies, which would only slow the test down. */
+/**
+ * The binding to librados in an npm installation. The archives have no dependencies, which would only slow the test
+ * down.
+ */
 import { appendFileSync, cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -40,7 +43,11 @@ async function createPackage() {
     },
     load(environment = {}) {
       const script = `(await import(${JSON.stringify(join(home, 'src/blocker/rados/binding.ts'))})).loadBinding()`;
-      return runToEnd(process.execPath, ['--import', join(home, 'bin/installed.js'), '--input-type=module', '--eval', script], { environment });
+      return runToEnd(
+        process.execPath,
+        ['--import', join(home, 'bin/installed.js'), '--input-type=module', '--eval', script],
+        { environment },
+      );
     },
   };
 }
@@ -71,10 +78,12 @@ requireTools(['npm', 'g++'])('the binding to librados', () => {
 describe('a node without a usable binding', () => {
   it('exits at start with the remedy', async () => {
     const directory = temporaryDirectory();
-    for (const path of ['bin', 'src', 'package.json', 'scripts/build-rados.sh']) cpSync(join(ROOT, path), join(directory, path), { recursive: true });
+    for (const path of ['bin', 'src', 'package.json', 'scripts/build-rados.sh'])
+      cpSync(join(ROOT, path), join(directory, path), { recursive: true });
     symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
     writeFileSync(join(directory, 'ceph.conf'), '');
-    const archipelago = (...args: string[]) => runToEnd(process.execPath, ['bin/archipelago.js', ...args], { directory, environment: NO_COMPILER });
+    const archipelago = (...args: string[]) =>
+      runToEnd(process.execPath, ['bin/archipelago.js', ...args], { directory, environment: NO_COMPILER });
     const { status, stderr } = await archipelago('up', '--nodes', '1', '--store', 'rados', '--ceph-conf', 'ceph.conf');
     expect(status).not.toBe(0);
     expect(stderr).toContain('npm run build:rados');

@@ -1,4 +1,7 @@
-/** The image and docker-compose.yml of a clean clone. No image can be pulled here, so it stands on one of this host's own files. */
+/**
+ * The image and docker-compose.yml of a clean clone. No image can be pulled here, so it stands on one of this host's
+ * own files.
+ */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -34,7 +37,8 @@ suite('a clean clone', () => {
   });
 
   it('makes an image that is no root inside, and has no development packages', async () => {
-    const inside = (expression: string) => run('docker', ['run', '--rm', '--entrypoint=node', 'archipelago', '--print', expression]);
+    const inside = (expression: string) =>
+      run('docker', ['run', '--rm', '--entrypoint=node', 'archipelago', '--print', expression]);
     expect(await inside('process.getuid()')).toBe('1000\n');
     const packages = await inside("fs.readdirSync('/opt/archipelago/node_modules').join()");
     expect(packages.split(',')).toContain('libp2p');
@@ -64,16 +68,28 @@ suite('a clean clone', () => {
   // Its image takes minutes to build, so here one has this host's programs.
   it('serves a volume out of a Ceph of its own', async () => {
     await makeHostImage(atTestEnd, 'archipelago-ceph');
-    const mounts = ['/usr:/usr:ro', '/etc:/etc:ro', `${ROOT}:/opt/archipelago:ro`, `${clone}/ceph-data:${clone}/ceph-data`];
+    const mounts = [
+      '/usr:/usr:ro',
+      '/etc:/etc:ro',
+      `${ROOT}:/opt/archipelago:ro`,
+      `${clone}/ceph-data:${clone}/ceph-data`,
+    ];
     const service = { volumes: mounts, environment: { PATH: '/opt/archipelago/node_modules/.bin:/usr/bin' } };
     // As the image has it.
     const node = { ...service, entrypoint: ['node', '/opt/archipelago/bin/archipelago.js'] };
     const services = { 'ceph-directory': service, ceph: service, 'ceph-setup': service, c1: node, c2: node, c3: node };
     writeFileSync(join(clone, 'host.json'), JSON.stringify({ version: '3.9', services }));
 
-    const inClone = { directory: clone, environment: { PWD: clone, ARCHIPELAGO_SOCKET: join(clone, 'ceph-data/archipelago/n1/admin.sock') } };
+    const inClone = {
+      directory: clone,
+      environment: { PWD: clone, ARCHIPELAGO_SOCKET: join(clone, 'ceph-data/archipelago/n1/admin.sock') },
+    };
     const compose = (...args: string[]) =>
-      run('docker-compose', ['--file', 'docker-compose.yml', '--file', 'host.json', '--profile', 'ceph', ...args], inClone);
+      run(
+        'docker-compose',
+        ['--file', 'docker-compose.yml', '--file', 'host.json', '--profile', 'ceph', ...args],
+        inClone,
+      );
     const archipelago = (...args: string[]) => run(process.execPath, [LAUNCHER, ...args], inClone);
     atTestEnd(() => compose('down'));
     await compose('up', '--no-build', '--detach', ...NODES);
@@ -84,7 +100,11 @@ suite('a clean clone', () => {
     expect(await archipelago('cluster', 'status')).toContain('rados maps and blocks');
     await writeHereReadThere(archipelago);
     await compose('stop');
-    const ends = await run('docker', ['inspect', '--format={{.State.ExitCode}}', ...(await compose('ps', '--all', '--quiet')).trim().split('\n')]);
+    const ends = await run('docker', [
+      'inspect',
+      '--format={{.State.ExitCode}}',
+      ...(await compose('ps', '--all', '--quiet')).trim().split('\n'),
+    ]);
     expect(ends.trim().split('\n')).toEqual(Object.keys(services).map(() => '0'));
   });
 });

@@ -64,7 +64,12 @@ suite('a store that was tampered with', () => {
     await whileDown(() => rmSync(gone!));
     for (const name of ['disk', 'then']) {
       const [status, { ok, problems }] = await check(name);
-      expect([name, status, ok, problems]).toEqual([name, 1, false, [expect.stringMatching(/block 2: its object of generation \d+ is missing/)]]);
+      expect([name, status, ok, problems]).toEqual([
+        name,
+        1,
+        false,
+        [expect.stringMatching(/block 2: its object of generation \d+ is missing/)],
+      ]);
       const program = `def got(at):
   try:
     return h.pread(512, at)[:1].hex()

@@ -1,4 +1,6 @@
-/** The maintainer scripts of the Debian package, on one host under real systemd. The tests are the steps of one history. */
+/**
+ * The maintainer scripts of the Debian package, on one host under real systemd. The tests are the steps of one history.
+ */
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -28,7 +30,8 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
   const runningVersion = async () => JSON.parse(await host.run('archipelago cluster status --json')).nodes[0].version;
   const owners = () => host.run(`stat --format='%u:%g %a %n' ${DATA} ${DATA}/n1 ${DATA}/n1/node.toml`);
   /** Fails unless the mounted volume completes a write and a read. */
-  const useVolume = (text: string) => host.run(`echo ${text} >/mnt/web/file; sync /mnt/web/file; dd if=/mnt/web/file iflag=direct status=none`);
+  const useVolume = (text: string) =>
+    host.run(`echo ${text} >/mnt/web/file; sync /mnt/web/file; dd if=/mnt/web/file iflag=direct status=none`);
 
   beforeAll(async () => {
     const packages = mkdtempSync(join(tmpdir(), 'packages-'));
@@ -41,7 +44,9 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
   afterAll(() => ending.run());
 
   it('installs without a running systemd', async () => {
-    await host.run(`unshare --mount sh -ec 'mount -t tmpfs tmpfs /run; dpkg --install /mnt/packages/${basename(current)}'`);
+    await host.run(
+      `unshare --mount sh -ec 'mount -t tmpfs tmpfs /run; dpkg --install /mnt/packages/${basename(current)}'`,
+    );
     expect(await host.run('getent passwd archipelago')).toMatch(/^archipelago:x:\d{3}:\d{3}:.*nologin$/);
     expect(await host.run('command -v node npm g++ || true')).toBe('');
     expect(await host.run('archipelago --version')).toBe(basename(current).split('_')[1]);
@@ -53,15 +58,22 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
     await host.run('rm /usr/local/bin/archipelago /etc/systemd/system/archipelago@.service; systemctl daemon-reload');
     expect(output).toContain('/usr/local/bin/archipelago overrides');
     expect(output).toContain('/etc/systemd/system/archipelago@.service overrides');
-    expect(await host.run(`systemctl list-units --no-legend 'archipelago*'; find /etc/systemd -name 'archipelago*'`)).toBe('');
+    expect(
+      await host.run(`systemctl list-units --no-legend 'archipelago*'; find /etc/systemd -name 'archipelago*'`),
+    ).toBe('');
   });
 
   it('runs a node without a launcher process, and with a persistent compile cache', async () => {
     await host.run(`archipelago up --nodes 1 --detach; archipelago down; systemctl enable --now ${NODE}`);
-    expect(await host.run(`cat /sys/fs/cgroup$(systemctl show --property=ControlGroup --value ${NODE})/cgroup.procs | wc -l`)).toBe('1');
+    expect(
+      await host.run(
+        `cat /sys/fs/cgroup$(systemctl show --property=ControlGroup --value ${NODE})/cgroup.procs | wc -l`,
+      ),
+    ).toBe('1');
     await host.run('archipelago volume create web --size 100M; archipelago volume map web --mount /mnt/web');
     await host.run(`systemctl restart ${NODE}`);
-    for (const cache of ['cli', 'nodes/n1']) expect(await host.run(`find /var/cache/archipelago/${cache} -type f -print -quit`)).not.toBe('');
+    for (const cache of ['cli', 'nodes/n1'])
+      expect(await host.run(`find /var/cache/archipelago/${cache} -type f -print -quit`)).not.toBe('');
   });
 
   it('restarts the node in an upgrade, and keeps the front, the mount and the owners', async () => {
@@ -87,9 +99,15 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
   });
 
   it('refuses a removal while a volume is mapped, also when only the front runs', async () => {
-    expect(await host.try('dpkg --remove archipelago')).toMatchObject({ status: 1, stderr: expect.stringContaining('node n1 has NBD clients') });
+    expect(await host.try('dpkg --remove archipelago')).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('node n1 has NBD clients'),
+    });
     await host.run(`systemctl stop ${NODE}`);
-    expect(await host.try('dpkg --remove archipelago')).toMatchObject({ status: 1, stderr: expect.stringContaining('node n1 does not respond') });
+    expect(await host.try('dpkg --remove archipelago')).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('node n1 does not respond'),
+    });
     await host.run(`systemctl start ${NODE}`);
     expect(await useVolume('kept')).toBe('kept');
   });
@@ -105,12 +123,16 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
 
     await install(next);
     expect(await host.state(NODE)).toBe('inactive');
-    expect(await host.run(`systemctl start ${NODE}; archipelago volume map web --mount /mnt/web >&2; cat /mnt/web/file`)).toBe('kept');
+    expect(
+      await host.run(`systemctl start ${NODE}; archipelago volume map web --mount /mnt/web >&2; cat /mnt/web/file`),
+    ).toBe('kept');
     await host.run('archipelago volume unmap web');
   });
 
   it('upgrades a node that waits for a quorum without waiting for it', async () => {
-    await host.run(`systemctl stop ${FRONT}; rm -r ${DATA}; archipelago up --detach; archipelago down; systemctl start --no-block ${NODE}`);
+    await host.run(
+      `systemctl stop ${FRONT}; rm -r ${DATA}; archipelago up --detach; archipelago down; systemctl start --no-block ${NODE}`,
+    );
     await eventually(
       'the node responds',
       async () => (await host.try(`curl --fail --unix-socket ${DATA}/n1/admin.sock http://node/healthz`)).status === 0,
@@ -128,13 +150,18 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
       archipelago up --nodes 1 --detach; archipelago down; systemctl enable --now ${NODE}
       archipelago volume create web --size 100M; archipelago volume map web --mount /mnt/web`);
     const before = { front: await pidOf(FRONT), owners: await owners() };
-    const steps = /## Moving from npm.*?```\n(.*?)```/s.exec(readFileSync(join(ROOT, 'docs/installing.md'), 'utf8'))![1]!;
+    const steps = /## Moving from npm.*?```\n(.*?)```/s.exec(
+      readFileSync(join(ROOT, 'docs/installing.md'), 'utf8'),
+    )![1]!;
     // npm cannot uninstall the checkout, which is a read-only mount.
-    const uninstall = 'rm /usr/local/bin/{archipelago,vlmc}; mount -t tmpfs tmpfs /usr/local/lib/node_modules/archipelago';
+    const uninstall =
+      'rm /usr/local/bin/{archipelago,vlmc}; mount -t tmpfs tmpfs /usr/local/lib/node_modules/archipelago';
     await host.run(steps.replace('npm uninstall --global archipelago', uninstall));
     expect(await runningVersion()).toBe(NEXT_VERSION);
     expect({ front: await pidOf(FRONT), owners: await owners() }).toEqual(before);
-    expect(await host.run(`readlink -e /etc/systemd/system/multi-user.target.wants/${NODE}.service`)).toMatch(/^\/usr\/lib\/systemd/);
+    expect(await host.run(`readlink -e /etc/systemd/system/multi-user.target.wants/${NODE}.service`)).toMatch(
+      /^\/usr\/lib\/systemd/,
+    );
     expect(await useVolume('moved')).toBe('moved');
   });
 });

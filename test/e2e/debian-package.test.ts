@@ -48,21 +48,26 @@ requireTools([...PACKAGE_TOOLS, 'lintian', 'man'])('the Debian package', () => {
 
   it('has the units and the udev rule unchanged', () => {
     for (const [from, to] of Object.entries({ systemd: 'lib/systemd/system', udev: 'lib/udev/rules.d' })) {
-      for (const name of globSync('*', { cwd: join(ROOT, from) })) expect(read(`${to}/${name}`)).toBe(readFileSync(join(ROOT, from, name), 'utf8'));
+      for (const name of globSync('*', { cwd: join(ROOT, from) }))
+        expect(read(`${to}/${name}`)).toBe(readFileSync(join(ROOT, from, name), 'utf8'));
     }
   });
 
   it('has man pages with every command', async () => {
-    const render = (name: string) => run('man', ['--local-file', unpacked(`usr/share/man/man1/${name}.1.gz`)], { environment: { MANWIDTH: '200' } });
+    const render = (name: string) =>
+      run('man', ['--local-file', unpacked(`usr/share/man/man1/${name}.1.gz`)], { environment: { MANWIDTH: '200' } });
     const page = await render('archipelago');
-    for (const command of leavesOf(makeProgram({} as never, {} as never, '0'))) expect(page).toContain(usageOf(command));
+    for (const command of leavesOf(makeProgram({} as never, {} as never, '0')))
+      expect(page).toContain(usageOf(command));
     expect(await render('vlmc')).toMatch(/showmapped\s+Show mapped volumes/);
   });
 
   it('completes commands in bash', async () => {
     const script = 'source "$0"; COMP_WORDS=(archipelago vol); COMP_CWORD=1; _archipelago; echo "$COMPREPLY"';
     const environment = { PATH: `${unpacked('usr/bin')}:/usr/bin` };
-    expect(await run('bash', ['-c', script, unpacked('usr/share/bash-completion/completions/archipelago')], { environment })).toBe('volume\n');
+    expect(
+      await run('bash', ['-c', script, unpacked('usr/share/bash-completion/completions/archipelago')], { environment }),
+    ).toBe('volume\n');
   });
 
   it.each([

@@ -22,14 +22,19 @@ async function serveTcp(cluster: Cluster, node: string): Promise<number> {
   const { port } = server.address() as AddressInfo;
   await new Promise((resolve) => server.close(resolve));
   await cluster.terminate(node);
-  appendFileSync(join(cluster.directory, node, 'node.toml'), `\n[nbd]\nlisten = "127.0.0.1:${port}"\ninsecure = true\n`);
+  appendFileSync(
+    join(cluster.directory, node, 'node.toml'),
+    `\n[nbd]\nlisten = "127.0.0.1:${port}"\ninsecure = true\n`,
+  );
   await cluster.start(node);
   await cluster.ready();
   return port;
 }
 
 function writeAll(client: NbdClient, value: number): Promise<unknown> {
-  return Promise.all(Array.from({ length: BLOCKS }, (_, block) => client.write(block * BLOCK_BYTES, Buffer.alloc(BLOCK_BYTES, value))));
+  return Promise.all(
+    Array.from({ length: BLOCKS }, (_, block) => client.write(block * BLOCK_BYTES, Buffer.alloc(BLOCK_BYTES, value))),
+  );
 }
 
 async function valuesAt(uri: string): Promise<Set<number>> {
@@ -75,6 +80,10 @@ stories('what a client had sent through a paused node does not land once it was 
   }
   const last = await NbdClient.connect(cluster.uri('disk', 'n2'));
   const { attached } = await cluster.json<{ attached: Client[] }>('volume', 'info', 'disk');
-  expect(await cluster.json('volume', 'disconnect', 'disk')).toEqual({ name: 'disk', disconnected: 1, clients: attached });
+  expect(await cluster.json('volume', 'disconnect', 'disk')).toEqual({
+    name: 'disk',
+    disconnected: 1,
+    clients: attached,
+  });
   await expect(last.read(0, BLOCK_BYTES)).rejects.toThrow();
 });

@@ -1,5 +1,15 @@
 /** `archipelago doctor` on a real Ceph, with the user and keyring that docs/rados.md creates. */
-import { appendFileSync, chmodSync, chownSync, cpSync, existsSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  readFileSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { ceph, createErasureCodedPool, startManager } from '../../chaos/ceph/cluster.ts';
@@ -23,13 +33,27 @@ async function startByGuide(user: string) {
   const directory = temporaryDirectory();
   const [conf, keyring] = [join(directory, 'ceph.conf'), join(directory, `ceph.client.${user}.keyring`)];
   const commands = GUIDE.split('```').find((block) => block.includes('ceph auth get-or-create')) ?? 'false';
-  const adapted = commands.replaceAll('/etc/ceph', directory).replaceAll('client.archipelago', `client.${user}`).replaceAll('=prod', `=${user}`);
+  const adapted = commands
+    .replaceAll('/etc/ceph', directory)
+    .replaceAll('client.archipelago', `client.${user}`)
+    .replaceAll('=prod', `=${user}`);
   const asAdmin = { CEPH_CONF: shared.confFile };
   await run('sh', ['-ec', `umask 022\n${adapted}`], { environment: asAdmin });
   writeFileSync(conf, readFileSync(shared.confFile));
   appendFileSync(conf, `[client]\nkeyring = ${directory}/$cluster.$name.keyring\n`);
   const cluster = await prepareCluster(atTestEnd);
-  await cluster.up('--nodes', '1', '--store', 'rados', '--ceph-conf', conf, '--ceph-user', `client.${user}`, '--ceph-namespace', user);
+  await cluster.up(
+    '--nodes',
+    '1',
+    '--store',
+    'rados',
+    '--ceph-conf',
+    conf,
+    '--ceph-user',
+    `client.${user}`,
+    '--ceph-namespace',
+    user,
+  );
   const admin = (...args: string[]) => ceph(shared.confFile, ...args);
   const ofCeph = async () => (await problems(cluster)).filter(({ check }) => check === 'ceph' || check === 'keyring');
   return { shared, cluster, keyring, asAdmin, admin, ofCeph };
@@ -60,16 +84,23 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root'])('doctor on Ceph', () => {
     const config = join(cluster.directory, 'n1/node.toml');
     const original = readFileSync(config, 'utf8');
     const usePool = (pool: string) =>
-      writeFileSync(config, original.replace(/^blocksPool.*\n/m, '').replace('[store]\n', `[store]\nblocksPool = "${pool}"\n`));
+      writeFileSync(
+        config,
+        original.replace(/^blocksPool.*\n/m, '').replace('[store]\n', `[store]\nblocksPool = "${pool}"\n`),
+      );
     usePool('absent');
     expect(await ofCeph()).toEqual([finding('error', 'ceph', /pool 'absent'.*does not exist/), rest]);
     await createErasureCodedPool(shared.confFile, 'coded', { overwrites: false });
     usePool('coded');
-    expect(await ofCeph()).toContainEqual(finding('error', 'ceph', "'coded' is erasure-coded and lacks allow_ec_overwrites"));
+    expect(await ofCeph()).toContainEqual(
+      finding('error', 'ceph', "'coded' is erasure-coded and lacks allow_ec_overwrites"),
+    );
     usePool('blocks');
 
     await admin('osd', 'create');
-    expect(await ofCeph()).toEqual(['maps', 'blocks'].map((pool) => finding('warning', 'ceph', `'${pool}' has size 1`)));
+    expect(await ofCeph()).toEqual(
+      ['maps', 'blocks'].map((pool) => finding('warning', 'ceph', `'${pool}' has size 1`)),
+    );
     await admin('osd', 'rm', '1');
 
     chmodSync(dirname(keyring), 0o755);
@@ -80,10 +111,14 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root'])('doctor on Ceph', () => {
   it('finds a missing binding, and does not build it', async () => {
     const { cluster } = await startByGuide('unbuilt');
     const copy = temporaryDirectory();
-    for (const entry of ['bin', 'src', 'scripts', 'package.json']) cpSync(join(ROOT, entry), join(copy, entry), { recursive: true });
+    for (const entry of ['bin', 'src', 'scripts', 'package.json'])
+      cpSync(join(ROOT, entry), join(copy, entry), { recursive: true });
     symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
     cluster.launcher = join(copy, 'bin/archipelago.js');
-    expect(await problems(cluster)).toEqual([finding('error', 'ceph', 'its binding to librados does not load: it has not been built'), rest]);
+    expect(await problems(cluster)).toEqual([
+      finding('error', 'ceph', 'its binding to librados does not load: it has not been built'),
+      rest,
+    ]);
     expect(existsSync(join(copy, 'build'))).toBe(false);
   });
 
@@ -95,7 +130,8 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr', 'root'])('doctor on Ceph', () => {
     await whileStopped(shared.osdPids, async () => {
       await cluster.admin('n1').call('POST', '/v1/gc');
       expect(await ofCeph()).toEqual([finding('error', 'ceph', "No response from Ceph's OSDs")]);
-      const isStalled = async () => (await doctor(cluster)).some((each) => each.finding.startsWith('Garbage collection is stalled'));
+      const isStalled = async () =>
+        (await doctor(cluster)).some((each) => each.finding.startsWith('Garbage collection is stalled'));
       await eventually('doctor finds the stalled cycle', isStalled, 120_000);
     });
   });

@@ -1,5 +1,15 @@
 /** `archipelago doctor` under real faults, on the store `file`. */
-import { appendFileSync, chmodSync, chownSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  chmodSync,
+  chownSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
@@ -35,7 +45,9 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     ]);
     await restart(cluster, 'n2');
     for (const node of ['n1', 'n2']) {
-      expect(await problems(cluster, '--node', node)).toEqual([finding('warning', 'clock', /node n2 is (29\d|30\d)\.\d s behind node n[13]/)]);
+      expect(await problems(cluster, '--node', node)).toEqual([
+        finding('warning', 'clock', /node n2 is (29\d|30\d)\.\d s behind node n[13]/),
+      ]);
     }
 
     cluster.signal('n2', 'SIGSTOP');
@@ -73,7 +85,8 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
       '-p',
       String(control),
     ]);
-    const isTraced = (thread: string) => !readFileSync(`/proc/${control}/task/${thread}/status`, 'utf8').includes('TracerPid:\t0');
+    const isTraced = (thread: string) =>
+      !readFileSync(`/proc/${control}/task/${thread}/status`, 'utf8').includes('TracerPid:\t0');
     await eventually('strace has attached', () => readdirSync(`/proc/${control}/task`).every(isTraced));
     for (const name of ['a', 'b', 'c']) await cluster.createVolume(name, '1M');
     expect(await doctor(cluster)).toContainEqual(finding('warning', 'log-disk', 'The log disk of node n1 is slow'));
@@ -87,8 +100,16 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     cluster.surroundings.clear();
     cluster.launcher = LAUNCHER;
     const isOld = (node: string) => finding('warning', 'versions', `Node ${node} runs version 0.3.0`);
-    const lowLimit = finding('warning', 'file-limits', 'Node n3 has a low limit of open files: enough for 448 NBD clients');
-    expect(await problems(cluster)).toEqual([...cluster.names.map(isOld), lowLimit, finding('unchecked', 'node', 'Clocks, log disks')]);
+    const lowLimit = finding(
+      'warning',
+      'file-limits',
+      'Node n3 has a low limit of open files: enough for 448 NBD clients',
+    );
+    expect(await problems(cluster)).toEqual([
+      ...cluster.names.map(isOld),
+      lowLimit,
+      finding('unchecked', 'node', 'Clocks, log disks'),
+    ]);
 
     await restart(cluster, 'n2');
     expect(await problems(cluster)).toEqual([
@@ -100,7 +121,9 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     ]);
 
     for (const node of ['n1', 'n3']) await restart(cluster, node);
-    expect(await problems(cluster)).toContainEqual(finding('warning', 'versions', 'The upgrade is not finished: the feature level is 3'));
+    expect(await problems(cluster)).toContainEqual(
+      finding('warning', 'versions', 'The upgrade is not finished: the feature level is 3'),
+    );
     for (const node of cluster.names) await cluster.jsonVia(node, 'cluster', 'upgrade', '--finish');
     expect(await problems(cluster)).toEqual([]);
   });
@@ -115,11 +138,17 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     await guest.close();
     await cluster.json('volume', 'snapshot', 'disk', 'kept');
     await cluster.json('volume', 'rm', 'gone');
-    expect(await problems(cluster)).toEqual([finding('warning', 'gc', 'disabled on the leader, n1, and removed data awaits it')]);
+    expect(await problems(cluster)).toEqual([
+      finding('warning', 'gc', 'disabled on the leader, n1, and removed data awaits it'),
+    ]);
 
     await cluster.down();
-    const pages = readdirSync(join(cluster.directory, 'store/pages'), { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
-    const saved = new Map(pages.map(({ parentPath, name }) => [join(parentPath, name), readFileSync(join(parentPath, name))]));
+    const pages = readdirSync(join(cluster.directory, 'store/pages'), { recursive: true, withFileTypes: true }).filter(
+      (entry) => entry.isFile(),
+    );
+    const saved = new Map(
+      pages.map(({ parentPath, name }) => [join(parentPath, name), readFileSync(join(parentPath, name))]),
+    );
     for (const [path, bytes] of saved) writeFileSync(path, Buffer.alloc(bytes.length, 7));
     await cluster.up();
     expect((await cluster.cli(['gc', 'run'])).status).not.toBe(0);
@@ -159,7 +188,9 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
     expect(await problems(cluster)).toContainEqual(finding('error', 'store', `There is no store in ${store}`));
     renameSync(`${store}-moved`, store);
     chownSync(join(cluster.directory, 'n1/identity.key'), NOBODY, NOBODY);
-    expect(await problems(cluster)).toContainEqual(finding('error', 'store', `The node's user (${NOBODY}) cannot write to the store`));
+    expect(await problems(cluster)).toContainEqual(
+      finding('error', 'store', `The node's user (${NOBODY}) cannot write to the store`),
+    );
     appendFileSync(configOf(cluster, 'n1'), 'nonsense');
     expect(await problems(cluster)).toContainEqual(finding('error', 'node', 'The configuration does not load'));
   });
@@ -179,7 +210,11 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
       finding('warning', 'sockets', 'is unreachable for its group'),
     ]);
     // Each round opens one more directory on the path.
-    for (let round = 0; found.length > 0 && round < nbdSocket.split('/').length; round++, found = await problems(cluster)) {
+    for (
+      let round = 0;
+      found.length > 0 && round < nbdSocket.split('/').length;
+      round++, found = await problems(cluster)
+    ) {
       for (const each of found) await applyRemedy(each, /^(chmod|chgrp|setfacl)/);
     }
     expect(found).toEqual([]);
@@ -196,11 +231,20 @@ requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
         directory: home,
         environment: { ARCHIPELAGO_RUN_DIR: home, PATH: '/usr/bin:/bin' },
       });
-    expect(await as(NOBODY, 'doctor')).toMatchObject({ status: 1, stdout: expect.stringContaining('ERROR [node] Found no running node') });
+    expect(await as(NOBODY, 'doctor')).toMatchObject({
+      status: 1,
+      stdout: expect.stringContaining('ERROR [node] Found no running node'),
+    });
     atTestEnd(() => as(NOBODY, 'down'));
     expect(await as(NOBODY, 'up', '--detach', '--nodes', '1')).toMatchObject({ status: 0 });
     expect(statSync(join(home, 'archipelago-data')).uid).toBe(NOBODY);
-    expect(await as(NOBODY, 'doctor')).toMatchObject({ status: 0, stdout: expect.stringContaining('No problems found') });
-    expect(await as(NOBODY - 1, 'doctor')).toMatchObject({ status: 1, stdout: expect.stringMatching(/ERROR \[sockets\] .*no permission/i) });
+    expect(await as(NOBODY, 'doctor')).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining('No problems found'),
+    });
+    expect(await as(NOBODY - 1, 'doctor')).toMatchObject({
+      status: 1,
+      stdout: expect.stringMatching(/ERROR \[sockets\] .*no permission/i),
+    });
   });
 });

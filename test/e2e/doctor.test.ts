@@ -19,7 +19,9 @@ it('finds nothing in a healthy cluster, and then open sockets, a low file limit 
   await applyRemedy(found[0]!, /^chmod/);
 
   await cluster.kill('n3');
-  expect(await problems(cluster, '--node', 'n2')).toContainEqual(finding('error', 'node', 'Node n3 is down or unreachable'));
+  expect(await problems(cluster, '--node', 'n2')).toContainEqual(
+    finding('error', 'node', 'Node n3 is down or unreachable'),
+  );
 
   await cluster.kill('n1', 'n2');
   expect(await problems(cluster)).toEqual([

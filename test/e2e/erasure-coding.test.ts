@@ -3,7 +3,14 @@ import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { type CephCluster, ceph, createErasureCodedPool, startCeph, startManager, stopCeph } from '../../chaos/ceph/cluster.ts';
+import {
+  type CephCluster,
+  ceph,
+  createErasureCodedPool,
+  startCeph,
+  startManager,
+  stopCeph,
+} from '../../chaos/ceph/cluster.ts';
 import { type Cluster, prepareCluster } from '../../chaos/process/cluster.ts';
 import { silentLog } from '../../src/base/index.ts';
 import { RadosClient } from '../../src/blocker/rados/client.ts';
@@ -32,12 +39,22 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('erasure-coded pools', () => {
     await buildBinding();
     shared = await startCeph({ directory, osds: 3 });
     await startManager(shared);
-    for (const pool of ['ec-contract', 'ec-blocks']) await createErasureCodedPool(shared.confFile, pool, { overwrites: true });
+    for (const pool of ['ec-contract', 'ec-blocks'])
+      await createErasureCodedPool(shared.confFile, pool, { overwrites: true });
   }, 600_000);
   afterAll(() => stopCeph(directory, true));
 
   const up = (cluster: Cluster, pool: string, nodes: number) =>
-    cluster.up('--nodes', String(nodes), '--store', 'rados', '--ceph-conf', shared.confFile, '--ceph-blocks-pool', pool);
+    cluster.up(
+      '--nodes',
+      String(nodes),
+      '--store',
+      'rados',
+      '--ceph-conf',
+      shared.confFile,
+      '--ceph-blocks-pool',
+      pool,
+    );
 
   async function open() {
     const place = { ...newPlace(shared), user: 'admin', mapsPool: 'ec-contract', blocksPool: 'ec-contract' };
@@ -77,7 +94,9 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('erasure-coded pools', () => {
   it('serves small overwrites, clones, discards, objects and a failover, and garbage collection frees the space', async () => {
     const cluster = await prepareCluster(atTestEnd);
     await up(cluster, 'ec-blocks', 3);
-    const blocks = async () => (await run('rados', ['--conf', shared.confFile, '-p', 'ec-blocks', '--all', 'ls'])).match(/\bblock\./g)?.length ?? 0;
+    const blocks = async () =>
+      (await run('rados', ['--conf', shared.confFile, '-p', 'ec-blocks', '--all', 'ls'])).match(/\bblock\./g)?.length ??
+      0;
     const store = async () => (await cluster.status()).store;
 
     await cluster.createVolume('disk', '32M', 'n1');
@@ -104,8 +123,9 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('erasure-coded pools', () => {
       },
       120_000,
     );
-    const raw = (JSON.parse(await ceph(shared.confFile, 'df', '--format', 'json')) as { stats: { total_avail_bytes: number } }).stats
-      .total_avail_bytes;
+    const raw = (
+      JSON.parse(await ceph(shared.confFile, 'df', '--format', 'json')) as { stats: { total_avail_bytes: number } }
+    ).stats.total_avail_bytes;
     // Two thirds, less Ceph's reserve of 5 %.
     expect(((await store()).availableBytes ?? 0) / raw).toBeCloseTo(0.63, 1);
 
@@ -113,7 +133,10 @@ requireTools([...CEPH_TOOLS, 'ceph-mgr'])('erasure-coded pools', () => {
     await cluster.json('volume', 'clone', 'base', 'copy');
     const clone = await NbdClient.connect(cluster.uri('copy', 'n2'));
     await clone.write(5120, pattern(7, 512));
-    expectBytes(await clone.read(0, 32 * MIB), Buffer.concat([expected.subarray(0, 5120), pattern(7, 512), expected.subarray(5632)]));
+    expectBytes(
+      await clone.read(0, 32 * MIB),
+      Buffer.concat([expected.subarray(0, 5120), pattern(7, 512), expected.subarray(5632)]),
+    );
     await clone.close();
 
     await cluster.createVolume('busy', '16M', 'n1');

@@ -1,4 +1,7 @@
-/** The owner of a volume dies, pauses, or is cut off from the others: its clients elsewhere go on, and it does no harm when it is back. How soon is for `bench`. */
+/**
+ * The owner of a volume dies, pauses, or is cut off from the others: its clients elsewhere go on, and it does no harm
+ * when it is back. How soon is for `bench`.
+ */
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { tryQemuIo } from './support/clients.ts';
@@ -58,7 +61,10 @@ stories('a node whose control process stands still is replaced, and so is one wh
     const pid = part === 'control' ? cluster.node('n1').pid : (cluster.dataPid('n1') as number);
     process.kill(pid, 'SIGSTOP');
     try {
-      await eventually('another node is the owner', async () => (await cluster.info('disk', 'n2')).owner?.node === 'n2');
+      await eventually(
+        'another node is the owner',
+        async () => (await cluster.info('disk', 'n2')).owner?.node === 'n2',
+      );
       await writer.progress(50);
     } finally {
       process.kill(pid, 'SIGCONT');
@@ -71,42 +77,64 @@ stories('a node whose control process stands still is replaced, and so is one wh
   await writer.stop();
 });
 
-stories('a paused owner answers nothing under what it has lost, and its own clients go on when it is back', async () => {
-  const cluster = await startCluster();
-  const writer = await writerElsewhere(cluster, 3);
-  await writer.pause();
-  const half = 8 << 20;
-  const content = writer.content;
-  const [here, elsewhere] = await Promise.all([
-    Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 4, content, region: { start: 0, end: half }, sequence: { next: 1_000_000 } }),
-    Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 5, content, region: { start: half, end: 2 * half }, sequence: { next: 2_000_000 } }),
-  ]);
-  await Promise.all([here.progress(50), elsewhere.progress(50)]);
-  await cluster.migrate('disk', 'n1');
-  await Promise.all([here.progress(50), elsewhere.progress(50)]);
-  cluster.signal('n1', 'SIGSTOP');
-  try {
-    await eventually('another node is the owner', async () => (await cluster.info('disk', 'n2')).owner?.node === 'n2');
-    await elsewhere.progress(50);
-  } finally {
-    cluster.signal('n1', 'SIGCONT');
-  }
-  await Promise.all([here.progress(100), elsewhere.progress(50)]);
-  expect((await cluster.info('disk', 'n2')).owner?.node, 'the node that was paused forwards').toBe('n2');
-  for (const each of [here, elsewhere]) {
-    await each.pause();
-    expect(each.errors).toEqual([]);
-    expect(each.disconnects).toBe(0);
-  }
-  for (const node of cluster.names) for (const each of [here, elsewhere]) await each.verify(cluster.uri('disk', node));
-  await Promise.all([here.stop(), elsewhere.stop(), writer.stop()]);
-});
+stories(
+  'a paused owner answers nothing under what it has lost, and its own clients go on when it is back',
+  async () => {
+    const cluster = await startCluster();
+    const writer = await writerElsewhere(cluster, 3);
+    await writer.pause();
+    const half = 8 << 20;
+    const content = writer.content;
+    const [here, elsewhere] = await Promise.all([
+      Writer.start({
+        uri: cluster.uri('disk', 'n1'),
+        seed: 4,
+        content,
+        region: { start: 0, end: half },
+        sequence: { next: 1_000_000 },
+      }),
+      Writer.start({
+        uri: cluster.uri('disk', 'n2'),
+        seed: 5,
+        content,
+        region: { start: half, end: 2 * half },
+        sequence: { next: 2_000_000 },
+      }),
+    ]);
+    await Promise.all([here.progress(50), elsewhere.progress(50)]);
+    await cluster.migrate('disk', 'n1');
+    await Promise.all([here.progress(50), elsewhere.progress(50)]);
+    cluster.signal('n1', 'SIGSTOP');
+    try {
+      await eventually(
+        'another node is the owner',
+        async () => (await cluster.info('disk', 'n2')).owner?.node === 'n2',
+      );
+      await elsewhere.progress(50);
+    } finally {
+      cluster.signal('n1', 'SIGCONT');
+    }
+    await Promise.all([here.progress(100), elsewhere.progress(50)]);
+    expect((await cluster.info('disk', 'n2')).owner?.node, 'the node that was paused forwards').toBe('n2');
+    for (const each of [here, elsewhere]) {
+      await each.pause();
+      expect(each.errors).toEqual([]);
+      expect(each.disconnects).toBe(0);
+    }
+    for (const node of cluster.names)
+      for (const each of [here, elsewhere]) await each.verify(cluster.uri('disk', node));
+    await Promise.all([here.stop(), elsewhere.stop(), writer.stop()]);
+  },
+);
 
 stories('without a quorum I/O waits, and goes on with it', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 6);
   await cluster.kill('n1', 'n3');
-  await eventually('the node has no lease', async () => !(await cluster.status('n2')).nodes.find(({ name }) => name === 'n2')?.lease);
+  await eventually(
+    'the node has no lease',
+    async () => !(await cluster.status('n2')).nodes.find(({ name }) => name === 'n2')?.lease,
+  );
   let before = 0;
   await eventually('the writer waits', () => {
     const waits = writer.acknowledged === before;
@@ -128,7 +156,8 @@ requireTools(['qemu-io'])('open modes and locks', () => {
     };
     const writes = async (node: string) =>
       !/failed|error/i.test(Object.values(await tryQemuIo(cluster.uri('disk', node), 'write -P 7 0 4k')).join(' '));
-    const reads = async (node: string) => !/failed|error/i.test(Object.values(await tryQemuIo(cluster.uri('disk', node), 'read 0 4k')).join(' '));
+    const reads = async (node: string) =>
+      !/failed|error/i.test(Object.values(await tryQemuIo(cluster.uri('disk', node), 'read 0 4k')).join(' '));
 
     // Ganeti's live migration from n1 to n2, without a moment at which the guest's node may not write.
     expect(await at('n1', 'open', 'disk')).toBe('exclusive');

@@ -22,14 +22,21 @@ stories('the leader dies during commands: each is done, or fails as unavailable,
     const leader = (await cluster.status()).leader as string;
     const via = cluster.names.find((name) => name !== leader) as string;
     await cluster.createVolume(`disk-${round}`, '16M', via);
-    const writer = await Writer.start({ uri: cluster.uri(`disk-${round}`, via), seed: round, maxBytes: 64 << 10, requestsPerSecond: 100 });
+    const writer = await Writer.start({
+      uri: cluster.uri(`disk-${round}`, via),
+      seed: round,
+      maxBytes: 64 << 10,
+      requestsPerSecond: 100,
+    });
     await writer.progress(50);
     await cluster.json('volume', 'snapshot', `disk-${round}`, `base-${round}`);
 
     const names = Array.from({ length: 9 }, (_, place) => `made-${round}-${place}`);
     const commands = names.map((name, place) => {
       if (place % 3 === 0) return ['volume', 'create', name, '--size', '1M'];
-      return place % 3 === 1 ? ['volume', 'clone', `base-${round}`, name] : ['volume', 'snapshot', `disk-${round}`, name];
+      return place % 3 === 1
+        ? ['volume', 'clone', `base-${round}`, name]
+        : ['volume', 'snapshot', `disk-${round}`, name];
     });
     // Those of the first half are under way when the leader dies, the others come while there is none.
     // Some of them wait for the leader's own answer, which never comes.
@@ -40,7 +47,10 @@ stories('the leader dies during commands: each is done, or fails as unavailable,
     for (const [place, { status, stderr }] of results.entries())
       expect([DONE, UNAVAILABLE], `${commands[place]?.join(' ')}: ${stderr}`).toContain(status);
 
-    await eventually('there is a leader again', async () => (await cluster.cli(['volume', 'ls'], { via })).status === DONE);
+    await eventually(
+      'there is a leader again',
+      async () => (await cluster.cli(['volume', 'ls'], { via })).status === DONE,
+    );
     await writer.progress(50);
     await cluster.up();
     for (const node of cluster.names) {
@@ -64,30 +74,40 @@ stories('the leader dies during commands: each is done, or fails as unavailable,
   }
 });
 
-stories('the data process dies during commands: each is done, or fails as unavailable, and what was done stays', async () => {
-  const cluster = await startCluster();
-  await cluster.createVolume('disk', '16M', 'n1');
-  const writer = await Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 31, maxBytes: 64 << 10, requestsPerSecond: 100 });
-  for (let round = 0; round < 3; round++) {
-    await writer.progress(30);
-    // The writer's node has taken the volume over; the commands are for an owner that dies.
-    await cluster.migrate('disk', 'n1');
-    const names = Array.from({ length: 4 }, (_, place) => `snapshot-${round}-${place}`);
-    const commands = names.map((name, place) => cluster.cli(['volume', 'snapshot', 'disk', name], { via: place % 2 === 0 ? 'n1' : 'n3' }));
-    await Promise.any(commands);
-    await cluster.killData('n1');
-    const results = await Promise.all(commands);
-    for (const { status, stderr } of results) expect([DONE, UNAVAILABLE], stderr).toContain(status);
-    const found = (await cluster.json<VolumeInfo[]>('volume', 'ls')).map(({ name }) => name);
-    for (const [place, { status }] of results.entries()) if (status === DONE) expect(found).toContain(names[place]);
-  }
-  await writer.pause();
-  expect(writer.errors).toEqual([]);
-  expect(writer.disconnects).toBe(0);
-  await writer.verify();
-  expect(await cluster.json('volume', 'check', 'disk')).toMatchObject({ ok: true });
-  await writer.stop();
-});
+stories(
+  'the data process dies during commands: each is done, or fails as unavailable, and what was done stays',
+  async () => {
+    const cluster = await startCluster();
+    await cluster.createVolume('disk', '16M', 'n1');
+    const writer = await Writer.start({
+      uri: cluster.uri('disk', 'n2'),
+      seed: 31,
+      maxBytes: 64 << 10,
+      requestsPerSecond: 100,
+    });
+    for (let round = 0; round < 3; round++) {
+      await writer.progress(30);
+      // The writer's node has taken the volume over; the commands are for an owner that dies.
+      await cluster.migrate('disk', 'n1');
+      const names = Array.from({ length: 4 }, (_, place) => `snapshot-${round}-${place}`);
+      const commands = names.map((name, place) =>
+        cluster.cli(['volume', 'snapshot', 'disk', name], { via: place % 2 === 0 ? 'n1' : 'n3' }),
+      );
+      await Promise.any(commands);
+      await cluster.killData('n1');
+      const results = await Promise.all(commands);
+      for (const { status, stderr } of results) expect([DONE, UNAVAILABLE], stderr).toContain(status);
+      const found = (await cluster.json<VolumeInfo[]>('volume', 'ls')).map(({ name }) => name);
+      for (const [place, { status }] of results.entries()) if (status === DONE) expect(found).toContain(names[place]);
+    }
+    await writer.pause();
+    expect(writer.errors).toEqual([]);
+    expect(writer.disconnects).toBe(0);
+    await writer.verify();
+    expect(await cluster.json('volume', 'check', 'disk')).toMatchObject({ ok: true });
+    await writer.stop();
+  },
+);
 
 stories('down and up keep data, snapshots, clones, labels and names', async () => {
   const cluster = await startCluster();

@@ -80,7 +80,14 @@ stories('a writer whose own data process only forwards reconnects, and no late w
   });
   await keeper.progress(5);
   const region = { start: 0, end: half };
-  const writer = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 4, sequence, region, queueDepth: 12, requestsPerSecond: 400 });
+  const writer = await Writer.start({
+    uri: cluster.uri('disk', 'n1'),
+    seed: 4,
+    sequence,
+    region,
+    queueDepth: 12,
+    requestsPerSecond: 400,
+  });
   for (let kill = 1; kill <= KILLS; kill++) {
     await writer.progress(150);
     await cluster.killData('n1');

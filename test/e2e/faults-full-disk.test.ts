@@ -33,7 +33,12 @@ suite('a full disk', () => {
     await cluster.json('volume', 'create', 'disk', '--size', '256M', '--block-size', '256K');
     await cluster.migrate('disk', 'n1');
     // Small requests, so that there is room for some when there is none for others.
-    const writer = await Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 11, maxBytes: 128 << 10, requestsPerSecond: 400 });
+    const writer = await Writer.start({
+      uri: cluster.uri('disk', 'n2'),
+      seed: 11,
+      maxBytes: 128 << 10,
+      requestsPerSecond: 400,
+    });
     // Away from its writer, whose first write it follows.
     await writer.progress(20);
     await cluster.migrate('disk', 'n1');

@@ -1,4 +1,7 @@
-/** All daemons killed at once, ten times, while clients write: what was acknowledged is there, and snapshots stay what they were. */
+/**
+ * All daemons killed at once, ten times, while clients write: what was acknowledged is there, and snapshots stay what
+ * they were.
+ */
 import { expect } from 'vitest';
 import { type Cluster, startCluster } from './support/cluster.ts';
 import { contentAt, firstDifference } from './support/content.ts';
@@ -52,7 +55,10 @@ stories('everything that was acknowledged survives ten kills of the whole cluste
       await clone.verifyAndReattach(cluster.uri(`clone-${3 * place + 1}`, nodeOfRound(cluster, round + place)));
     }
     for (const [name, content] of snapshots) {
-      expect(firstDifference(await contentAt(cluster.uri(name, nodeOfRound(cluster, round))), content), `${name} after round ${round}`).toBeNull();
+      expect(
+        firstDifference(await contentAt(cluster.uri(name, nodeOfRound(cluster, round))), content),
+        `${name} after round ${round}`,
+      ).toBeNull();
     }
   }
 

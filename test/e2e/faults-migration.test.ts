@@ -25,7 +25,9 @@ async function migrateUnderFio(cluster: Cluster, attachedTo: string, nodes: read
     expect(await cluster.owner('disk')).toBe(to);
     epochs.push(Number(moved.epoch));
   }
-  expect(epochs, 'each migration was one change of owner').toEqual(epochs.map((_, count) => (epochs[0] as number) + count));
+  expect(epochs, 'each migration was one change of owner').toEqual(
+    epochs.map((_, count) => (epochs[0] as number) + count),
+  );
   return fio;
 }
 
@@ -79,7 +81,14 @@ stories('writers at all three nodes see every migration as a pause', async () =>
   const writers = await Promise.all(
     cluster.names.map((node, place) => {
       const region = { start: place * third, end: (place + 1) * third };
-      return Writer.start({ uri: cluster.uri('disk', node), seed: place + 1, sequence, region, requestsPerSecond: 80, zeroes: true });
+      return Writer.start({
+        uri: cluster.uri('disk', node),
+        seed: place + 1,
+        sequence,
+        region,
+        requestsPerSecond: 80,
+        zeroes: true,
+      });
     }),
   );
   for (const to of ['n2', 'n3', 'n1', 'n3', 'n2', 'n1']) {

@@ -73,20 +73,23 @@ stories('a node stopped by SIGTERM gives its volumes away, and a writer at anoth
   await writer.stop();
 });
 
-stories('a node stopped by SIGTERM with a writer of its own leaves a volume that another node serves at once', async () => {
-  const cluster = await startCluster();
-  await cluster.createVolume('disk', '32M', 'n1');
-  const writer = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 4, zeroes: true });
-  await writer.progress(150);
-  writer.expectTheEnd();
-  await cluster.terminate('n1');
-  await writer.verifyAndReattach(cluster.uri('disk', 'n2'));
-  expect((await cluster.info('disk', 'n2')).owner?.node).toBe('n2');
-  writer.resume();
-  await writer.progress(50);
-  await writer.stop();
-  expect(writer.errors).toEqual([]);
-});
+stories(
+  'a node stopped by SIGTERM with a writer of its own leaves a volume that another node serves at once',
+  async () => {
+    const cluster = await startCluster();
+    await cluster.createVolume('disk', '32M', 'n1');
+    const writer = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 4, zeroes: true });
+    await writer.progress(150);
+    writer.expectTheEnd();
+    await cluster.terminate('n1');
+    await writer.verifyAndReattach(cluster.uri('disk', 'n2'));
+    expect((await cluster.info('disk', 'n2')).owner?.node).toBe('n2');
+    writer.resume();
+    await writer.progress(50);
+    await writer.stop();
+    expect(writer.errors).toEqual([]);
+  },
+);
 
 stories('a node that is paused for longer than its lease makes I/O slow, and nothing else', async () => {
   const cluster = await startCluster();

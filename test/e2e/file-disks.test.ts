@@ -27,7 +27,10 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
     home = mkdtempSync(join(tmpdir(), 'e2e-'));
     path = join(home, 'disk.raw');
     // The last block is not whole, and one is zeros.
-    writeFileSync(path, Buffer.concat([randomBytes(9 * MIB), Buffer.alloc(8 * MIB), randomBytes(5 * MIB), randomBytes(1536)]));
+    writeFileSync(
+      path,
+      Buffer.concat([randomBytes(9 * MIB), Buffer.alloc(8 * MIB), randomBytes(5 * MIB), randomBytes(1536)]),
+    );
     sum = createHash('sha256').update(readFileSync(path)).digest('hex');
     const { key, authUrl } = await cluster().json<{ key: string; authUrl: string }>('account', 'create', 'demo');
     await eventually('files are served', () => answers(authUrl));
@@ -40,7 +43,13 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
   it('is a disk at each node, with nothing copied, and outlives the file', async () => {
     const before = storeBytes();
     for (const [place, node] of cluster().names.entries()) {
-      const made = await cluster().jsonVia<VolumeInfo>(node, 'volume', 'clone', 'object:/demo/images/disk.raw', `vm${place}`);
+      const made = await cluster().jsonVia<VolumeInfo>(
+        node,
+        'volume',
+        'clone',
+        'object:/demo/images/disk.raw',
+        `vm${place}`,
+      );
       expect(made).toMatchObject({ kind: 'volume', size: 22 * MIB + 1536, labels: { 'archipelago/account': 'demo' } });
     }
     expect(storeBytes() - before).toBeLessThan(MIB);
@@ -65,7 +74,9 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
     await cluster().json('volume', 'rm', 'monday');
     await cluster().json('gc', 'run', '--now');
     expect(files.get('images/monday.raw').equals(changed)).toBe(true);
-    expect(files.get('images/again.raw', '-r', '4194300-4194310').equals(changed.subarray(4194300, 4194311))).toBe(true);
+    expect(files.get('images/again.raw', '-r', '4194300-4194310').equals(changed.subarray(4194300, 4194311))).toBe(
+      true,
+    );
     await cluster().json('volume', 'clone', 'object:/demo/images/monday.raw', 'monday');
     expect(await checksum(cluster().uri('monday', 'n2'))).toBe(createHash('sha256').update(changed).digest('hex'));
     expect(await cluster().cli(['volume', 'clone', 'object:/demo/images/disk.raw', 'late'])).toMatchObject({
@@ -90,20 +101,35 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
     await run('xz', ['-k0', join(home, 'disk.qcow2')]);
     // Others share a generation with it.
     for (const name of ['first', 'small']) expect(files.status(`images/${name}`, '-T', small)).toBe('201');
-    for (const name of ['disk.qcow2', 'disk.qcow2.xz']) expect(files.status(`images/${name}`, '-T', join(home, name))).toBe('201');
+    for (const name of ['disk.qcow2', 'disk.qcow2.xz'])
+      expect(files.status(`images/${name}`, '-T', join(home, name))).toBe('201');
     for (const name of ['disk.qcow2', 'disk.qcow2.xz']) {
       await cluster().json('volume', 'clone', `object:/demo/images/${name}`, `of-${name}`);
       expect(await compare(path, cluster().uri(`of-${name}`, 'n2'))).toEqual(['Images are identical.']);
     }
     const used = storeBytes();
-    const larger = await cluster().json<VolumeInfo>('volume', 'clone', 'object:/demo/images/disk.qcow2', 'larger', '--size', '1G');
+    const larger = await cluster().json<VolumeInfo>(
+      'volume',
+      'clone',
+      'object:/demo/images/disk.qcow2',
+      'larger',
+      '--size',
+      '1G',
+    );
     expect(larger.size).toBe(1024 * MIB);
     expect(storeBytes() - used).toBeLessThan(MIB);
 
     const made = await cluster().json<VolumeInfo>('volume', 'clone', 'object:/demo/images/small', 'small');
     expect(made.size).toBe(3 * MIB + 512);
     expect(await compare(small, cluster().uri('small', 'n1'))).toEqual(['Images are identical.']);
-    const raw = await cluster().json<VolumeInfo>('volume', 'clone', 'object:/demo/images/disk.qcow2', 'as-it-is', '--format', 'raw');
+    const raw = await cluster().json<VolumeInfo>(
+      'volume',
+      'clone',
+      'object:/demo/images/disk.qcow2',
+      'as-it-is',
+      '--format',
+      'raw',
+    );
     expect(await compare(join(home, 'disk.qcow2'), cluster().uri(raw.name, 'n1'))).toEqual(['Images are identical.']);
   });
 
@@ -113,7 +139,9 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
     await eventually('there is a disk', async () => {
       try {
         // Nobody has laid it out that way yet.
-        return await cluster().admin('n1').call('POST', '/v1/files/clone', { name: 'patient', file: '/demo/images/small', format: 'raw' });
+        return await cluster()
+          .admin('n1')
+          .call('POST', '/v1/files/clone', { name: 'patient', file: '/demo/images/small', format: 'raw' });
       } catch (error) {
         problems.add(ArchipelagoError.from(error, 'a clone').code);
         return null;
@@ -127,11 +155,21 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
     writeFileSync(join(home, 'empty'), '');
     await run('bash', ['-c', 'printf "PK\\3\\4" > "$0"; head -c 600 /dev/zero >> "$0"', join(home, 'zip')]);
     for (const name of ['empty', 'zip']) expect(files.status(`images/${name}`, '-T', join(home, name))).toBe('201');
-    const clone = async (source: string, ...more: string[]) => (await cluster().cli(['volume', 'clone', source, 'none', ...more])).error;
-    expect(await clone('object:/demo/images/empty')).toMatchObject({ code: 'invalid-argument', message: '/demo/images/empty is empty' });
-    expect(await clone('object:/demo/images/zip')).toMatchObject({ code: 'invalid-argument', message: expect.stringContaining('looks like zip') });
+    const clone = async (source: string, ...more: string[]) =>
+      (await cluster().cli(['volume', 'clone', source, 'none', ...more])).error;
+    expect(await clone('object:/demo/images/empty')).toMatchObject({
+      code: 'invalid-argument',
+      message: '/demo/images/empty is empty',
+    });
+    expect(await clone('object:/demo/images/zip')).toMatchObject({
+      code: 'invalid-argument',
+      message: expect.stringContaining('looks like zip'),
+    });
     expect(await clone('object:/demo/images/small', '--size', '1M')).toMatchObject({ code: 'invalid-argument' });
-    expect(await clone('object:images/small')).toMatchObject({ code: 'invalid-argument', hint: 'a file is named /ACCOUNT/CONTAINER/NAME' });
+    expect(await clone('object:images/small')).toMatchObject({
+      code: 'invalid-argument',
+      hint: 'a file is named /ACCOUNT/CONTAINER/NAME',
+    });
     expect(await clone('monday', '--format', 'raw')).toMatchObject({ code: 'invalid-argument' });
   });
 });

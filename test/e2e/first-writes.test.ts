@@ -28,11 +28,22 @@ requireTools(['qemu-io'])('the first write of a client', () => {
     await settled();
     expect(await cluster.owner('disk'), 'reads move nothing').toBe('n1');
 
-    const first = await Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 1, sequence, region: { start: 0, end: half }, requestsPerSecond: 100 });
+    const first = await Writer.start({
+      uri: cluster.uri('disk', 'n2'),
+      seed: 1,
+      sequence,
+      region: { start: 0, end: half },
+      requestsPerSecond: 100,
+    });
     await eventually('it is where it is written', async () => (await cluster.owner('disk')) === 'n2');
     const { owner } = await cluster.info('disk');
     await settled();
-    const second = await Writer.start({ uri: cluster.uri('disk', 'n3'), seed: 2, sequence, region: { start: half, end: 2 * half } });
+    const second = await Writer.start({
+      uri: cluster.uri('disk', 'n3'),
+      seed: 2,
+      sequence,
+      region: { start: half, end: 2 * half },
+    });
     await second.progress(100);
     await settled();
     expect((await cluster.info('disk')).owner, 'two writers move it once').toEqual(owner);
@@ -55,7 +66,13 @@ requireTools(['qemu-io'])('the first write of a client', () => {
       for (const node of cluster.names) await each.verify(cluster.uri('disk', node));
       await each.stop();
     }
-    const anew = await Writer.start({ uri: cluster.uri('disk', 'n3'), seed: 4, content: first.content, sequence, region: { start: 0, end: half } });
+    const anew = await Writer.start({
+      uri: cluster.uri('disk', 'n3'),
+      seed: 4,
+      content: first.content,
+      sequence,
+      region: { start: 0, end: half },
+    });
     await eventually('it follows who attached since', async () => (await cluster.owner('disk')) === 'n3');
     await anew.stop();
   });
@@ -74,32 +91,39 @@ requireTools(['qemu-io'])('the first write of a client', () => {
     const moves = Number((await cluster.info('disk')).owner?.epoch) - Number(before.owner?.epoch);
     expect(moves).toBeLessThanOrEqual((performance.now() - startedMs) / STAY_MS + 1);
     expect(moves).toBeGreaterThan(0);
-    for (const node of cluster.names) await qemuIo(cluster.uri('disk', node), ...writes.map((place) => `read ${place}`));
+    for (const node of cluster.names)
+      await qemuIo(cluster.uri('disk', node), ...writes.map((place) => `read ${place}`));
   });
 
-  stories('the node that has a volume open goes over to sharing it while it writes, and nothing fails or moves', async () => {
-    const cluster = await start();
-    const at = (node: string, ...args: string[]) => cluster.cli(['volume', ...args], { via: node });
-    expect((await at('n1', 'open', 'disk')).status).toBe(0);
-    const source = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 1, queueDepth: 1 });
-    await source.progress(20);
-    const { owner } = await cluster.info('disk');
-    for (let round = 0; round < 3; round++) {
-      expect((await at('n1', 'open', 'disk', '--shared')).value).toMatchObject({ mode: 'shared' });
+  stories(
+    'the node that has a volume open goes over to sharing it while it writes, and nothing fails or moves',
+    async () => {
+      const cluster = await start();
+      const at = (node: string, ...args: string[]) => cluster.cli(['volume', ...args], { via: node });
+      expect((await at('n1', 'open', 'disk')).status).toBe(0);
+      const source = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 1, queueDepth: 1 });
       await source.progress(20);
-      // As the target of a live migration does, which attaches and reads before the guest is there.
-      expect((await at('n2', 'open', 'disk', '--shared')).value).toMatchObject({ mode: 'shared', nodes: ['n1', 'n2'] });
-      await qemuIo(cluster.uri('disk', 'n2'), 'read 0 64k');
-      await source.progress(20);
-      expect((await at('n2', 'close', 'disk')).status).toBe(0);
-      expect((await at('n1', 'open', 'disk')).value).toMatchObject({ mode: 'exclusive', holder: 'n1' });
-      await source.progress(20);
-    }
-    expect((await cluster.info('disk')).owner).toEqual(owner);
-    await source.pause();
-    expect(source.errors).toEqual([]);
-    expect(source.disconnects).toBe(0);
-    await source.verify(cluster.uri('disk', 'n3'));
-    await source.stop();
-  });
+      const { owner } = await cluster.info('disk');
+      for (let round = 0; round < 3; round++) {
+        expect((await at('n1', 'open', 'disk', '--shared')).value).toMatchObject({ mode: 'shared' });
+        await source.progress(20);
+        // As the target of a live migration does, which attaches and reads before the guest is there.
+        expect((await at('n2', 'open', 'disk', '--shared')).value).toMatchObject({
+          mode: 'shared',
+          nodes: ['n1', 'n2'],
+        });
+        await qemuIo(cluster.uri('disk', 'n2'), 'read 0 64k');
+        await source.progress(20);
+        expect((await at('n2', 'close', 'disk')).status).toBe(0);
+        expect((await at('n1', 'open', 'disk')).value).toMatchObject({ mode: 'exclusive', holder: 'n1' });
+        await source.progress(20);
+      }
+      expect((await cluster.info('disk')).owner).toEqual(owner);
+      await source.pause();
+      expect(source.errors).toEqual([]);
+      expect(source.disconnects).toBe(0);
+      await source.verify(cluster.uri('disk', 'n3'));
+      await source.stop();
+    },
+  );
 });

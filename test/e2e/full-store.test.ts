@@ -30,7 +30,9 @@ requireTools(process.getuid?.() === 0 ? ['mount', 'umount'] : ['the right to mou
     await account.fill('small', randomBytes(200_000));
     await account.fill('empty');
     // Only the index grows from here on.
-    const metadata = Object.fromEntries(Array.from({ length: 15 }, (_, number) => [`x-object-meta-${number}`, 'x'.repeat(250)]));
+    const metadata = Object.fromEntries(
+      Array.from({ length: 15 }, (_, number) => [`x-object-meta-${number}`, 'x'.repeat(250)]),
+    );
     await account.fill('copy', undefined, { ...metadata, 'x-copy-from': 'box/large-0' });
     // Temporary files of the store must not decide on which side of the limit the next requests are.
     writeFileSync(`${disk}/foreign`, Buffer.alloc(128 << 10));
@@ -59,7 +61,8 @@ requireTools(process.getuid?.() === 0 ? ['mount', 'umount'] : ['the right to mou
     for (const name of ['before', 'disk']) await cluster.json('volume', 'rm', name);
     for (const round of [1, 2]) {
       fillUp(`${disk}/foreign`);
-      for (const number of [1, 2, 3, 4]) expect(await account.status('DELETE', `box/large-${4 * round - 4 + number}`)).toBe(204);
+      for (const number of [1, 2, 3, 4])
+        expect(await account.status('DELETE', `box/large-${4 * round - 4 + number}`)).toBe(204);
       await cluster.json('gc', 'run', '--now');
       await eventually('space is free', () => statfsSync(disk).bavail * 4096 > 12 * MIB);
       expect(await account.status('PUT', `box/again-${round}`, body)).toBe(201);

@@ -1,4 +1,7 @@
-/** The ExtStorage provider under the classes of Ganeti that run it. Each node of the cluster is a host, with a node daemon of Ganeti. */
+/**
+ * The ExtStorage provider under the classes of Ganeti that run it. Each node of the cluster is a host, with a node
+ * daemon of Ganeti.
+ */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -78,7 +81,11 @@ suite("Ganeti's disks", () => {
   const host = (node: string): Host => hosts.get(node)!;
   const folder = (node: string) => join(cluster().directory, node);
   const info = async (name: string) =>
-    cluster().json<{ id: string; hold: { mode: string | null; nodes: string[] }; size: number }>('volume', 'info', name);
+    cluster().json<{ id: string; hold: { mode: string | null; nodes: string[] }; size: number }>(
+      'volume',
+      'info',
+      name,
+    );
 
   beforeAll(async () => {
     for (const node of cluster().names) {
@@ -90,7 +97,8 @@ suite("Ganeti's disks", () => {
     for (const each of hosts.values()) each.end();
     for (const node of cluster().names) {
       vi.stubEnv('ARCHIPELAGO_MAPPED', join(folder(node), 'mapped'));
-      for (const { device } of await cluster().json<Device[]>('volume', 'mapped')) await cluster().json('volume', 'unmap', device);
+      for (const { device } of await cluster().json<Device[]>('volume', 'mapped'))
+        await cluster().json('volume', 'unmap', device);
     }
   });
 
@@ -100,7 +108,8 @@ suite("Ganeti's disks", () => {
   /** As 3.1 does, which knows no NBD, and opens the device past the host's cache. */
   const throughDevice = ({ device }: Device, ...commands: string[]) =>
     run('qemu-io', ['-f', 'raw', '-t', 'none', ...commands.flatMap((command) => ['-c', command]), device]);
-  const fails = async (device: Device, command: string) => /failed|error/i.test(await qemu(device, command).catch((error) => `error ${error}`));
+  const fails = async (device: Device, command: string) =>
+    /failed|error/i.test(await qemu(device, command).catch((error) => `error ${error}`));
 
   it('are made, used, grown and removed in the order of an instance', async () => {
     const disk = newDisk('web-root', 32);
@@ -130,10 +139,16 @@ suite("Ganeti's disks", () => {
     const reused = newDisk('copy', 48, { reuse_data: 'true' });
     await host('n2').do('Shutdown', clone);
     await qemu(await host('n3').do('Create', reused), 'read -P 7 0 1M');
-    expect((await host('n2').try('Find', clone)).error, 'it is the disk of the other instance now').toMatch(/no volume/);
+    expect((await host('n2').try('Find', clone)).error, 'it is the disk of the other instance now').toMatch(
+      /no volume/,
+    );
 
     // As `gnt-backup export` does.
-    const saved: Disk = { volume: 'web-root@monday', fields: { size: 32, name: null, uuid: reused.fields.uuid }, params: {} };
+    const saved: Disk = {
+      volume: 'web-root@monday',
+      fields: { size: 32, name: null, uuid: reused.fields.uuid },
+      params: {},
+    };
     const at1 = await host('n1').do('Find', saved);
     await host('n1').do('Open', saved);
     await run('qemu-io', ['-r', '-f', 'raw', '-c', 'read -P 7 0 1M', at1.device]);
@@ -166,7 +181,10 @@ suite("Ganeti's disks", () => {
     await n1.do('Remove', saved);
 
     await n1.do('Snapshot', disk, 'exported@monday');
-    expect((await n1.try('Snapshot', disk, 'exported@monday')).error, 'only the snapshot of an export is replaced').toMatch(/is taken/);
+    expect(
+      (await n1.try('Snapshot', disk, 'exported@monday')).error,
+      'only the snapshot of an export is replaced',
+    ).toMatch(/is taken/);
     await cluster().json('volume', 'create', saved.volume, '--size', '16M');
     expect((await n1.try('Snapshot', disk)).error, 'a volume with that name is not replaced').toMatch(/is taken/);
   });
@@ -183,7 +201,9 @@ suite("Ganeti's disks", () => {
     await n1.do('SetInfo', disk, 'originstname+web');
     await n1.do('Shutdown', disk);
     const other = newDisk('precious', 16, { reuse_data: 'true' });
-    expect((await n1.try('Create', other)).error).toContain(`is the disk ${disk.volume} of another instance (originstname+web)`);
+    expect((await n1.try('Create', other)).error).toContain(
+      `is the disk ${disk.volume} of another instance (originstname+web)`,
+    );
 
     // The snapshot of an export has the parameters of its disk.
     await n1.do('Snapshot', disk);
@@ -234,7 +254,10 @@ suite("Ganeti's disks", () => {
     const original = readFileSync(settings, 'utf8');
     atTestEnd(async () => writeFileSync(settings, original));
     const state = temporaryDirectory();
-    writeFileSync(settings, original.replace(/^ganetiConfig .*$/m, `ganetiConfig ${encodeURIComponent(join(state, 'config.data'))}`));
+    writeFileSync(
+      settings,
+      original.replace(/^ganetiConfig .*$/m, `ganetiConfig ${encodeURIComponent(join(state, 'config.data'))}`),
+    );
     writeFileSync(join(state, 'ssconf_cluster_name'), 'test');
     await cluster().json('volume', 'create', 'wiped', '--size', '16M');
     await run('qemu-io', ['-f', 'raw', '-c', 'write -P 7 0 1M', cluster().uri('wiped', 'n2')]);
@@ -262,7 +285,9 @@ suite("Ganeti's disks", () => {
     await client.close();
     const cached = 'cache.direct=on,cache.no-flush=off';
     const blockdev = `driver=raw,node-name=disk,discard=ignore,${cached},file.driver=host_device,file.filename=${at1.device},file.aio=threads`;
-    const guest = await TravellingGuest.boot(atTestEnd, temporaryDirectory(), 'vm', { options: ['-blockdev', blockdev] });
+    const guest = await TravellingGuest.boot(atTestEnd, temporaryDirectory(), 'vm', {
+      options: ['-blockdev', blockdev],
+    });
     await guest.progress(STAY);
 
     const at2 = await n2.do('Find', disk);
@@ -279,7 +304,9 @@ suite("Ganeti's disks", () => {
     const reports = guest.reports();
     expect(problemsOfReports(reports)).toEqual([]);
     const reader = await NbdClient.connect(cluster().uri(disk.volume, 'n3'));
-    expect(problemsOfDisk(Buffer.from(await reader.read(0, (reports.length + 64) * SECTOR_BYTES)), reports.length)).toEqual([]);
+    expect(
+      problemsOfDisk(Buffer.from(await reader.read(0, (reports.length + 64) * SECTOR_BYTES)), reports.length),
+    ).toEqual([]);
     await reader.close();
     await n2.do('Remove', disk);
   });

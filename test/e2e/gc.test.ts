@@ -1,4 +1,7 @@
-/** Collection with real daemons: what it gives back, that it goes on when its node dies, and that writers notice nothing. */
+/**
+ * Collection with real daemons: what it gives back, that it goes on when its node dies, and that writers notice
+ * nothing.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -20,7 +23,10 @@ const suite = requireTools(['fio', 'qemu-io']);
 /** Objects and pages in the store, and what they take up. */
 function stored(cluster: Cluster): { files: number; bytes: number } {
   const folders = ['blocks', 'pages'].map((folder) => join(cluster.directory, 'store', folder));
-  return { files: folders.flatMap(filesBelow).length, bytes: folders.reduce((bytes, folder) => bytes + allocatedBytes(folder), 0) };
+  return {
+    files: folders.flatMap(filesBelow).length,
+    bytes: folders.reduce((bytes, folder) => bytes + allocatedBytes(folder), 0),
+  };
 }
 
 suite('collection', () => {
@@ -45,7 +51,13 @@ suite('collection', () => {
     // Bases live as long as a clone needs them.
     for (const name of ['gone', 'gone@1']) await cluster().json('volume', 'rm', name);
     await run();
-    await qemuIo(cluster().uri('clone', 'n1'), 'read -P 1 0 4M', 'read -P 2 4M 9M', 'read -P 0 20M 4M', 'read -P 1 24M 40M');
+    await qemuIo(
+      cluster().uri('clone', 'n1'),
+      'read -P 1 0 4M',
+      'read -P 2 4M 9M',
+      'read -P 0 20M 4M',
+      'read -P 1 24M 40M',
+    );
     for (const name of ['clone', 'sibling']) await cluster().json('volume', 'rm', name);
     await run();
     expect(stored(cluster())).toEqual(before);
@@ -54,7 +66,8 @@ suite('collection', () => {
     expect(freed.freedBytes - freedBefore.freedBytes).toBeGreaterThanOrEqual(64 * 1024 ** 2);
     expect(freed.freedObjects - freedBefore.freedObjects).toBeGreaterThan(10);
     for (const name of ['kept', 'kept@1']) await qemuIo(cluster().uri(name, 'n3'), 'read -P 7 0 32M');
-    for (const name of ['kept', 'kept@1']) expect(await cluster().json('volume', 'check', name)).toMatchObject({ ok: true });
+    for (const name of ['kept', 'kept@1'])
+      expect(await cluster().json('volume', 'check', name)).toMatchObject({ ok: true });
   });
 
   it('follows a removal by itself', async () => {
@@ -81,7 +94,8 @@ suite('collection', () => {
     }
     expect(await fio).toMatchObject({ status: 0, stderr: '' });
     expect(await checksum(cluster().uri('busy@first', 'n3'))).toBe(sum);
-    for (const name of ['busy', 'busy@first']) expect(await cluster().json('volume', 'check', name)).toMatchObject({ ok: true, problems: [] });
+    for (const name of ['busy', 'busy@first'])
+      expect(await cluster().json('volume', 'check', name)).toMatchObject({ ok: true, problems: [] });
     for (const name of ['busy', 'busy@first']) await cluster().json('volume', 'rm', name);
   });
 });

@@ -12,13 +12,20 @@ import { CONTAINER_HOST_TOOLS, expectCleanSoak } from './support/soak.ts';
 requireTools(CONTAINER_HOST_TOOLS)('nodes on hosts of their own', () => {
   it('stay linearizable when the owner is partitioned and its host is killed', async () => {
     const kinds = ['isolated-owner', 'killed-host'] as const;
-    const counts = await expectCleanSoak((options) => torture({ ...options, store: glusterStore, kinds }), kinds.length / FAULTS_A_MINUTE);
+    const counts = await expectCleanSoak(
+      (options) => torture({ ...options, store: glusterStore, kinds }),
+      kinds.length / FAULTS_A_MINUTE,
+    );
     expect(counts).toMatchObject({ 'isolated-owner': 1, 'killed-host': 1 });
   });
 
   it('are as far away as the proxy makes them', async () => {
     await makeHostImage(atTestEnd);
-    const host = await HostContainer.start(atTestEnd, { tools: await buildTools(atTestEnd), mount: null, clocks: { rate: 1, jumpSeconds: 0 } });
+    const host = await HostContainer.start(atTestEnd, {
+      tools: await buildTools(atTestEnd),
+      mount: null,
+      clocks: { rate: 1, jumpSeconds: 0 },
+    });
     await host.delay(300, [await bridgeAddress()]);
     const beganMs = performance.now();
     await expect(once(connect(1, host.address), 'connect')).rejects.toMatchObject({ code: 'ECONNREFUSED' });

@@ -1,4 +1,7 @@
-/** The drivers of host devices: FUSE with a loop device on this host, and the kernel's own client in a guest that has one. */
+/**
+ * The drivers of host devices: FUSE with a loop device on this host, and the kernel's own client in a guest that has
+ * one.
+ */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type DeviceHost, hostHere, hostInGuest, keep, release, signal } from '../../chaos/process/devices.ts';
 import { type AtEnd, Ending } from '../../chaos/process/ending.ts';
@@ -32,7 +35,9 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
   const { cluster, host } = shareHost(hostInGuest);
   describeHostDevice(cluster, host);
 
-  it('takes no device that somebody else has, and finds its own ones without a record', { timeout: DEVICE_TIMEOUT_MS }, async () => {
+  it('takes no device that somebody else has, and finds its own ones without a record', {
+    timeout: DEVICE_TIMEOUT_MS,
+  }, async () => {
     const { run, directory, server } = host();
     for (const name of ['theirs', 'one', 'two']) await cluster().createVolume(name, '8M');
     const [address, port] = server.split(':');
@@ -48,17 +53,23 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
     expect(await keep(host(), '3', 'one')).toBe(devices[0]);
     await run(`head -c 3 ${devices[0]} | grep one`);
     // Somebody else takes the device away, and another volume gets it.
-    await run(`nbd-client -d ${devices[0]}; while [ -e ${directory}/3 ]; do sleep 0.1; done; nbd-client -N theirs ${address} ${port} ${devices[0]}`);
+    await run(
+      `nbd-client -d ${devices[0]}; while [ -e ${directory}/3 ]; do sleep 0.1; done; nbd-client -N theirs ${address} ${port} ${devices[0]}`,
+    );
     await release(host(), '4');
     await run(`head -c 6 ${devices[0]} | grep theirs && nbd-client -d ${devices[0]} && nbd-client -d /dev/nbd0`);
   });
 
-  it('fails a request that was in flight when its node died, once the wait is over', { timeout: DEVICE_TIMEOUT_MS }, async () => {
+  it('fails a request that was in flight when its node died, once the wait is over', {
+    timeout: DEVICE_TIMEOUT_MS,
+  }, async () => {
     const { run, directory } = host();
     await cluster().createVolume('lost', '8M');
     const device = await keep(host(), '5', 'lost', 'no', '2');
     cluster().signal('n1', 'SIGSTOP');
-    await run(`(dd if=${device} of=/dev/null bs=4096 count=1 iflag=direct; echo $? > ${directory}/status) > /dev/null 2>&1 & true`);
+    await run(
+      `(dd if=${device} of=/dev/null bs=4096 count=1 iflag=direct; echo $? > ${directory}/status) > /dev/null 2>&1 & true`,
+    );
     await run(`until grep -q '[1-9]' /sys/block/${device.slice(5)}/inflight; do sleep 0.1; done`);
     await cluster().kill('n1');
     expect(await run(`until [ -s ${directory}/status ]; do sleep 0.1; done; cat ${directory}/status`)).toBe('1');

@@ -1,5 +1,15 @@
 /** Volumes as block devices of this host, by the driver that needs no module of the kernel. */
-import { closeSync, mkdirSync, openSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync, writeSync } from 'node:fs';
+import {
+  closeSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
 import type { VolumeInfoView, VolumeView } from '../../src/gateway/admin.ts';
@@ -28,12 +38,14 @@ async function startWithDevices(nodes: number): Promise<Cluster> {
   onTestFinished(() => void vi.unstubAllEnvs());
   const cluster = await startCluster({ nodes });
   atTestEnd(async () => {
-    for (const { device } of await cluster.json<MappedDevice[]>('volume', 'mapped')) await cluster.json('volume', 'unmap', device);
+    for (const { device } of await cluster.json<MappedDevice[]>('volume', 'mapped'))
+      await cluster.json('volume', 'unmap', device);
   });
   return cluster;
 }
 
-const map = (cluster: Cluster, ...args: string[]): Promise<Mapping> => cluster.jsonVia<Mapping>('n1', 'volume', 'map', ...args);
+const map = (cluster: Cluster, ...args: string[]): Promise<Mapping> =>
+  cluster.jsonVia<Mapping>('n1', 'volume', 'map', ...args);
 
 /** Mounts it until the test ends, or the returned function is called. */
 async function mount(device: string): Promise<{ directory: string; unmount: () => Promise<void> }> {
@@ -48,7 +60,11 @@ async function mount(device: string): Promise<{ directory: string; unmount: () =
   return { directory, unmount };
 }
 
-async function withClient<Value>(cluster: Cluster, name: string, work: (client: NbdClient) => Promise<Value>): Promise<Value> {
+async function withClient<Value>(
+  cluster: Cluster,
+  name: string,
+  work: (client: NbdClient) => Promise<Value>,
+): Promise<Value> {
   const client = await NbdClient.connect(cluster.uri(name, 'n1'));
   return work(client).finally(() => client.close());
 }
@@ -56,7 +72,8 @@ const writeAt = (cluster: Cluster, name: string, offsetBytes: number, text: stri
   withClient(cluster, name, (client) => client.write(offsetBytes, Buffer.from(text)));
 const readAt = (cluster: Cluster, name: string, offsetBytes: number, lengthBytes: number) =>
   withClient(cluster, name, async (client) => Buffer.from(await client.read(offsetBytes, lengthBytes)).toString());
-const volumeNames = async (cluster: Cluster) => (await cluster.json<VolumeView[]>('volume', 'ls')).map(({ name }) => name).sort();
+const volumeNames = async (cluster: Cluster) =>
+  (await cluster.json<VolumeView[]>('volume', 'ls')).map(({ name }) => name).sort();
 
 const MIB = 1024 ** 2;
 /** Written between two steps. */
@@ -76,7 +93,11 @@ suite('a mapped volume', () => {
     const described = { id, name: 'disk', device, driver: 'fuse', readOnly: false, kept: true };
     expect(await cluster.json('volume', 'mapped')).toEqual([{ ...described, mounts: [directory] }]);
     const refused = await cluster.cli(['volume', 'unmap', 'disk']);
-    expect([refused.status, refused.error?.code, refused.error?.message]).toEqual([4, 'in-use', expect.stringContaining(`mounted at ${directory}`)]);
+    expect([refused.status, refused.error?.code, refused.error?.message]).toEqual([
+      4,
+      'in-use',
+      expect.stringContaining(`mounted at ${directory}`),
+    ]);
     await unmount();
     await cluster.json('volume', 'unmap', 'disk');
     await cluster.json('volume', 'unmap', 'disk');
@@ -84,32 +105,36 @@ suite('a mapped volume', () => {
     expect(readFileSync('/proc/self/mountinfo', 'utf8')).not.toContain(process.env['ARCHIPELAGO_MAPPED']);
   });
 
-  stories('stays the same volume when that gets another name, its old name goes to another one, and all nodes restart', async () => {
-    const cluster = await startWithDevices(3);
-    await cluster.createVolume('disk', '64M');
-    const { device } = await map(cluster, 'disk');
-    await run('mke2fs', ['-q', '-t', 'ext4', device]);
-    const first = await mount(device);
-    const writer = new FileWriter(first.directory);
-    await writer.progress(FILES);
-    await cluster.json('volume', 'rename', 'disk', 'renamed');
-    await cluster.createVolume('disk', '64M');
-    await cluster.down();
-    await cluster.up();
-    await writer.progress(FILES);
-    await writer.stop();
-    await first.unmount();
-    await run('e2fsck', ['-fn', device]);
-    const second = await mount(device);
-    expect(writer.problemsIn(second.directory)).toEqual([]);
-    await second.unmount();
-    expect((await cluster.info('disk')).allocatedBytes).toBe(0);
-  });
+  stories(
+    'stays the same volume when that gets another name, its old name goes to another one, and all nodes restart',
+    async () => {
+      const cluster = await startWithDevices(3);
+      await cluster.createVolume('disk', '64M');
+      const { device } = await map(cluster, 'disk');
+      await run('mke2fs', ['-q', '-t', 'ext4', device]);
+      const first = await mount(device);
+      const writer = new FileWriter(first.directory);
+      await writer.progress(FILES);
+      await cluster.json('volume', 'rename', 'disk', 'renamed');
+      await cluster.createVolume('disk', '64M');
+      await cluster.down();
+      await cluster.up();
+      await writer.progress(FILES);
+      await writer.stop();
+      await first.unmount();
+      await run('e2fsck', ['-fn', device]);
+      const second = await mount(device);
+      expect(writer.problemsIn(second.directory)).toEqual([]);
+      await second.unmount();
+      expect((await cluster.info('disk')).allocatedBytes).toBe(0);
+    },
+  );
 
   stories('is a directory, with a file system that it gets only when there is nothing on it', async () => {
     const home = temporaryDirectory();
     const cluster = await startWithDevices(1);
-    const mountAt = (name: string, ...args: string[]) => cluster.cli(['volume', 'map', name, '--mount', join(home, name), ...args]);
+    const mountAt = (name: string, ...args: string[]) =>
+      cluster.cli(['volume', 'map', name, '--mount', join(home, name), ...args]);
     const remount = async (name: string) => {
       await cluster.json('volume', 'unmap', name);
       return mountAt(name);
@@ -121,7 +146,10 @@ suite('a mapped volume', () => {
     expect(value).toMatchObject({ name: 'disk', mount: join(home, 'disk') });
     writeFileSync(join(home, 'disk/file'), 'mine');
     const elsewhere = await cluster.cli(['volume', 'map', 'disk', '--mount', join(home, 'other')]);
-    expect(elsewhere.error).toMatchObject({ code: 'in-use', message: expect.stringContaining(`mounted at ${join(home, 'disk')}`) });
+    expect(elsewhere.error).toMatchObject({
+      code: 'in-use',
+      message: expect.stringContaining(`mounted at ${join(home, 'disk')}`),
+    });
     await cluster.json('volume', 'unmap', 'disk');
     expect(readdirSync(join(home, 'disk'))).toEqual([]);
     // As if the program had ended between its last two steps, and again in the middle of making the file system.
@@ -135,9 +163,14 @@ suite('a mapped volume', () => {
     expect((await mountAt('disk')).status).toBe(0);
     expect(readFileSync(join(home, 'disk/file'), 'utf8')).toBe('mine');
     expect((await mountAt('half')).status).toBe(0);
-    const [kept] = (await cluster.json<VolumeView[]>('volume', 'ls')).filter(({ name }) => name.startsWith('before-format-'));
+    const [kept] = (await cluster.json<VolumeView[]>('volume', 'ls')).filter(({ name }) =>
+      name.startsWith('before-format-'),
+    );
     expect(await readAt(cluster, kept?.name ?? 'no snapshot', MIB, 4)).toBe('data');
-    expect((await mountAt('raw')).error).toMatchObject({ code: 'conflict', message: expect.stringContaining('has data') });
+    expect((await mountAt('raw')).error).toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('has data'),
+    });
     const full = await cluster.cli(['volume', 'map', 'raw', '--mount', home]);
     expect(full.error).toMatchObject({ code: 'in-use', message: expect.stringContaining('not empty') });
 
@@ -149,7 +182,10 @@ suite('a mapped volume', () => {
     await cluster.json('volume', 'clone', 'moment', 'copy', '--size', '400M');
     expect((await mountAt('copy')).error).toBeNull();
     expect(readFileSync(join(home, 'copy/file'), 'utf8')).toBe('copied');
-    expect((await mountAt('disk', '--fs', 'xfs')).error).toMatchObject({ code: 'conflict', message: expect.stringContaining('has ext4 on it') });
+    expect((await mountAt('disk', '--fs', 'xfs')).error).toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('has ext4 on it'),
+    });
     expect((await remount('half')).status).toBe(0);
     const mapped = await cluster.json<MappedDevice[]>('volume', 'mapped');
     expect(mapped.map(({ name }) => name).sort()).toEqual(['copy', 'disk', 'half', 'xfs']);
@@ -158,7 +194,8 @@ suite('a mapped volume', () => {
   stories('is not formatted over data that was written after a failed or interrupted attempt', async () => {
     const home = temporaryDirectory();
     const cluster = await startWithDevices(1);
-    const mountAt = (name: string, ...args: string[]) => cluster.cli(['volume', 'map', name, '--mount', join(home, name), ...args]);
+    const mountAt = (name: string, ...args: string[]) =>
+      cluster.cli(['volume', 'map', name, '--mount', join(home, name), ...args]);
     await cluster.createVolume('failed', '16M');
     expect((await mountAt('failed', '--fs', 'xfs')).error?.message).toMatch(/mkfs.xfs .* failed: .*(small|larger)/);
     expect(await volumeNames(cluster)).toEqual(['failed', 'first']);
@@ -185,27 +222,38 @@ suite('a mapped volume', () => {
     expect(await volumeNames(cluster)).toEqual(['crashed', 'failed', 'first']);
   });
 
-  stories('with the formatting label of version 0.3.0 loses no cached write, and none that follows its snapshot', async () => {
-    const cluster = await startWithDevices(1);
-    await cluster.createVolume('disk', '16M');
-    await writeAt(cluster, 'disk', MIB, 'remains');
-    const { device } = await map(cluster, 'disk');
-    await cluster.json('volume', 'label', 'disk', 'archipelago/formatting=ext4');
-    const descriptor = openSync(device, 'r+');
-    atTestEnd(async () => closeSync(descriptor));
-    writeSync(descriptor, 'cached', 2 * MIB);
-    const admin = new AdminClient(cluster.node('n1').adminSocket, systemClock);
-    const ask: Ask = async <Value>(...request: Parameters<Ask>) => {
-      const response = await admin.call<Value>(...request);
-      if (request[1].endsWith('/snapshot')) await writeAt(cluster, 'disk', 3 * MIB, 'later');
-      return response;
-    };
-    const formatted = format(ask, openHostDevices({ admin, clock: systemClock }), { volume: await cluster.info('disk'), device }, 'ext4');
-    await expect(formatted).rejects.toThrow('has data');
-    expect(await readAt(cluster, 'disk', 3 * MIB, 5)).toBe('later');
-    const [snapshot = ''] = await volumeNames(cluster);
-    expect([snapshot, await readAt(cluster, snapshot, 2 * MIB, 6)]).toEqual([expect.stringMatching(/^before-format-/), 'cached']);
-  });
+  stories(
+    'with the formatting label of version 0.3.0 loses no cached write, and none that follows its snapshot',
+    async () => {
+      const cluster = await startWithDevices(1);
+      await cluster.createVolume('disk', '16M');
+      await writeAt(cluster, 'disk', MIB, 'remains');
+      const { device } = await map(cluster, 'disk');
+      await cluster.json('volume', 'label', 'disk', 'archipelago/formatting=ext4');
+      const descriptor = openSync(device, 'r+');
+      atTestEnd(async () => closeSync(descriptor));
+      writeSync(descriptor, 'cached', 2 * MIB);
+      const admin = new AdminClient(cluster.node('n1').adminSocket, systemClock);
+      const ask: Ask = async <Value>(...request: Parameters<Ask>) => {
+        const response = await admin.call<Value>(...request);
+        if (request[1].endsWith('/snapshot')) await writeAt(cluster, 'disk', 3 * MIB, 'later');
+        return response;
+      };
+      const formatted = format(
+        ask,
+        openHostDevices({ admin, clock: systemClock }),
+        { volume: await cluster.info('disk'), device },
+        'ext4',
+      );
+      await expect(formatted).rejects.toThrow('has data');
+      expect(await readAt(cluster, 'disk', 3 * MIB, 5)).toBe('later');
+      const [snapshot = ''] = await volumeNames(cluster);
+      expect([snapshot, await readAt(cluster, snapshot, 2 * MIB, 6)]).toEqual([
+        expect.stringMatching(/^before-format-/),
+        'cached',
+      ]);
+    },
+  );
 
   stories('is mounted for writing by one host at a time, and unmapped by its current name', async () => {
     const home = temporaryDirectory();
@@ -236,12 +284,15 @@ suite('a mapped volume', () => {
     await on('n2', 'unmap', `id:${id}`);
     await on('n2', 'unmap', 'web');
     expect(await holders('web')).toEqual([]);
-    expect((await on('n1', 'map', 'web', '--mount', join(home, 'one'))).error?.message).toContain('by force while it was mounted');
+    expect((await on('n1', 'map', 'web', '--mount', join(home, 'one'))).error?.message).toContain(
+      'by force while it was mounted',
+    );
     expect((await on('n1', 'unmap', 'web')).value).toMatchObject({ id });
 
     await cluster.createVolume('next', '16M');
     await on('n1', 'open', 'next', '--sticky');
-    for (const name of ['web', 'next']) expect((await on('n1', 'map', name, '--mount', join(home, name))).error).toBeNull();
+    for (const name of ['web', 'next'])
+      expect((await on('n1', 'map', name, '--mount', join(home, name))).error).toBeNull();
     await cluster.json('volume', 'rename', 'web', 'old');
     await cluster.json('volume', 'rename', 'next', 'web');
     // Through another node than the one that holds the volume.
@@ -266,13 +317,17 @@ suite('a mapped volume', () => {
     }
     await map(cluster, 'xfs@1', '--mount', join(home, 'xfs@1'));
     const mapped = await cluster.json<MappedDevice[]>('volume', 'mapped');
-    expect(mapped.map(({ mounts }) => mounts)).toEqual(['ext4', 'ext4@1', 'xfs', 'xfs@1'].map((name) => [join(home, name)]));
+    expect(mapped.map(({ mounts }) => mounts)).toEqual(
+      ['ext4', 'ext4@1', 'xfs', 'xfs@1'].map((name) => [join(home, name)]),
+    );
 
     const descriptor = openSync(join(home, 'xfs/file'), 'r');
     atTestEnd(async () => closeSync(descriptor));
     await run('xfs_io', ['-x', '-c', 'shutdown', join(home, 'xfs')]);
     for (const name of ['ext4@1', 'xfs@1']) await cluster.json('volume', 'unmap', name);
     expect(await volumeNames(cluster)).toEqual(['ext4', 'ext4@1', 'first', 'xfs', 'xfs@1']);
-    expect((await cluster.cli(['volume', 'map', 'xfs', '--mount', join(home, 'xfs')], { via: 'n1' })).error?.message).toContain('has stopped');
+    expect(
+      (await cluster.cli(['volume', 'map', 'xfs', '--mount', join(home, 'xfs')], { via: 'n1' })).error?.message,
+    ).toContain('has stopped');
   });
 });

@@ -1,4 +1,7 @@
-/** A daemon whose admin API cannot be served on TCP: its start ends, with the reason, and its service manager can start another. */
+/**
+ * A daemon whose admin API cannot be served on TCP: its start ends, with the reason, and its service manager can start
+ * another.
+ */
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
@@ -20,11 +23,17 @@ stories('a start that fails ends, whatever was open by then', async () => {
     appendFileSync(config, `\n[http]\nlisten = "127.0.0.1:${port}"\ntokenFile = "${tokenFile}"\n`);
     return cluster.cli(['node', 'start', '--config', config], { signal: AbortSignal.timeout(60_000) });
   };
-  expect(await startWith('nowhere')).toMatchObject({ status: 3, error: { code: 'not-found', message: expect.stringContaining('http.tokenFile') } });
+  expect(await startWith('nowhere')).toMatchObject({
+    status: 3,
+    error: { code: 'not-found', message: expect.stringContaining('http.tokenFile') },
+  });
   writeFileSync(token, '\n', { mode: 0o600 });
   expect(await startWith(token)).toMatchObject({ status: 2, error: { message: expect.stringContaining('is empty') } });
   writeFileSync(token, 'secret\n');
-  expect(await startWith(token)).toMatchObject({ status: 4, error: { code: 'in-use', message: expect.stringContaining(String(port)) } });
+  expect(await startWith(token)).toMatchObject({
+    status: 4,
+    error: { code: 'in-use', message: expect.stringContaining(String(port)) },
+  });
   taken.close();
   writeFileSync(config, before);
   await cluster.up();

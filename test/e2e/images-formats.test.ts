@@ -1,6 +1,20 @@
-/** Images as people have them: in the formats of other programs, compressed, in archives, incomplete, and naming files that are not theirs. */
+/**
+ * Images as people have them: in the formats of other programs, compressed, in archives, incomplete, and naming files
+ * that are not theirs.
+ */
 import { spawn } from 'node:child_process';
-import { copyFileSync, mkdirSync, mkdtempSync, openSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,12 +37,18 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
   const disk = at('disk.raw');
   const convert = (name: string, format: string, ...options: string[]) =>
     run('qemu-img', ['convert', '-f', 'raw', '-O', format, ...options, disk, at(name)]);
-  const importing = (name: string, ...options: string[]) => cluster().cli(['volume', 'import', at(name), 'volume', ...options]);
+  const importing = (name: string, ...options: string[]) =>
+    cluster().cli(['volume', 'import', at(name), 'volume', ...options]);
   const expectTheDisk = async () => {
     expect(await compare(disk, cluster().uri('volume', 'n1'))).toEqual([IDENTICAL]);
     await cluster().json('volume', 'rm', 'volume');
   };
-  const expectRefusal = async (refused: Awaited<ReturnType<typeof importing>>, status: number, message: RegExp, hint = /./) => {
+  const expectRefusal = async (
+    refused: Awaited<ReturnType<typeof importing>>,
+    status: number,
+    message: RegExp,
+    hint = /./,
+  ) => {
     expect([refused.status, refused.error?.message, refused.error?.hint]).toEqual([
       status,
       expect.stringMatching(message),
@@ -89,7 +109,9 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     for (const [name, ...options] of [['out.raw'], ['out.qcow2', '--format', 'qcow2']] as const) {
       await cluster().json('volume', 'export', 'volume', at(name), ...options);
       const format = name.slice('out.'.length);
-      expect(await run('qemu-img', ['compare', '-f', 'raw', '-F', format, disk, at(name)])).toContain('Images are identical.');
+      expect(await run('qemu-img', ['compare', '-f', 'raw', '-F', format, disk, at(name)])).toContain(
+        'Images are identical.',
+      );
       expect(statSync(at(name)).blocks * 512).toBeLessThan(6 * MIB);
     }
     await run('qemu-img', ['check', at('out.qcow2')]);
@@ -97,7 +119,12 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
   });
 
   it('of which only the content looks like something else is taken for what the user says it is', async () => {
-    await expectRefusal(await importing('cloud.img'), 2, /cloud.img looks like qcow2$/, /--format qcow2 .*--format raw/);
+    await expectRefusal(
+      await importing('cloud.img'),
+      2,
+      /cloud.img looks like qcow2$/,
+      /--format qcow2 .*--format raw/,
+    );
     const scripts = [
       'cat "$1" | archipelago volume import - volume',
       'archipelago volume import <(cat "$1") volume',
@@ -116,7 +143,12 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
       await expectTheDisk();
     }
     const served = await nbdkit('file', at('disk.vmdk'));
-    await expectRefusal(await cluster().cli(['volume', 'import', served, 'volume']), 2, /looks like vmdk$/, /--format vmdk/);
+    await expectRefusal(
+      await cluster().cli(['volume', 'import', served, 'volume']),
+      2,
+      /looks like vmdk$/,
+      /--format vmdk/,
+    );
     await cluster().json('volume', 'import', served, 'volume', '--format', 'auto');
     await expectTheDisk();
     await cluster().json('volume', 'import', at('cloud.img'), 'volume', '--format', 'raw');
@@ -126,7 +158,12 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
 
   it('that is not what its name or its user says is refused', async () => {
     copyFileSync(disk, at('raw.vmdk'));
-    await expectRefusal(await importing('raw.vmdk'), 2, /raw.vmdk is named like vmdk, but its content is not/, /complete.*--format raw/);
+    await expectRefusal(
+      await importing('raw.vmdk'),
+      2,
+      /raw.vmdk is named like vmdk, but its content is not/,
+      /complete.*--format raw/,
+    );
     await expectRefusal(await importing('disk.raw.gz', '--format', 'xz'), 2, /is not in xz format/, /looks like gz/);
     writeFileSync(at('disk.zip'), 'PK\x03\x04 and so on');
     await expectRefusal(await importing('disk.zip'), 2, /looks like zip, which cannot be imported/);
@@ -150,18 +187,26 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     copyFileSync(at(name), half);
     truncateSync(half, Math.floor(statSync(half).size / 2));
     const { status, error } = await importing(`half-${name}`);
-    expect([status, error?.message]).toEqual([expect.toBeOneOf([1, 2]), expect.stringMatching(/incomplete|truncated|content is not/)]);
+    expect([status, error?.message]).toEqual([
+      expect.toBeOneOf([1, 2]),
+      expect.stringMatching(/incomplete|truncated|content is not/),
+    ]);
   });
 
   it('that lacks less than a cluster is refused', async () => {
     const whole = statSync(at('disk.qcow2')).size;
     copyFileSync(at('disk.qcow2'), at('almost.qcow2'));
     truncateSync(at('almost.qcow2'), whole - 512);
-    await expectRefusal(await importing('almost.qcow2'), 1, new RegExp(`incomplete: it has ${whole - 512} bytes, and its data ends at ${whole}`));
+    await expectRefusal(
+      await importing('almost.qcow2'),
+      1,
+      new RegExp(`incomplete: it has ${whole - 512} bytes, and its data ends at ${whole}`),
+    );
   });
 
   it('that names other files gets them only from the folder that was allowed', async () => {
-    const create = (name: string, ...options: string[]) => run('qemu-img', ['create', '-q', '-f', 'qcow2', ...options, at(name)]);
+    const create = (name: string, ...options: string[]) =>
+      run('qemu-img', ['create', '-q', '-f', 'qcow2', ...options, at(name)]);
     await create('overlay.qcow2', '-F', 'raw', '-b', disk);
     await create('second.qcow2', '-F', 'qcow2', '-b', 'overlay.qcow2');
     await create('secret.qcow2', '-F', 'raw', '-b', '/etc/passwd');
@@ -172,7 +217,10 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     const elsewhere = await importing('second.qcow2', '--allow-backing', at('elsewhere'));
     expect([elsewhere.status, elsewhere.error?.message]).toEqual([4, expect.stringContaining('does not lie in')]);
     const secret = await importing('secret.qcow2', '--allow-backing', directory);
-    expect([secret.status, secret.error?.message]).toEqual([4, expect.stringContaining("'/etc/passwd', which does not lie in")]);
+    expect([secret.status, secret.error?.message]).toEqual([
+      4,
+      expect.stringContaining("'/etc/passwd', which does not lie in"),
+    ]);
     for (const name of ['second.qcow2', 'flat.vmdk', 'split.vmdk']) {
       expect(await importing(name, '--allow-backing', directory)).toMatchObject({ status: 0 });
       await expectTheDisk();
@@ -181,9 +229,23 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
 
   it('that keeps its data in another file is not followed there', async () => {
     writeFileSync(at('data.raw'), Buffer.alloc(MIB, 'x'));
-    await run('qemu-img', ['create', '-q', '-f', 'qcow2', '-o', `data_file=${at('own.raw')},data_file_raw=on`, at('keeper.qcow2'), '1M']);
+    await run('qemu-img', [
+      'create',
+      '-q',
+      '-f',
+      'qcow2',
+      '-o',
+      `data_file=${at('own.raw')},data_file_raw=on`,
+      at('keeper.qcow2'),
+      '1M',
+    ]);
     copyFileSync(at('data.raw'), at('own.raw'));
-    await expectRefusal(await importing('keeper.qcow2'), 4, /names a file with its data, '.*own.raw'/, /--allow-backing/);
+    await expectRefusal(
+      await importing('keeper.qcow2'),
+      4,
+      /names a file with its data, '.*own.raw'/,
+      /--allow-backing/,
+    );
     expect(await importing('keeper.qcow2', '--allow-backing', directory)).toMatchObject({ status: 0 });
     expect(await compare(at('data.raw'), cluster().uri('volume', 'n1'))).toEqual([IDENTICAL]);
     await cluster().json('volume', 'rm', 'volume');
@@ -197,7 +259,19 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     });
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     const { port } = server.address() as { port: number };
-    await run('qemu-img', ['create', '-q', '-u', '-f', 'qcow2', '-F', 'raw', '-b', `nbd://127.0.0.1:${port}/x`, at('caller.qcow2'), '1M']);
+    await run('qemu-img', [
+      'create',
+      '-q',
+      '-u',
+      '-f',
+      'qcow2',
+      '-F',
+      'raw',
+      '-b',
+      `nbd://127.0.0.1:${port}/x`,
+      at('caller.qcow2'),
+      '1M',
+    ]);
     await expectRefusal(await importing('caller.qcow2'), 4, /names a backing file, 'nbd:/);
     const allowed = await importing('caller.qcow2', '--allow-backing', directory);
     expect([allowed.status, allowed.error?.message]).toEqual([4, expect.stringContaining('which is no file')]);
@@ -208,7 +282,18 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
   it('of VMware boots', async () => {
     await cluster().json('volume', 'import', at('stream.vmdk'), 'machine');
     const guest = spawn('qemu-system-x86_64', [
-      ...['-nodefaults', '-no-user-config', '-display', 'none', '-machine', 'pc,accel=tcg', '-m', '16', '-serial', 'stdio'],
+      ...[
+        '-nodefaults',
+        '-no-user-config',
+        '-display',
+        'none',
+        '-machine',
+        'pc,accel=tcg',
+        '-m',
+        '16',
+        '-serial',
+        'stdio',
+      ],
       ...['-drive', `format=raw,if=virtio,file=${cluster().uri('machine', 'n1')}`],
     ]);
     onTestFinished(async () => {

@@ -1,6 +1,16 @@
 /** Disk images on their way in and out: nbdcopy, `volume import` and `volume export`, with files, pipes and NBD. */
 import { createHash } from 'node:crypto';
-import { mkdtempSync, openSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
+import {
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -30,7 +40,9 @@ suite('an image of a directory tree', () => {
 
   /** Whether every node shows what is in the image. */
   const expectEverywhere = async (volume: string) =>
-    expect(await compare(image.path, ...cluster().names.map((node) => cluster().uri(volume, node)))).toEqual(Array(3).fill('Images are identical.'));
+    expect(await compare(image.path, ...cluster().names.map((node) => cluster().uri(volume, node)))).toEqual(
+      Array(3).fill('Images are identical.'),
+    );
 
   it('is the same on every node after nbdcopy wrote it into a volume', async () => {
     await cluster().createVolume('copied', String(image.sizeBytes));
@@ -52,7 +64,11 @@ suite('an image of a directory tree', () => {
     const path = join(temporaryDirectory(), 'image.img');
     await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', image.path, path]);
     const refused = await cluster().cli(['volume', 'import', path, 'guest']);
-    expect([refused.status, refused.error?.code, refused.error?.message]).toEqual([2, 'invalid-argument', `${path} looks like qcow2`]);
+    expect([refused.status, refused.error?.code, refused.error?.message]).toEqual([
+      2,
+      'invalid-argument',
+      `${path} looks like qcow2`,
+    ]);
     expect(refused.error?.hint).toContain('--format qcow2');
     await expectNoVolume(cluster(), 'guest');
 
@@ -63,7 +79,11 @@ suite('an image of a directory tree', () => {
 
   it('is a clean file system, with its holes, after an export to a file', async () => {
     const path = join(temporaryDirectory(), 'exported.raw');
-    expect(await cluster().json('volume', 'export', 'imported', path)).toMatchObject({ name: 'imported', destination: path, size: image.sizeBytes });
+    expect(await cluster().json('volume', 'export', 'imported', path)).toMatchObject({
+      name: 'imported',
+      destination: path,
+      size: image.sizeBytes,
+    });
     await checkFileSystem(path);
     expect(fileSum(path)).toBe(sum);
     const { size, blocks } = statSync(path);
@@ -79,7 +99,10 @@ suite('an image of a directory tree', () => {
     expect(out.stdout.slice(0, 64)).toBe(sum);
     await expectNoSnapshots(cluster());
 
-    const through = await pipeline(cluster(), 'archipelago volume export copied - | archipelago volume import - piped --json');
+    const through = await pipeline(
+      cluster(),
+      'archipelago volume export copied - | archipelago volume import - piped --json',
+    );
     expect(through).toMatchObject({ status: 0, stderr: '' });
     expect(JSON.parse(through.stdout)).toMatchObject({ name: 'piped', size: image.sizeBytes });
     expect(await checksum(cluster().uri('piped', 'n1'))).toBe(sum);
@@ -134,7 +157,10 @@ suite('an import', () => {
     const file = openSync(path, 'w');
     writeSync(file, Buffer.alloc(8 * MIB), 0, 8 * MIB, 0);
     writeSync(file, Buffer.from('end'), 0, 3, 64 * MIB - 3);
-    expect(await cluster().json('volume', 'import', path, 'zeros')).toMatchObject({ size: 64 * MIB, allocatedBytes: 4 * MIB });
+    expect(await cluster().json('volume', 'import', path, 'zeros')).toMatchObject({
+      size: 64 * MIB,
+      allocatedBytes: 4 * MIB,
+    });
     expect(await checksum(cluster().uri('zeros', 'n1'))).toBe(fileSum(path));
   });
 
@@ -156,7 +182,13 @@ suite('an import', () => {
       'invalid-argument',
       /'iso' is invalid.*raw, qcow2/,
     ],
-    ['an NBD server that is not there', (directory) => [`nbd+unix:///?socket=${directory}/no.sock`], 5, 'unavailable', /no\.sock/],
+    [
+      'an NBD server that is not there',
+      (directory) => [`nbd+unix:///?socket=${directory}/no.sock`],
+      5,
+      'unavailable',
+      /no\.sock/,
+    ],
     [
       'a size below that of the source',
       (directory) => [filled(`${directory}/raw`, MIB), '--size', '512K'],
@@ -198,13 +230,17 @@ suite('an import', () => {
     const before = new Set(storedFiles(cluster()));
     const { child, ended } = startCli(cluster(), 'volume', 'import', '-', 'half');
     child.stdin!.write(Buffer.alloc(24 * MIB, 'half'));
-    await eventually('some of the data has reached the store', () => storedFiles(cluster()).some((path) => !before.has(path)));
+    await eventually('some of the data has reached the store', () =>
+      storedFiles(cluster()).some((path) => !before.has(path)),
+    );
     expect((await cluster().json<VolumeInfo[]>('volume', 'ls')).map(({ name }) => name)).not.toContain('half');
     child.kill(signal);
     const end = await ended;
     if (signal !== 'SIGKILL') {
       expect([end.status, end.signal]).toEqual([1, null]);
-      expect(JSON.parse(end.stderr)).toMatchObject({ error: { code: 'io-error', message: `the import was stopped by ${signal}` } });
+      expect(JSON.parse(end.stderr)).toMatchObject({
+        error: { code: 'io-error', message: `the import was stopped by ${signal}` },
+      });
     }
     await eventually('the volume is gone', async () => (await cluster().cli(['volume', 'info', 'half'])).status === 3);
     // The name is free, and what has it now has nothing of what was there.
@@ -235,7 +271,11 @@ suite('an export', () => {
     await cluster().json('volume', 'snapshot', 'disk', 'then');
     await nbdsh(cluster().uri('disk', 'n1'), "h.pwrite(b'new!' * 1024, 0)");
     const path = join(temporaryDirectory(), 'then.raw');
-    expect(await cluster().json('volume', 'export', 'then', path)).toMatchObject({ name: 'then', destination: path, size: 24 * MIB });
+    expect(await cluster().json('volume', 'export', 'then', path)).toMatchObject({
+      name: 'then',
+      destination: path,
+      size: 24 * MIB,
+    });
     expect(fileSum(path)).toBe(before);
     await cluster().json('volume', 'rm', 'then');
   });
@@ -273,7 +313,9 @@ suite('an export', () => {
       return;
     }
     expect(status).toBe(1);
-    expect(JSON.parse(stderr)).toMatchObject({ error: { code: 'io-error', message: `the export was stopped by ${signal}` } });
+    expect(JSON.parse(stderr)).toMatchObject({
+      error: { code: 'io-error', message: `the export was stopped by ${signal}` },
+    });
     await expectNoSnapshots(cluster());
   });
 
@@ -311,7 +353,10 @@ suite('an export', () => {
     first.close();
     // Ended later, and gone: so the first end has been dealt with.
     (await begin('second')).close();
-    await eventually('the second is gone', async () => (await cluster().cli(['volume', 'info', 'second'])).error?.code === 'not-found');
+    await eventually(
+      'the second is gone',
+      async () => (await cluster().cli(['volume', 'info', 'second'])).error?.code === 'not-found',
+    );
     for (const name of ['taken', 'kept']) await cluster().json('volume', 'rm', name);
   });
 
@@ -337,7 +382,10 @@ function fileSum(path: string): string {
 }
 
 async function expectNoVolume(cluster: Cluster, name: string): Promise<void> {
-  await eventually(`${name} is gone`, async () => (await cluster.cli(['volume', 'info', name])).error?.code === 'not-found');
+  await eventually(
+    `${name} is gone`,
+    async () => (await cluster.cli(['volume', 'info', name])).error?.code === 'not-found',
+  );
 }
 
 async function snapshots(cluster: Cluster): Promise<string[]> {

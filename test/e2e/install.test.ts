@@ -1,4 +1,7 @@
-/** The package as users get it: what npm installs of an archive and of a git address does the main job, outside any checkout. */
+/**
+ * The package as users get it: what npm installs of an archive and of a git address does the main job, outside any
+ * checkout.
+ */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -18,7 +21,9 @@ const NODES = { "the system's Node": PATH, 'Node 24': [dirname(process.execPath)
 const ORIGINS = {
   'the packed archive': async () => {
     const folder = temporaryDirectory();
-    const [{ filename }] = JSON.parse(await run('npm', ['pack', '--json', '--pack-destination', folder], { directory: ROOT }));
+    const [{ filename }] = JSON.parse(
+      await run('npm', ['pack', '--json', '--pack-destination', folder], { directory: ROOT }),
+    );
     return join(folder, filename);
   },
   'a git address': () => `git+file://${ROOT}`,
@@ -29,7 +34,10 @@ function developmentPackages(): string[] {
   return Object.keys(packages[''].devDependencies).filter((name) => packages[`node_modules/${name}`].dev);
 }
 
-/** Packages whose installed version is not a locked one. npm cannot pin those that the lock file nests below another package. */
+/**
+ * Packages whose installed version is not a locked one. npm cannot pin those that the lock file nests below another
+ * package.
+ */
 function untestedPackages(installed: string): string[] {
   const { packages } = JSON.parse(readFileSync(join(ROOT, 'package-lock.json'), 'utf8'));
   const manifests = globSync('{[!@]*,@*/*}/package.json', { cwd: installed });

@@ -22,14 +22,19 @@ const VOLUME = {
   labels: {},
 };
 const MADE = { ...VOLUME, origin: 'string', originId: 'string' };
-const INFO = { attached: [], hold: { mode: 'null', holder: 'null', nodes: [], sticky: [], openings: {}, fenced: [] }, lostWritesAt: 'null' };
+const INFO = {
+  attached: [],
+  hold: { mode: 'null', holder: 'null', nodes: [], sticky: [], openings: {}, fenced: [] },
+  lostWritesAt: 'null',
+};
 const OWNED = { ...VOLUME, owner: { node: 'string', epoch: 'string' } };
 
 /** The types of all keys; of lists, that of their first element. */
 function shapeOf(value: unknown): unknown {
   if (value === null) return 'null';
   if (Array.isArray(value)) return value.length === 0 ? [] : [shapeOf(value[0])];
-  if (typeof value === 'object') return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, shapeOf(each)]));
+  if (typeof value === 'object')
+    return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, shapeOf(each)]));
   if (typeof value === 'string' && /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/.test(value)) return 'time';
   return typeof value;
 }
@@ -42,8 +47,16 @@ suite('with --json', () => {
 
   // In this order: later ones work on what earlier ones made.
   it.each<[string[], unknown, object]>([
-    [['volume', 'create', 'disk', '--size', '8M'], VOLUME, { name: 'disk', kind: 'volume', size: 8 * MIB, blockSize: 4 * MIB, allocatedBytes: 0 }],
-    [['volume', 'create', 'fine', '--size', '1G', '--block-size', '64K'], VOLUME, { size: 1024 * MIB, blockSize: 65_536 }],
+    [
+      ['volume', 'create', 'disk', '--size', '8M'],
+      VOLUME,
+      { name: 'disk', kind: 'volume', size: 8 * MIB, blockSize: 4 * MIB, allocatedBytes: 0 },
+    ],
+    [
+      ['volume', 'create', 'fine', '--size', '1G', '--block-size', '64K'],
+      VOLUME,
+      { size: 1024 * MIB, blockSize: 65_536 },
+    ],
     [
       ['volume', 'migrate', 'disk', '--to', 'n2'],
       { name: 'string', from: 'string', to: 'string', epoch: 'string', pauseMs: 'number' },
@@ -69,9 +82,17 @@ suite('with --json', () => {
     [['volume', 'label', 'disk', 'tier-'], { ...OWNED, labels: { owner: 'string' } }, { labels: { owner: 'web' } }],
     [['volume', 'ls', '--label', 'owner=web'], [{ ...OWNED, labels: { owner: 'string' } }], [{ name: 'disk' }]],
     [['volume', 'ls', '--label', 'owner=nobody'], [], []],
-    [['volume', 'ls'], [MADE], [{ name: 'clone' }, { name: 'disk' }, { name: 'fine' }, { name: 'first' }, { name: 'then' }]],
+    [
+      ['volume', 'ls'],
+      [MADE],
+      [{ name: 'clone' }, { name: 'disk' }, { name: 'fine' }, { name: 'first' }, { name: 'then' }],
+    ],
     [['volume', 'resize', 'disk', '--size', '16M'], { ...OWNED, labels: { owner: 'string' } }, { size: 16 * MIB }],
-    [['volume', 'resize', 'disk', '--size', '8M', '--shrink'], { ...OWNED, labels: { owner: 'string' } }, { size: 8 * MIB }],
+    [
+      ['volume', 'resize', 'disk', '--size', '8M', '--shrink'],
+      { ...OWNED, labels: { owner: 'string' } },
+      { size: 8 * MIB },
+    ],
     [['volume', 'rename', 'disk', 'renamed'], { ...OWNED, labels: { owner: 'string' } }, { name: 'renamed' }],
     [['volume', 'uri', 'renamed', '--node', 'n2'], { uri: 'string' }, {}],
     [
@@ -132,9 +153,18 @@ suite('with --json', () => {
         level: 'number',
         latestLevel: 'number',
         volumes: 'number',
-        store: { kind: 'string', location: 'string', usedBytes: 'number', availableBytes: 'number', copyBehindMs: 'number' },
+        store: {
+          kind: 'string',
+          location: 'string',
+          usedBytes: 'number',
+          availableBytes: 'number',
+          copyBehindMs: 'number',
+        },
       });
-      expect(value).toMatchObject({ quorum: true, nodes: ['n1', 'n2', 'n3'].map((each) => ({ name: each, role: 'voter', up: true, lease: true })) });
+      expect(value).toMatchObject({
+        quorum: true,
+        nodes: ['n1', 'n2', 'n3'].map((each) => ({ name: each, role: 'voter', up: true, lease: true })),
+      });
       expect(cluster().nodes.map(({ pid }) => pid)).toEqual(value.nodes.map(({ pids }) => pids.control));
     }
   });
@@ -156,7 +186,15 @@ suite('with --json', () => {
     const started = (await cli('up', '--data', cluster().directory, '--detach')).value;
     const file = { nodes: cluster().nodes };
     expect(started).toEqual(file);
-    const node = { name: 'string', peerId: 'string', pid: 'number', adminSocket: 'string', nbdSocket: 'string', httpUrl: 'null', listen: 'string' };
+    const node = {
+      name: 'string',
+      peerId: 'string',
+      pid: 'number',
+      adminSocket: 'string',
+      nbdSocket: 'string',
+      httpUrl: 'null',
+      listen: 'string',
+    };
     expect(shapeOf(file)).toEqual({ nodes: [node] });
     expect(file.nodes.map(({ pid: _, ...rest }) => rest)).toEqual(before.map(({ pid: _, ...rest }) => rest));
   });

@@ -14,22 +14,31 @@ requireTools(HOST_TOOLS)('the journal', () => {
       systemctl start archipelago@n1
       archipelago account create demo`);
     const entries = async (filter = '') => {
-      const output = await host.run(`journalctl --identifier=archipelago --identifier=archipelago-front --all --output=json ${filter}`);
+      const output = await host.run(
+        `journalctl --identifier=archipelago --identifier=archipelago-front --all --output=json ${filter}`,
+      );
       return output.split('\n').map((line) => JSON.parse(line) as { PRIORITY: string; MESSAGE: string });
     };
-    const logged = async () => (await entries()).map(({ PRIORITY, MESSAGE }) => ({ priority: PRIORITY, ...JSON.parse(MESSAGE) }));
-    const expectLine = (fields: object) => waitFor(async () => expect(await logged()).toContainEqual(expect.objectContaining(fields)));
+    const logged = async () =>
+      (await entries()).map(({ PRIORITY, MESSAGE }) => ({ priority: PRIORITY, ...JSON.parse(MESSAGE) }));
+    const expectLine = (fields: object) =>
+      waitFor(async () => expect(await logged()).toContainEqual(expect.objectContaining(fields)));
     await expectLine({ role: 'objects', priority: '6' });
     await expectLine({ role: 'front', priority: '6' });
 
-    const pids = () => host.run('systemctl show --property=MainPID archipelago@n1 archipelago-front@n1; cat archipelago-data/n1/data.pid');
+    const pids = () =>
+      host.run(
+        'systemctl show --property=MainPID archipelago@n1 archipelago-front@n1; cat archipelago-data/n1/data.pid',
+      );
     const before = await pids();
     await host.run('systemctl kill --signal=HUP archipelago-front@n1; systemctl reload archipelago@n1');
     await expectLine({ signal: 'SIGHUP', priority: '6' });
     expect(await pids()).toBe(before);
 
     // The data process writes to the front's stream. It logs a client that violates the NBD protocol.
-    await host.run(`perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new("archipelago-data/n1/nbd.sock"); print $s "x" x 64; 1 while <$s>'`);
+    await host.run(
+      `perl -MIO::Socket::UNIX -e '$s = IO::Socket::UNIX->new("archipelago-data/n1/nbd.sock"); print $s "x" x 64; 1 while <$s>'`,
+    );
     await expectLine({ role: 'data', priority: '4' });
     const { nodes } = JSON.parse(await host.run('archipelago cluster status --json'));
     await host.run(`kill -KILL ${nodes[0].pids.data[0]}`);
@@ -41,7 +50,9 @@ requireTools(HOST_TOOLS)('the journal', () => {
       'systemctl stop archipelago-front@n1; sed -i s/debug/loud/ archipelago-data/n1/node.toml; systemctl start --no-block archipelago-front@n1',
     );
     await waitFor(async () =>
-      expect((await entries('--priority=err')).map(({ MESSAGE }) => MESSAGE)).toContainEqual(expect.stringMatching(/^error: .*'logLevel'/)),
+      expect((await entries('--priority=err')).map(({ MESSAGE }) => MESSAGE)).toContainEqual(
+        expect.stringMatching(/^error: .*'logLevel'/),
+      ),
     );
   });
 });

@@ -1,4 +1,7 @@
-/** kubernetes/driver.yaml, unchanged, under a real Kubernetes. The sidecars are stand-ins: support/kubernetes/fake-sidecar.ts. */
+/**
+ * kubernetes/driver.yaml, unchanged, under a real Kubernetes. The sidecars are stand-ins:
+ * support/kubernetes/fake-sidecar.ts.
+ */
 import { copyFileSync, readFileSync } from 'node:fs';
 import type { PersistentVolumeClaim, Pod } from 'kubernetes-types/core/v1.d.ts';
 import { expect, it } from 'vitest';
@@ -16,7 +19,10 @@ type Volume = (typeof VOLUMES)[number];
 const RECORDS = 10;
 const POLL_MS = 1_000;
 
-/** Shell functions for records of 4 KiB whose content depends on their number. `put` syncs, and `get` bypasses the page cache. */
+/**
+ * Shell functions for records of 4 KiB whose content depends on their number. `put` syncs, and `get` bypasses the page
+ * cache.
+ */
 function recordFunctions(volume: Volume): string {
   const [file, block] = volume === 'block' ? ['/data', '$1'] : ['/data/$1', '0'];
   return `
@@ -27,17 +33,23 @@ function recordFunctions(volume: Volume): string {
 }
 
 /** The first error ends the pod for good. Its log lists the records that are synced and verified. */
-const WRITE = 'trap exit TERM; exec 3</data; i=0; while :; do i=$((i + 1)); put $i; get $i; get $((i / 2 + 1)); echo $i; sleep 0.2; done';
+const WRITE =
+  'trap exit TERM; exec 3</data; i=0; while :; do i=$((i + 1)); put $i; get $i; get $((i / 2 + 1)); echo $i; sleep 0.2; done';
 
 function claimOf(volume: Volume): PersistentVolumeClaim {
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '320Mi' } } };
-  const kind = { storageClassName: volume === 'xfs' ? 'xfs' : 'archipelago', volumeMode: volume === 'block' ? 'Block' : 'Filesystem' };
+  const kind = {
+    storageClassName: volume === 'xfs' ? 'xfs' : 'archipelago',
+    volumeMode: volume === 'block' ? 'Block' : 'Filesystem',
+  };
   return { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name: volume }, spec: { ...spec, ...kind } };
 }
 
 function podOf(role: string, volume: Volume, script: string): Pod {
   const use =
-    volume === 'block' ? { volumeDevices: [{ name: 'data', devicePath: '/data' }] } : { volumeMounts: [{ name: 'data', mountPath: '/data' }] };
+    volume === 'block'
+      ? { volumeDevices: [{ name: 'data', devicePath: '/data' }] }
+      : { volumeMounts: [{ name: 'data', mountPath: '/data' }] };
   return {
     apiVersion: 'v1',
     kind: 'Pod',
@@ -45,7 +57,12 @@ function podOf(role: string, volume: Volume, script: string): Pod {
     spec: {
       restartPolicy: 'Never',
       containers: [
-        { name: role, image: 'busybox:1.37', command: ['sh', '-c', `${recordFunctions(volume)}\n${script}`.replaceAll('$', '$$$$')], ...use },
+        {
+          name: role,
+          image: 'busybox:1.37',
+          command: ['sh', '-c', `${recordFunctions(volume)}\n${script}`.replaceAll('$', '$$$$')],
+          ...use,
+        },
       ],
       volumes: [{ name: 'data', persistentVolumeClaim: { claimName: volume } }],
     },
@@ -55,9 +72,14 @@ function podOf(role: string, volume: Volume, script: string): Pod {
 const apply = (host: Host, items: readonly object[]) =>
   host.run(`kubectl create -f - <<'END'\n${JSON.stringify({ apiVersion: 'v1', kind: 'List', items })}\nEND`);
 
-/** Reads the container runtime's log files, so it works while kubelet is stopped. 0 for a pod that has not started. Fails if a pod has logged an error. */
+/**
+ * Reads the container runtime's log files, so it works while kubelet is stopped. 0 for a pod that has not started.
+ * Fails if a pod has logged an error.
+ */
 async function lastRecords(host: Host): Promise<number[]> {
-  const logs = await Promise.all(VOLUMES.map((volume) => host.try(`cat /var/log/pods/default_writer-${volume}_*/writer/0.log`)));
+  const logs = await Promise.all(
+    VOLUMES.map((volume) => host.try(`cat /var/log/pods/default_writer-${volume}_*/writer/0.log`)),
+  );
   return logs.map(({ stdout }, index) => {
     expect(stdout.match(/ stderr .*/g), VOLUMES[index]).toBeNull();
     return Number(stdout.match(/(?<= stdout F )\d+$/gm)?.at(-1) ?? 0);
@@ -74,14 +96,21 @@ async function expectProgress(host: Host): Promise<void> {
 }
 
 async function podsOf(host: Host, selector: string): Promise<Pod[]> {
-  return (JSON.parse(await host.run(`kubectl get pods --all-namespaces --selector=${selector} --output=json`)) as { items: Pod[] }).items;
+  return (
+    JSON.parse(await host.run(`kubectl get pods --all-namespaces --selector=${selector} --output=json`)) as {
+      items: Pod[];
+    }
+  ).items;
 }
 
-const phasesOf = async (host: Host, role: string) => (await podsOf(host, `role=${role}`)).map(({ status }) => status?.phase);
+const phasesOf = async (host: Host, role: string) =>
+  (await podsOf(host, `role=${role}`)).map(({ status }) => status?.phase);
 
 /** On one host the second controller stays pending. */
 async function controllerContainers(host: Host) {
-  const statuses = (await podsOf(host, 'app=archipelago-controller')).flatMap(({ status }) => status?.containerStatuses ?? []);
+  const statuses = (await podsOf(host, 'app=archipelago-controller')).flatMap(
+    ({ status }) => status?.containerStatuses ?? [],
+  );
   return Object.fromEntries(statuses.map((status) => [status.name, status]));
 }
 
@@ -123,12 +152,18 @@ async function restartEverything(host: Host): Promise<void> {
 /** New pods check all records, after the volumes were detached and nothing of them is cached. */
 async function verify(host: Host, lasts: readonly number[], script: (volume: Volume) => string): Promise<void> {
   await host.run('kubectl delete pods --all');
-  await converge(async () => expect(await host.run('kubectl get volumeattachments --output=name; archipelago volume mapped --json')).toBe('[]'));
+  await converge(async () =>
+    expect(await host.run('kubectl get volumeattachments --output=name; archipelago volume mapped --json')).toBe('[]'),
+  );
   await apply(
     host,
-    VOLUMES.map((volume, index) => podOf('reader', volume, `for i in $(seq ${lasts[index]}); do get $i; done; ${script(volume)}`)),
+    VOLUMES.map((volume, index) =>
+      podOf('reader', volume, `for i in $(seq ${lasts[index]}); do get $i; done; ${script(volume)}`),
+    ),
   );
-  await converge(async () => expect(await phasesOf(host, 'reader')).toEqual(Array(3).fill(expect.stringMatching(/Succeeded|Failed/))));
+  await converge(async () =>
+    expect(await phasesOf(host, 'reader')).toEqual(Array(3).fill(expect.stringMatching(/Succeeded|Failed/))),
+  );
   const logs = await host.run('kubectl logs --prefix --selector=role=reader');
   expect(await phasesOf(host, 'reader'), logs).toEqual(Array(3).fill('Succeeded'));
 }
@@ -181,14 +216,17 @@ async function runScenario(install: (hosts: Hosts) => Promise<Installation>): Pr
   expect(await phasesOf(host, 'writer')).toEqual(Array(3).fill('Running'));
 
   // This data is closed but not synced when the host shuts down under its running pods.
-  for (const type of ['ext4', 'xfs']) await host.run(`kubectl exec writer-${type} -- sh -c 'echo closed >/data/unsynced'`);
+  for (const type of ['ext4', 'xfs'])
+    await host.run(`kubectl exec writer-${type} -- sh -c 'echo closed >/data/unsynced'`);
   await host.run(`kubectl exec writer-block -- sh -c 'echo closed | dd of=/data bs=1M seek=300'`);
   const lasts = await lastRecords(host);
   await host.reboot();
   await converge(() => host.run('kubectl get --raw /readyz'));
   expect(await host.run('journalctl --unit=archipelago-host --output=cat')).toContain('Unmapped 3 of 3 volumes.');
   await verify(host, lasts, (volume) =>
-    volume === 'block' ? 'dd if=/data bs=1M skip=300 count=1 of=/unsynced; grep closed /unsynced' : 'grep closed /data/unsynced',
+    volume === 'block'
+      ? 'dd if=/data bs=1M skip=300 count=1 of=/unsynced; grep closed /unsynced'
+      : 'grep closed /data/unsynced',
   );
 
   await host.run('kubectl delete pods,persistentvolumeclaims --all');
@@ -198,6 +236,8 @@ async function runScenario(install: (hosts: Hosts) => Promise<Installation>): Pr
 
 requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, 'kubernetes-packages'])('pods on ext4, XFS and block volumes', () => {
   for (const [name, install] of Object.entries(INSTALLATIONS)) {
-    it(`survive restarts of the driver, the node, kubelet and the host (${name})`, { timeout: 30 * 60_000 }, () => runScenario(install));
+    it(`survive restarts of the driver, the node, kubelet and the host (${name})`, { timeout: 30 * 60_000 }, () =>
+      runScenario(install),
+    );
   }
 });

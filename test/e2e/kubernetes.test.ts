@@ -1,4 +1,7 @@
-/** The driver for Kubernetes, asked as Kubernetes asks it, over real daemons, devices and file systems. Each driver stands for a host. */
+/**
+ * The driver for Kubernetes, asked as Kubernetes asks it, over real daemons, devices and file systems. Each driver
+ * stands for a host.
+ */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
@@ -17,13 +20,22 @@ const MIB = 2 ** 20;
 /** Written between two steps. */
 const FILES = 20;
 
-const used = (mode: number, fsType = 'ext4'): VolumeCapability => ({ accessMode: { mode }, mount: { fsType, mountFlags: [] }, block: null });
+const used = (mode: number, fsType = 'ext4'): VolumeCapability => ({
+  accessMode: { mode },
+  mount: { fsType, mountFlags: [] },
+  block: null,
+});
 const ONE_NODE = used(ACCESS_MODE.singleNodeWriter);
 const ONE_POD = used(ACCESS_MODE.singleNodeSingleWriter, 'xfs');
 const READERS = used(ACCESS_MODE.multiNodeReaderOnly, 'xfs');
-const SHARED_DEVICE: VolumeCapability = { accessMode: { mode: ACCESS_MODE.multiNodeMultiWriter }, mount: null, block: {} };
+const SHARED_DEVICE: VolumeCapability = {
+  accessMode: { mode: ACCESS_MODE.multiNodeMultiWriter },
+  mount: null,
+  block: {},
+};
 
-const refused = (code: status, details = '') => expect.objectContaining({ code, details: expect.stringContaining(details) });
+const refused = (code: status, details = '') =>
+  expect.objectContaining({ code, details: expect.stringContaining(details) });
 const ofSnapshot = (snapshotId: string): ContentSource => ({ snapshot: { snapshotId }, volume: null });
 const ofVolume = (volumeId: string): ContentSource => ({ snapshot: null, volume: { volumeId } });
 
@@ -84,7 +96,8 @@ class Pod {
   }
 
   async isAbnormal(): Promise<boolean | undefined> {
-    return (await this.driver.node.NodeGetVolumeStats({ ...this.staging, volumePath: this.directory })).volumeCondition?.abnormal;
+    return (await this.driver.node.NodeGetVolumeStats({ ...this.staging, volumePath: this.directory })).volumeCondition
+      ?.abnormal;
   }
 
   async size(): Promise<number> {
@@ -93,7 +106,19 @@ class Pod {
   }
 }
 
-const tools = ['root', 'perl', 'losetup', 'mkfs.ext4', 'mkfs.xfs', 'resize2fs', 'xfs_growfs', 'blkid', 'fsck', 'xfs_io', 'findmnt'];
+const tools = [
+  'root',
+  'perl',
+  'losetup',
+  'mkfs.ext4',
+  'mkfs.xfs',
+  'resize2fs',
+  'xfs_growfs',
+  'blkid',
+  'fsck',
+  'xfs_io',
+  'findmnt',
+];
 
 requireTools(tools)('volumes for Kubernetes', () => {
   const shared = shareCluster({ nodes: 3 });
@@ -101,7 +126,10 @@ requireTools(tools)('volumes for Kubernetes', () => {
   /** Two hosts, of which the first answers for all as well. */
   async function hosts(): Promise<[Driver, Driver]> {
     const directory = temporaryDirectory();
-    return Promise.all([Driver.start(shared(), 'n1', join(directory, 'n1')), Driver.start(shared(), 'n2', join(directory, 'n2'), 'node')]);
+    return Promise.all([
+      Driver.start(shared(), 'n1', join(directory, 'n1')),
+      Driver.start(shared(), 'n2', join(directory, 'n2'), 'node'),
+    ]);
   }
 
   async function create(
@@ -111,7 +139,12 @@ requireTools(tools)('volumes for Kubernetes', () => {
     volumeContentSource: ContentSource | null = null,
     as = ONE_NODE,
   ) {
-    const request = { name, capacityRange: { requiredBytes, limitBytes: 0 }, volumeCapabilities: [as], volumeContentSource };
+    const request = {
+      name,
+      capacityRange: { requiredBytes, limitBytes: 0 },
+      volumeCapabilities: [as],
+      volumeContentSource,
+    };
     const { volume } = await controller.CreateVolume(request);
     expect(volume).toMatchObject({ capacityBytes: requiredBytes, contentSource: volumeContentSource });
     return volume?.volumeId ?? '';
@@ -145,55 +178,66 @@ requireTools(tools)('volumes for Kubernetes', () => {
     expect(await n1.devices.list()).toEqual([]);
     await next.start();
     expect(writer.problemsIn(next.directory)).toEqual([]);
-    await expect(n1.controller.DeleteVolume({ volumeId })).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'still published to n2'));
+    await expect(n1.controller.DeleteVolume({ volumeId })).rejects.toEqual(
+      refused(status.FAILED_PRECONDITION, 'still published to n2'),
+    );
     await next.stop();
     await n1.controller.DeleteVolume({ volumeId });
     await n1.controller.DeleteVolume({ volumeId });
     await expect(pod.publish()).rejects.toEqual(refused(status.NOT_FOUND));
   });
 
-  stories('go on at another host when theirs has died and was given up, which then changes them no longer', async () => {
-    const [n1, n2] = await hosts();
-    const volumeId = await create(n1, 'pvc-2', 64 * MIB);
-    const pod = new Pod(n1, n2, 'n2', volumeId);
-    await pod.start();
-    const writer = new FileWriter(pod.directory);
-    await writer.progress(FILES);
-    await shared().kill('n2');
-    const next = new Pod(n1, n1, 'n1', volumeId);
-    await expect(next.publish()).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'exclusively at node "n2"'));
-    await pod.unpublish();
-    await next.start();
-    expect(writer.lossesIn(next.directory)).toEqual([]);
-    writeFileSync(join(next.directory, 'later'), 'there');
-    await next.stop();
-    // The host was only cut off, and still has the old file system, which must not write over what is newer.
-    await shared().start('n2');
-    await shared().ready('n2');
-    await pod.publish();
-    await expect(pod.stage()).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'is in use'));
-    await writer.stop();
-    await pod.end();
-    await pod.stage();
-    await pod.mount();
-    expect(readFileSync(join(pod.directory, 'later'), 'utf8')).toBe('there');
-    expect(writer.lossesIn(pod.directory)).toEqual([]);
-    await pod.stop();
-  });
+  stories(
+    'go on at another host when theirs has died and was given up, which then changes them no longer',
+    async () => {
+      const [n1, n2] = await hosts();
+      const volumeId = await create(n1, 'pvc-2', 64 * MIB);
+      const pod = new Pod(n1, n2, 'n2', volumeId);
+      await pod.start();
+      const writer = new FileWriter(pod.directory);
+      await writer.progress(FILES);
+      await shared().kill('n2');
+      const next = new Pod(n1, n1, 'n1', volumeId);
+      await expect(next.publish()).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'exclusively at node "n2"'));
+      await pod.unpublish();
+      await next.start();
+      expect(writer.lossesIn(next.directory)).toEqual([]);
+      writeFileSync(join(next.directory, 'later'), 'there');
+      await next.stop();
+      // The host was only cut off, and still has the old file system, which must not write over what is newer.
+      await shared().start('n2');
+      await shared().ready('n2');
+      await pod.publish();
+      await expect(pod.stage()).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'is in use'));
+      await writer.stop();
+      await pod.end();
+      await pod.stage();
+      await pod.mount();
+      expect(readFileSync(join(pod.directory, 'later'), 'utf8')).toBe('there');
+      expect(writer.lossesIn(pod.directory)).toEqual([]);
+      await pod.stop();
+    },
+  );
 
   stories('grow, and are copied by snapshots and clones, also for many readers', async () => {
     const [n1, n2] = await hosts();
     const volumeId = await create(n1, 'pvc-3', 320 * MIB, null, ONE_POD);
     const pod = new Pod(n1, n1, 'n1', volumeId, ONE_POD);
     await pod.start();
-    await expect(pod.mount(n1.path('pods', 'other'))).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'for one pod alone'));
+    await expect(pod.mount(n1.path('pods', 'other'))).rejects.toEqual(
+      refused(status.FAILED_PRECONDITION, 'for one pod alone'),
+    );
     const size = await pod.size();
     expect(await pod.grow(400 * MIB)).toBeGreaterThan(size + 70 * MIB);
     const writer = new FileWriter(pod.directory);
     await writer.progress(FILES);
-    const snapshots = await Promise.all([1, 2].map(() => n1.controller.CreateSnapshot({ sourceVolumeId: volumeId, name: 'snapshot-1' })));
+    const snapshots = await Promise.all(
+      [1, 2].map(() => n1.controller.CreateSnapshot({ sourceVolumeId: volumeId, name: 'snapshot-1' })),
+    );
     const snapshotId = snapshots[0]?.snapshot?.snapshotId ?? '';
-    expect(snapshots.map(({ snapshot }) => snapshot)).toEqual(Array(2).fill(expect.objectContaining({ snapshotId, sourceVolumeId: volumeId })));
+    expect(snapshots.map(({ snapshot }) => snapshot)).toEqual(
+      Array(2).fill(expect.objectContaining({ snapshotId, sourceVolumeId: volumeId })),
+    );
     await writer.stop();
 
     // A running pod's journal is not replayed, and readers cannot do so.
@@ -222,13 +266,32 @@ requireTools(tools)('volumes for Kubernetes', () => {
   stories('are devices that several hosts write to', async () => {
     const [n1, n2] = await hosts();
     const volumeId = await create(n1, 'pvc-6', 16 * MIB, null, SHARED_DEVICE);
-    const pods = [new Pod(n1, n1, 'n1', volumeId, SHARED_DEVICE), new Pod(n1, n2, 'n2', volumeId, SHARED_DEVICE)] as const;
+    const pods = [
+      new Pod(n1, n1, 'n1', volumeId, SHARED_DEVICE),
+      new Pod(n1, n2, 'n2', volumeId, SHARED_DEVICE),
+    ] as const;
     for (const pod of pods) await pod.start();
     expect(await pods[1].size()).toBe(16 * MIB);
     const [written, read] = [n1.path('written'), n2.path('read')];
     writeFileSync(written, Buffer.alloc(4096, 'archipelago'));
-    await run('dd', [`if=${written}`, `of=${pods[0].directory}`, 'oflag=direct', 'bs=4096', 'count=1', 'seek=5', 'status=none']);
-    await run('dd', [`if=${pods[1].directory}`, `of=${read}`, 'iflag=direct', 'bs=4096', 'count=1', 'skip=5', 'status=none']);
+    await run('dd', [
+      `if=${written}`,
+      `of=${pods[0].directory}`,
+      'oflag=direct',
+      'bs=4096',
+      'count=1',
+      'seek=5',
+      'status=none',
+    ]);
+    await run('dd', [
+      `if=${pods[1].directory}`,
+      `of=${read}`,
+      'iflag=direct',
+      'bs=4096',
+      'count=1',
+      'skip=5',
+      'status=none',
+    ]);
     expect(readFileSync(read)).toEqual(readFileSync(written));
     await pods[1].end();
     await pods[1].mount(pods[1].directory, true);
@@ -251,7 +314,9 @@ requireTools(tools)('volumes for Kubernetes', () => {
       await run('xfs_io', ['-x', '-c', 'shutdown', pod.directory]);
       // Before Linux 6.15, ext4 shows a shutdown only to a writer.
       if (fileSystem === 'xfs') expect(await pod.isAbnormal()).toBe(true);
-      await expect(pod.mount(n1.path('pods', 'new'))).rejects.toEqual(refused(status.FAILED_PRECONDITION, `still mounted at ${pod.directory}`));
+      await expect(pod.mount(n1.path('pods', 'new'))).rejects.toEqual(
+        refused(status.FAILED_PRECONDITION, `still mounted at ${pod.directory}`),
+      );
       await pod.end();
       await pod.mount();
       writeFileSync(join(pod.directory, 'file'), ' and more', { flag: 'a', flush: true });
@@ -274,14 +339,24 @@ requireTools(tools)('volumes for Kubernetes', () => {
     await pod.publish();
     await pod.stage();
     await pod.mount(pod.directory, true);
-    expect(await run('findmnt', ['--noheadings', '--output', 'VFS-OPTIONS', pod.directory])).toContain('ro,nosuid,nodev,noexec');
+    expect(await run('findmnt', ['--noheadings', '--output', 'VFS-OPTIONS', pod.directory])).toContain(
+      'ro,nosuid,nodev,noexec',
+    );
     await expect(pod.mount()).rejects.toEqual(refused(status.ALREADY_EXISTS, 'read-only'));
-    await expect(pod.mount(n1.path('pods', 'other'))).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'for one pod alone'));
+    await expect(pod.mount(n1.path('pods', 'other'))).rejects.toEqual(
+      refused(status.FAILED_PRECONDITION, 'for one pod alone'),
+    );
     expect(await pod.grow(400 * MIB)).toBeGreaterThan(320 * MIB);
     await pod.stop();
 
     // The file system is smaller than this clone, and cannot grow.
-    const reader = new Pod(n1, n1, 'n1', await create(n1, 'pvc-8', 500 * MIB, ofVolume(volumeId), ONE_POD), withFlags('ro'));
+    const reader = new Pod(
+      n1,
+      n1,
+      'n1',
+      await create(n1, 'pvc-8', 500 * MIB, ofVolume(volumeId), ONE_POD),
+      withFlags('ro'),
+    );
     await reader.start();
     await reader.stop();
   });

@@ -1,6 +1,6 @@
 /**
- * A hypervisor's group has the disks, and not the cluster: libvirt runs a guest as a user of that group, and migrates it to another node. Two daemons
- * of libvirt stand for two hosts.
+ * A hypervisor's group has the disks, and not the cluster: libvirt runs a guest as a user of that group, and migrates
+ * it to another node. Two daemons of libvirt stand for two hosts.
  */
 import { chmodSync, chownSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -27,7 +27,10 @@ function as(group: string, ...command: string[]): string[] {
 }
 
 async function sizeSeenBy(group: string, socket: string): Promise<string> {
-  const { status, stdout, stderr } = await runToEnd('setpriv', as(group, 'nbdinfo', '--size', `nbd+unix:///disk?socket=${socket}`));
+  const { status, stdout, stderr } = await runToEnd(
+    'setpriv',
+    as(group, 'nbdinfo', '--size', `nbd+unix:///disk?socket=${socket}`),
+  );
   return status === 0 ? stdout.trim() : stderr;
 }
 
@@ -51,14 +54,26 @@ async function startLibvirt(directory: string, place: number) {
   void runBeside('unshare', ['--pid', '--mount-proc', '--kill-child', '--fork', ...daemon], { environment });
   const uri = `qemu:///session?socket=${join(home, 'libvirt', 'libvirt-sock')}`;
   const virsh = (...command: string[]) => run('virsh', ['--connect', uri, ...command]);
-  await eventually(`libvirt answers at host ${place}`, async () => (await runToEnd('virsh', ['--connect', uri, 'list'])).status === 0);
+  await eventually(
+    `libvirt answers at host ${place}`,
+    async () => (await runToEnd('virsh', ['--connect', uri, 'list'])).status === 0,
+  );
   return { uri, virsh };
 }
 
 /** With the disk as `volume uri` prints it for that node. */
 async function domain(cluster: Cluster, node: string, directory: string): Promise<{ file: string; serial: string }> {
   const [file, serial] = [join(directory, `${node}.xml`), join(directory, `${node}.serial`)];
-  const { uri: disk } = await cluster.jsonVia<{ uri: string }>(node, 'volume', 'uri', 'disk', '--node', node, '--format', 'libvirt');
+  const { uri: disk } = await cluster.jsonVia<{ uri: string }>(
+    node,
+    'volume',
+    'uri',
+    'disk',
+    '--node',
+    node,
+    '--format',
+    'libvirt',
+  );
   writeFileSync(
     file,
     `<domain type='qemu'>
@@ -83,57 +98,65 @@ const numbersIn = (...files: string[]) =>
     .map((line) => line.trim())
     .filter((line) => line !== '');
 
-requireTools(['root', 'setpriv', 'nbdinfo', 'libvirtd', 'virsh', 'qemu-system-x86_64'])('a hypervisor on a node', () => {
-  it('has the disks by its group, and takes a guest to another node', async () => {
-    const cluster = await startCluster({ nodes: 3 });
-    await cluster.json('volume', 'create', 'disk', '--size', '64M', '--block-size', '64K');
-    const client = await NbdClient.connect(cluster.uri('disk', 'n1'));
-    await client.write(0, bootSector(), { fua: true });
-    await client.close();
-    const directory = temporaryDirectory();
-    // For everybody's files.
-    chmodSync(directory, 0o777);
-    const socket = join(directory, 'run', 'nbd.sock');
-    const n1 = configurer(cluster, 'n1');
-    await cluster.terminate('n1');
+requireTools(['root', 'setpriv', 'nbdinfo', 'libvirtd', 'virsh', 'qemu-system-x86_64'])(
+  'a hypervisor on a node',
+  () => {
+    it('has the disks by its group, and takes a guest to another node', async () => {
+      const cluster = await startCluster({ nodes: 3 });
+      await cluster.json('volume', 'create', 'disk', '--size', '64M', '--block-size', '64K');
+      const client = await NbdClient.connect(cluster.uri('disk', 'n1'));
+      await client.write(0, bootSector(), { fua: true });
+      await client.close();
+      const directory = temporaryDirectory();
+      // For everybody's files.
+      chmodSync(directory, 0o777);
+      const socket = join(directory, 'run', 'nbd.sock');
+      const n1 = configurer(cluster, 'n1');
+      await cluster.terminate('n1');
 
-    n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "no-such-group"`);
-    expect(await cluster.cli(['node', 'start', '--config', n1.file])).toMatchObject({
-      error: { code: 'not-found', message: "there is no group 'no-such-group' on this host" },
+      n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "no-such-group"`);
+      expect(await cluster.cli(['node', 'start', '--config', n1.file])).toMatchObject({
+        error: { code: 'not-found', message: "there is no group 'no-such-group' on this host" },
+      });
+
+      // The front lives on, and takes another group all the same.
+      await cluster.startFront('n1');
+      n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "${OTHERS}"`);
+      await cluster.up();
+      expect(await sizeSeenBy(HYPERVISORS, socket)).toContain('Permission denied');
+      expect(await sizeSeenBy(OTHERS, socket)).toBe(`${64 * 2 ** 20}`);
+      await cluster.terminate('n1');
+      n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "${HYPERVISORS}"\n[http]\ngroup = "${HYPERVISORS}"`);
+      await cluster.up();
+      expect(await sizeSeenBy(OTHERS, socket)).toContain('Permission denied');
+      // The node's own directory is closed to the group, which is told.
+      const log = readFileSync(join(cluster.directory, 'n1', 'node.log'), 'utf8').split('\n');
+      expect(log.filter((line) => line.includes('cannot get to it'))).toEqual([expect.stringContaining('admin.sock')]);
+
+      // The other node has its socket where it was, and lets everybody in.
+      const { nbdSocket } = cluster.node('n2');
+      for (let each = nbdSocket; each !== tmpdir(); each = dirname(each)) chmodSync(each, 0o777);
+      const [source, target] = await Promise.all([startLibvirt(directory, 1), startLibvirt(directory, 2)]);
+      const [here, there] = [await domain(cluster, 'n1', directory), await domain(cluster, 'n2', directory)];
+      await source.virsh('define', here.file);
+      await source.virsh('start', 'guest');
+      await eventually('the guest writes', () => numbersIn(here.serial).length > STAY);
+      const stream = `unix://${join(directory, 'migration.sock')}`;
+      await source.virsh('migrate', '--live', '--xml', there.file, '--migrateuri', stream, 'guest', target.uri);
+      const before = numbersIn(here.serial).length;
+      await eventually(
+        'it goes on at the other host',
+        () => numbersIn(here.serial, there.serial).length > before + STAY,
+      );
+      await cluster.migrate('disk', 'n2');
+      await target.virsh('destroy', 'guest');
+      const reports = numbersIn(here.serial, there.serial).map((text) => ({ text, atMs: 0 }));
+      expect(problemsOfReports(reports)).toEqual([]);
+      const reader = await NbdClient.connect(cluster.uri('disk', 'n3'));
+      expect(
+        problemsOfDisk(Buffer.from(await reader.read(0, (reports.length + 64) * SECTOR_BYTES)), reports.length),
+      ).toEqual([]);
+      await reader.close();
     });
-
-    // The front lives on, and takes another group all the same.
-    await cluster.startFront('n1');
-    n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "${OTHERS}"`);
-    await cluster.up();
-    expect(await sizeSeenBy(HYPERVISORS, socket)).toContain('Permission denied');
-    expect(await sizeSeenBy(OTHERS, socket)).toBe(`${64 * 2 ** 20}`);
-    await cluster.terminate('n1');
-    n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "${HYPERVISORS}"\n[http]\ngroup = "${HYPERVISORS}"`);
-    await cluster.up();
-    expect(await sizeSeenBy(OTHERS, socket)).toContain('Permission denied');
-    // The node's own directory is closed to the group, which is told.
-    const log = readFileSync(join(cluster.directory, 'n1', 'node.log'), 'utf8').split('\n');
-    expect(log.filter((line) => line.includes('cannot get to it'))).toEqual([expect.stringContaining('admin.sock')]);
-
-    // The other node has its socket where it was, and lets everybody in.
-    const { nbdSocket } = cluster.node('n2');
-    for (let each = nbdSocket; each !== tmpdir(); each = dirname(each)) chmodSync(each, 0o777);
-    const [source, target] = await Promise.all([startLibvirt(directory, 1), startLibvirt(directory, 2)]);
-    const [here, there] = [await domain(cluster, 'n1', directory), await domain(cluster, 'n2', directory)];
-    await source.virsh('define', here.file);
-    await source.virsh('start', 'guest');
-    await eventually('the guest writes', () => numbersIn(here.serial).length > STAY);
-    const stream = `unix://${join(directory, 'migration.sock')}`;
-    await source.virsh('migrate', '--live', '--xml', there.file, '--migrateuri', stream, 'guest', target.uri);
-    const before = numbersIn(here.serial).length;
-    await eventually('it goes on at the other host', () => numbersIn(here.serial, there.serial).length > before + STAY);
-    await cluster.migrate('disk', 'n2');
-    await target.virsh('destroy', 'guest');
-    const reports = numbersIn(here.serial, there.serial).map((text) => ({ text, atMs: 0 }));
-    expect(problemsOfReports(reports)).toEqual([]);
-    const reader = await NbdClient.connect(cluster.uri('disk', 'n3'));
-    expect(problemsOfDisk(Buffer.from(await reader.read(0, (reports.length + 64) * SECTOR_BYTES)), reports.length)).toEqual([]);
-    await reader.close();
-  });
-});
+  },
+);

@@ -31,7 +31,9 @@ class NewNode {
 
   /** What an administrator writes: who it is, where it listens, and where the store is. */
   prepare(lost: string): void {
-    const { clusterId, listen, dataListen, objects, store } = parse(readFileSync(join(this.cluster.directory, lost, 'node.toml'), 'utf8'));
+    const { clusterId, listen, dataListen, objects, store } = parse(
+      readFileSync(join(this.cluster.directory, lost, 'node.toml'), 'utf8'),
+    );
     mkdirSync(this.home);
     // Left by a restoration that died.
     mkdirSync(join(this.home, 'raft.restoring', 'log'), { recursive: true });
@@ -91,7 +93,8 @@ async function loseAndRestore(): Promise<void> {
   const cluster = await startCluster({ nodes: 1 });
   const uri = (volume: string) => cluster.uri(volume, 'n1');
   const file = (name: string) => join(cluster.directory, name);
-  const ask = (path: string, body?: object) => cluster.admin('n1').call(body === undefined ? 'DELETE' : 'POST', `/v1/${path}`, body);
+  const ask = (path: string, body?: object) =>
+    cluster.admin('n1').call(body === undefined ? 'DELETE' : 'POST', `/v1/${path}`, body);
   const make = async (name: string, pattern: number) => {
     await ask('volumes', { name, size: 12 * MIB });
     await qemuIo(uri(name), `write -P ${pattern} 0 9M`, 'flush');
@@ -104,7 +107,8 @@ async function loseAndRestore(): Promise<void> {
   const { key, authUrl } = await cluster.json<{ key: string; authUrl: string }>('account', 'create', 'demo');
   await eventually('files are served', () => answers(authUrl));
   const files = signIn(authUrl, 'demo:admin', key);
-  for (const path of ['docs', 'docs/first']) expect(files.status(path, '-X', 'PUT', '-d', 'before the backup')).toBe('201');
+  for (const path of ['docs', 'docs/first'])
+    expect(files.status(path, '-X', 'PUT', '-d', 'before the backup')).toBe('201');
   for (const [place, name] of ['kept', 'renamed', 'collected'].entries()) await make(name, place + 1);
   for (const [place, name] of ['monday', 'tuesday', 'late'].entries()) {
     await ask('volumes/kept/snapshot', { name });
@@ -130,7 +134,9 @@ async function loseAndRestore(): Promise<void> {
   const hashes = async (uriOf: (name: string) => string) =>
     Object.fromEntries(await Promise.all(names.map(async (name) => [name, await checksum(uriOf(name))])));
   const before = await hashes(uri);
-  await expect.poll(() => cluster.admin('n1').call('GET', '/v1/cluster'), { timeout: 30_000 }).toMatchObject({ store: { copyBehindMs: 0 } });
+  await expect
+    .poll(() => cluster.admin('n1').call('GET', '/v1/cluster'), { timeout: 30_000 })
+    .toMatchObject({ store: { copyBehindMs: 0 } });
   await cluster.kill('n1');
 
   const node = new NewNode(cluster, 'n9');
@@ -145,7 +151,10 @@ async function loseAndRestore(): Promise<void> {
   const restored = await withoutCopies(node, () => restore(file('backup')));
   expect(restored.value).toMatchObject({ node: 'n9', incarnation: 1, volumes: 4, snapshots: 3, removed: ['n1'] });
   await node.start();
-  expect((await node.cli('gc', 'run')).error).toMatchObject({ code: 'conflict', hint: expect.stringContaining('gc adopt') });
+  expect((await node.cli('gc', 'run')).error).toMatchObject({
+    code: 'conflict',
+    hint: expect.stringContaining('gc adopt'),
+  });
   const plan = await node.json<AdoptionView>('gc', 'adopt', '--dry-run');
   expect(plan.adopted.map(({ name }) => name).sort()).toEqual(['clone', 'renamed', 'wednesday']);
   const view = await node.json<AdoptionView>('gc', 'adopt');
@@ -163,7 +172,8 @@ async function loseAndRestore(): Promise<void> {
   await eventually('files are served again', () => answers(authUrl));
   expect([files.get('docs/first'), files.get('docs/second')].join()).toBe('before the backup,after it');
   await qemuIo(node.uri('late'), 'read -P 11 0 5M', 'read -P 1 5M 4M');
-  for (const name of [...names, 'late']) expect(await node.admin.call('POST', `/v1/volumes/${name}/check`)).toMatchObject({ problems: [] });
+  for (const name of [...names, 'late'])
+    expect(await node.admin.call('POST', `/v1/volumes/${name}/check`)).toMatchObject({ problems: [] });
   expect(await node.json('gc', 'adopt')).toMatchObject({ adopted: [], changed: [], gone: [], collects: true });
 
   // And again, with nothing but the store.
@@ -171,7 +181,11 @@ async function loseAndRestore(): Promise<void> {
   const last = new NewNode(cluster, 'n10');
   last.prepare('n9');
   renameSync(node.home, file('lost-too'));
-  expect((await cluster.cli(['cluster', 'restore', '--config', last.config])).value).toMatchObject({ incarnation: 2, volumes: 5, newerAt: null });
+  expect((await cluster.cli(['cluster', 'restore', '--config', last.config])).value).toMatchObject({
+    incarnation: 2,
+    volumes: 5,
+    newerAt: null,
+  });
   await last.start();
   expect(await last.json('gc', 'adopt')).toMatchObject({ adopted: [], changed: [], gone: [], collects: true });
   await last.json('gc', 'run');

@@ -13,7 +13,8 @@ suite('the last node', () => {
   it('goes on with every flushed write, lets others join, and keeps the lost ones out when they come back', async () => {
     const cluster = await startCluster();
     const file = (name: string) => join(cluster.directory, name);
-    const recover = (...flags: string[]) => cluster.cli(['node', 'recover', '--config', file('n1/node.toml'), ...flags]);
+    const recover = (...flags: string[]) =>
+      cluster.cli(['node', 'recover', '--config', file('n1/node.toml'), ...flags]);
     for (const [place, node] of ['n1', 'n2', 'n3'].entries()) {
       await cluster.createVolume(`of-${node}`, '8M');
       await qemuIo(cluster.uri(`of-${node}`, node), `write -P ${place + 1} 0 8M`, 'flush');
@@ -31,7 +32,11 @@ suite('the last node', () => {
       error: { code: 'conflict', message: expect.stringMatching(/n1 would be the whole cluster/) },
     });
     const { value } = await recover('--i-accept-loss');
-    expect(value).toMatchObject({ node: 'n1', incarnation: 1, members: [{ name: 'n1' }, { name: 'n2' }, { name: 'n3' }] });
+    expect(value).toMatchObject({
+      node: 'n1',
+      incarnation: 1,
+      members: [{ name: 'n1' }, { name: 'n2' }, { name: 'n3' }],
+    });
 
     await cluster.up();
     expect(cluster.names).toEqual(['n1']);
@@ -44,7 +49,10 @@ suite('the last node', () => {
     await isWhole('n1');
     await cluster.createVolume('new', '8M');
     await qemuIo(cluster.uri('new', 'n1'), 'read -P 0 0 8M', 'write -P 5 0 8M', 'flush');
-    expect((await cluster.cli(['gc', 'run'])).error).toMatchObject({ code: 'conflict', message: expect.stringContaining('nothing is collected') });
+    expect((await cluster.cli(['gc', 'run'])).error).toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('nothing is collected'),
+    });
 
     // The lost hosts boot again while nobody is there to tell them, and are two of three in their own eyes.
     await cluster.kill('n1');
@@ -60,7 +68,10 @@ suite('the last node', () => {
       await cluster.json('cluster', 'join', token, '--name', name);
       await cluster.up();
     }
-    await eventually('there are three voters', async () => (await cluster.status()).nodes.filter(({ role }) => role === 'voter').length === 3);
+    await eventually(
+      'there are three voters',
+      async () => (await cluster.status()).nodes.filter(({ role }) => role === 'voter').length === 3,
+    );
     await isWhole('n5');
     await qemuIo(cluster.uri('new', 'n4'), 'read -P 5 0 8M', 'write -P 6 0 8M', 'flush');
   });

@@ -1,4 +1,7 @@
-/** The main job on three real daemons, with the project's own NBD client and `fetch`, so that it needs no system tool. The steps build on each other. */
+/**
+ * The main job on three real daemons, with the project's own NBD client and `fetch`, so that it needs no system tool.
+ * The steps build on each other.
+ */
 import { createHash } from 'node:crypto';
 import { expect, it } from 'vitest';
 import { askFor, type FileService, serveFiles } from '../../chaos/process/file-service.ts';
@@ -58,13 +61,19 @@ async function derive(command: 'snapshot' | 'clone', source: string, name: strin
 
 async function expectImageAt(node: string): Promise<void> {
   const response = await eventually(`${node} serves objects`, async () => {
-    const answer = await askFor(service, cluster().names.indexOf(node), 'images/base.raw', { method: 'GET', timeoutMs: REQUEST_TIMEOUT_MS });
+    const answer = await askFor(service, cluster().names.indexOf(node), 'images/base.raw', {
+      method: 'GET',
+      timeoutMs: REQUEST_TIMEOUT_MS,
+    });
     return typeof answer !== 'string' && answer.status !== 503 && answer;
   });
   expect([response.status, sha256(response.body)]).toEqual([200, sha256(image)]);
 }
 
-/** Runs `fault` while a client at n2 writes to a new volume that n1 owns. The client must see no error and lose no write. */
+/**
+ * Runs `fault` while a client at n2 writes to a new volume that n1 owns. The client must see no error and lose no
+ * write.
+ */
 async function underLoad(name: string, fault: () => Promise<void>): Promise<void> {
   await cluster().createVolume(name, '4M');
   const writer = await Writer.start({ uri: cluster().uri(name, 'n2'), seed: 1, zeroes: true, requestsPerSecond: 200 });
@@ -80,7 +89,11 @@ async function underLoad(name: string, fault: () => Promise<void>): Promise<void
 }
 
 it('a new cluster has three nodes and the newest feature level', async () => {
-  expect(await cluster().json('cluster', 'status')).toMatchObject({ quorum: true, level: LATEST_LEVEL, nodes: [{}, {}, {}] });
+  expect(await cluster().json('cluster', 'status')).toMatchObject({
+    quorum: true,
+    level: LATEST_LEVEL,
+    nodes: [{}, {}, {}],
+  });
 });
 
 it('every node reads what one node wrote', async () => {
@@ -113,7 +126,11 @@ it('a volume that has migrated under an idle client can be removed at its former
 
 it('an uploaded image is served by another node and becomes a disk', async () => {
   service = await serveFiles(cluster(), 'images');
-  const upload = await askFor(service, 0, 'images/base.raw', { method: 'PUT', body: image, timeoutMs: REQUEST_TIMEOUT_MS });
+  const upload = await askFor(service, 0, 'images/base.raw', {
+    method: 'PUT',
+    body: image,
+    timeoutMs: REQUEST_TIMEOUT_MS,
+  });
   expect(upload).toMatchObject({ status: 201 });
   await expectImageAt('n2');
   await cluster().json('volume', 'clone', 'object:/demo/images/base.raw', 'vm');

@@ -77,13 +77,20 @@ stories('three become four and five while volumes are made, and the leader leave
   expect(left).toMatchObject({ node: 'n4' });
   await eventually(
     'another leads three voters',
-    async () => (await cluster.status('n1')).leader !== 'n4' && (await members(cluster, 'n1')).split(' + ')[0]!.split(' ').length === 3,
+    async () =>
+      (await cluster.status('n1')).leader !== 'n4' &&
+      (await members(cluster, 'n1')).split(' + ')[0]!.split(' ').length === 3,
   );
   expect((await cluster.info('here', 'n1')).owner).toBeNull();
   await eventually('n4 has stopped', () => !existsSync(`/proc/${cluster.node('n4').pid}`));
-  expect(readFileSync(join(cluster.directory, 'n4', 'node.log'), 'utf8')).toContain('stopping: node n4 was removed from the cluster');
+  expect(readFileSync(join(cluster.directory, 'n4', 'node.log'), 'utf8')).toContain(
+    'stopping: node n4 was removed from the cluster',
+  );
   await cluster.createVolume('after', '1M', 'n5');
-  expect(await cluster.cli(['cluster', 'remove', 'n4'], { via: 'n1' })).toMatchObject({ status: 3, error: { code: 'not-found' } });
+  expect(await cluster.cli(['cluster', 'remove', 'n4'], { via: 'n1' })).toMatchObject({
+    status: 3,
+    error: { code: 'not-found' },
+  });
 });
 
 stories('a dead node is replaced, and cannot disturb when it is started again', async () => {
@@ -97,7 +104,10 @@ stories('a dead node is replaced, and cannot disturb when it is started again', 
   await cluster.json('cluster', 'join', token, '--name', 'n4');
   const daemon = startByHand(cluster, 'n4');
   await reach(cluster, 'n1 n2 n3 + n4', via);
-  await eventually('n4 has started', async () => (await cluster.status(via)).nodes.find(({ name }) => name === 'n4')?.lease === true);
+  await eventually(
+    'n4 has started',
+    async () => (await cluster.status(via)).nodes.find(({ name }) => name === 'n4')?.lease === true,
+  );
 
   // Its lease is over by now, and with it all that it owned.
   await cluster.jsonVia(via, 'cluster', 'remove', 'n1');
@@ -109,10 +119,15 @@ stories('a dead node is replaced, and cannot disturb when it is started again', 
   const { term } = await cluster.status(via);
   const removed = startByHand(cluster, 'n1');
   expect(await removed.ended).toBe(1);
-  expect(readFileSync(join(cluster.directory, 'n1', 'removed'), 'utf8')).toContain('node n1 was removed from the cluster');
+  expect(readFileSync(join(cluster.directory, 'n1', 'removed'), 'utf8')).toContain(
+    'node n1 was removed from the cluster',
+  );
   expect(await cluster.status(via)).toMatchObject({ term, leader: via });
   const again = startByHand(cluster, 'n1');
-  expect([await again.ended, again.output()]).toEqual([1, expect.stringContaining('join as a new node under another name')]);
+  expect([await again.ended, again.output()]).toEqual([
+    1,
+    expect.stringContaining('join as a new node under another name'),
+  ]);
   // `up` goes on with those that are left.
   daemon.kill();
   await daemon.ended;
@@ -123,63 +138,89 @@ stories('a dead node is replaced, and cannot disturb when it is started again', 
   const elsewhere = mkdtempSync(join(tmpdir(), 'e2e-join-'));
   onTestFinished(() => rmSync(elsewhere, { recursive: true, force: true }));
   const named = await cluster.cli(['cluster', 'join', await invite(cluster), '--name', 'n1', '--data', elsewhere]);
-  expect(named.error).toMatchObject({ code: 'removed', message: expect.stringContaining('its name is not used again') });
-});
-
-stories('a token is good once, in time, until it is taken back, whole, and for its own cluster; without one a stranger is denied', async () => {
-  const cluster = await startCluster({ nodes: 1 });
-  const [node] = cluster.nodes;
-  // Nobody has invited anyone: the connection ends before a word.
-  const stranger = await ephemeralIdentity();
-  const question = Buffer.from(JSON.stringify({ ask: 'standing', cluster: 'any' }));
-  const asked = { peerId: node!.peerId, addresses: [node!.listen], question, timeoutMs: 10_000 };
-  await expect(askAsGuest(stranger, 'control', asked, systemClock)).rejects.toMatchObject({ code: 'forbidden', hint: null });
-
-  const short = await invite(cluster, '--expires', '1s');
-  await sleep(1_100);
-  await refused(cluster, short, 'n2', 'forbidden', /was used, or has expired/);
-
-  const taken = await cluster.json<{ id: string; token: string }>('cluster', 'invite');
-  await cluster.json('cluster', 'revoke', taken.id);
-  await refused(cluster, taken.token, 'n2', 'forbidden', /was used, or has expired/);
-  expect(await cluster.json('cluster', 'invitations')).toEqual([]);
-
-  const token = await invite(cluster);
-  await refused(cluster, token.slice(0, -3), 'n2', 'invalid-argument', /damaged/);
-  expect((await cluster.cli(['cluster', 'join', token, '--name', 'n1'])).error).toMatchObject({ code: 'exists' });
-  const content = decodeToken(token);
-  await refused(cluster, encodeToken({ ...content, secret: 'guessed' }), 'n2', 'forbidden', /was used, or has expired/);
-  const foreign = { ...content, cluster: 'f'.repeat(32) };
-  await refused(cluster, encodeToken(foreign), 'n2', 'conflict', /belongs to cluster/);
-  const elsewhere = mkdtempSync(join(tmpdir(), 'e2e-join-'));
-  onTestFinished(() => rmSync(elsewhere, { recursive: true, force: true }));
-  const stray = encodeToken({ ...foreign, store: { kind: 'rados', cephConf: '/x', client: 'x', mapsPool: 'x', blocksPool: 'x', cacheBytes: 0 } });
-  const lost = await cluster.cli(['cluster', 'join', stray, '--name', 'n2', '--data', elsewhere]);
-  expect(lost.error).toMatchObject({ code: 'forbidden', message: expect.stringContaining('node of another cluster') });
-  const impostor = { ...content, members: [{ ...content.members[0]!, peerId: stranger.peerId }] };
-  const nowhere = await cluster.cli(['cluster', 'join', encodeToken(impostor), '--name', 'n2'], { signal: AbortSignal.timeout(5_000) });
-  // It tries again for a while, and has told nobody the secret.
-  expect(nowhere.status).not.toBe(0);
-
-  const joined = await cluster.json<{ peerId: string; config: string }>('cluster', 'join', token, '--name', 'n2');
-  // As if it had died before it could write down that it was let in. The door is closed by now, and the token used.
-  const archipelago = join(cluster.directory, 'archipelago.json');
-  writeFileSync(archipelago, readFileSync(archipelago, 'utf8').replace('"n2"', ''));
-  rmSync(joined.config);
-  expect(await cluster.json('cluster', 'join', token, '--name', 'n2')).toMatchObject({ peerId: joined.peerId, members: ['n1', 'n2'] });
-  expect((await cluster.cli(['cluster', 'join', token, '--name', 'n2'])).error).toMatchObject({ code: 'exists' });
-  await refused(cluster, token, 'n3', 'forbidden', /was used, or has expired/);
-  expect(await members(cluster), 'a member that was never started').toBe('n1 + n2');
-  expect((await cluster.status()).nodes.map(({ up }) => up)).toEqual([true, false]);
-  expect((await cluster.cli(['cluster', 'transfer-leader', 'n2'])).error).toMatchObject({ code: 'conflict' });
-  expect((await cluster.cli(['cluster', 'transfer-leader', 'n7'])).error).toMatchObject({ code: 'not-found' });
-  await cluster.json('cluster', 'remove', 'n2');
-  expect(await members(cluster)).toBe('n1');
-  expect((await cluster.cli(['cluster', 'remove', 'n1'])).error).toMatchObject({
-    code: 'conflict',
-    message: expect.stringContaining('the last one'),
+  expect(named.error).toMatchObject({
+    code: 'removed',
+    message: expect.stringContaining('its name is not used again'),
   });
 });
+
+stories(
+  'a token is good once, in time, until it is taken back, whole, and for its own cluster; without one a stranger is denied',
+  async () => {
+    const cluster = await startCluster({ nodes: 1 });
+    const [node] = cluster.nodes;
+    // Nobody has invited anyone: the connection ends before a word.
+    const stranger = await ephemeralIdentity();
+    const question = Buffer.from(JSON.stringify({ ask: 'standing', cluster: 'any' }));
+    const asked = { peerId: node!.peerId, addresses: [node!.listen], question, timeoutMs: 10_000 };
+    await expect(askAsGuest(stranger, 'control', asked, systemClock)).rejects.toMatchObject({
+      code: 'forbidden',
+      hint: null,
+    });
+
+    const short = await invite(cluster, '--expires', '1s');
+    await sleep(1_100);
+    await refused(cluster, short, 'n2', 'forbidden', /was used, or has expired/);
+
+    const taken = await cluster.json<{ id: string; token: string }>('cluster', 'invite');
+    await cluster.json('cluster', 'revoke', taken.id);
+    await refused(cluster, taken.token, 'n2', 'forbidden', /was used, or has expired/);
+    expect(await cluster.json('cluster', 'invitations')).toEqual([]);
+
+    const token = await invite(cluster);
+    await refused(cluster, token.slice(0, -3), 'n2', 'invalid-argument', /damaged/);
+    expect((await cluster.cli(['cluster', 'join', token, '--name', 'n1'])).error).toMatchObject({ code: 'exists' });
+    const content = decodeToken(token);
+    await refused(
+      cluster,
+      encodeToken({ ...content, secret: 'guessed' }),
+      'n2',
+      'forbidden',
+      /was used, or has expired/,
+    );
+    const foreign = { ...content, cluster: 'f'.repeat(32) };
+    await refused(cluster, encodeToken(foreign), 'n2', 'conflict', /belongs to cluster/);
+    const elsewhere = mkdtempSync(join(tmpdir(), 'e2e-join-'));
+    onTestFinished(() => rmSync(elsewhere, { recursive: true, force: true }));
+    const stray = encodeToken({
+      ...foreign,
+      store: { kind: 'rados', cephConf: '/x', client: 'x', mapsPool: 'x', blocksPool: 'x', cacheBytes: 0 },
+    });
+    const lost = await cluster.cli(['cluster', 'join', stray, '--name', 'n2', '--data', elsewhere]);
+    expect(lost.error).toMatchObject({
+      code: 'forbidden',
+      message: expect.stringContaining('node of another cluster'),
+    });
+    const impostor = { ...content, members: [{ ...content.members[0]!, peerId: stranger.peerId }] };
+    const nowhere = await cluster.cli(['cluster', 'join', encodeToken(impostor), '--name', 'n2'], {
+      signal: AbortSignal.timeout(5_000),
+    });
+    // It tries again for a while, and has told nobody the secret.
+    expect(nowhere.status).not.toBe(0);
+
+    const joined = await cluster.json<{ peerId: string; config: string }>('cluster', 'join', token, '--name', 'n2');
+    // As if it had died before it could write down that it was let in. The door is closed by now, and the token used.
+    const archipelago = join(cluster.directory, 'archipelago.json');
+    writeFileSync(archipelago, readFileSync(archipelago, 'utf8').replace('"n2"', ''));
+    rmSync(joined.config);
+    expect(await cluster.json('cluster', 'join', token, '--name', 'n2')).toMatchObject({
+      peerId: joined.peerId,
+      members: ['n1', 'n2'],
+    });
+    expect((await cluster.cli(['cluster', 'join', token, '--name', 'n2'])).error).toMatchObject({ code: 'exists' });
+    await refused(cluster, token, 'n3', 'forbidden', /was used, or has expired/);
+    expect(await members(cluster), 'a member that was never started').toBe('n1 + n2');
+    expect((await cluster.status()).nodes.map(({ up }) => up)).toEqual([true, false]);
+    expect((await cluster.cli(['cluster', 'transfer-leader', 'n2'])).error).toMatchObject({ code: 'conflict' });
+    expect((await cluster.cli(['cluster', 'transfer-leader', 'n7'])).error).toMatchObject({ code: 'not-found' });
+    await cluster.json('cluster', 'remove', 'n2');
+    expect(await members(cluster)).toBe('n1');
+    expect((await cluster.cli(['cluster', 'remove', 'n1'])).error).toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('the last one'),
+    });
+  },
+);
 
 interface ByHand {
   readonly ended: Promise<number | null>;
@@ -190,9 +231,13 @@ interface ByHand {
 /** `node start`, as a service manager does it. Ends with the test. */
 function startByHand(cluster: Cluster, name: string): ByHand {
   const launcher = join(import.meta.dirname, '../../bin/archipelago.js');
-  const child = spawn(process.execPath, [launcher, 'node', 'start', '--config', join(cluster.directory, name, 'node.toml')], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-  });
+  const child = spawn(
+    process.execPath,
+    [launcher, 'node', 'start', '--config', join(cluster.directory, name, 'node.toml')],
+    {
+      stdio: ['ignore', 'pipe', 'pipe'],
+    },
+  );
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.on('data', (text) => {

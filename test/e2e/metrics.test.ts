@@ -1,4 +1,7 @@
-/** `/metrics` of real nodes: every one is in docs/metrics.md, Prometheus can read them, they tell of I/O, and come although the data process stands still. */
+/**
+ * `/metrics` of real nodes: every one is in docs/metrics.md, Prometheus can read them, they tell of I/O, and come
+ * although the data process stands still.
+ */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { requireTools } from '../support/tools.ts';
@@ -49,7 +52,10 @@ requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
     try {
       expect(sample(await scrape(cluster(), 'n1'), 'data_process_up')).toBe(0);
       // The leader waits a little longer than the node itself.
-      await eventually('the lease is lost', async () => sample(await scrape(cluster(), 'n1'), 'lease_lost_total') === 1);
+      await eventually(
+        'the lease is lost',
+        async () => sample(await scrape(cluster(), 'n1'), 'lease_lost_total') === 1,
+      );
       expect(sample(await scrape(cluster(), 'n1'), 'lease_valid')).toBe(0);
     } finally {
       process.kill(data!, 'SIGCONT');
@@ -62,7 +68,10 @@ requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
     for (const node of ['n1', 'n2']) {
       await eventually(`${node} misses n3`, async () => {
         const text = await scrape(cluster(), node);
-        return sample(text, 'link_up{peer="n3",process="control"}') === 0 && sample(text, 'link_up{peer="n3",process="data"}') === 0;
+        return (
+          sample(text, 'link_up{peer="n3",process="control"}') === 0 &&
+          sample(text, 'link_up{peer="n3",process="data"}') === 0
+        );
       });
       const text = await scrape(cluster(), node);
       expect([sample(text, 'cluster_voters '), sample(text, 'cluster_voters_up')]).toEqual([3, 2]);

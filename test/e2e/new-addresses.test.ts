@@ -24,11 +24,15 @@ requireTools(['qemu-io'])('a cluster that has moved', () => {
     // One that listens on all addresses of its host is reached by the one that the list of members has for it.
     await cluster.terminate('n1');
     const file = join(cluster.directory, 'n1', 'node.toml');
-    writeFileSync(file, readFileSync(file, 'utf8').replaceAll(/^(listen|dataListen) = "\/ip4\/127.0.0.2/gm, '$1 = "/ip4/0.0.0.0'));
+    writeFileSync(
+      file,
+      readFileSync(file, 'utf8').replaceAll(/^(listen|dataListen) = "\/ip4\/127.0.0.2/gm, '$1 = "/ip4/0.0.0.0'),
+    );
     await cluster.start('n1');
     await cluster.ready();
     const { token } = await cluster.jsonVia<{ token: string }>('n1', 'cluster', 'invite');
-    for (const { addresses } of decodeToken(token).members) expect(addresses).toEqual([expect.stringContaining('/127.0.0.2/')]);
+    for (const { addresses } of decodeToken(token).members)
+      expect(addresses).toEqual([expect.stringContaining('/127.0.0.2/')]);
     await qemuIo(cluster.uri('disk', 'n1'), 'read -P 1 0 1M');
   });
 });

@@ -40,12 +40,20 @@ async function damageAndRepair(cluster: Cluster, store: DamagedStore): Promise<v
     await cluster.up();
   };
   const contents = () =>
-    Promise.all(NAMES.map(async (name) => ((await account.status('HEAD', name)) === 404 ? null : Buffer.from(await account.read(name)).toString())));
-  await forEachBounded(NAMES, 8, async (name) => expect(await account.status('PUT', name, Buffer.from(name), NOTES)).toBe(201));
+    Promise.all(
+      NAMES.map(async (name) =>
+        (await account.status('HEAD', name)) === 404 ? null : Buffer.from(await account.read(name)).toString(),
+      ),
+    );
+  await forEachBounded(NAMES, 8, async (name) =>
+    expect(await account.status('PUT', name, Buffer.from(name), NOTES)).toBe(201),
+  );
   await cluster.json('gc', 'run', '--now');
   expect(await objects('check')).toMatchObject({ status: 0, ok: true, objects: NAMES.length });
 
-  expect(await store.remove('page', (page) => page.includes('60-file') && page[PAGE_LEVEL_OFFSET] === 0)).toBeGreaterThan(0);
+  expect(
+    await store.remove('page', (page) => page.includes('60-file') && page[PAGE_LEVEL_OFFSET] === 0),
+  ).toBeGreaterThan(0);
   await restart();
   expect((await cluster.cli(['gc', 'run'])).error).toMatchObject({ code: 'corrupt' });
   const found = await objects('check');
@@ -72,24 +80,29 @@ async function damageAndRepair(cluster: Cluster, store: DamagedStore): Promise<v
   expect(await account.status('DELETE', NAMES[0]!)).toBe(204);
 }
 
-requireTools(process.getuid?.() === 0 ? ['mount', 'umount', 'mkfs.ext4'] : ['the right to mount'])('a damaged object index', () => {
-  for (const kind of ['tmpfs', 'ext4'] as const) {
-    stories(`is checked and repaired on a full ${kind}`, async () => {
-      const disk = mountSmall(kind, 64 * MIB, atTestEnd);
-      const cluster = await prepareCluster(atTestEnd);
-      await cluster.up('--nodes', '1', '--store-directory', `${disk}/store`);
-      await damageAndRepair(cluster, {
-        async remove(kind, isSelected) {
-          const all = filesBelow(`${disk}/store/${kind === 'page' ? 'pages' : 'volumes'}`);
-          const paths = all.filter((path) => (kind === 'page' || path.endsWith('/header')) && isSelected(readFileSync(path)));
-          for (const path of paths) rmSync(path);
-          return paths.length;
-        },
-        fill: async () => fillUp(`${disk}/foreign`),
+requireTools(process.getuid?.() === 0 ? ['mount', 'umount', 'mkfs.ext4'] : ['the right to mount'])(
+  'a damaged object index',
+  () => {
+    for (const kind of ['tmpfs', 'ext4'] as const) {
+      stories(`is checked and repaired on a full ${kind}`, async () => {
+        const disk = mountSmall(kind, 64 * MIB, atTestEnd);
+        const cluster = await prepareCluster(atTestEnd);
+        await cluster.up('--nodes', '1', '--store-directory', `${disk}/store`);
+        await damageAndRepair(cluster, {
+          async remove(kind, isSelected) {
+            const all = filesBelow(`${disk}/store/${kind === 'page' ? 'pages' : 'volumes'}`);
+            const paths = all.filter(
+              (path) => (kind === 'page' || path.endsWith('/header')) && isSelected(readFileSync(path)),
+            );
+            for (const path of paths) rmSync(path);
+            return paths.length;
+          },
+          fill: async () => fillUp(`${disk}/foreign`),
+        });
       });
-    });
-  }
-});
+    }
+  },
+);
 
 requireTools(CEPH_TOOLS)('a damaged object index on Ceph', () => {
   for (const isFull of [false, true]) {
@@ -98,14 +111,23 @@ requireTools(CEPH_TOOLS)('a damaged object index on Ceph', () => {
       const raw = new SweptRados(ceph);
       atTestEnd(() => raw.dispose());
       const cluster = await prepareCluster(atTestEnd);
-      const place = ['--ceph-conf', ceph.confFile, '--ceph-user', `client.${ceph.user}`, '--ceph-namespace', raw.namespace];
+      const place = [
+        '--ceph-conf',
+        ceph.confFile,
+        '--ceph-user',
+        `client.${ceph.user}`,
+        '--ceph-namespace',
+        raw.namespace,
+      ];
       await cluster.up('--nodes', '1', '--store', 'rados', ...place);
       atTestEnd(() => setFull(ceph, false));
       await damageAndRepair(cluster, {
         async remove(kind, isSelected) {
           // The helper's requests would wait on a full Ceph.
           if (isFull) await setFull(ceph, false);
-          const names = [...(await raw.save())].filter(([name, { data }]) => name.includes(`/${kind}.`) && isSelected(data)).map(([name]) => name);
+          const names = [...(await raw.save())]
+            .filter(([name, { data }]) => name.includes(`/${kind}.`) && isSelected(data))
+            .map(([name]) => name);
           for (const name of names) await raw.set(name, null);
           return names.length;
         },

@@ -1,4 +1,7 @@
-/** `objects check` and `objects repair` with real daemons. The commands run at a node that does not own the object index. */
+/**
+ * `objects check` and `objects repair` with real daemons. The commands run at a node that does not own the object
+ * index.
+ */
 import { readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -35,7 +38,8 @@ it('a missing page and a missing header stop garbage collection until a repair, 
 
   // The owner has the page in its cache.
   expect(await statusOf('HEAD', 'box/160-file')).toBe(200);
-  for (const path of stored('pages')) if (readFileSync(path).includes('60-file') && readFileSync(path)[6] === 0) rmSync(path);
+  for (const path of stored('pages'))
+    if (readFileSync(path).includes('60-file') && readFileSync(path)[6] === 0) rmSync(path);
   expect((await cluster.cli(['gc', 'run'])).error).toMatchObject({
     code: 'corrupt',
     hint: expect.stringContaining('objects repair --i-accept-loss'),
@@ -53,7 +57,12 @@ it('a missing page and a missing header stop garbage collection until a repair, 
   expect(await statusOf('PUT', 'box/recent')).toBe(201);
   await cluster.json('gc', 'run');
   for (const path of stored('volumes')) if (basename(path) === 'header') rmSync(path);
-  expect(await objects('repair', '--i-accept-loss')).toMatchObject({ status: 0, repaired: true, journalLost: false, lost: [] });
+  expect(await objects('repair', '--i-accept-loss')).toMatchObject({
+    status: 0,
+    repaired: true,
+    journalLost: false,
+    lost: [],
+  });
   await cluster.json('gc', 'run');
   expect([await statuses(), await statusOf('GET', 'box/recent')]).toEqual([expected, 200]);
   expect(await objects('check')).toMatchObject({ status: 0, ok: true });

@@ -21,7 +21,8 @@ const sum = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('he
 /** A disk with data in it, holes and an end that is no multiple of anything. */
 function diskImage(): Buffer {
   const image = Buffer.alloc(9 * MIB + 512 * 7);
-  for (let at = 0; at < image.byteLength; at += 3 * MIB) image.fill(`at ${at} `, at, Math.min(at + MIB, image.byteLength));
+  for (let at = 0; at < image.byteLength; at += 3 * MIB)
+    image.fill(`at ${at} `, at, Math.min(at + MIB, image.byteLength));
   return image;
 }
 
@@ -33,7 +34,8 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
     const bob = await cluster.json<Key>('account', 'create', 'other', '--user', 'bob');
     const root = await cluster.json<Key>('account', 'create', 'ops', '--operator');
     const urls = new Map<string, string>();
-    for (const node of cluster.names) urls.set(node, (await cluster.jsonVia<Key>(node, 'account', 'key', 'demo', '--user', 'anna')).authUrl);
+    for (const node of cluster.names)
+      urls.set(node, (await cluster.jsonVia<Key>(node, 'account', 'key', 'demo', '--user', 'anna')).authUrl);
     expect(new Set(urls.values()).size).toBe(3);
     const { key } = await cluster.json<Key>('account', 'key', 'demo', '--user', 'anna');
     expect(key).not.toBe(anna.key);
@@ -78,11 +80,18 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
     await eventually('another takes its place', () => answers(n2));
     expect(storage.get('snapshots/monday', '-r', '0-3').toString(), 'the token counts on').toBe('at 0');
 
-    expect(await cluster.json('account', 'create', 'demo', '--user', 'carl', '--member')).toMatchObject({ member: true });
-    expect((await cluster.cli(['account', 'rm', 'demo'])).error).toMatchObject({ code: 'conflict', hint: 'name one, as demo:anna' });
+    expect(await cluster.json('account', 'create', 'demo', '--user', 'carl', '--member')).toMatchObject({
+      member: true,
+    });
+    expect((await cluster.cli(['account', 'rm', 'demo'])).error).toMatchObject({
+      code: 'conflict',
+      hint: 'name one, as demo:anna',
+    });
     const carl = await cluster.json<Key>('account', 'key', 'carl');
     const { headers } = await fetch(carl.authUrl, { headers: { 'x-auth-user': 'demo:carl', 'x-auth-key': carl.key } });
-    const asMember = await fetch(headers.get('x-storage-url')!, { headers: { 'x-auth-token': headers.get('x-auth-token')! } });
+    const asMember = await fetch(headers.get('x-storage-url')!, {
+      headers: { 'x-auth-token': headers.get('x-auth-token')! },
+    });
     expect(asMember.status).toBe(403);
     await cluster.json('account', 'rm', 'demo:carl');
     await cluster.json('account', 'rm', 'demo');

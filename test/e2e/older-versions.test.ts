@@ -1,4 +1,7 @@
-/** Rolling upgrades from 0.1.0 and 0.2.0 to this version, and back, under a client that writes and verifies. `versions.test.ts` has the previous version. */
+/**
+ * Rolling upgrades from 0.1.0 and 0.2.0 to this version, and back, under a client that writes and verifies.
+ * `versions.test.ts` has the previous version.
+ */
 import { join } from 'node:path';
 import { beforeAll, expect } from 'vitest';
 import { LAUNCHER } from '../../chaos/process/programs.ts';
@@ -31,7 +34,8 @@ stories('nodes of 0.1.0 work beside this one, and going back is possible until t
       message: expect.stringMatching(replaced === 'n3' ? /older version/ : /"n1" \(0\.1\.0\)/),
     });
     // Here the command is newer than the daemon that it asks.
-    if (replaced === 'n1') await cluster.jsonVia('n1', 'volume', 'export', 'first', join(cluster.directory, 'first.raw'));
+    if (replaced === 'n1')
+      await cluster.jsonVia('n1', 'volume', 'export', 'first', join(cluster.directory, 'first.raw'));
     cluster.launcher = released;
   });
 
@@ -47,7 +51,9 @@ stories('nodes of 0.1.0 work beside this one, and going back is possible until t
   await cluster.down();
   await cluster.up();
   expect((await cluster.status()).level).toBe(LATEST_LEVEL);
-  expect(await cluster.json('cluster', 'upgrade', '--finish'), 'it is finished already').toEqual({ level: LATEST_LEVEL });
+  expect(await cluster.json('cluster', 'upgrade', '--finish'), 'it is finished already').toEqual({
+    level: LATEST_LEVEL,
+  });
   for (const node of cluster.names) await writer.verify(cluster.uri('disk', node));
 
   await cluster.terminate('n1');

@@ -26,7 +26,8 @@ stories('clients that no descriptors are left for are refused, and those that ar
   }
   expect(refusals).toBe(3);
   // Each makes an object, and the store keeps as many open as it may.
-  for (let block = 0; block < BLOCKS; block++) await first.write(block * BLOCK_BYTES, Buffer.alloc(BLOCK_BYTES, 1 + (block % 255)));
+  for (let block = 0; block < BLOCKS; block++)
+    await first.write(block * BLOCK_BYTES, Buffer.alloc(BLOCK_BYTES, 1 + (block % 255)));
   await first.flush();
   expect(cluster.logTails()).toContain('too many are connected');
   expect((await cluster.info('disk')).clients).toBe(1 + others.length);

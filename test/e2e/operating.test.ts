@@ -1,4 +1,7 @@
-/** Types every command of docs/operating.md on clean hosts under real systemd. One cluster on real Ceph lives through all sections that apply to it. */
+/**
+ * Types every command of docs/operating.md on clean hosts under real systemd. One cluster on real Ceph lives through
+ * all sections that apply to it.
+ */
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
@@ -28,7 +31,11 @@ interface Following {
 }
 
 /** Resolves to what the section's commands printed. */
-async function follow(hosts: readonly Host[], title: string, { fails = [], mayFail = [], afterEach }: Following = {}): Promise<string> {
+async function follow(
+  hosts: readonly Host[],
+  title: string,
+  { fails = [], mayFail = [], afterEach }: Following = {},
+): Promise<string> {
   followed.add(title);
   const output: string[] = [];
   for (const step of stepsOf(title)) {
@@ -49,9 +56,14 @@ async function download(host: Host, deb: string): Promise<void> {
 
 function untilVoters(host: Host, ...names: readonly string[]): Promise<unknown> {
   return eventually(`${names.join(', ')} are the cluster, and up`, async () => {
-    const { stdout } = await host.try('curl --silent --unix-socket /srv/archipelago-data/*/admin.sock http://node/v1/cluster');
+    const { stdout } = await host.try(
+      'curl --silent --unix-socket /srv/archipelago-data/*/admin.sock http://node/v1/cluster',
+    );
     const nodes = stdout === '' ? [] : (JSON.parse(stdout) as ClusterStatus).nodes;
-    return nodes.length === names.length && names.every((name) => nodes.some((node) => node.name === name && node.lease && node.role === 'voter'));
+    return (
+      nodes.length === names.length &&
+      names.every((name) => nodes.some((node) => node.name === name && node.lease && node.role === 'voter'))
+    );
   });
 }
 
@@ -79,7 +91,8 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     const on = (host: number, script: string) => hosts[host - 1]!.run(script);
     const untilUp = (host: number, ...names: readonly string[]) => untilVoters(hosts[host - 1]!, ...names);
     const cut = (host: number) => hosts[host - 1]!.cutPower();
-    const startWorkload = (place: number, name: string) => HostWorkload.start(hosts[place]!, MOUNTED[place]!, `${name}${place + 1}`);
+    const startWorkload = (place: number, name: string) =>
+      HostWorkload.start(hosts[place]!, MOUNTED[place]!, `${name}${place + 1}`);
 
     async function addHost(): Promise<void> {
       const promtool = (await run('which', ['promtool'])).trim();
@@ -97,8 +110,13 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       // The first host administers a Ceph cluster that has nothing of Archipelago.
       const monitors = /^mon host = .*$/m.exec(readFileSync(join(ceph, 'ceph.conf'), 'utf8'))![0];
       writeFileSync(hosts[0]!.path('/etc/ceph/ceph.conf'), `[global]\n${monitors}\n`);
-      writeFileSync(hosts[0]!.path('/etc/ceph/ceph.client.admin.keyring'), readFileSync(join(ceph, 'keyring')), { mode: 0o600 });
-      await on(1, 'for pool in maps blocks; do ceph osd pool rm $pool $pool --yes-i-really-really-mean-it; done; ceph auth rm client.archipelago');
+      writeFileSync(hosts[0]!.path('/etc/ceph/ceph.client.admin.keyring'), readFileSync(join(ceph, 'keyring')), {
+        mode: 0o600,
+      });
+      await on(
+        1,
+        'for pool in maps blocks; do ceph osd pool rm $pool $pool --yes-i-really-really-mean-it; done; ceph auth rm client.archipelago',
+      );
     }, SETUP_MS);
     afterAll(() => ending.run(), SETUP_MS);
 
@@ -112,11 +130,16 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       await follow(hosts, 'Three hosts');
       await on(3, `qemu-io -f raw -c 'write -P 7 9G 4k' -c flush "$(archipelago volume uri web)"`);
       // The next section formats the volume, which must be empty for that.
-      await on(2, `qemu-io -f raw -c 'read -P 7 9G 4k' -c 'write -z -u 9G 4M' -c flush "$(archipelago volume uri web)"`);
+      await on(
+        2,
+        `qemu-io -f raw -c 'read -P 7 9G 4k' -c 'write -z -u 9G 4M' -c flush "$(archipelago volume uri web)"`,
+      );
       await untilUp(1, 'n1', 'n2', 'n3');
       for (const host of hosts) {
         expect(await host.run('command -v cc gcc g++ clang make node npm || true')).toBe('');
-        expect(await host.run('stat --format "%a %U %G" /etc/ceph/ceph.client.archipelago.keyring')).toBe('640 root archipelago');
+        expect(await host.run('stat --format "%a %U %G" /etc/ceph/ceph.client.archipelago.keyring')).toBe(
+          '640 root archipelago',
+        );
       }
       await annotate(`${steps.length} commands`);
     });
@@ -131,9 +154,15 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
         expect(problems.filter(({ check }) => check !== 'log-disk')).toEqual([]);
         expect(status).toBe(problems.length === 0 ? 0 : 1);
       }
-      expect(await follow(hosts, 'Using a disk', { mayFail: ['archipelago doctor'] })).toContain('virtual size: 10 GiB');
+      expect(await follow(hosts, 'Using a disk', { mayFail: ['archipelago doctor'] })).toContain(
+        'virtual size: 10 GiB',
+      );
       expect(await on(1, 'findmnt --noheadings --output FSTYPE /srv/web')).toBe('ext4');
-      for (const host of [2, 3]) await on(host, `archipelago volume create web${host} --size 1G; systemctl enable --now archipelago-map@web${host}`);
+      for (const host of [2, 3])
+        await on(
+          host,
+          `archipelago volume create web${host} --size 1G; systemctl enable --now archipelago-map@web${host}`,
+        );
     });
 
     it('upgrades the package on each host under writes, without an I/O error', async ({ annotate }) => {
@@ -143,7 +172,9 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       for (const host of hosts) await download(host, deb);
       await progress();
       expect(await follow(hosts, 'Upgrading', { afterEach: progress })).not.toContain('archipelago: warning');
-      const { nodes } = JSON.parse(await on(1, 'archipelago cluster status --json')) as { nodes: { version: string }[] };
+      const { nodes } = JSON.parse(await on(1, 'archipelago cluster status --json')) as {
+        nodes: { version: string }[];
+      };
       expect(nodes.map(({ version }) => version)).toEqual([NEXT_VERSION, NEXT_VERSION, NEXT_VERSION]);
       await Promise.all(workloads.map((workload) => workload.stop()));
       await annotate(total(await Promise.all(workloads.map((workload) => workload.verify()))));
@@ -157,7 +188,10 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
         await progress();
         await (place === 0 ? follow(hosts, 'Rebooting') : host.reboot());
         await untilUp(place + 1, 'n1', 'n2', 'n3');
-        await eventually('the boot has mounted the volume', async () => (await host.state(`archipelago-map@${MOUNTED[place]}`)) === 'active');
+        await eventually(
+          'the boot has mounted the volume',
+          async () => (await host.state(`archipelago-map@${MOUNTED[place]}`)) === 'active',
+        );
         written.push(await workloads[place]!.verify());
         workloads[place] = await startWorkload(place, 'after-reboot');
       }
@@ -165,7 +199,8 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       await Promise.all(workloads.map((workload) => workload.stop()));
       written.push(...(await Promise.all(workloads.map((workload) => workload.verify()))));
       await annotate(total(written));
-      for (const [place, host] of hosts.entries()) await host.run(`systemctl disable --now archipelago-map@${MOUNTED[place]}`);
+      for (const [place, host] of hosts.entries())
+        await host.run(`systemctl disable --now archipelago-map@${MOUNTED[place]}`);
     });
 
     it('serves objects over TLS', async () => {
@@ -175,7 +210,10 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
         scp cert.pem 10.0.0.3:`,
       );
       const [credentials] = /export ST_AUTH=.*/.exec(await follow(hosts, 'Serving objects'))!;
-      await eventually('the gateway listens', async () => (await on(2, 'ss --no-header --listening --tcp sport = 8443')) !== '');
+      await eventually(
+        'the gateway listens',
+        async () => (await on(2, 'ss --no-header --listening --tcp sport = 8443')) !== '',
+      );
       const client = `${credentials}
         curl() { command curl --silent --show-error --fail --cacert cert.pem "$@"; }
         read -r token url < <(curl -H "X-Auth-User: $ST_USER" -H "X-Auth-Key: $ST_KEY" -o /dev/null -w '%header{x-auth-token} %header{x-storage-url}\\n' "$ST_AUTH")
@@ -198,7 +236,10 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
         'curl --silent --fail --header "authorization: Bearer $(ssh 10.0.0.1 cat /srv/archipelago-data/token)" http://10.0.0.1:7003/metrics';
       expect(await on(2, scrape)).toContain('archipelago_cluster_voters_up 3');
       const [, config = ''] = /^```yaml\n([\s\S]*?)^```$/m.exec(SECTIONS.get('Monitoring')!)!;
-      await on(1, `install -D /srv/archipelago-data/token /etc/prometheus/archipelago-token; cat > prometheus.yml <<'YAML'\n${config}YAML`);
+      await on(
+        1,
+        `install -D /srv/archipelago-data/token /etc/prometheus/archipelago-token; cat > prometheus.yml <<'YAML'\n${config}YAML`,
+      );
       expect(await on(1, 'promtool check config prometheus.yml')).toMatch(/SUCCESS: \d+ rules found/);
     });
 
@@ -209,7 +250,8 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     });
 
     it('replaces a damaged volume with a clone of its snapshot', async () => {
-      const io = (volume: string, command: string) => on(1, `qemu-io -f raw -c '${command}' -c flush "$(archipelago volume uri ${volume})"`);
+      const io = (volume: string, command: string) =>
+        on(1, `qemu-io -f raw -c '${command}' -c flush "$(archipelago volume uri ${volume})"`);
       const rados = 'rados --pool blocks --namespace prod';
       await on(1, 'archipelago volume create disk --size 64M');
       await io('disk', 'write -P 1 0 4M');
@@ -223,7 +265,9 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     it('replaces a dead node', async () => {
       await cut(3);
       await eventually('the status says what is wrong', async () =>
-        /^n3 IS DOWN, AND THE NEXT FAILURE[\s\S]*archipelago cluster remove n3/.test(await on(1, 'archipelago cluster status')),
+        /^n3 IS DOWN, AND THE NEXT FAILURE[\s\S]*archipelago cluster remove n3/.test(
+          await on(1, 'archipelago cluster status'),
+        ),
       );
       await addHost();
       await follow(hosts, 'Replacing a dead node');
@@ -234,9 +278,13 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       await cut(2);
       await cut(5);
       await eventually('the status says what is wrong', async () =>
-        /^NO QUORUM: 1 of 3 voters are up[\s\S]*archipelago node recover/.test(await on(1, 'archipelago cluster status')),
+        /^NO QUORUM: 1 of 3 voters are up[\s\S]*archipelago node recover/.test(
+          await on(1, 'archipelago cluster status'),
+        ),
       );
-      await follow(hosts, 'Lost majority', { fails: ['archipelago node recover --config /srv/archipelago-data/n1/node.toml'] });
+      await follow(hosts, 'Lost majority', {
+        fails: ['archipelago node recover --config /srv/archipelago-data/n1/node.toml'],
+      });
       await untilUp(1, 'n1');
     });
 
@@ -245,7 +293,9 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       await cut(1);
       await follow(hosts, 'Lost cluster');
       await untilUp(4, 'n6');
-      expect(await on(4, 'qemu-io -r -f raw -c "read -P 1 0 4M" "$(archipelago volume uri disk-of-monday)"')).not.toMatch(/failed/);
+      expect(
+        await on(4, 'qemu-io -r -f raw -c "read -P 1 0 4M" "$(archipelago volume uri disk-of-monday)"'),
+      ).not.toMatch(/failed/);
     });
   });
 
@@ -258,16 +308,21 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     const [first, second] = [await network.add(options), await network.add(options)];
     if (!npm) for (const host of [first, second]) await download(host, deb);
     await follow([first, second], title);
-    await first.run(`archipelago volume create disk --size 64M; qemu-io -f raw -c 'write -P 1 0 64k' -c flush "$(archipelago volume uri disk)"`);
+    await first.run(
+      `archipelago volume create disk --size 64M; qemu-io -f raw -c 'write -P 1 0 64k' -c flush "$(archipelago volume uri disk)"`,
+    );
     await second.run(`qemu-io -r -f raw -c 'read -P 1 0 64k' "$(archipelago volume uri disk)"`);
-    expect(await second.run('stat --format %U "/proc/$(systemctl show --value --property MainPID archipelago@n2)"')).toBe(user);
+    expect(
+      await second.run('stat --format %U "/proc/$(systemctl show --value --property MainPID archipelago@n2)"'),
+    ).toBe(user);
   });
 
   it('still sets up root nodes with the commands of its 0.3.0 edition', async () => {
     const network = await Hosts.create();
     const options = { npm: true, directory: '/srv', nspawn: [`--bind=${network.directory('store')}:/mnt/archipelago`] };
     const [first, second] = [await network.add(options), await network.add(options)];
-    const units = 'cp "$(npm root --global)"/archipelago/systemd/*.service /etc/systemd/system/; systemctl daemon-reload';
+    const units =
+      'cp "$(npm root --global)"/archipelago/systemd/*.service /etc/systemd/system/; systemctl daemon-reload';
     await first.run(`${units}
       archipelago up --nodes 1 --listen /ip4/10.0.0.1/tcp/7001 --store-directory /mnt/archipelago --detach
       archipelago down

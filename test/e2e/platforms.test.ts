@@ -21,7 +21,10 @@ suite('a platform', () => {
     await cluster().json('volume', 'rename', called, 'renamed');
     await qemuIo(uri, 'read -P 7 0 64k');
     const snapshot = await cluster().jsonVia<{ id: string }>('n3', 'volume', 'snapshot', called, 'then');
-    expect(await cluster().json('volume', 'migrate', called, '--to', 'n2')).toMatchObject({ name: 'renamed', to: 'n2' });
+    expect(await cluster().json('volume', 'migrate', called, '--to', 'n2')).toMatchObject({
+      name: 'renamed',
+      to: 'n2',
+    });
     const { uri: printed } = await cluster().json<{ uri: string }>('volume', 'uri', called);
     await qemuIo(printed, 'read -P 7 0 64k');
     await cluster().json('volume', 'clone', `id:${snapshot.id}`, 'clone');
@@ -33,7 +36,8 @@ suite('a platform', () => {
   });
 
   it('lists what was made of a volume, and many volumes by pages', async () => {
-    const names = async (...args: string[]) => (await cluster().json<{ name: string }[]>('volume', 'ls', ...args)).map(({ name }) => name);
+    const names = async (...args: string[]) =>
+      (await cluster().json<{ name: string }[]>('volume', 'ls', ...args)).map(({ name }) => name);
     const { id } = await cluster().createVolume('parent', '16M', 'n1');
     for (const name of ['parent@b', 'parent@a']) await cluster().json('volume', 'snapshot', 'parent', name);
     await cluster().json('volume', 'clone', 'parent@a', 'child');
@@ -44,7 +48,11 @@ suite('a platform', () => {
     expect((await cluster().cli(['volume', 'ls', '--origin', 'parent'])).error?.code).toBe('not-found');
     const all = await names();
     const paged: string[] = [];
-    for (let page = await names('--limit', '2'); page.length > 0; page = await names('--limit', '2', '--after', paged.at(-1)!)) {
+    for (
+      let page = await names('--limit', '2');
+      page.length > 0;
+      page = await names('--limit', '2', '--after', paged.at(-1)!)
+    ) {
       expect(page.length).toBeLessThanOrEqual(2);
       paged.push(...page);
     }
@@ -60,7 +68,9 @@ suite('a platform', () => {
     const refused = async (...args: string[]) => (await cluster().cli(['volume', ...args])).error?.message;
     await twice('create', 'again', '--size', '16M', '--if-missing');
     expect(await refused('create', 'again', '--size', '16M')).toMatch(/taken/);
-    expect(await refused('create', 'again', '--size', '32M', '--if-missing')).toMatch(/has 16777216 bytes, not 33554432/);
+    expect(await refused('create', 'again', '--size', '32M', '--if-missing')).toMatch(
+      /has 16777216 bytes, not 33554432/,
+    );
     await twice('snapshot', 'again', 'again@1', '--if-missing');
     expect(await refused('snapshot', 'again', 'again', '--if-missing')).toMatch(/what was asked for is a snapshot/);
     await twice('clone', 'again@1', 'again-clone', '--if-missing');
@@ -83,16 +93,25 @@ suite('a platform', () => {
     await cluster().json('volume', 'resize', 'undo', '--size', '128M');
     await qemuIo(at('n2'), 'write -P 2 0 1M', 'write -z 20M 1M', 'write -P 2 100M 1M');
     const guest = await NbdClient.connect(at('n2'));
-    expect((await cluster().cli(['volume', 'revert', 'undo', 'undo@1'])).error).toMatchObject({ code: 'in-use', message: /1 attached client/ });
+    expect((await cluster().cli(['volume', 'revert', 'undo', 'undo@1'])).error).toMatchObject({
+      code: 'in-use',
+      message: /1 attached client/,
+    });
     await guest.close();
 
-    expect(await cluster().json('volume', 'revert', 'undo', 'undo@1')).toMatchObject({ id, name: 'undo', size: 64 * MIB, labels: { kept: 'yes' } });
+    expect(await cluster().json('volume', 'revert', 'undo', 'undo@1')).toMatchObject({
+      id,
+      name: 'undo',
+      size: 64 * MIB,
+      labels: { kept: 'yes' },
+    });
     const asBefore = ['read -P 1 0 5M', 'read -P 0 5M 15M', 'read -P 1 20M 1M', 'read -P 0 21M 43M'];
     await cluster().json('volume', 'rm', 'undo@1');
     const { cycle } = await cluster().json<{ cycle: number }>('gc', 'run');
     await eventually(
       'it was collected',
-      async () => ((await cluster().json<{ last: { cycle: number } | null }>('gc', 'status')).last?.cycle ?? 0) >= cycle,
+      async () =>
+        ((await cluster().json<{ last: { cycle: number } | null }>('gc', 'status')).last?.cycle ?? 0) >= cycle,
     );
     await qemuIo(at('n3'), ...asBefore);
     await qemuIo(at('n3'), 'write -P 3 4k 4k', 'flush');

@@ -1,11 +1,24 @@
-/** Ceph fails in the ways in which it does: I/O waits or fails with an error that says why, the node stays alive, and nothing acknowledged is lost. */
+/**
+ * Ceph fails in the ways in which it does: I/O waits or fails with an error that says why, the node stays alive, and
+ * nothing acknowledged is lost.
+ */
 import { randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { beforeAll, expect, it } from 'vitest';
 import { type CephCluster, ceph, createPool } from '../../chaos/ceph/cluster.ts';
 import { setFull } from '../../chaos/ceph/full.ts';
 import type { ArchipelagoError } from '../../src/base/index.ts';
-import { done, epochOf, expectBytes, expectCode, generationOf, owner, pattern, readOf, volumeId } from '../contract/store-support.ts';
+import {
+  done,
+  epochOf,
+  expectBytes,
+  expectCode,
+  generationOf,
+  owner,
+  pattern,
+  readOf,
+  volumeId,
+} from '../contract/store-support.ts';
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph, whileStopped } from './support/ceph.ts';
 import { nbdsh, temporaryDirectory } from './support/clients.ts';
@@ -18,7 +31,10 @@ import { Writer } from './support/writer.ts';
 
 const suite = requireTools([...CEPH_TOOLS, 'nbdsh', 'python3-libnbd']);
 
-/** Many times a lease, and longer than Ceph itself takes to give an OSD up by default; everywhere, since what it looks for needs the time. */
+/**
+ * Many times a lease, and longer than Ceph itself takes to give an OSD up by default; everywhere, since what it looks
+ * for needs the time.
+ */
 const STALL_MS = 30_000;
 const generation = generationOf(7);
 
@@ -43,108 +59,124 @@ suite('Ceph', () => {
     return store;
   }
 
-  stories('stands still, is full, and is whole again: guests wait or are told, and no lease is lost for it', async () => {
-    const cluster = await startCluster();
-    await cluster.createVolume('disk', '256M');
-    const region = { start: 0, end: 128 << 20 };
-    const load = { maxBytes: 256 << 10, requestsPerSecond: 100, zeroes: true };
-    const writer = await Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 1, region, ...load });
-    await writer.progress(50);
-    const before = await ownership(cluster);
-    expect(before.nodes.map(({ lease }) => lease)).toEqual([true, true, true]);
-    const holder = before.holder?.node ?? '';
-
-    await whileStopped(shared.osdPids, async () => {
-      const until = performance.now() + STALL_MS;
-      const half = performance.now() + STALL_MS / 2;
-      let acknowledged: number | null = null;
-      let asked = 0;
-      while (performance.now() < until) {
-        expect(await ownership(cluster)).toEqual(before);
-        // What needs no more than the map in memory is served by the owner, which looks at its lease for each answer.
-        await nbdsh(cluster.uri('disk', holder), 'assert h.pread(4096, 200 * 1024 * 1024) == bytes(4096)');
-        // The rest waits. By then whatever the writer may have under way at a time does.
-        if (performance.now() > half) acknowledged ??= writer.acknowledged;
-        asked++;
-      }
-      expect(asked).toBeGreaterThan(1);
-      expect(writer.acknowledged).toBe(acknowledged);
-    });
-    await writer.progress(50);
-    expect(await ownership(cluster)).toEqual(before);
-    expect(writer.errors).toEqual([]);
-
-    // Without the monitor whoever is connected goes on, and a node that starts waits for it.
-    await whileStopped([shared.monitorPid], async () => {
-      await writer.progress(100);
-      await cluster.kill('n3');
-      await cluster.start('n3');
-      await sleep(STALL_MS / 10);
-      expect((await ownership(cluster)).nodes.find(({ name }) => name === 'n3')?.lease).toBe(false);
+  stories(
+    'stands still, is full, and is whole again: guests wait or are told, and no lease is lost for it',
+    async () => {
+      const cluster = await startCluster();
+      await cluster.createVolume('disk', '256M');
+      const region = { start: 0, end: 128 << 20 };
+      const load = { maxBytes: 256 << 10, requestsPerSecond: 100, zeroes: true };
+      const writer = await Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 1, region, ...load });
       await writer.progress(50);
-    });
-    await cluster.ready('n3');
-    expect(writer.errors).toEqual([]);
+      const before = await ownership(cluster);
+      expect(before.nodes.map(({ lease }) => lease)).toEqual([true, true, true]);
+      const holder = before.holder?.node ?? '';
 
-    await setFull(shared, true);
-    await eventually('guests are told that there is no room', () => writer.errors.length >= 5, 120_000);
-    await cluster.json('volume', 'rm', 'first');
-    await setFull(shared, false);
-    const told = await eventually('there is room again', async () => {
-      const count = writer.errors.length;
-      await writer.progress(100);
-      return writer.errors.length === count ? count : null;
-    });
-    expect(told).toBeGreaterThan(0);
-    expect(new Set(writer.errors.map(({ code }) => code))).toEqual(new Set(['no-space']));
-    expect(writer.disconnects).toBe(0);
-    await writer.pause();
-    for (const node of cluster.names) await writer.verify(cluster.uri('disk', node));
-    expect((await ownership(cluster)).holder).toEqual(before.holder);
-    expect(await cluster.json('volume', 'check', 'disk')).toMatchObject({ ok: true });
-    await writer.stop();
-  });
+      await whileStopped(shared.osdPids, async () => {
+        const until = performance.now() + STALL_MS;
+        const half = performance.now() + STALL_MS / 2;
+        let acknowledged: number | null = null;
+        let asked = 0;
+        while (performance.now() < until) {
+          expect(await ownership(cluster)).toEqual(before);
+          // What needs no more than the map in memory is served by the owner, which looks at its lease for each answer.
+          await nbdsh(cluster.uri('disk', holder), 'assert h.pread(4096, 200 * 1024 * 1024) == bytes(4096)');
+          // The rest waits. By then whatever the writer may have under way at a time does.
+          if (performance.now() > half) acknowledged ??= writer.acknowledged;
+          asked++;
+        }
+        expect(asked).toBeGreaterThan(1);
+        expect(writer.acknowledged).toBe(acknowledged);
+      });
+      await writer.progress(50);
+      expect(await ownership(cluster)).toEqual(before);
+      expect(writer.errors).toEqual([]);
 
-  stories('has lost an object, or has one of other content: reads fail, the check says where, and other volumes are served', async () => {
-    const cluster = await startCluster();
-    const namespace = /namespace = "(.+)"/.exec(readFileSync(`${cluster.directory}/n1/node.toml`, 'utf8'))?.[1] ?? '';
-    const rados = (pool: string, ...args: string[]) => run('rados', ['--conf', shared.confFile, '-p', pool, '-N', namespace, ...args]);
-    for (const name of ['whole', 'disk']) {
-      await cluster.createVolume(name, '16M', 'n1');
-      await nbdsh(cluster.uri(name, 'n1'), 'for at in range(4): h.pwrite(bytes([at + 1]) * 65536, at * 4 * 1024 * 1024)\nh.flush()');
-    }
-    const names = (await rados('blocks', 'ls'))
-      .split('\n')
-      .filter((name) => name.startsWith('block.'))
-      .sort();
-    const [, , gone] = names.filter((name) => name.split('.')[1] === names.at(-1)?.split('.')[1]) as [string, string, string];
-    await rados('blocks', 'rm', gone);
-    const program = `def got(at):
+      // Without the monitor whoever is connected goes on, and a node that starts waits for it.
+      await whileStopped([shared.monitorPid], async () => {
+        await writer.progress(100);
+        await cluster.kill('n3');
+        await cluster.start('n3');
+        await sleep(STALL_MS / 10);
+        expect((await ownership(cluster)).nodes.find(({ name }) => name === 'n3')?.lease).toBe(false);
+        await writer.progress(50);
+      });
+      await cluster.ready('n3');
+      expect(writer.errors).toEqual([]);
+
+      await setFull(shared, true);
+      await eventually('guests are told that there is no room', () => writer.errors.length >= 5, 120_000);
+      await cluster.json('volume', 'rm', 'first');
+      await setFull(shared, false);
+      const told = await eventually('there is room again', async () => {
+        const count = writer.errors.length;
+        await writer.progress(100);
+        return writer.errors.length === count ? count : null;
+      });
+      expect(told).toBeGreaterThan(0);
+      expect(new Set(writer.errors.map(({ code }) => code))).toEqual(new Set(['no-space']));
+      expect(writer.disconnects).toBe(0);
+      await writer.pause();
+      for (const node of cluster.names) await writer.verify(cluster.uri('disk', node));
+      expect((await ownership(cluster)).holder).toEqual(before.holder);
+      expect(await cluster.json('volume', 'check', 'disk')).toMatchObject({ ok: true });
+      await writer.stop();
+    },
+  );
+
+  stories(
+    'has lost an object, or has one of other content: reads fail, the check says where, and other volumes are served',
+    async () => {
+      const cluster = await startCluster();
+      const namespace = /namespace = "(.+)"/.exec(readFileSync(`${cluster.directory}/n1/node.toml`, 'utf8'))?.[1] ?? '';
+      const rados = (pool: string, ...args: string[]) =>
+        run('rados', ['--conf', shared.confFile, '-p', pool, '-N', namespace, ...args]);
+      for (const name of ['whole', 'disk']) {
+        await cluster.createVolume(name, '16M', 'n1');
+        await nbdsh(
+          cluster.uri(name, 'n1'),
+          'for at in range(4): h.pwrite(bytes([at + 1]) * 65536, at * 4 * 1024 * 1024)\nh.flush()',
+        );
+      }
+      const names = (await rados('blocks', 'ls'))
+        .split('\n')
+        .filter((name) => name.startsWith('block.'))
+        .sort();
+      const [, , gone] = names.filter((name) => name.split('.')[1] === names.at(-1)?.split('.')[1]) as [
+        string,
+        string,
+        string,
+      ];
+      await rados('blocks', 'rm', gone);
+      const program = `def got(at):
   try:
     return h.pread(512, at)[:1].hex()
   except nbd.Error as ex:
     return ex.errno
 print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
-    expect((await nbdsh(cluster.uri('disk', 'n2'), program)).trim()).toBe('01 02 EIO 04');
-    expect(await cluster.cli(['volume', 'check', 'disk'])).toMatchObject({ status: 1 });
-    expect((await nbdsh(cluster.uri('whole', 'n2'), program)).trim()).toBe('01 02 03 04');
+      expect((await nbdsh(cluster.uri('disk', 'n2'), program)).trim()).toBe('01 02 EIO 04');
+      expect(await cluster.cli(['volume', 'check', 'disk'])).toMatchObject({ status: 1 });
+      expect((await nbdsh(cluster.uri('whole', 'n2'), program)).trim()).toBe('01 02 03 04');
 
-    // The map of the volume, folded by a change of owner, as its next owner reads it.
-    const file = `${temporaryDirectory()}/page`;
-    const mine = async () => (await rados('maps', 'ls')).split('\n').filter((name) => name.startsWith('page.'));
-    await cluster.terminate('n1');
-    const pages = await eventually('the map was folded', async () => ((await mine()).length >= 2 ? await mine() : null));
-    for (const page of pages) {
-      await rados('maps', 'get', page, file);
-      const bytes = readFileSync(file);
-      bytes[bytes.length >> 1] = (bytes[bytes.length >> 1] as number) ^ 4;
-      writeFileSync(file, bytes);
-      await rados('maps', 'put', page, file);
-    }
-    await cluster.kill('n2', 'n3');
-    await cluster.up();
-    expect(await cluster.cli(['volume', 'check', 'whole'])).toMatchObject({ status: 1 });
-  });
+      // The map of the volume, folded by a change of owner, as its next owner reads it.
+      const file = `${temporaryDirectory()}/page`;
+      const mine = async () => (await rados('maps', 'ls')).split('\n').filter((name) => name.startsWith('page.'));
+      await cluster.terminate('n1');
+      const pages = await eventually('the map was folded', async () =>
+        (await mine()).length >= 2 ? await mine() : null,
+      );
+      for (const page of pages) {
+        await rados('maps', 'get', page, file);
+        const bytes = readFileSync(file);
+        bytes[bytes.length >> 1] = (bytes[bytes.length >> 1] as number) ^ 4;
+        writeFileSync(file, bytes);
+        await rados('maps', 'put', page, file);
+      }
+      await cluster.kill('n2', 'n3');
+      await cluster.up();
+      expect(await cluster.cli(['volume', 'check', 'whole'])).toMatchObject({ status: 1 });
+    },
+  );
 
   it('loses a pool: whoever asks is told so, and nothing is taken for empty', async () => {
     const [mapsPool, blocksPool] = [`maps-${randomUUID()}`, `blocks-${randomUUID()}`];
@@ -156,7 +188,8 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
     await done((waiter) => object.create(0, pattern(1, 4096), waiter));
     await volume.writeHeader(pattern(1, 100));
     await done((waiter) => volume.appendJournal(1, 0, pattern(2, 10), waiter));
-    for (const pool of [mapsPool, blocksPool]) await ceph(shared.confFile, 'osd', 'pool', 'delete', pool, pool, '--yes-i-really-really-mean-it');
+    for (const pool of [mapsPool, blocksPool])
+      await ceph(shared.confFile, 'osd', 'pool', 'delete', pool, pool, '--yes-i-really-really-mean-it');
     for (const ask of [
       () => readOf(object, 0, 512),
       () => done((waiter) => object.write(0, pattern(2, 512), waiter)),
@@ -184,10 +217,22 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
       `allow rw pool=${place.mapsPool} namespace=${namespace}, allow rw pool=${place.blocksPool} namespace=${namespace}`;
     const directory = temporaryDirectory();
     const withUser = async (user: string, osd: string, change = (keyring: string) => keyring) => {
-      const keyring = await ceph(shared.confFile, 'auth', 'get-or-create', `client.${user}`, 'mon', 'allow r', 'osd', osd);
+      const keyring = await ceph(
+        shared.confFile,
+        'auth',
+        'get-or-create',
+        `client.${user}`,
+        'mon',
+        'allow r',
+        'osd',
+        osd,
+      );
       const [confFile, keyringFile] = [`${directory}/${user}.conf`, `${directory}/${user}.keyring`];
       writeFileSync(keyringFile, change(keyring), { mode: 0o600 });
-      writeFileSync(confFile, readFileSync(shared.confFile, 'utf8').replace(/^keyring = .*$/m, `keyring = ${keyringFile}`));
+      writeFileSync(
+        confFile,
+        readFileSync(shared.confFile, 'utf8').replace(/^keyring = .*$/m, `keyring = ${keyringFile}`),
+      );
       return { ...place, user, confFile };
     };
     // All that the least capabilities of docs/rados.md have to allow.
@@ -210,11 +255,17 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
         () => 'let in',
         ({ code, message }: ArchipelagoError) => `${code}: ${message}`,
       );
-    expect(await refused(openAt(await withUser('stranger', at({ ...place, namespace: 'elsewhere' }))))).toMatch(/^forbidden: .*is not allowed/);
+    expect(await refused(openAt(await withUser('stranger', at({ ...place, namespace: 'elsewhere' }))))).toMatch(
+      /^forbidden: .*is not allowed/,
+    );
     const forged = (keyring: string) => keyring.replace(/key = .*/, 'key = AQBTYWFhAAAAABAAsxWCi1k4LTOAKH3YQkP5Xw==');
-    expect(await refused(openAt(await withUser('forger', at(), forged)))).toMatch(/^forbidden: connecting .*is not allowed/);
+    expect(await refused(openAt(await withUser('forger', at(), forged)))).toMatch(
+      /^forbidden: connecting .*is not allowed/,
+    );
     expect(await refused(openAt({ ...place, user: 'nobody' }))).toMatch(/^(forbidden|not-found): /);
-    expect(await refused(openAt({ ...place, confFile: `${directory}/none` }))).toMatch(/^not-found: Ceph's configuration file .*none does not exist/);
+    expect(await refused(openAt({ ...place, confFile: `${directory}/none` }))).toMatch(
+      /^not-found: Ceph's configuration file .*none does not exist/,
+    );
     expect(await refused(openAt({ ...place, blocksPool: 'none' }))).toMatch(/^not-found: Ceph's pool 'none'/);
     expect(await refused(openAt({ ...place, clusterId: randomUUID() }))).toMatch(/^conflict: .*belongs to cluster/);
   });
@@ -249,8 +300,12 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
     const [large, small] = [pattern(1, 4 << 20), pattern(2, 512)];
     const operations = await whileStopped(shared.osdPids, async () => {
       const started = [
-        ...Array.from({ length: 40 }, (_, index) => done((waiter) => volume.object(generation, index).create(0, large, waiter))),
-        ...Array.from({ length: 1500 }, (_, index) => done((waiter) => volume.object(generation, 1000 + index).create(0, small, waiter))),
+        ...Array.from({ length: 40 }, (_, index) =>
+          done((waiter) => volume.object(generation, index).create(0, large, waiter)),
+        ),
+        ...Array.from({ length: 1500 }, (_, index) =>
+          done((waiter) => volume.object(generation, 1000 + index).create(0, small, waiter)),
+        ),
       ];
       // A call that blocked would block for ever, since nobody would let the OSD go on.
       await sleep(100);

@@ -22,7 +22,9 @@ requireTools([...CEPH_TOOLS, 'rbd', 'qemu-img', 'qemu-nbd', 'qemu-io', 'nbdcopy'
   const image = (name: string) => `rbd:${ceph.blocksPool}/${name}:conf=${ceph.confFile}`;
   const rbd = (...args: string[]) => run('rbd', ['--conf', ceph.confFile, ...args]);
   const allocatedBytes = async (name: string): Promise<number> => {
-    const { images } = JSON.parse(await rbd('du', '--format', 'json', `${ceph.blocksPool}/${name}`)) as { images: { used_size: number }[] };
+    const { images } = JSON.parse(await rbd('du', '--format', 'json', `${ceph.blocksPool}/${name}`)) as {
+      images: { used_size: number }[];
+    };
     return images.reduce((sum, { used_size }) => sum + used_size, 0);
   };
 
@@ -39,7 +41,10 @@ requireTools([...CEPH_TOOLS, 'rbd', 'qemu-img', 'qemu-nbd', 'qemu-io', 'nbdcopy'
     await qemuIo(uri, 'read -P 0x11 0 1M', 'read -P 0 1M 699M', 'read -P 0x22 700M 64k', 'read -P 0x33 1023M 1M');
 
     await qemuIo(uri, 'write -P 0x55 512M 1M', 'flush');
-    expect(await cluster().json('volume', 'export', 'guest', image('copy'))).toMatchObject({ name: 'guest', size: 1024 * MIB });
+    expect(await cluster().json('volume', 'export', 'guest', image('copy'))).toMatchObject({
+      name: 'guest',
+      size: 1024 * MIB,
+    });
     await qemuIo(image('copy'), 'read -P 0x55 512M 1M', 'read -P 0x22 700M 64k');
     const file = join(temporaryDirectory(), 'copy.raw');
     await rbd('export', `${ceph.blocksPool}/copy`, file);

@@ -50,13 +50,21 @@ requireTools(CEPH_TOOLS)('the store rados', () => {
     };
     await expect((await inspect('foreign')).checkAccess()).rejects.toMatchObject({ code: 'forbidden' });
     const inspector = await inspect(place.namespace);
-    const replicated: Omit<PoolReport, 'name'> = { size: 1, isErasureCoded: false, lacksOverwrites: false, isFull: false, quotas: [] };
+    const replicated: Omit<PoolReport, 'name'> = {
+      size: 1,
+      isErasureCoded: false,
+      lacksOverwrites: false,
+      isFull: false,
+      quotas: [],
+    };
     expect(await inspector.pools()).toEqual(['maps', 'blocks'].map((name) => ({ name, ...replicated })));
     expect(await inspector.osdCount()).toBe(1);
     await expect(inspector.checkAccess()).rejects.toMatchObject({ code: 'not-found' });
     await (await openAt(place)).close();
     await inspector.checkAccess();
     for (const pool of ['maps', 'blocks'])
-      expect(await run('rados', ['--conf', ceph.confFile, '-p', pool, '-N', place.namespace, 'ls'])).toBe('superblock\n');
+      expect(await run('rados', ['--conf', ceph.confFile, '-p', pool, '-N', place.namespace, 'ls'])).toBe(
+        'superblock\n',
+      );
   });
 });

@@ -21,7 +21,10 @@ requireTools(['git', 'fio', 'nbdinfo', 'qemu-io', 'qemu-img', 'mke2fs', 'swift']
     const npx = `npx() { shift; '${process.execPath}' '${LAUNCHER}' "$@"; }`;
     // Without an argument, `wait` ignores the exit status of fio.
     const script = `${npx}\n${commands.replace(/^wait$/m, 'wait $!')}`;
-    const output = await run('bash', ['-e', '-o', 'pipefail', '-c', script], { directory, environment: { ARCHIPELAGO_SOCKET: '' } });
+    const output = await run('bash', ['-e', '-o', 'pipefail', '-c', script], {
+      directory,
+      environment: { ARCHIPELAGO_SOCKET: '' },
+    });
     const table = output.split('\n').filter((line) => /^(NODE|n\d) +(ROLE|voter)/.test(line));
     expect(table.map((line) => line.length <= 100)).toEqual([true, true, true, true]);
     expect(await status()).toBe(before);

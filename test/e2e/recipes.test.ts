@@ -1,8 +1,16 @@
-/** The recipes of docs/secrets.md and docs/from-rbd.md, typed from those pages, with a guest that reports each write. */
+/**
+ * The recipes of docs/secrets.md and docs/from-rbd.md, typed from those pages, with a guest that reports each write.
+ */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { bootSector, problemsOfDisk, problemsOfReports, SECTOR_BYTES, sectorOf } from '../../chaos/process/qemu/guest.ts';
+import {
+  bootSector,
+  problemsOfDisk,
+  problemsOfReports,
+  SECTOR_BYTES,
+  sectorOf,
+} from '../../chaos/process/qemu/guest.ts';
 import { Machine } from '../../chaos/process/qemu/machine.ts';
 import { filesBelow } from '../../chaos/process/store-files.ts';
 import { requireTools } from '../support/tools.ts';
@@ -47,7 +55,15 @@ async function writeImage(image: string, format: string, directory: string): Pro
   const boot = join(directory, 'boot');
   writeFileSync(boot, bootSector());
   await run('qemu-img', ['create', '-q', '-f', format, image, '1G']);
-  await run('qemu-io', ['-f', format, '-c', `write -s ${boot} 0 ${SECTOR_BYTES}`, '-c', 'write -P 0x33 1023M 1M', image]);
+  await run('qemu-io', [
+    '-f',
+    format,
+    '-c',
+    `write -s ${boot} 0 ${SECTOR_BYTES}`,
+    '-c',
+    'write -P 0x33 1023M 1M',
+    image,
+  ]);
 }
 
 async function expectWrites(image: string, writes: number, directory: string, ...options: string[]): Promise<void> {
@@ -79,7 +95,13 @@ requireTools(['qemu-system-x86_64', 'qemu-img', 'qemu-io', 'openssl', 'rbd', ...
     await cluster.json('volume', 'snapshot', 'web', 'monday');
     await cluster.json('volume', 'clone', 'monday', 'copy');
     const { uri } = await cluster.json<{ uri: string }>('volume', 'uri', 'copy', '--format', 'qemu');
-    await expectWrites(`json:{"driver": "luks", "key-secret": "key", "file": ${uri}}`, writes, directory, '--object', `secret,id=key,file=${key}`);
+    await expectWrites(
+      `json:{"driver": "luks", "key-secret": "key", "file": ${uri}}`,
+      writes,
+      directory,
+      '--object',
+      `secret,id=key,file=${key}`,
+    );
   });
 
   it('for RBD moves a guest that writes to a thin volume', async () => {

@@ -82,19 +82,28 @@ requireTools(['root'])('a node without root', () => {
   it('names the remedy for a token or key that only root can read', () => {
     const file = join(temporaryDirectory(), 'secret');
     writeFileSync(file, 'secret', { mode: 0o600 });
-    const refusal = expect.objectContaining({ code: 'forbidden', hint: expect.stringMatching(new RegExp(`chown \\d+ ${file}`)) });
+    const refusal = expect.objectContaining({
+      code: 'forbidden',
+      hint: expect.stringMatching(new RegExp(`chown \\d+ ${file}`)),
+    });
     const limits = { headersTimeout: 1_000, connectionsCheckingInterval: 1_000 };
     process.seteuid!(NOBODY);
     try {
-      expect(() => checkTokenFile({ listen: { host: '127.0.0.1', port: 0, tls: null }, tokenFile: file }, silentLog)).toThrow(refusal);
-      expect(() => tlsServer('http', { certFile: file, keyFile: file }, limits, () => undefined, silentLog)).toThrow(refusal);
+      expect(() =>
+        checkTokenFile({ listen: { host: '127.0.0.1', port: 0, tls: null }, tokenFile: file }, silentLog),
+      ).toThrow(refusal);
+      expect(() => tlsServer('http', { certFile: file, keyFile: file }, limits, () => undefined, silentLog)).toThrow(
+        refusal,
+      );
     } finally {
       process.seteuid!(0);
     }
   });
 });
 
-/** Runs a command in a terminal of its own, and closes the terminal at SIGUSR1. Prints the exit status of the command. */
+/**
+ * Runs a command in a terminal of its own, and closes the terminal at SIGUSR1. Prints the exit status of the command.
+ */
 const IN_TERMINAL = `
 import os, pty, signal, sys
 pid, terminal = pty.fork()
@@ -111,7 +120,10 @@ with open(sys.argv[1], 'wb', buffering=0) as output:
 print(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))`;
 
 /** Resolves to the exit status of the command. */
-async function hangUp(args: readonly string[], isReady: (output: string) => boolean | Promise<boolean>): Promise<string> {
+async function hangUp(
+  args: readonly string[],
+  isReady: (output: string) => boolean | Promise<boolean>,
+): Promise<string> {
   const file = join(temporaryDirectory(), 'terminal');
   const ended = runBeside('python3', ['-c', IN_TERMINAL, file, process.execPath, LAUNCHER, ...args]);
   await waitFor(async () => expect(await isReady(readFileSync(file, 'utf8'))).toBe(true));

@@ -30,7 +30,9 @@ suite('an earlier copy', () => {
     renameSync(file('backup'), file(part));
     for (let attempt = 0; attempt < 2; attempt++) {
       const refused = await cluster.cli(['up', '--data', cluster.directory, '--detach']);
-      expect(refused.error?.message).toMatch(/directory of node n1 is an earlier copy: it knows of 1 starts, and the store of 2/);
+      expect(refused.error?.message).toMatch(
+        /directory of node n1 is an earlier copy: it knows of 1 starts, and the store of 2/,
+      );
       expect(refused.status).toBe(1);
     }
     rmSync(file(part), { recursive: true });
@@ -50,16 +52,22 @@ suite('of three nodes', () => {
     // A copy that was taken while the node runs, on other ports.
     cpSync(file('n3'), file('copy'), { recursive: true, filter: (path) => !path.endsWith('.sock') });
     const config = file('copy/node.toml');
-    const moved = readFileSync(config, 'utf8').replace(/^(listen|dataListen) = "\/.*$/gm, '$1 = "/ip4/127.0.0.1/tcp/0"');
+    const moved = readFileSync(config, 'utf8').replace(
+      /^(listen|dataListen) = "\/.*$/gm,
+      '$1 = "/ip4/127.0.0.1/tcp/0"',
+    );
     writeFileSync(config, moved);
-    const copy = spawn(process.execPath, [LAUNCHER, 'node', 'start', '--config', config], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const copy = spawn(process.execPath, [LAUNCHER, 'node', 'start', '--config', config], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     atTestEnd(() => void copy.kill('SIGKILL'));
     let said = '';
     copy.stdout.setEncoding('utf8').on('data', (text: string) => {
       said += text;
     });
     expect(await once(copy, 'exit')).toEqual([1, null]);
-    // The copy ends the data process that it takes for its own, and the node goes on from there: it may be ahead by then.
+    // The copy ends the data process that it takes for its own, and the node goes on from there: it may be ahead by
+    // then.
     expect(said).toMatch(/node n3 (runs from another copy of its directory as well|is an earlier copy)/);
 
     await cluster.kill('n2');
@@ -87,7 +95,10 @@ suite('of three nodes', () => {
     renameSync(store, `${store}.away`);
     // As a mount whose server is away: it is there, and every call fails.
     symlinkSync('store', store);
-    await eventually('the status says that the store is silent', async () => (await cluster.status()).store.silent === true);
+    await eventually(
+      'the status says that the store is silent',
+      async () => (await cluster.status()).store.silent === true,
+    );
     expect(await cluster.status()).toMatchObject({ quorum: true, nodes: names.map((name) => ({ name, up: true })) });
     await cluster.killAll();
     for (const name of names) await cluster.start(name);

@@ -28,6 +28,7 @@ requireTools(['qemu-io'])('a volume that reverts', () => {
     cluster.signal('n2', 'SIGCONT');
     expect(await late).toBe('refused');
     await client.close();
-    for (const node of cluster.names) await qemuIo(cluster.uri('disk', node), 'read -P 1 0 512k', 'read -P 3 512k 64k', 'read -P 1 576k 448k');
+    for (const node of cluster.names)
+      await qemuIo(cluster.uri('disk', node), 'read -P 1 0 512k', 'read -P 3 512k 64k', 'read -P 1 576k 448k');
   });
 });

@@ -18,7 +18,9 @@ suite('several hosts over one directory', () => {
     await spreadOverHosts(cluster, volume);
     const startsAndEnds = async (message: RegExp) => {
       await cluster.start('n3');
-      await eventually('n3 says why it ends', () => message.test(readFileSync(join(cluster.directory, 'n3/node.log'), 'utf8')));
+      await eventually('n3 says why it ends', () =>
+        message.test(readFileSync(join(cluster.directory, 'n3/node.log'), 'utf8')),
+      );
       await cluster.kill('n3');
     };
 

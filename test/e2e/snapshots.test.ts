@@ -20,9 +20,11 @@ const suite = requireTools(['fio', 'qemu-io', 'nbdcopy', 'nbdsh', 'python3-libnb
 suite('snapshots and clones', () => {
   const cluster = shareCluster();
   const uri = (volume: string, node = 'n1') => cluster().uri(volume, node);
-  const sums = async (...names: string[]) => Object.fromEntries(await Promise.all(names.map(async (name) => [name, await checksum(uri(name))])));
+  const sums = async (...names: string[]) =>
+    Object.fromEntries(await Promise.all(names.map(async (name) => [name, await checksum(uri(name))])));
   const snapshot = (volume: string, name: string) => cluster().json<VolumeInfo>('volume', 'snapshot', volume, name);
-  const clone = (from: string, name: string, ...args: string[]) => cluster().json<VolumeInfo>('volume', 'clone', from, name, ...args);
+  const clone = (from: string, name: string, ...args: string[]) =>
+    cluster().json<VolumeInfo>('volume', 'clone', from, name, ...args);
 
   it('have their new names at once, on every node', async () => {
     const admin = new AdminClient(cluster().node('n1').adminSocket, systemClock);
@@ -46,21 +48,43 @@ suite('snapshots and clones', () => {
     const first = await checksum(uri('parent-1', 'n2'));
     await clone('parent-1', 'clone');
     await clone('parent-1', 'sibling');
-    await qemuIo(uri('clone', 'n2'), 'write -P 1 0 9M', 'write -P 2 50M 1M', 'write -z 20M 5M', 'discard 30M 4M', 'flush');
+    await qemuIo(
+      uri('clone', 'n2'),
+      'write -P 1 0 9M',
+      'write -P 2 50M 1M',
+      'write -z 20M 5M',
+      'discard 30M 4M',
+      'flush',
+    );
     await snapshot('parent', 'parent-2');
     const second = await checksum(uri('parent-2', 'n3'));
     expect(await fio).toMatchObject({ status: 0, stderr: '' });
     expect(second).not.toBe(first);
 
     const before = await sums('parent', 'clone');
-    expect(await sums('parent-1', 'sibling', 'parent-2')).toEqual({ 'parent-1': first, sibling: first, 'parent-2': second });
+    expect(await sums('parent-1', 'sibling', 'parent-2')).toEqual({
+      'parent-1': first,
+      sibling: first,
+      'parent-2': second,
+    });
     await qemuIo(uri('sibling', 'n3'), 'write -P 3 0 64M');
     await qemuIo(uri('clone', 'n1'), 'read -P 1 0 9M', 'read -P 2 50M 1M', 'read -P 0 20M 5M', 'read -P 0 30M 4M');
     await qemuIo(uri('sibling', 'n2'), 'read -P 3 0 64M');
-    expect(await sums('parent', 'clone', 'parent-1', 'parent-2')).toEqual({ ...before, 'parent-1': first, 'parent-2': second });
+    expect(await sums('parent', 'clone', 'parent-1', 'parent-2')).toEqual({
+      ...before,
+      'parent-1': first,
+      'parent-2': second,
+    });
     // Another fio on the clone, which shares most of its blocks.
-    expect(await fioVerify({ uri: uri('clone', 'n3'), seconds: 3, size: '32m' })).toMatchObject({ status: 0, stderr: '' });
-    expect(await sums('parent', 'parent-1', 'parent-2')).toEqual({ parent: before['parent'], 'parent-1': first, 'parent-2': second });
+    expect(await fioVerify({ uri: uri('clone', 'n3'), seconds: 3, size: '32m' })).toMatchObject({
+      status: 0,
+      stderr: '',
+    });
+    expect(await sums('parent', 'parent-1', 'parent-2')).toEqual({
+      parent: before['parent'],
+      'parent-1': first,
+      'parent-2': second,
+    });
   });
 
   it('hold exactly what was written up to one moment', async () => {
@@ -113,8 +137,22 @@ print(last)`;
     const shows = async (name: string, ...reads: string[]) => {
       for (const node of cluster().names) await qemuIo(uri(name, node), ...reads);
     };
-    const ofB = ['read -P 1 0 1M', 'read -P 2 1M 1M', 'read -P 1 2M 7M', 'read -P 0 9M 3M', 'read -P 2 12M 512k', 'read -P 0 12800k 512k'];
-    const ofC = ['read -P 1 0 1M', 'read -P 2 1M 512k', 'read -P 3 1536k 1M', 'read -P 1 2560k 6656k', 'read -P 0 9M 3M', 'read -P 2 12M 512k'];
+    const ofB = [
+      'read -P 1 0 1M',
+      'read -P 2 1M 1M',
+      'read -P 1 2M 7M',
+      'read -P 0 9M 3M',
+      'read -P 2 12M 512k',
+      'read -P 0 12800k 512k',
+    ];
+    const ofC = [
+      'read -P 1 0 1M',
+      'read -P 2 1M 512k',
+      'read -P 3 1536k 1M',
+      'read -P 1 2560k 6656k',
+      'read -P 0 9M 3M',
+      'read -P 2 12M 512k',
+    ];
     await shows('b', ...ofB);
     await shows('c', ...ofC);
     expect(await cluster().info('c')).toMatchObject({ origin: 'b1', size: 13 * MIB });
@@ -131,16 +169,23 @@ print(last)`;
     await cluster().createVolume('sized', '10M', 'n2');
     await qemuIo(uri('sized', 'n2'), 'write -P 1 0 10M');
     await snapshot('sized', 'sized-1');
-    const resize = (size: string, ...flags: string[]) => cluster().json<VolumeInfo>('volume', 'resize', 'sized', '--size', size, ...flags);
+    const resize = (size: string, ...flags: string[]) =>
+      cluster().json<VolumeInfo>('volume', 'resize', 'sized', '--size', size, ...flags);
     expect((await resize('5M', '--shrink')).size).toBe(5 * MIB);
-    for (const node of cluster().names) expect((await nbdsh(uri('sized', node), 'print(h.get_size())')).trim()).toBe(String(5 * MIB));
+    for (const node of cluster().names)
+      expect((await nbdsh(uri('sized', node), 'print(h.get_size())')).trim()).toBe(String(5 * MIB));
     expect((await resize('20M')).size).toBe(20 * MIB);
     for (const node of cluster().names) await qemuIo(uri('sized', node), 'read -P 1 0 5M', 'read -P 0 5M 15M');
     // Within one block, and to no multiple of anything but sectors.
     await qemuIo(uri('sized'), 'write -P 2 5M 15M');
     await resize(String(5 * MIB + 512 * 3), '--shrink');
     await resize('8M');
-    await qemuIo(uri('sized', 'n3'), 'read -P 1 0 5M', 'read -P 2 5M 1536', `read -P 0 ${5 * MIB + 1536} ${3 * MIB - 1536}`);
+    await qemuIo(
+      uri('sized', 'n3'),
+      'read -P 1 0 5M',
+      'read -P 2 5M 1536',
+      `read -P 0 ${5 * MIB + 1536} ${3 * MIB - 1536}`,
+    );
     expect((await cluster().info('sized-1')).size).toBe(10 * MIB);
     await qemuIo(uri('sized-1', 'n1'), 'read -P 1 0 10M');
   });
@@ -222,7 +267,8 @@ print(last)`;
       }
     }
     await verify();
-    for (const name of model.keys()) expect(await cluster().json('volume', 'check', name)).toMatchObject({ ok: true, problems: [] });
+    for (const name of model.keys())
+      expect(await cluster().json('volume', 'check', name)).toMatchObject({ ok: true, problems: [] });
     await cluster().down();
     await cluster().up();
     await verify();

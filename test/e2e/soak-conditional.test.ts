@@ -7,6 +7,17 @@ it(soak.summary, async () => {
   const counts = await expectCleanSoak(soak.run, 1);
   expect(counts.operations).toBeGreaterThanOrEqual(5000);
   expect(counts.faults).toBeGreaterThanOrEqual(6);
-  const outcomes = ['put201', 'put412', 'post202', 'post412', 'copy201', 'copy412', 'delete204', 'delete412', 'get200', 'get404'];
+  const outcomes = [
+    'put201',
+    'put412',
+    'post202',
+    'post412',
+    'copy201',
+    'copy412',
+    'delete204',
+    'delete412',
+    'get200',
+    'get404',
+  ];
   expect(Object.keys(counts)).toEqual(expect.arrayContaining(outcomes));
 });

@@ -16,7 +16,11 @@ requireTools([...CONTAINER_HOST_TOOLS, ...CEPH_TOOLS])('nodes on hosts of their 
   });
 
   it.each(BUGS)('$checker finds that $mistake', async (bug) => {
-    const { counts, log } = await runSoak((options) => torture({ ...options, store: glusterStore, bug, kinds: [bug.shownBy] }), 3, bug.seed);
+    const { counts, log } = await runSoak(
+      (options) => torture({ ...options, store: glusterStore, bug, kinds: [bug.shownBy] }),
+      3,
+      bug.seed,
+    );
     expect(counts.violations, log).toBe(1);
     expect(log).toContain(`violation found by ${bug.checker} `);
   });

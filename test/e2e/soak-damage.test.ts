@@ -12,13 +12,20 @@ const TIMEOUT_MS = 2 * 3_600_000;
 const LEAST_CASES = 800;
 
 async function sweepAll(kind: string, newStore: () => SweptStore): Promise<void> {
-  const results = await sweep({ newStore, onResult: ({ name, violation }) => violation !== null && console.error(`${name}: ${violation}`) });
+  const results = await sweep({
+    newStore,
+    onResult: ({ name, violation }) => violation !== null && console.error(`${name}: ${violation}`),
+  });
   console.info(`damage sweep on ${kind}: ${summarize(results)}`);
   expect(results.flatMap(({ name, violation }) => (violation === null ? [] : [`${name}: ${violation}`]))).toEqual([]);
   expect(results.length).toBeGreaterThan(LEAST_CASES);
 }
 
-it('passes every case of the damage sweep on the file store', () => sweepAll('file', () => new SweptFiles()), TIMEOUT_MS);
+it(
+  'passes every case of the damage sweep on the file store',
+  () => sweepAll('file', () => new SweptFiles()),
+  TIMEOUT_MS,
+);
 
 requireTools(CEPH_TOOLS)('on Ceph', () => {
   it('passes every case of the damage sweep', { timeout: TIMEOUT_MS }, async () => {

@@ -7,5 +7,6 @@ import { requireTools } from '../support/tools.ts';
 import { expectCleanSoak } from './support/soak.ts';
 
 requireTools(['fio'])('soaks under I/O', () => {
-  for (const soak of [leaderKills, quorumLost, sigstop]) it(soak.summary, () => expectCleanSoak(soak.run, soak.minutes / 10));
+  for (const soak of [leaderKills, quorumLost, sigstop])
+    it(soak.summary, () => expectCleanSoak(soak.run, soak.minutes / 10));
 });

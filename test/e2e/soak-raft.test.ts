@@ -3,6 +3,9 @@ import { it } from 'vitest';
 import { soakRegistry } from '../../chaos/process/soaks/raft.ts';
 import { expectCleanSoak } from './support/soak.ts';
 
-it.each([3, 5])('%i daemons, of which any minority is killed, paused and restarted: no command is lost, none done twice', async (nodes) => {
-  await expectCleanSoak((options) => soakRegistry(nodes, options), 0.4);
-});
+it.each([3, 5])(
+  '%i daemons, of which any minority is killed, paused and restarted: no command is lost, none done twice',
+  async (nodes) => {
+    await expectCleanSoak((options) => soakRegistry(nodes, options), 0.4);
+  },
+);

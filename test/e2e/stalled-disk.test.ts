@@ -29,7 +29,9 @@ suite('a disk that stands still', () => {
     // One waits for the Raft log. The others are refused, of which each node has a line to write.
     const made = cluster.createVolume('meanwhile', '1G');
     for (const node of cluster.names)
-      await expect(cluster.admin(node).call('POST', '/v1/volumes', {})).rejects.toMatchObject({ code: 'invalid-argument' });
+      await expect(cluster.admin(node).call('POST', '/v1/volumes', {})).rejects.toMatchObject({
+        code: 'invalid-argument',
+      });
     await sleep(STALL_MS);
     await cluster.ready();
     await thaw();

@@ -16,7 +16,10 @@ async function hostWithCluster(nodes: number): Promise<Host> {
   return host;
 }
 
-/** Runs until the shutdown has begun and systemd has stopped everything else that it can. A node that does not wait for it has stopped by then. */
+/**
+ * Runs until the shutdown has begun and systemd has stopped everything else that it can. A node that does not wait for
+ * it has stopped by then.
+ */
 const UNTIL_LAST = `until journalctl --unit=archipelago-host --output=cat | grep -q "Waiting for.*$1" || ! systemctl is-active --quiet archipelago@n1; do sleep 0.2; done`;
 
 requireTools(HOST_TOOLS)('a host with systemd', () => {
@@ -28,7 +31,10 @@ requireTools(HOST_TOOLS)('a host with systemd', () => {
       archipelago volume create web-root --size 64M
       archipelago volume create pod --size 512M
       systemctl enable --now archipelago-map@web-root`);
-    const mount = () => host.run('grep " /srv/web-root " /proc/self/mountinfo; systemctl show --property=InvocationID archipelago-map@web-root');
+    const mount = () =>
+      host.run(
+        'grep " /srv/web-root " /proc/self/mountinfo; systemctl show --property=InvocationID archipelago-map@web-root',
+      );
     const before = await mount();
     await host.run('systemctl restart archipelago@n1; echo restarted >web-root/restarted');
     await host.run('systemctl stop archipelago-host');
@@ -58,7 +64,9 @@ END
 
     await host.boot();
     await host.run('systemctl start archipelago@n1');
-    expect(JSON.parse(await host.run('archipelago volume info pod --json')), 'another host may mount it').toMatchObject({ hold: { mode: null } });
+    expect(JSON.parse(await host.run('archipelago volume info pod --json')), 'another host may mount it').toMatchObject(
+      { hold: { mode: null } },
+    );
     await host.run('systemctl start archipelago-map@web-root; archipelago volume map pod --mount /srv/pod');
     expect(await host.run('journalctl --unit=archipelago-host --output=cat')).toContain('Unmapped 2 of 2 volumes.');
     const files = await host.run('cat web-root/{restarted,application,database} pod/{stray,container}');
@@ -67,7 +75,10 @@ END
     await host.run('systemctl stop archipelago-map@web-root');
     expect(JSON.parse(await host.run('archipelago volume mapped --json'))).toMatchObject([{ name: 'pod' }]);
 
-    const probe = () => host.run('udevadm test --action=change "/sys/block/$(basename "$(findmnt --noheadings --output SOURCE /srv/pod)")"');
+    const probe = () =>
+      host.run(
+        'udevadm test --action=change "/sys/block/$(basename "$(findmnt --noheadings --output SOURCE /srv/pod)")"',
+      );
     await host.run(`cp ${INSTALLED}/udev/*.rules /etc/udev/rules.d`);
     expect(await probe(), 'udev does not probe a volume').not.toContain('ID_FS_TYPE');
     await host.run('rm /etc/udev/rules.d/*');
@@ -92,9 +103,14 @@ END
     const host = await hostWithCluster(3);
     await host.run('systemctl enable archipelago@n1 archipelago-map@first');
     await host.reboot();
-    await waitFor(async () => expect(await host.run('systemctl show --value --property=StatusText archipelago@n1')).toMatch(/^Waiting for a quorum/));
+    await waitFor(async () =>
+      expect(await host.run('systemctl show --value --property=StatusText archipelago@n1')).toMatch(
+        /^Waiting for a quorum/,
+      ),
+    );
     await host.run('archipelago cluster status --node n1');
-    const states = () => Promise.all(['systemd-user-sessions', 'archipelago-front@n1', 'archipelago@n1'].map((unit) => host.state(unit)));
+    const states = () =>
+      Promise.all(['systemd-user-sessions', 'archipelago-front@n1', 'archipelago@n1'].map((unit) => host.state(unit)));
     expect(await states()).toEqual(['active', 'active', 'activating']);
     expect(await host.run('systemctl show --value --property=TimeoutStartUSec archipelago@n1')).toBe('infinity');
 

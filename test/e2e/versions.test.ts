@@ -1,4 +1,7 @@
-/** The previous version and this one in one cluster: a rolling upgrade, a rollback, and the end of the upgrade, under clients of a volume and of objects. */
+/**
+ * The previous version and this one in one cluster: a rolling upgrade, a rollback, and the end of the upgrade, under
+ * clients of a volume and of objects.
+ */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { askFor, type FileService, serveFiles } from '../../chaos/process/file-service.ts';
@@ -29,7 +32,8 @@ it('nodes of 0.3.0 work beside this version, and a rollback is possible until th
   const objects: string[] = [];
   const expectObjects = async () => {
     for (const node of cluster.names.keys()) {
-      for (const name of objects) expect(String((await request(service, node, 'GET', name)).body)).toBe(`content of ${name}`);
+      for (const name of objects)
+        expect(String((await request(service, node, 'GET', name)).body)).toBe(`content of ${name}`);
     }
   };
   const uploadAndRead = async () => {

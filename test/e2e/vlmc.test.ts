@@ -1,4 +1,6 @@
-/** `vlmc` as scripts of the original Archipelago call it: its arguments, what it printed there, and its exit statuses. */
+/**
+ * `vlmc` as scripts of the original Archipelago call it: its arguments, what it printed there, and its exit statuses.
+ */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
@@ -27,7 +29,11 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io'])('vlmc', () => {
   const prints = async (words: string, stdout: string, node = 'n1') =>
     expect(await at(node, ...words.split(' ')), words).toEqual({ status: 0, stdout, stderr: '' });
   const fails = async (words: string, complaint: string, reason = /^$/, node = 'n1') =>
-    expect(await at(node, ...words.split(' ')), words).toEqual({ status: 255, stdout: red(complaint), stderr: expect.stringMatching(reason) });
+    expect(await at(node, ...words.split(' ')), words).toEqual({
+      status: 255,
+      stdout: red(complaint),
+      stderr: expect.stringMatching(reason),
+    });
 
   it('makes volumes, snapshots and clones', async () => {
     await prints('create volume1 --size 12', '');

@@ -1,4 +1,7 @@
-/** A node dies with acknowledged writes in the page cache, and the disk does not take them: nobody who flushes is told that they are there. */
+/**
+ * A node dies with acknowledged writes in the page cache, and the disk does not take them: nobody who flushes is told
+ * that they are there.
+ */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DISK_TOOLS, OvercommittedDisk } from '../support/overcommitted-disk.ts';
@@ -25,7 +28,10 @@ suite('writes that the disk did not take', () => {
     for (const volume of volumes) {
       await cluster.createVolume(volume, '8M');
       await nbdsh(cluster.uri(volume, 'n1'), `${write(1)}; h.flush()`);
-      expect(await cluster.jsonVia(null, 'volume', 'info', volume)).toMatchObject({ owner: { node: 'n1' }, lostWritesAt: null });
+      expect(await cluster.jsonVia(null, 'volume', 'info', volume)).toMatchObject({
+        owner: { node: 'n1' },
+        lostWritesAt: null,
+      });
     }
     fill();
     for (const volume of volumes) await nbdsh(cluster.uri(volume, 'n1'), write(2));
@@ -45,7 +51,9 @@ for attempt in range(${times}):
     expect(await nbdsh(cluster.uri('other', 'n3'), flush(2))).toBe('EIO flushed ');
     expect(await nbdsh(cluster.uri('one', 'n2'), flush(2))).toMatch(/flushed $/);
     for (const volume of volumes) {
-      expect(await cluster.jsonVia('n2', 'volume', 'info', volume)).toMatchObject({ lostWritesAt: expect.stringMatching(/^\d{4}-/) });
+      expect(await cluster.jsonVia('n2', 'volume', 'info', volume)).toMatchObject({
+        lostWritesAt: expect.stringMatching(/^\d{4}-/),
+      });
     }
   });
 });

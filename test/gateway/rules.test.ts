@@ -1,4 +1,7 @@
-/** The registry decides what names, sizes and labels are allowed. The API and the CLI say it earlier, and so must allow the same, no less and no more. */
+/**
+ * The registry decides what names, sizes and labels are allowed. The API and the CLI say it earlier, and so must allow
+ * the same, no less and no more.
+ */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseBlockSize, parseSize } from '../../src/gateway/cli/sizes.ts';
@@ -28,8 +31,13 @@ function takenByCli(parse: () => unknown): boolean {
 
 /** Of what is near the rules: short and long, with characters that somebody treats specially. */
 const text = fc.oneof(
-  fc.string({ unit: fc.constantFrom('a', 'Z', '9', '.', '_', '-', '/', '=', ' ', 'é', '\t', '\u0085', '\ud83d'), maxLength: 5 }),
-  fc.tuple(fc.constantFrom('k', 'é', '💾', '_'), fc.constantFrom(62, 63, 64, 127, 128, 255, 256)).map(([unit, count]) => unit.repeat(count)),
+  fc.string({
+    unit: fc.constantFrom('a', 'Z', '9', '.', '_', '-', '/', '=', ' ', 'é', '\t', '\u0085', '\ud83d'),
+    maxLength: 5,
+  }),
+  fc
+    .tuple(fc.constantFrom('k', 'é', '💾', '_'), fc.constantFrom(62, 63, 64, 127, 128, 255, 256))
+    .map(([unit, count]) => unit.repeat(count)),
 );
 
 describe('the API and the CLI allow what the registry allows', () => {
@@ -78,7 +86,8 @@ describe('the API and the CLI allow what the registry allows', () => {
         const labels = { [key]: value };
         const taken = takenByRegistry((story) => ({ type: 'label', id: story.create('d').id, labels }));
         expect(labelsBody.safeParse(labels).success).toBe(taken);
-        if (value !== null) expect(takenByApi({ labels })).toBe(takenByRegistry(() => creation('d', { labels: { [key]: value } })));
+        if (value !== null)
+          expect(takenByApi({ labels })).toBe(takenByRegistry(() => creation('d', { labels: { [key]: value } })));
       }),
     );
   });

@@ -1,4 +1,7 @@
-/** What random histories of volumes reach rarely: a fold under records that never end, a drain that finds work which has just begun. */
+/**
+ * What random histories of volumes reach rarely: a fold under records that never end, a drain that finds work which has
+ * just begun.
+ */
 import { expect, test } from 'vitest';
 import { SimDisk } from '../../chaos/sim/volume/disk.ts';
 import { SimStore } from '../../chaos/sim/volume/store.ts';
@@ -10,7 +13,11 @@ const VOLUME = 1 as VolumeId;
 const GENERATION = 1 as Generation;
 
 /** A map over a store whose operations end when the test says so. */
-async function openMap(disk = new SimDisk(), number = 1, store = new SimStore(disk, number)): Promise<{ map: OpenMap; store: SimStore }> {
+async function openMap(
+  disk = new SimDisk(),
+  number = 1,
+  store = new SimStore(disk, number),
+): Promise<{ map: OpenMap; store: SimStore }> {
   store.atOnce = 1;
   const epoch = number as Epoch;
   const map = await OpenMap.open({
@@ -54,7 +61,8 @@ test('a fold ends while each record is followed by the next', async () => {
 test('a drain waits for the fold that the last append has started', async () => {
   const { map, store } = await openMap();
   let records = 0;
-  for (let index = 0; index < 70_000; index++) map.record({ kind: 'plain', index, generation: GENERATION }, { recorded: () => records++ });
+  for (let index = 0; index < 70_000; index++)
+    map.record({ kind: 'plain', index, generation: GENERATION }, { recorded: () => records++ });
   let drained = false;
   const drain = map.drain().then(() => {
     drained = true;
@@ -137,7 +145,8 @@ test('a mark does not cover what was recorded while its flush was under way', as
 
 function journalBytes(store: SimStore): number {
   let bytes = 0;
-  for (const log of store.disk.logs.get(VOLUME)?.values() ?? []) for (const file of log.segments.values()) bytes += file.length;
+  for (const log of store.disk.logs.get(VOLUME)?.values() ?? [])
+    for (const file of log.segments.values()) bytes += file.length;
   return bytes;
 }
 
@@ -187,7 +196,8 @@ test('what has to be claimed is passed on until it was claimed, also by an owner
   expect(unclean(sixth)).toEqual([1, 3, 4]);
 });
 
-// Counterexample: it goes on, and what it records later names objects by a generation that the journal has never heard of.
+// Counterexample: it goes on, and what it records later names objects by a generation that the journal has never heard
+// of.
 test('an owner whose start cannot be recorded does not begin', async () => {
   const disk = new SimDisk();
   const store = new SimStore(disk, 1);
@@ -197,7 +207,8 @@ test('an owner whose start cannot be recorded does not begin', async () => {
   await refused;
 });
 
-// Counterexample: a fold needs nothing before its own segment, but that one is not the last any more, and has no mark yet.
+// Counterexample: a fold needs nothing before its own segment, but that one is not the last any more, and has no mark
+// yet.
 test('what was recorded during a fold is marked by the next flush, also when an append has failed since', async () => {
   const { map, store } = await openMap();
   store.atOnce = 1;
@@ -222,7 +233,9 @@ test('what was recorded during a fold is marked by the next flush, also when an 
     queueMicrotask(() => waiter.storeDone(new ArchipelagoError('no-space', 'planted')));
     return false;
   };
-  await expect(map.recordChange({ kind: 'plain', index: 3, generation: GENERATION })).rejects.toMatchObject({ code: 'no-space' });
+  await expect(map.recordChange({ kind: 'plain', index: 3, generation: GENERATION })).rejects.toMatchObject({
+    code: 'no-space',
+  });
   goOn();
   await fold;
   await map.flush();
@@ -237,7 +250,9 @@ test('a map stops when a failed append cannot be cut off the journal', async () 
   const { map, store } = await openMap();
   store.atOnce = 1;
   store.faults.ioError = 1;
-  const failed = expect(map.recordChange({ kind: 'plain', index: 1, generation: GENERATION })).rejects.toMatchObject({ code: 'io-error' });
+  const failed = expect(map.recordChange({ kind: 'plain', index: 1, generation: GENERATION })).rejects.toMatchObject({
+    code: 'io-error',
+  });
   await turns(store, 20);
   await failed;
   store.faults.ioError = 0;

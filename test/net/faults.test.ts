@@ -16,8 +16,13 @@ afterEach(async () => {
 });
 
 /** `a` reaches `b` through a proxy. Only one side dials, so that is all of their traffic. */
-async function pairThroughProxy(options: Partial<NetOptions> = {}): Promise<{ a: Member; b: Member; proxy: FaultyWire }> {
-  const [a, b] = (await startMembers(2, { ...options, timing: { patienceMs: 3_600_000, ...options.timing } })) as [Member, Member];
+async function pairThroughProxy(
+  options: Partial<NetOptions> = {},
+): Promise<{ a: Member; b: Member; proxy: FaultyWire }> {
+  const [a, b] = (await startMembers(2, { ...options, timing: { patienceMs: 3_600_000, ...options.timing } })) as [
+    Member,
+    Member,
+  ];
   const proxy = await FaultyWire.before(b.host.addresses[0]!);
   proxies.push(proxy);
   a.host.setPeers([{ peerId: b.host.peerId, name: 'b', addresses: [proxy.address] }]);
@@ -49,7 +54,10 @@ function counting(): Completion & { replies: number; failures: ArchipelagoError[
 it('fails each outstanding request once when the connection breaks, reconnects, and serves new ones', async () => {
   const { a, b, proxy } = await pairThroughProxy();
   const held: Responder[] = [];
-  b.host.handle('bulk', { message() {}, request: (_l, type, _m, _p, responder) => (type === 1 ? held.push(responder) : responder.reply(2, NONE)) });
+  b.host.handle('bulk', {
+    message() {},
+    request: (_l, type, _m, _p, responder) => (type === 1 ? held.push(responder) : responder.reply(2, NONE)),
+  });
   await bothUp(a, b);
   const link = linkBetween(a, b);
   const downs: number[] = [];
@@ -97,7 +105,8 @@ it('notices a silent peer, not at once, on both sides, and comes back when it do
   await new Promise((resolve) => setTimeout(resolve, 2500));
   expect([linkBetween(a, b).incarnation, linkBetween(b, a).incarnation]).toEqual([1, 1]);
   const reasons: string[] = [];
-  for (const link of [linkBetween(a, b), linkBetween(b, a)]) link.onDown((_incarnation, error) => reasons.push(error.message));
+  for (const link of [linkBetween(a, b), linkBetween(b, a)])
+    link.onDown((_incarnation, error) => reasons.push(error.message));
   const frozenMs = realClock.nowMs();
   proxy.freeze();
   await until('both sides are down', () => !linkBetween(a, b).connected && !linkBetween(b, a).connected);
@@ -109,7 +118,8 @@ it('notices a silent peer, not at once, on both sides, and comes back when it do
 });
 
 it('does not take its own pauses for the peer’s silence', async () => {
-  // A paused process sees only that much time has passed when it looks again. Ten pauses of ten seconds meet the links in all phases.
+  // A paused process sees only that much time has passed when it looks again. Ten pauses of ten seconds meet the links
+  // in all phases.
   let pausedMs = 0;
   const { a, b } = await pairThroughProxy({ clock: { ...realClock, nowMs: () => realClock.nowMs() + pausedMs } });
   await bothUp(a, b);
@@ -209,7 +219,9 @@ it.each(['first', 'last'])('reaches a peer of whose two addresses the %s one is 
   const silent = createServer();
   await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
   const addresses = [`/ip4/127.0.0.1/tcp/${(silent.address() as AddressInfo).port}`, b.host.addresses[0]!];
-  a.host.setPeers([{ peerId: b.host.peerId, name: 'b', addresses: place === 'first' ? addresses : addresses.reverse() }]);
+  a.host.setPeers([
+    { peerId: b.host.peerId, name: 'b', addresses: place === 'first' ? addresses : addresses.reverse() },
+  ]);
   b.host.setPeers([{ peerId: a.host.peerId, name: 'a', addresses: [] }]);
   await bothUp(a, b);
   silent.close();
@@ -221,7 +233,10 @@ it('is found by a peer that it does not find any more, and keeps that connection
   const peer = ({ host }: Member, addresses: string[]) => ({ peerId: host.peerId, name: 'peer', addresses });
   a.host.setPeers([peer(b, ['/ip4/127.0.0.1/tcp/1'])]);
   b.host.setPeers([peer(a, a.host.addresses)]);
-  const links = (['control', 'bulk'] as const).flatMap((traffic) => [linkBetween(a, b, traffic), linkBetween(b, a, traffic)]);
+  const links = (['control', 'bulk'] as const).flatMap((traffic) => [
+    linkBetween(a, b, traffic),
+    linkBetween(b, a, traffic),
+  ]);
   await Promise.all(links.map((link) => link.waitUp(10_000)));
   a.host.setPeers([peer(b, b.host.addresses)]);
   await pause(realClock, 300);
@@ -233,7 +248,10 @@ it('agrees with its peer on one connection where both dial at the same time', as
     const pair = (await startMembers(2, { timing: { patienceMs: 1 + round } })) as [Member, Member];
     await connectAll(pair);
     await pause(realClock, 100);
-    const links = (['control', 'bulk'] as const).flatMap((traffic) => [linkBetween(...pair, traffic), linkBetween(pair[1], pair[0], traffic)]);
+    const links = (['control', 'bulk'] as const).flatMap((traffic) => [
+      linkBetween(...pair, traffic),
+      linkBetween(pair[1], pair[0], traffic),
+    ]);
     const before = links.map(({ incarnation }) => incarnation);
     await pause(realClock, 200);
     expect(links.map(({ incarnation }) => incarnation)).toEqual(before);

@@ -1,4 +1,7 @@
-/** A TCP proxy that stands for the network between two hosts: it can stop carrying bytes, cut connections, and take no new ones. */
+/**
+ * A TCP proxy that stands for the network between two hosts: it can stop carrying bytes, cut connections, and take no
+ * new ones.
+ */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
 export class FaultyWire {

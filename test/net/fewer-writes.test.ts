@@ -9,7 +9,9 @@ afterEach(stopAll);
 
 /** Counts the system calls that write on the connection of a link. */
 function countWrites(from: Member, to: Member): { calls: number } {
-  const link = linkBetween(from, to) as unknown as { session: { channel: { connection: { maConn: { socket: Socket } } } } };
+  const link = linkBetween(from, to) as unknown as {
+    session: { channel: { connection: { maConn: { socket: Socket } } } };
+  };
   const { _handle: handle } = link.session.channel.connection.maConn.socket as unknown as {
     _handle: Record<string, (...args: unknown[]) => unknown>;
   };
@@ -79,7 +81,9 @@ it('throws nothing for a message, and tells nobody who does not listen', async (
   type Decoder = { lengthDecoder(): number; decode(piece: Uint8Array): Iterable<{ subarray(): Uint8Array }> };
   type Layer = EventTarget & { decoder: Decoder };
   const secured = ({ host }: Member, peer: Member) => {
-    const link = linkBetween({ host } as Member, peer) as unknown as { session: { channel: { connection: { muxer: { maConn: Layer } } } } };
+    const link = linkBetween({ host } as Member, peer) as unknown as {
+      session: { channel: { connection: { muxer: { maConn: Layer } } } };
+    };
     return link.session.channel.connection.muxer.maConn;
   };
   const idle: string[] = [];
@@ -98,7 +102,8 @@ it('throws nothing for a message, and tells nobody who does not listen', async (
   decoder.lengthDecoder = () => expect.unreachable('Noise cuts its input by itself again');
   const input = Uint8Array.of(0, 1, 7, 0, 0, 0, 2, 8, 9, 0);
   const messages: number[][] = [];
-  for (const byte of input) for (const message of decoder.decode(Uint8Array.of(byte))) messages.push([...message.subarray()]);
+  for (const byte of input)
+    for (const message of decoder.decode(Uint8Array.of(byte))) messages.push([...message.subarray()]);
   for (const message of decoder.decode(Uint8Array.of(1, 3, 0, 1, 4))) messages.push([...message.subarray()]);
   expect(messages).toEqual([[7], [8, 9], [3], [4]]);
 });

@@ -15,7 +15,12 @@ interface Frame {
 }
 
 function encode(frame: Frame): Uint8Array {
-  const header = { ...emptyHeader(), ...frame, metadataBytes: frame.metadata.byteLength, payloadBytes: frame.payload.byteLength };
+  const header = {
+    ...emptyHeader(),
+    ...frame,
+    metadataBytes: frame.metadata.byteLength,
+    payloadBytes: frame.payload.byteLength,
+  };
   const out = new Uint8Array(HEADER_BYTES + header.metadataBytes + header.payloadBytes);
   writeHeader(out, 0, header);
   out.set(frame.metadata, HEADER_BYTES);
@@ -24,9 +29,20 @@ function encode(frame: Frame): Uint8Array {
 }
 
 function collector(frames: Frame[], maxMetadataBytes = 1000, maxPayloadBytes = 5000): FrameReader {
-  return new FrameReader(maxMetadataBytes, maxPayloadBytes, ({ kind, requestId, type, replyBytes }, metadata, payload) => {
-    frames.push({ kind, requestId, type, replyBytes, metadata: Uint8Array.from(metadata), payload: Uint8Array.from(payload) });
-  });
+  return new FrameReader(
+    maxMetadataBytes,
+    maxPayloadBytes,
+    ({ kind, requestId, type, replyBytes }, metadata, payload) => {
+      frames.push({
+        kind,
+        requestId,
+        type,
+        replyBytes,
+        metadata: Uint8Array.from(metadata),
+        payload: Uint8Array.from(payload),
+      });
+    },
+  );
 }
 
 it('reads the same frames however the stream is cut', () => {

@@ -3,7 +3,17 @@ import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { askAsGuest, ephemeralIdentity, type GuestService, type Identity } from '../../src/net/index.ts';
-import { connectAll, introduce, linkBetween, type Member, realClock, startMember, startMembers, stopAll, until } from './hosts.ts';
+import {
+  connectAll,
+  introduce,
+  linkBetween,
+  type Member,
+  realClock,
+  startMember,
+  startMembers,
+  stopAll,
+  until,
+} from './hosts.ts';
 
 afterEach(stopAll);
 
@@ -27,7 +37,11 @@ async function member(door: Door): Promise<Member> {
   return startMember({ guests: door, purpose: 'control' });
 }
 
-async function ask(host: Member, question: string, fields: { identity?: Identity; peerId?: string; timeoutMs?: number } = {}): Promise<string> {
+async function ask(
+  host: Member,
+  question: string,
+  fields: { identity?: Identity; peerId?: string; timeoutMs?: number } = {},
+): Promise<string> {
   const identity = fields.identity ?? (await ephemeralIdentity());
   const { peerId = host.host.peerId, timeoutMs = 5000 } = fields;
   const asked = { peerId, addresses: host.host.addresses, question: bytesOf(question), timeoutMs };
@@ -43,13 +57,20 @@ describe('a stranger', () => {
   });
 
   it('is told the refusal as it was given', async () => {
-    await expect(ask(await member(new Door()), 'refuse')).rejects.toMatchObject({ code: 'exists', message: 'the name is taken', hint: 'another' });
+    await expect(ask(await member(new Door()), 'refuse')).rejects.toMatchObject({
+      code: 'exists',
+      message: 'the name is taken',
+      hint: 'another',
+    });
   });
 
   it('is turned away while the door is closed, and where there is none', async () => {
     const door = new Door();
     door.open = false;
-    await expect(ask(await member(door), 'hello')).rejects.toMatchObject({ code: 'forbidden', message: expect.stringContaining('no stranger') });
+    await expect(ask(await member(door), 'hello')).rejects.toMatchObject({
+      code: 'forbidden',
+      message: expect.stringContaining('no stranger'),
+    });
     await expect(ask(await startMember({ purpose: 'control' }), 'hello')).rejects.toMatchObject({ code: 'forbidden' });
     expect(door.asked).toEqual([]);
   });
@@ -85,7 +106,9 @@ describe('a stranger', () => {
   it('is one of four at a time', async () => {
     const door = new Door();
     const host = await member(door);
-    const waiting = Array.from({ length: 4 }, () => ask(host, 'never', { timeoutMs: 4000 }).catch((error: ArchipelagoError) => error.code));
+    const waiting = Array.from({ length: 4 }, () =>
+      ask(host, 'never', { timeoutMs: 4000 }).catch((error: ArchipelagoError) => error.code),
+    );
     await until('four have asked', () => door.asked.length === 4);
     await expect(ask(host, 'hello')).rejects.toMatchObject({ code: expect.stringMatching(/forbidden|unavailable/) });
     expect(door.asked).toHaveLength(4);
@@ -97,7 +120,9 @@ describe('a stranger', () => {
   it('that only connects is no reason to turn members away', async () => {
     const door = new Door();
     const [a, b] = (await startMembers(2, { guests: door, purpose: 'control' })) as [Member, Member];
-    const sockets = Array.from({ length: 8 }, () => connect(Number(b.host.addresses[0]!.split('/').at(-1)), '127.0.0.1').on('error', () => {}));
+    const sockets = Array.from({ length: 8 }, () =>
+      connect(Number(b.host.addresses[0]!.split('/').at(-1)), '127.0.0.1').on('error', () => {}),
+    );
     await connectAll([a, b]);
     for (const socket of sockets) socket.destroy();
   });

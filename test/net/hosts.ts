@@ -1,6 +1,14 @@
 /** A small vocabulary for stories about real hosts on loopback. */
 import type { Clock, Log } from '../../src/base/index.ts';
-import { ephemeralIdentity, type Handler, type Identity, type Link, NetHost, type NetOptions, type Traffic } from '../../src/net/index.ts';
+import {
+  ephemeralIdentity,
+  type Handler,
+  type Identity,
+  type Link,
+  NetHost,
+  type NetOptions,
+  type Traffic,
+} from '../../src/net/index.ts';
 
 export const realClock: Clock = {
   nowMs: () => performance.now(),
@@ -64,7 +72,11 @@ export async function startMembers(count: number, options: Partial<NetOptions> =
 
 /** Puts all into everybody's list. */
 export function introduce(members: readonly Member[]): void {
-  const peers = members.map((member, i) => ({ peerId: member.host.peerId, name: `n${i + 1}`, addresses: member.host.addresses }));
+  const peers = members.map((member, i) => ({
+    peerId: member.host.peerId,
+    name: `n${i + 1}`,
+    addresses: member.host.addresses,
+  }));
   for (const { host } of members) host.setPeers(peers);
 }
 

@@ -56,7 +56,10 @@ it('fails what is outstanding when it stops, and is then quiet for ever', async 
   await connectAll([a, b]);
   const link = linkBetween(a, b);
   const failures: ArchipelagoError[] = [];
-  const completion = { replied: () => expect.unreachable(), failed: (error: ArchipelagoError) => void failures.push(error) };
+  const completion = {
+    replied: () => expect.unreachable(),
+    failed: (error: ArchipelagoError) => void failures.push(error),
+  };
   for (let i = 0; i < 10; i++) link.request(1, NONE, null, completion);
   await Promise.all([a.host.stop(), a.host.stop()]);
   expect(failures.map(({ code }) => code)).toEqual(Array(10).fill('timeout'));
@@ -79,13 +82,16 @@ it('leaves nothing behind that would keep a process alive', async () => {
     stranger.host.setPeers([{ peerId: members[0].host.peerId, name: 'x', addresses: members[0].host.addresses }]);
     await stopAll();
     console.log('stopped');`);
-  // Timers of libp2p (its rate limiter, its address book) run out within a second of their start; what stays for long is killed.
+  // Timers of libp2p (its rate limiter, its address book) run out within a second of their start; what stays for long
+  // is killed.
   expect({ code, output }).toEqual({ code: 0, output: 'stopped\n' });
 });
 
 function run(script: string): Promise<{ code: number | null; output: string }> {
   return new Promise((resolve) => {
-    const child = spawn(process.execPath, ['--input-type=module', '-e', script], { stdio: ['ignore', 'pipe', 'inherit'] });
+    const child = spawn(process.execPath, ['--input-type=module', '-e', script], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+    });
     let output = '';
     child.stdout.on('data', (piece) => {
       output += piece;

@@ -68,7 +68,11 @@ it('carries 8 MiB payloads both ways at once, with small frames in between', asy
   const calls: Promise<boolean>[] = [];
   for (const link of [linkBetween(a, b), linkBetween(b, a)]) {
     for (let i = 0; i < 4; i++) {
-      calls.push(link.call(1, bytes(i * 7), large, { timeoutMs: 30_000, replyBytes: large.byteLength }).then((reply) => same(reply.payload, large)));
+      calls.push(
+        link
+          .call(1, bytes(i * 7), large, { timeoutMs: 30_000, replyBytes: large.byteLength })
+          .then((reply) => same(reply.payload, large)),
+      );
       calls.push(link.call(2, NONE, bytes(i), { timeoutMs: 30_000 }).then((reply) => same(reply.payload, bytes(i))));
     }
   }
@@ -77,7 +81,10 @@ it('carries 8 MiB payloads both ways at once, with small frames in between', asy
 
 it('delivers messages in the order of sending, whatever their sizes', async () => {
   const got: { type: number; size: number }[] = [];
-  const [a, b] = await pair({ ...echo, message: (_link, type, _metadata, payload) => got.push({ type, size: payload.byteLength }) });
+  const [a, b] = await pair({
+    ...echo,
+    message: (_link, type, _metadata, payload) => got.push({ type, size: payload.byteLength }),
+  });
   const sizes = [0, 1, 16 * 1024, 16 * 1024 + 1, 100_000, 3, 2 * MIB, 0, 65_507, 65_508, 17];
   sizes.forEach((size, type) => {
     expect(linkBetween(a, b).send(type, bytes(type), bytes(size))).toBe(true);
@@ -103,19 +110,30 @@ it('lets a handler answer later, in any order, and fail with a coded error', asy
   expect((await second).status).toBe(22);
   waiting[0]!.fail(new ArchipelagoError('no-space', 'the store is full'));
   await expect(first).rejects.toMatchObject({ code: 'no-space', message: 'the store is full' });
-  await expect(link.call(9, NONE, null, { timeoutMs: 5000 })).rejects.toMatchObject({ code: 'stale-epoch', hint: 'ask again' });
+  await expect(link.call(9, NONE, null, { timeoutMs: 5000 })).rejects.toMatchObject({
+    code: 'stale-epoch',
+    hint: 'ask again',
+  });
 });
 
 it('turns a reply above what the requester allowed into an error, and goes on', async () => {
-  const [a, b] = await pair({ ...echo, request: (_link, type, _metadata, _payload, responder) => responder.reply(0, NONE, bytes(type)) });
+  const [a, b] = await pair({
+    ...echo,
+    request: (_link, type, _metadata, _payload, responder) => responder.reply(0, NONE, bytes(type)),
+  });
   const link = linkBetween(a, b);
-  await expect(link.call(101, NONE, null, { timeoutMs: 5000, replyBytes: 100 })).rejects.toMatchObject({ code: 'internal' });
+  await expect(link.call(101, NONE, null, { timeoutMs: 5000, replyBytes: 100 })).rejects.toMatchObject({
+    code: 'internal',
+  });
   expect((await link.call(100, NONE, null, { timeoutMs: 5000, replyBytes: 100 })).payload.byteLength).toBe(100);
 });
 
 it('times out a call whose outcome is then unknown, and ignores the late reply', async () => {
   const waiting: Responder[] = [];
-  const [a, b] = await pair({ message() {}, request: (_link, _type, _metadata, _payload, responder) => waiting.push(responder) });
+  const [a, b] = await pair({
+    message() {},
+    request: (_link, _type, _metadata, _payload, responder) => waiting.push(responder),
+  });
   const link = linkBetween(a, b);
   await expect(link.call(1, NONE, null, { timeoutMs: 30 })).rejects.toMatchObject({ code: 'timeout' });
   expect(link.outstandingRequests).toBe(1);
@@ -146,6 +164,8 @@ it('refuses at the sender what the peer would not take', async () => {
   const [a, b] = await pair(echo);
   const link = linkBetween(a, b);
   expect(() => link.send(1, new Uint8Array(65 * 1024))).toThrow(/too large/);
-  await expect(link.call(1, NONE, new Uint8Array(34 * MIB), { timeoutMs: 1000 })).rejects.toMatchObject({ code: 'invalid-argument' });
+  await expect(link.call(1, NONE, new Uint8Array(34 * MIB), { timeoutMs: 1000 })).rejects.toMatchObject({
+    code: 'invalid-argument',
+  });
   expect(link.connected).toBe(true);
 });

@@ -2,14 +2,27 @@
 import { connect } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import type { NetOptions } from '../../src/net/index.ts';
-import { connectAll, echo, introduce, linkBetween, type Member, startMember, startMembers, stopAll, until } from './hosts.ts';
+import {
+  connectAll,
+  echo,
+  introduce,
+  linkBetween,
+  type Member,
+  startMember,
+  startMembers,
+  stopAll,
+  until,
+} from './hosts.ts';
 
 const NONE = new Uint8Array(0);
 
 afterEach(stopAll);
 
 /** Two hosts that differ, in an order in which the first dials. */
-async function dialerAndListener(ofDialer: Partial<NetOptions>, ofListener: Partial<NetOptions>): Promise<[Member, Member]> {
+async function dialerAndListener(
+  ofDialer: Partial<NetOptions>,
+  ofListener: Partial<NetOptions>,
+): Promise<[Member, Member]> {
   for (;;) {
     const dialer = await startMember(ofDialer);
     const listener = await startMember(ofListener);
@@ -27,16 +40,23 @@ it('refuses a PeerId that is not in the list', async () => {
   expect(linkBetween(stranger, member, 'control').connected).toBe(false);
   expect(linkBetween(member, stranger, 'control').connected).toBe(false);
   expect(linkBetween(stranger, member, 'control').state.error?.code).toBe('unavailable');
-  expect(member.lines.find(({ message }) => message.includes('not in the list'))?.context['peerId']).toBe(stranger.host.peerId);
+  expect(member.lines.find(({ message }) => message.includes('not in the list'))?.context['peerId']).toBe(
+    stranger.host.peerId,
+  );
 });
 
 it('refuses another cluster, and both sides say so', async () => {
   const [a, b] = await dialerAndListener({ clusterId: 'red' }, { clusterId: 'blue' });
   introduce([a, b]);
-  await until('both know', () => [linkBetween(a, b, 'control'), linkBetween(b, a, 'control')].every(({ state }) => state.status === 'refused'));
+  await until('both know', () =>
+    [linkBetween(a, b, 'control'), linkBetween(b, a, 'control')].every(({ state }) => state.status === 'refused'),
+  );
   for (const link of [linkBetween(a, b, 'control'), linkBetween(b, a, 'control')]) {
     expect(link.connected).toBe(false);
-    expect(link.state.error).toMatchObject({ code: 'forbidden', message: "peer of cluster 'red' at a node of cluster 'blue'" });
+    expect(link.state.error).toMatchObject({
+      code: 'forbidden',
+      message: "peer of cluster 'red' at a node of cluster 'blue'",
+    });
   }
   expect(a.lines.some(({ level, message }) => level === 'warn' && message.includes("cluster 'blue'"))).toBe(true);
 });
@@ -45,7 +65,10 @@ it('refuses a wire version that it does not speak, and takes the newest that bot
   const [a, b] = await dialerAndListener({ wireVersions: { oldest: 2, newest: 3 } }, {});
   introduce([a, b]);
   await until('refused', () => linkBetween(a, b, 'control').state.status === 'refused');
-  expect(linkBetween(a, b, 'control').state.error).toMatchObject({ code: 'unsupported-version', message: 'wire versions 2 to 3 meet 1 to 1' });
+  expect(linkBetween(a, b, 'control').state.error).toMatchObject({
+    code: 'unsupported-version',
+    message: 'wire versions 2 to 3 meet 1 to 1',
+  });
   const [c, d] = await dialerAndListener({ wireVersions: { oldest: 1, newest: 7 } }, {});
   await connectAll([c, d]);
   expect(c.lines.find(({ message }) => message === 'link up')?.context['wireVersion']).toBe(1);

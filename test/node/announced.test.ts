@@ -14,8 +14,20 @@ const LISTED = (table: string) =>
 
 it.each([
   ['one address', '/ip4/10.0.0.4', LISTED('bootstrap'), TAKEN, TAKEN],
-  ['all addresses', '/ip4/0.0.0.0', LISTED('bootstrap'), ['/dns4/one.example/tcp/17001'], ['/dns4/one.example/tcp/17002']],
-  ['all addresses of IPv6, having joined', '/ip6/::', LISTED('join'), ['/dns4/one.example/tcp/17001'], ['/dns4/one.example/tcp/17002']],
+  [
+    'all addresses',
+    '/ip4/0.0.0.0',
+    LISTED('bootstrap'),
+    ['/dns4/one.example/tcp/17001'],
+    ['/dns4/one.example/tcp/17002'],
+  ],
+  [
+    'all addresses of IPv6, having joined',
+    '/ip6/::',
+    LISTED('join'),
+    ['/dns4/one.example/tcp/17001'],
+    ['/dns4/one.example/tcp/17002'],
+  ],
   ['all addresses, in no list', '/ip4/0.0.0.0', '', TAKEN, TAKEN],
 ])('a node that listens on %s', (_what, listen, members, control, data) => {
   expect(announced(config(listen, members), 'control', TAKEN)).toEqual(control);

@@ -3,7 +3,10 @@ import { EventEmitter } from 'node:events';
 import { describe, expect, it } from 'vitest';
 import { Channel, type MessagePort } from '../../src/node/channel.ts';
 
-/** Two ends of one pipe. What was sent in one turn arrives in one turn, message after message, as it does over Node's IPC. */
+/**
+ * Two ends of one pipe. What was sent in one turn arrives in one turn, message after message, as it does over Node's
+ * IPC.
+ */
 function pipe(): [MessagePort, MessagePort] {
   const [left, right] = [new EventEmitter(), new EventEmitter()];
   const queue: { to: EventEmitter; message: object }[] = [];
@@ -57,7 +60,13 @@ describe('the channel', () => {
       later: () => Promise.reject(new Error('later')),
     });
     const channel = new Channel<object, Failing>(control, {});
-    await expect(channel.request('now', {})).rejects.toMatchObject({ code: 'internal', message: expect.stringContaining('at once') });
-    await expect(channel.request('later', {})).rejects.toMatchObject({ code: 'internal', message: expect.stringContaining('later') });
+    await expect(channel.request('now', {})).rejects.toMatchObject({
+      code: 'internal',
+      message: expect.stringContaining('at once'),
+    });
+    await expect(channel.request('later', {})).rejects.toMatchObject({
+      code: 'internal',
+      message: expect.stringContaining('later'),
+    });
   });
 });

@@ -47,7 +47,12 @@ function rowsOf(schema: Schema, prefix: string, condition = ''): string[] {
     if (kinds !== undefined) {
       const values = kinds.map((kind) => `\`${kind.properties?.['kind']?.const}\``).join(', ');
       const own = row(`${key}.kind`, 'required', values, property.description ?? '');
-      return [own, ...kinds.flatMap((kind) => rowsOf(without(kind, 'kind'), `${key}.`, ` (\`${kind.properties?.['kind']?.const}\`)`))];
+      return [
+        own,
+        ...kinds.flatMap((kind) =>
+          rowsOf(without(kind, 'kind'), `${key}.`, ` (\`${kind.properties?.['kind']?.const}\`)`),
+        ),
+      ];
     }
     if (property.properties !== undefined) return [...tableRow(key, property), ...rowsOf(property, `${key}.`)];
     if (property.items?.properties !== undefined) return rowsOf(property.items, `${key}[].`);
@@ -69,7 +74,10 @@ function tableRow(key: string, { description }: Schema): string[] {
 }
 
 function without(schema: Schema, key: string): Schema {
-  return { ...schema, properties: Object.fromEntries(Object.entries(schema.properties ?? {}).filter(([name]) => name !== key)) };
+  return {
+    ...schema,
+    properties: Object.fromEntries(Object.entries(schema.properties ?? {}).filter(([name]) => name !== key)),
+  };
 }
 
 function valuesOf({ type, enum: values, minimum, maximum }: Schema): string {

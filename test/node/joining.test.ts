@@ -11,7 +11,8 @@ const token: Token = {
   store: { kind: 'file', directory: '/srv/store', sharedDirectory: false },
   members: [{ name: 'n1', peerId: '12D3KooW', addresses: ['/ip4/127.0.0.1/tcp/7001'] }],
 };
-const coded = (code: string, message = /./) => expect.objectContaining({ code, message: expect.stringMatching(message) });
+const coded = (code: string, message = /./) =>
+  expect.objectContaining({ code, message: expect.stringMatching(message) });
 
 /** A token as another program might make it: whole, and not to be understood. */
 function sealed(version: number, text: string): string {
@@ -58,7 +59,13 @@ describe('a token', () => {
   ])('that is %s: %s', (_, text, code) => expect(() => decodeToken(text)).toThrow(coded(code)));
 });
 
-it.each(['', '{', '{}', '{"ask":"everything"}', '{"ask":"standing","cluster":1}', '{"ask":"join","cluster":"x","name":"a b"}'])(
-  'a question that makes no sense is refused: %s',
-  (text) => expect(() => decodeQuestion(Buffer.from(text))).toThrow(coded('invalid-argument')),
+it.each([
+  '',
+  '{',
+  '{}',
+  '{"ask":"everything"}',
+  '{"ask":"standing","cluster":1}',
+  '{"ask":"join","cluster":"x","name":"a b"}',
+])('a question that makes no sense is refused: %s', (text) =>
+  expect(() => decodeQuestion(Buffer.from(text))).toThrow(coded('invalid-argument')),
 );

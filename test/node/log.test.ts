@@ -18,14 +18,22 @@ function outputOf(args: readonly string[], isJournal: boolean): string[] {
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const output = openSync(join(directory, 'output'), 'w');
   const { dev, ino } = fstatSync(output, { bigint: true });
-  spawnSync(process.execPath, args, { stdio: ['ignore', output, output], env: { JOURNAL_STREAM: `${dev}:${isJournal ? ino : ino + 1n}` } });
+  spawnSync(process.execPath, args, {
+    stdio: ['ignore', output, output],
+    env: { JOURNAL_STREAM: `${dev}:${isJournal ? ino : ino + 1n}` },
+  });
   closeSync(output);
   return readFileSync(join(directory, 'output'), 'utf8').trimEnd().split('\n');
 }
 
 it('gives each line in the journal its priority', () => {
   const lines = outputOf(['--input-type=module', '--eval', LOG_EACH_LEVEL], true);
-  expect(lines.map((line) => line.slice(0, 3) + JSON.parse(line.slice(3)).msg)).toEqual(['<7>debug', '<6>info', '<4>warn', '<3>error']);
+  expect(lines.map((line) => line.slice(0, 3) + JSON.parse(line.slice(3)).msg)).toEqual([
+    '<7>debug',
+    '<6>info',
+    '<4>warn',
+    '<3>error',
+  ]);
 });
 
 it('writes plain JSON without control characters elsewhere', () => {

@@ -17,7 +17,17 @@ const snapshotId = 9 as VolumeId;
 const account = { containers: 1, objects: 2, bytes: size, createdAtMs: 4, headers };
 const container = { objects: 2, bytes: size, createdAtMs: 4, modifiedAtMs: 5, headers };
 const times = { modifiedAtMs: 1_800_000_000_123, deleteAt: 1_900_000_000 };
-const object: ObjectRecord = { upload: 'u1', size, blockBytes: 4 << 20, blocks, snapshot: null, etag, contentType: 'a/b', headers, ...times };
+const object: ObjectRecord = {
+  upload: 'u1',
+  size,
+  blockBytes: 4 << 20,
+  blocks,
+  snapshot: null,
+  etag,
+  contentType: 'a/b',
+  headers,
+  ...times,
+};
 const snapshotCopy: ObjectRecord = { ...object, blocks: [], etag: 'snapshot-9', snapshot: { id: snapshotId, root } };
 const tombstone: Grave = { epoch: 2, atMs: 3.5, snapshot: null, etag, modifiedAtMs: 5 };
 const tombstoneEntry = (at: Uint8Array, record: Grave) => codec.graveEntry(at, record, []);
@@ -30,7 +40,11 @@ function format<Record extends object>(
   base64: string,
 ): void {
   describe(`the record of ${name}`, () => {
-    const stored = { key, value: Buffer.from(base64, 'base64'), blocks: 'blocks' in record ? (record.blocks as typeof blocks) : [] };
+    const stored = {
+      key,
+      value: Buffer.from(base64, 'base64'),
+      blocks: 'blocks' in record ? (record.blocks as typeof blocks) : [],
+    };
 
     it('is written and read in the released format', () => {
       const entry = encode(key, record);
@@ -52,8 +66,20 @@ function format<Record extends object>(
   });
 }
 
-format('an account', account, codec.accountEntry, codec.accountOf, 'AQkAAAAAAADwPxEAAAAAAAAAQBkAEAAAAABwQiEAAAAAAAAQQCoJCgN4LWESAsOp');
-format('a container', container, codec.containerEntry, codec.containerOf, 'AQkAAAAAAAAAQBEAEAAAAABwQhkAAAAAAAAQQCEAAAAAAAAUQCoJCgN4LWESAsOp');
+format(
+  'an account',
+  account,
+  codec.accountEntry,
+  codec.accountOf,
+  'AQkAAAAAAADwPxEAAAAAAAAAQBkAEAAAAABwQiEAAAAAAAAQQCoJCgN4LWESAsOp',
+);
+format(
+  'a container',
+  container,
+  codec.containerEntry,
+  codec.containerOf,
+  'AQkAAAAAAAAAQBEAEAAAAABwQhkAAAAAAAAQQCEAAAAAAAAUQCoJCgN4LWESAsOp',
+);
 format(
   'an object',
   object,
@@ -83,7 +109,13 @@ format(
   'AQoCdTERABAAAAAAcEIYgICAAioDYS9iMQCwB8WFMXpCOQAAAMDsT9xBQgkKA3gtYRICw6lKCQkAAAAAAAAiQA==',
 );
 format('a disk layout', { size, blockBytes: 4 << 20, blocks }, codec.diskEntry, codec.diskOf, 'AQkAEAAAAABwQhCAgIAC');
-format('a tombstone', tombstone, tombstoneEntry, codec.graveOf, 'AQkAAAAAAAAAQBEAAAAAAAAMQBoQABEiM0RVZneImaq7zN3u/yEAAAAAAAAUQA==');
+format(
+  'a tombstone',
+  tombstone,
+  tombstoneEntry,
+  codec.graveOf,
+  'AQkAAAAAAAAAQBEAAAAAAAAMQBoQABEiM0RVZneImaq7zN3u/yEAAAAAAAAUQA==',
+);
 format(
   'the tombstone of a snapshot copy',
   { ...tombstone, snapshot: snapshotId, etag: 'snapshot-9' },
@@ -102,13 +134,24 @@ describe('a packed listing', () => {
   const row = (name: string, { value }: TableEntry) => ({ name, record: Buffer.from(value).toString('latin1') });
 
   it('keeps objects, snapshot copies and common prefixes apart', () => {
-    const list = packList([row('a', codec.objectEntry(key, object)), { subdir: 'b/' }, row('c', codec.objectEntry(key, snapshotCopy))]);
+    const list = packList([
+      row('a', codec.objectEntry(key, object)),
+      { subdir: 'b/' },
+      row('c', codec.objectEntry(key, snapshotCopy)),
+    ]);
     const fields = { bytes: size, contentType: 'a/b', modifiedAtMs: object.modifiedAtMs };
-    expect(objectsIn(list)).toEqual([{ name: 'a', etag, ...fields }, { subdir: 'b/' }, { name: 'c', etag: 'snapshot-9', ...fields }]);
+    expect(objectsIn(list)).toEqual([
+      { name: 'a', etag, ...fields },
+      { subdir: 'b/' },
+      { name: 'c', etag: 'snapshot-9', ...fields },
+    ]);
   });
 
   it('shows the counters and the modification time of each container', () => {
-    const list = packList([row('a', codec.containerEntry(key, container)), row('b', codec.containerEntry(key, { ...container, objects: 7 }))]);
+    const list = packList([
+      row('a', codec.containerEntry(key, container)),
+      row('b', codec.containerEntry(key, { ...container, objects: 7 })),
+    ]);
     expect(containersIn(list)).toEqual([
       { name: 'a', objects: 2, bytes: size, modifiedAtMs: 5 },
       { name: 'b', objects: 7, bytes: size, modifiedAtMs: 5 },

@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import type { Generation } from '../../src/base/index.ts';
 import { DiskMaps } from '../../src/objects/disk-maps.ts';
 
-// Counterexample: the file is removed after the look, and its grave is given up, since no generation of a map is open. Then the map is made.
+// Counterexample: the file is removed after the look, and its grave is given up, since no generation of a map is open.
+// Then the map is made.
 test('a generation is open before anybody looks at the file, so that what it has is kept until then', async () => {
   const order: string[] = [];
   const maps = new DiskMaps({

@@ -1,8 +1,17 @@
-/** Retried requests, from the gateway's request ids to the owner's receipts, and the index clock by which receipts and tombstones age. */
+/**
+ * Retried requests, from the gateway's request ids to the owner's receipts, and the index clock by which receipts and
+ * tombstones age.
+ */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import type { OpenTable } from '../../src/mapper/index.ts';
-import { type AskFiles, type Change, type FileCalls, RECEIPTS_LEVEL, type UploadCommit } from '../../src/objects/calls.ts';
+import {
+  type AskFiles,
+  type Change,
+  type FileCalls,
+  RECEIPTS_LEVEL,
+  type UploadCommit,
+} from '../../src/objects/calls.ts';
 import { tenuresOf } from '../../src/objects/codec.ts';
 import { behind, GRAVES, RECEIPTS, TENURES } from '../../src/objects/core/keys.ts';
 import { IndexRequests } from '../../src/objects/index-requests.ts';
@@ -67,8 +76,16 @@ const removeX = () => owner.owner.answer('removeAll', { account: X.account, doom
 describe('a retry after a lost response and a takeover', () => {
   const copy = { from: { ...X, name: 'source' }, fromConditions: {}, isFresh: false, contentType: null };
   it.each<[Change, (old: UploadCommit) => Promise<object> | object, unknown]>([
-    ['commit', () => owner.upload('x', { conditions: { match: [OLD] } }), { etag: 'ab'.repeat(16), modifiedAtMs: expect.any(Number) }],
-    ['copy', async () => ({ ...(await owner.upload('x')), ...copy }), { etag: 'ab'.repeat(16), modifiedAtMs: expect.any(Number) }],
+    [
+      'commit',
+      () => owner.upload('x', { conditions: { match: [OLD] } }),
+      { etag: 'ab'.repeat(16), modifiedAtMs: expect.any(Number) },
+    ],
+    [
+      'copy',
+      async () => ({ ...(await owner.upload('x')), ...copy }),
+      { etag: 'ab'.repeat(16), modifiedAtMs: expect.any(Number) },
+    ],
     [
       'copySnapshot',
       async () => ({ ...(await owner.upload('x')), snapshotId: cluster.snapshot() }),
@@ -76,7 +93,11 @@ describe('a retry after a lost response and a takeover', () => {
     ],
     ['changeObject', (old) => ({ ...removal(old), ...METADATA }), { etag: OLD, modifiedAtMs: expect.any(Number) }],
     ['remove', (old) => removal(old), null],
-    ['removeAll', () => ({ account: X.account, doomed: [X, { ...X, name: 'none' }] }), [null, { refused: 'no-object' }]],
+    [
+      'removeAll',
+      () => ({ account: X.account, doomed: [X, { ...X, name: 'none' }] }),
+      [null, { refused: 'no-object' }],
+    ],
   ])('%s gets the first result, and leaves a newer object alone', async (name, requestOf, result) => {
     await owner.put('source');
     const attempts = await timedOut('response lost', name, await requestOf(await owner.put('x', { etag: OLD })));
@@ -89,7 +110,11 @@ describe('a retry after a lost response and a takeover', () => {
 
   it('does not undo a later change of a container or an account', async () => {
     const other = { ...CONTAINER, container: 'other' };
-    const creation = await timedOut('response lost', 'changeContainer', { ...other, headers: { a: 'first' }, mayCreate: true });
+    const creation = await timedOut('response lost', 'changeContainer', {
+      ...other,
+      headers: { a: 'first' },
+      mayCreate: true,
+    });
     const removed = await timedOut('response lost', 'removeContainer', other);
     const change = await timedOut('response lost', 'changeAccount', { account: X.account, headers: { a: 'first' } });
     await owner.owner.answer('changeContainer', { ...other, headers: { a: 'later' }, mayCreate: true });
@@ -129,7 +154,10 @@ describe('receipts', () => {
     await cluster.run(RECEIPT_MS);
     expect(await attempts.send()).toBeNull();
     await cluster.run(MINUTE_MS);
-    await expect(attempts.send()).rejects.toMatchObject({ code: 'timeout', message: expect.stringContaining('outcome is unknown') });
+    await expect(attempts.send()).rejects.toMatchObject({
+      code: 'timeout',
+      message: expect.stringContaining('outcome is unknown'),
+    });
     expect(attempts.mayRetry).toBe(false);
   });
 
@@ -144,7 +172,9 @@ describe('receipts', () => {
   });
 
   it('are not stored for a refused first attempt', async () => {
-    expect(await requests.begin('removeContainer', { ...CONTAINER, container: 'none' }).send()).toEqual({ refused: 'no-container' });
+    expect(await requests.begin('removeContainer', { ...CONTAINER, container: 'none' }).send()).toEqual({
+      refused: 'no-container',
+    });
     expect(await stored(RECEIPTS)).toEqual([]);
   });
 
@@ -163,20 +193,35 @@ describe.each([3, 4])('at level %i', (level) => {
     for (const node of nodes) node.level = level;
   });
 
-  it.each(['remove', 'changeObject'] as const)('%s with If-Match is refused after another client has replaced the object', async (name) => {
-    const old = await owner.put('x', { etag: OLD });
-    await owner.put('x', { etag: NEW });
-    expect(await requests.begin(name, { ...removal(old, { match: [OLD] }), ...METADATA }).send()).toEqual({ refused: 'unmet' });
-  });
+  it.each(['remove', 'changeObject'] as const)(
+    '%s with If-Match is refused after another client has replaced the object',
+    async (name) => {
+      const old = await owner.put('x', { etag: OLD });
+      await owner.put('x', { etag: NEW });
+      expect(await requests.begin(name, { ...removal(old, { match: [OLD] }), ...METADATA }).send()).toEqual({
+        refused: 'unmet',
+      });
+    },
+  );
 
-  it.each(['remove', 'changeObject'] as const)('a retried %s is refused if its If-Match was stale from the start', async (name) => {
-    const attempts = await timedOut('delayed', name, { ...removal(await owner.put('x'), { match: [OLD] }), ...METADATA });
-    await owner.put('x', { etag: NEW });
-    expect(await attempts.send()).toEqual({ refused: 'unmet' });
-  });
+  it.each(['remove', 'changeObject'] as const)(
+    'a retried %s is refused if its If-Match was stale from the start',
+    async (name) => {
+      const attempts = await timedOut('delayed', name, {
+        ...removal(await owner.put('x'), { match: [OLD] }),
+        ...METADATA,
+      });
+      await owner.put('x', { etag: NEW });
+      expect(await attempts.send()).toEqual({ refused: 'unmet' });
+    },
+  );
 
   it('a retried conditional DELETE that was applied succeeds', async () => {
-    const attempts = await timedOut('response lost', 'remove', removal(await owner.put('x', { etag: OLD }), { match: [OLD] }));
+    const attempts = await timedOut(
+      'response lost',
+      'remove',
+      removal(await owner.put('x', { etag: OLD }), { match: [OLD] }),
+    );
     await owner.put('x', { etag: NEW });
     expect([await attempts.send(), (await owner.stat('x'))?.etag]).toEqual([null, NEW]);
   });

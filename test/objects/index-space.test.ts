@@ -12,7 +12,11 @@ const LARGE = { 'x-object-meta-large': 'x'.repeat(250) };
 async function setUp(journalLimitBytes = Number.POSITIVE_INFINITY) {
   const cluster = new OwnerCluster();
   const space = { spareBytes: 10 * MIB, reservedBytes: 0 };
-  const uploads = new UploadGate({ measure: async () => ({ usedBytes: 0, spareBytes: space.spareBytes }), lagMs: 0, clock: cluster.clock });
+  const uploads = new UploadGate({
+    measure: async () => ({ usedBytes: 0, spareBytes: space.spareBytes }),
+    lagMs: 0,
+    clock: cluster.clock,
+  });
   const reserveForIndex = async (bytes: number) => void Object.assign(space, { reservedBytes: bytes });
   Object.assign(cluster.store, { uploads, indexReserve: { journalLimitBytes, reserveForIndex } });
   const node = cluster.start('a');
@@ -36,14 +40,22 @@ it('refuses changes that make the index grow, and accepts all others', async () 
   await node.put('two');
   await owner.answer('changeContainer', { ...CONTAINER, headers: { 'x-container-read': '.r:*' }, mayCreate: false });
   space.spareBytes = -1;
-  const change = { ...CONTAINER, name: 'one', upload: stored.upload, contentType: null, deleteAt: null, conditions: {} };
+  const change = {
+    ...CONTAINER,
+    name: 'one',
+    upload: stored.upload,
+    contentType: null,
+    deleteAt: null,
+    conditions: {},
+  };
   const next = await node.upload('new', { size: 0, blocks: [] });
   for (const refused of [
     () => owner.answer('commit', next),
     () => owner.answer('copy', { ...next, from: { ...CONTAINER, name: 'one' }, fromConditions: {}, isFresh: false }),
     () => owner.answer('copySnapshot', { ...next, snapshotId: cluster.snapshot() }),
     () => owner.answer('changeObject', { ...change, headers: { ...LARGE, 'x-object-meta-more': 'x' } }),
-    () => owner.answer('changeContainer', { ...CONTAINER, headers: { 'x-container-meta-more': 'x' }, mayCreate: false }),
+    () =>
+      owner.answer('changeContainer', { ...CONTAINER, headers: { 'x-container-meta-more': 'x' }, mayCreate: false }),
     () => owner.answer('changeAccount', { account: CONTAINER.account, headers: { 'x-account-meta-more': 'x' } }),
     () => node.createContainer('other'),
   ]) {
@@ -53,7 +65,9 @@ it('refuses changes that make the index grow, and accepts all others', async () 
 
   expect(await owner.answer('commit', stored), 'a retry of what was stored').toMatchObject({ etag: stored.etag });
   expect(await owner.answer('changeObject', { ...change, headers: {} })).toMatchObject({ etag: stored.etag });
-  expect(await owner.answer('changeContainer', { ...CONTAINER, headers: { 'x-container-read': '' }, mayCreate: true })).toEqual({ isNew: false });
+  expect(
+    await owner.answer('changeContainer', { ...CONTAINER, headers: { 'x-container-read': '' }, mayCreate: true }),
+  ).toEqual({ isNew: false });
   const doomed = ['one', 'two', null].map((name) => ({ container: CONTAINER.container, name }));
   expect(await owner.answer('removeAll', { account: CONTAINER.account, doomed })).toEqual([null, null, null]);
 });
@@ -99,7 +113,11 @@ it('does not wait a minute for the generations of a dead owner', async () => {
 it('releases the shared generation of small uploads as soon as space is scarce', async () => {
   const { cluster, space, uploads } = await setUp();
   const released: Generation[] = [];
-  const names = new NameStock({ take: async () => 7 as Generation, release: (generation) => released.push(generation) }, cluster.clock, uploads);
+  const names = new NameStock(
+    { take: async () => 7 as Generation, release: (generation) => released.push(generation) },
+    cluster.clock,
+    uploads,
+  );
   space.spareBytes = 2 ** 40;
   (await names.take(1)).end(false);
   await cluster.run(2000);

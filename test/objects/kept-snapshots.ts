@@ -29,7 +29,8 @@ export class SnapshotsInMemory {
       drop: async (ids) => ids.forEach((id) => void this.present.delete(id)),
       dropUnnamed: async (from, to, named) => {
         for (const { id, madeBy } of [...this.present.values()])
-          if (madeBy !== null && madeBy < epoch && id >= from && (to === null || id < to) && !named.includes(id)) this.present.delete(id);
+          if (madeBy !== null && madeBy < epoch && id >= from && (to === null || id < to) && !named.includes(id))
+            this.present.delete(id);
       },
     };
   }

@@ -42,10 +42,21 @@ const { value } = objectEntry(Buffer.alloc(0), {
 
 /** A container with these names, between others. */
 function containerOf(given: readonly string[]) {
-  const keys = ['bow', 'box', 'boy'].flatMap((container) => given.map((name) => objectKey({ account: 'demo', container, name })));
+  const keys = ['bow', 'box', 'boy'].flatMap((container) =>
+    given.map((name) => objectKey({ account: 'demo', container, name })),
+  );
   const table = new SortedTable(keys.sort(Buffer.compare).map((key) => ({ key, value, blocks: [] })));
-  const service = new ObjectService({ table, clock: new ManualClock(), epoch: 1, isOpen: () => true, snapshots: new SnapshotsInMemory().of(1) });
-  return { table, list: async (asked: ListQuery) => names(objectsIn(await service.objects({ ...place, query: asked }))) };
+  const service = new ObjectService({
+    table,
+    clock: new ManualClock(),
+    epoch: 1,
+    isOpen: () => true,
+    snapshots: new SnapshotsInMemory().of(1),
+  });
+  return {
+    table,
+    list: async (asked: ListQuery) => names(objectsIn(await service.objects({ ...place, query: asked }))),
+  };
 }
 
 const TREE = ['a', 'b/1', 'b/2', 'b/c/3', 'b0', 'd', 'é', '\u{1f600}', '\uffee'];
@@ -70,7 +81,9 @@ describe('a list', () => {
 
   it('does not read what it folds', async () => {
     const directories = 300;
-    const given = Array.from({ length: directories }, (_, at) => Array.from({ length: 200 }, (__, file) => `${at}/${file}`)).flat();
+    const given = Array.from({ length: directories }, (_, at) =>
+      Array.from({ length: 200 }, (__, file) => `${at}/${file}`),
+    ).flat();
     const { table, list: listMany } = containerOf([...given, ...Array.from({ length: 100 }, (_, at) => `x${at}`)]);
     for (const reverse of [false, true]) {
       table.scanned = 0;
@@ -82,7 +95,10 @@ describe('a list', () => {
 });
 
 /** Looks at every name, as a reader of the documentation would. */
-function naively(given: readonly string[], { limit, prefix, delimiter, marker, endMarker, reverse }: ListQuery): string[] {
+function naively(
+  given: readonly string[],
+  { limit, prefix, delimiter, marker, endMarker, reverse }: ListQuery,
+): string[] {
   const found: string[] = [];
   for (const { name } of reverse ? rows(given).reverse() : rows(given)) {
     const isBehind = marker === '' || (reverse ? byBytes(name, marker) < 0 : byBytes(name, marker) > 0);
@@ -98,7 +114,8 @@ function naively(given: readonly string[], { limit, prefix, delimiter, marker, e
 }
 
 describe('any list', () => {
-  const text = (minLength: number) => fc.string({ unit: fc.constantFrom('a', 'b', '/', '0', 'é', '\u{1f600}'), minLength, maxLength: 6 });
+  const text = (minLength: number) =>
+    fc.string({ unit: fc.constantFrom('a', 'b', '/', '0', 'é', '\u{1f600}'), minLength, maxLength: 6 });
   const given = fc.uniqueArray(text(1), { maxLength: 25 });
   const asked = fc.record({
     limit: fc.integer({ min: 0, max: 8 }),

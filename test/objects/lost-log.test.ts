@@ -27,7 +27,12 @@ async function cutEnd({ store, record }: OwnerCluster): Promise<void> {
 
 /** What garbage collection makes of the log. */
 async function damage({ store, record }: OwnerCluster) {
-  return damageOf(await store.readLog(record.id), { volume: record.id, bootId: 'boot', isSelfContained: true, expected: expectedLog(record) });
+  return damageOf(await store.readLog(record.id), {
+    volume: record.id,
+    bootId: 'boot',
+    isSelfContained: true,
+    expected: expectedLog(record),
+  });
 }
 
 it('refuses a missing log', async () => {
@@ -35,7 +40,10 @@ it('refuses a missing log', async () => {
   cluster.expire(node);
   await cluster.store.removeLog(cluster.record.id);
   expect(await damage(cluster)).toMatchObject({ code: 'corrupt' });
-  await expect(cluster.start('b').stat('first')).rejects.toMatchObject({ code: 'corrupt', message: expect.stringContaining('is missing') });
+  await expect(cluster.start('b').stat('first')).rejects.toMatchObject({
+    code: 'corrupt',
+    message: expect.stringContaining('is missing'),
+  });
 });
 
 it.each(['a release', 'ten idle seconds'])('refuses a journal that has lost its end after %s', async (when) => {
@@ -46,7 +54,10 @@ it.each(['a release', 'ten idle seconds'])('refuses a journal that has lost its 
   expect(await damage(cluster)).toBeNull();
   await cutEnd(cluster);
   expect(await damage(cluster)).toMatchObject({ code: 'corrupt' });
-  await expect(cluster.start('b').stat('last')).rejects.toMatchObject({ code: 'corrupt', message: expect.stringContaining('were durable') });
+  await expect(cluster.start('b').stat('last')).rejects.toMatchObject({
+    code: 'corrupt',
+    message: expect.stringContaining('were durable'),
+  });
 });
 
 it('records the end of the journal before garbage collection may look at the blocks of an upload', async () => {
@@ -58,7 +69,10 @@ it('records the end of the journal before garbage collection may look at the blo
   await settle();
   const segment = (await cluster.store.readLog(cluster.record.id))!.segments.at(-1);
   expect(before.length).toBeLessThan(segment!.bytes.byteLength);
-  expect(cluster.record).toMatchObject({ logEnd: { length: segment!.bytes.byteLength }, uploads: expect.arrayContaining([last.generation]) });
+  expect(cluster.record).toMatchObject({
+    logEnd: { length: segment!.bytes.byteLength },
+    uploads: expect.arrayContaining([last.generation]),
+  });
   resume();
   await purged;
 });

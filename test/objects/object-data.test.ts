@@ -64,7 +64,11 @@ describe('an upload', () => {
   it('is cut into blocks, and can be read from anywhere to anywhere', async () => {
     const content = bytes(2 * BLOCK_BYTES + 12_345);
     const written = await put(content);
-    expect(written).toMatchObject({ size: content.byteLength, blockBytes: BLOCK_BYTES, etag: createHash('md5').update(content).digest('hex') });
+    expect(written).toMatchObject({
+      size: content.byteLength,
+      blockBytes: BLOCK_BYTES,
+      etag: createHash('md5').update(content).digest('hex'),
+    });
     expect(written.blocks).toEqual([{ generation: written.generation, first: 0, count: 3 }]);
     await fc.assert(
       fc.asyncProperty(fc.nat(content.byteLength), fc.nat(3 * MIB), async (start, length) => {
@@ -92,7 +96,11 @@ describe('an upload', () => {
 
   it('holds its generation open until it is committed', async () => {
     let commit: () => void = () => undefined;
-    const under = data.write(inPieces(bytes(5)), 5, () => new Promise<object>((resolve) => (commit = () => resolve({}))));
+    const under = data.write(
+      inPieces(bytes(5)),
+      5,
+      () => new Promise<object>((resolve) => (commit = () => resolve({}))),
+    );
     await settled();
     clock.advance(120_000);
     expect(open.size).toBe(1);
@@ -127,7 +135,8 @@ describe('an upload', () => {
     data = dataOf(2 * BLOCK_BYTES);
     const writeBlock = store.writeBlock.bind(store);
     store.writeBlock = () => Promise.reject(new ArchipelagoError('no-space', 'planted'));
-    for (let again = 0; again < 3; again++) await expect(put(bytes(3 * BLOCK_BYTES))).rejects.toMatchObject({ code: 'no-space' });
+    for (let again = 0; again < 3; again++)
+      await expect(put(bytes(3 * BLOCK_BYTES))).rejects.toMatchObject({ code: 'no-space' });
     store.writeBlock = writeBlock;
     expect((await put(bytes(3 * BLOCK_BYTES))).size).toBe(3 * BLOCK_BYTES);
   });
@@ -147,14 +156,19 @@ describe('many uploads at a time', () => {
     };
     const contents = [1, 2, 3, 4, 5, 6].map((seed) => bytes(2 * BLOCK_BYTES + seed, seed));
     const written = await Promise.all(contents.map((content) => put(content)));
-    for (const [place, content] of contents.entries()) expect((await readOf(written[place]!)).equals(content)).toBe(true);
+    for (const [place, content] of contents.entries())
+      expect((await readOf(written[place]!)).equals(content)).toBe(true);
     expect(most).toBeLessThanOrEqual(3 * BLOCK_BYTES);
   });
 
   it('do not wait for ever for one that hardly sends anything', async () => {
     data = dataOf(BLOCK_BYTES);
     let send: (result: IteratorResult<Uint8Array>) => void = () => undefined;
-    const body = { [Symbol.asyncIterator]: () => ({ next: () => new Promise<IteratorResult<Uint8Array>>((resolve) => (send = resolve)) }) };
+    const body = {
+      [Symbol.asyncIterator]: () => ({
+        next: () => new Promise<IteratorResult<Uint8Array>>((resolve) => (send = resolve)),
+      }),
+    };
     const slow = data.write(body, null, async (written) => written);
     const outcome = expect(slow).rejects.toMatchObject({ code: 'unavailable' });
     for (let piece = 0; piece < 4; piece++) {
@@ -169,7 +183,10 @@ describe('many uploads at a time', () => {
 
 describe('a disk that is written out', () => {
   it('has its blocks where their numbers say, and none for zeros', async () => {
-    const pieces = fc.array(fc.tuple(fc.boolean(), fc.integer({ min: 1, max: 6 * MIB })), { minLength: 1, maxLength: 6 });
+    const pieces = fc.array(fc.tuple(fc.boolean(), fc.integer({ min: 1, max: 6 * MIB })), {
+      minLength: 1,
+      maxLength: 6,
+    });
     await fc.assert(
       fc.asyncProperty(pieces, async (steps) => {
         const generation = ++given as Generation;
@@ -183,7 +200,9 @@ describe('a disk that is written out', () => {
         const { size, blocks } = await disk.finish();
         const whole = Buffer.concat(expected);
         expect(size).toBe(whole.byteLength);
-        const there = new Set(blocks.flatMap(({ first, count }) => Array.from({ length: count }, (_, place) => first + place)));
+        const there = new Set(
+          blocks.flatMap(({ first, count }) => Array.from({ length: count }, (_, place) => first + place)),
+        );
         for (let index = 0; index * BLOCK_BYTES < size; index++) {
           const wanted = whole.subarray(index * BLOCK_BYTES, (index + 1) * BLOCK_BYTES);
           expect(there.has(index), `block ${index}`).toBe(!isZero(wanted));

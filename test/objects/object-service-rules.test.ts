@@ -32,24 +32,52 @@ function serviceOf(epoch: number): ObjectService {
     drop: (ids) => registry.run('drop', () => kept.drop(ids)),
     dropUnnamed: (...range) => registry.run('dropUnnamed', () => kept.dropUnnamed(...range)),
   };
-  return new ObjectService({ table, clock, epoch, isOpen: (generation) => generation !== CLOSED, snapshots: intercepted });
+  return new ObjectService({
+    table,
+    clock,
+    epoch,
+    isOpen: (generation) => generation !== CLOSED,
+    snapshots: intercepted,
+  });
 }
 
 beforeEach(async () => {
-  [table, clock, snapshots, registry, uploads] = [new SortedTable(), new TestClock(), new SnapshotsInMemory(), new Interceptor(), 0];
+  [table, clock, snapshots, registry, uploads] = [
+    new SortedTable(),
+    new TestClock(),
+    new SnapshotsInMemory(),
+    new Interceptor(),
+    0,
+  ];
   clock.advance(10 * TOMBSTONE_MS);
   service = serviceOf(1);
   await service.changeContainer({ ...box, headers: {}, mayCreate: true });
 });
 
 function commitOf(name: string) {
-  return { ...box, name, upload: `u${++uploads}`, generation: uploads as Generation, conditions: {}, headers: {}, deleteAt: null };
+  return {
+    ...box,
+    name,
+    upload: `u${++uploads}`,
+    generation: uploads as Generation,
+    conditions: {},
+    headers: {},
+    deleteAt: null,
+  };
 }
 
 function uploadOf(name: string, fields: Partial<UploadCommit> = {}): UploadCommit {
   const request = commitOf(name);
   const blocks = [{ generation: request.generation, first: 0, count: 1 }];
-  return { ...request, size: 5, blockBytes: 4 << 20, blocks, etag: String(uploads).padStart(32, '0'), contentType: 'text/plain', ...fields };
+  return {
+    ...request,
+    size: 5,
+    blockBytes: 4 << 20,
+    blocks,
+    etag: String(uploads).padStart(32, '0'),
+    contentType: 'text/plain',
+    ...fields,
+  };
 }
 
 async function put(name: string, fields: Partial<UploadCommit> = {}): Promise<UploadCommit> {
@@ -59,12 +87,29 @@ async function put(name: string, fields: Partial<UploadCommit> = {}): Promise<Up
 }
 
 const copy = (from: string, to: string, fields: Partial<CopyCommit> = {}) =>
-  service.copy({ ...commitOf(to), from: { ...box, name: from }, fromConditions: {}, contentType: null, isFresh: false, ...fields });
+  service.copy({
+    ...commitOf(to),
+    from: { ...box, name: from },
+    fromConditions: {},
+    contentType: null,
+    isFresh: false,
+    ...fields,
+  });
 const copySnapshot = (name: string, fields: Partial<SnapshotCopy> = {}) =>
-  service.copySnapshot({ ...commitOf(name), snapshotId: fields.snapshotId ?? snapshots.add(9), contentType: 'a/b', ...fields });
+  service.copySnapshot({
+    ...commitOf(name),
+    snapshotId: fields.snapshotId ?? snapshots.add(9),
+    contentType: 'a/b',
+    ...fields,
+  });
 const stat = async (name: string) => (await service.look({ ...box, name })).object;
 const statBox = () => service.look({ ...box, name: null });
-const seen = async (name: string) => ({ ...box, name, upload: (await stat(name))?.upload ?? 'unknown', conditions: {} });
+const seen = async (name: string) => ({
+  ...box,
+  name,
+  upload: (await stat(name))?.upload ?? 'unknown',
+  conditions: {},
+});
 const remove = async (name: string, conditions = {}) => service.remove({ ...(await seen(name)), conditions });
 const change = async (name: string, fields: Partial<ObjectChange> = {}) =>
   service.changeObject({ ...(await seen(name)), headers: {}, contentType: null, deleteAt: null, ...fields });
@@ -96,7 +141,9 @@ describe('an account', () => {
 
   it('refuses metadata that exceeds the limit together with what is stored', async () => {
     await service.changeAccount({ account, headers: metadata('account', 90) });
-    expect(await service.changeAccount({ account, headers: metadata('account', 1, 'extra') })).toEqual({ refused: 'too-many-headers' });
+    expect(await service.changeAccount({ account, headers: metadata('account', 1, 'extra') })).toEqual({
+      refused: 'too-many-headers',
+    });
     expect((await statBox()).account?.headers).toEqual(metadata('account', 90));
   });
 
@@ -105,7 +152,9 @@ describe('an account', () => {
     const other = { account: 'demo2', container: 'box' };
     expect(await service.look({ ...other, name: 'x' })).toEqual({ account: null, container: null, object: null });
     await service.changeContainer({ ...other, headers: {}, mayCreate: true });
-    expect(await service.removeAll({ ...other, doomed: [{ container: 'box', name: 'x' }] })).toEqual([{ refused: 'no-object' }]);
+    expect(await service.removeAll({ ...other, doomed: [{ container: 'box', name: 'x' }] })).toEqual([
+      { refused: 'no-object' },
+    ]);
     expect(objectsIn(await service.objects({ ...other, query }))).toEqual([]);
     expect(containersIn(await service.containers({ account, query }))).toMatchObject([{ name: 'box', objects: 1 }]);
   });
@@ -113,7 +162,9 @@ describe('an account', () => {
 
 describe('a container', () => {
   it('is not created by a metadata update', async () => {
-    expect(await service.changeContainer({ account, container: 'other', headers: { a: '1' }, mayCreate: false })).toEqual({
+    expect(
+      await service.changeContainer({ account, container: 'other', headers: { a: '1' }, mayCreate: false }),
+    ).toEqual({
       refused: 'no-container',
     });
     expect(kinds()).toBe('ac');
@@ -125,7 +176,13 @@ describe('a container', () => {
     await put('x');
     clock.advance(1);
     expect(await service.changeContainer({ ...box, headers: { a: '', c: '3' }, mayCreate })).toEqual({ isNew: false });
-    expect((await statBox()).container).toEqual({ objects: 1, bytes: 5, createdAtMs, modifiedAtMs: createdAtMs + 1, headers: { b: '2', c: '3' } });
+    expect((await statBox()).container).toEqual({
+      objects: 1,
+      bytes: 5,
+      createdAtMs,
+      modifiedAtMs: createdAtMs + 1,
+      headers: { b: '2', c: '3' },
+    });
   });
 
   it('refuses metadata that exceeds the limit together with what is stored', async () => {
@@ -157,8 +214,20 @@ describe('an upload', () => {
   it('replaces all of the previous object, and stores no empty metadata', async () => {
     await put('x', { headers: { old: '1' }, deleteAt: inSeconds(5) });
     clock.advance(1);
-    const { upload, blocks, etag } = await put('x', { size: 7, blockBytes: 1 << 20, contentType: 'a/b', headers: { a: '1', b: '' } });
-    const fields = { size: 7, blockBytes: 1 << 20, contentType: 'a/b', headers: { a: '1' }, deleteAt: null, snapshot: null };
+    const { upload, blocks, etag } = await put('x', {
+      size: 7,
+      blockBytes: 1 << 20,
+      contentType: 'a/b',
+      headers: { a: '1', b: '' },
+    });
+    const fields = {
+      size: 7,
+      blockBytes: 1 << 20,
+      contentType: 'a/b',
+      headers: { a: '1' },
+      deleteAt: null,
+      snapshot: null,
+    };
     expect(await stat('x')).toEqual({ upload, blocks, etag, modifiedAtMs: clock.wallMs(), ...fields });
     expect(kinds()).toBe('acgo');
   });
@@ -185,7 +254,9 @@ describe('an upload', () => {
 
   it('must not refer to blocks of another generation than the one that is checked', () => {
     const request = uploadOf('x');
-    expect(() => service.commit({ ...request, blocks: [...request.blocks, { generation: CLOSED, first: 0, count: 1 }] })).toThrow(AssertionFailure);
+    expect(() =>
+      service.commit({ ...request, blocks: [...request.blocks, { generation: CLOSED, first: 0, count: 1 }] }),
+    ).toThrow(AssertionFailure);
   });
 });
 
@@ -204,7 +275,11 @@ describe('a copy', () => {
     await put('x', { headers: { a: '1' }, deleteAt: inSeconds(60) });
     await copy('x', 'y', { isFresh: true, headers: { b: '2' } });
     const { headers, deleteAt, contentType } = (await stat('y'))!;
-    expect({ headers, deleteAt, contentType }).toEqual({ headers: { b: '2' }, deleteAt: null, contentType: 'text/plain' });
+    expect({ headers, deleteAt, contentType }).toEqual({
+      headers: { b: '2' },
+      deleteAt: null,
+      contentType: 'text/plain',
+    });
     await copy('x', 'y', { isFresh: true, deleteAt: inSeconds(5) });
     expect((await stat('y'))?.deleteAt).toBe(inSeconds(5));
   });
@@ -221,7 +296,9 @@ describe('a copy', () => {
     expect(await copy('x', 'y', { headers: metadata('object', 1, 'extra') })).toEqual({ refused: 'too-many-headers' });
     expect(await copy('x', 'y', { generation: CLOSED })).toEqual({ refused: 'closed' });
     expect(await copy('expired', 'y')).toEqual({ refused: 'no-object' });
-    await expect(copy('snapshot', 'y'), 'two objects must not share a snapshot').rejects.toMatchObject({ code: 'conflict' });
+    await expect(copy('snapshot', 'y'), 'two objects must not share a snapshot').rejects.toMatchObject({
+      code: 'conflict',
+    });
     expect(table.entries).toEqual(before);
   });
 
@@ -241,8 +318,16 @@ describe('a metadata update', () => {
     await service.layOut({ ...box, name: 'x', upload, reading: 'raw', disk: null });
     const before = await stat('x');
     clock.advance(1_000);
-    expect(await change('x', { headers: { b: '2', c: '' }, deleteAt: inSeconds(5) })).toEqual({ etag, modifiedAtMs: clock.wallMs() });
-    expect(await stat('x')).toEqual({ ...before, headers: { b: '2' }, deleteAt: inSeconds(5), modifiedAtMs: clock.wallMs() });
+    expect(await change('x', { headers: { b: '2', c: '' }, deleteAt: inSeconds(5) })).toEqual({
+      etag,
+      modifiedAtMs: clock.wallMs(),
+    });
+    expect(await stat('x')).toEqual({
+      ...before,
+      headers: { b: '2' },
+      deleteAt: inSeconds(5),
+      modifiedAtMs: clock.wallMs(),
+    });
     expect(kinds()).toBe('acdox');
     await change('x', { contentType: 'a/b' });
     expect(await stat('x')).toMatchObject({ contentType: 'a/b', deleteAt: null });
@@ -254,7 +339,9 @@ describe('a metadata update', () => {
     const before = table.entries;
     expect([await change('missing'), await remove('missing')]).toEqual(Array(2).fill({ refused: 'no-object' }));
     for (const conditions of [{ match: ['other'] }, { noneMatch: [etag] }, { deleteAt: 5 }])
-      expect([await change('x', { conditions }), await remove('x', conditions)]).toEqual(Array(2).fill({ refused: 'unmet' }));
+      expect([await change('x', { conditions }), await remove('x', conditions)]).toEqual(
+        Array(2).fill({ refused: 'unmet' }),
+      );
     expect(table.entries).toEqual(before);
     expect([await remove('x', { match: [etag] }), await stat('x')]).toEqual([null, null]);
   });
@@ -269,7 +356,11 @@ describe('a bulk deletion', () => {
       { container: 'box', name: 'x' },
       { container: 'none', name: null },
     ];
-    expect(await service.removeAll({ account, doomed })).toEqual([{ refused: 'not-empty' }, null, { refused: 'no-container' }]);
+    expect(await service.removeAll({ account, doomed })).toEqual([
+      { refused: 'not-empty' },
+      null,
+      { refused: 'no-container' },
+    ]);
     expect(kinds()).toBe('acgo');
   });
 
@@ -280,7 +371,8 @@ describe('a bulk deletion', () => {
   });
 
   it('has a bounded size', async () => {
-    const removeMany = (count: number) => service.removeAll({ account, doomed: Array(count).fill({ container: 'box', name: 'x' }) });
+    const removeMany = (count: number) =>
+      service.removeAll({ account, doomed: Array(count).fill({ container: 'box', name: 'x' }) });
     expect(await removeMany(REMOVED_AT_ONCE)).toHaveLength(REMOVED_AT_ONCE);
     await expect(removeMany(REMOVED_AT_ONCE + 1)).rejects.toThrow(AssertionFailure);
   });
@@ -388,7 +480,8 @@ describe('a tombstone', () => {
   ])('loses its blocks, disk layouts and snapshot in %s, and the live object keeps its own', async (_, purge, left) => {
     const putImage = async () => {
       const { upload, generation } = await put('x');
-      for (const reading of ['auto', 'raw'] as const) await service.layOut({ ...box, name: 'x', upload, reading, disk: null });
+      for (const reading of ['auto', 'raw'] as const)
+        await service.layOut({ ...box, name: 'x', upload, reading, disk: null });
       return generation;
     };
     await putImage();
@@ -473,22 +566,25 @@ describe('the snapshot of an object', () => {
     expect(keptSnapshots(), 'the next owner drops it').toEqual([]);
   });
 
-  it.each([[[1]], [[2]], [[0, 1]], [[0, 1, 0, 2]]])('is told from orphans when index scans return %j entries', async (pages) => {
-    const source = snapshots.add(9);
-    const named: (VolumeId | undefined)[] = [];
-    for (const name of ['a', 'b', 'c', 'd', 'e']) {
-      // Two objects have adjacent snapshot ids; orphans lie before, between and after the others.
-      if (name !== 'c') await snapshots.of(1).keep(source);
-      await copySnapshot(name, { snapshotId: source });
-      named.push((await stat(name))?.snapshot?.id);
-    }
-    await copySnapshot('e', { snapshotId: source });
-    named.push((await stat('e'))?.snapshot?.id);
-    await snapshots.of(1).keep(source);
-    let scans = 0;
-    const scan = table.scan.bind(table);
-    table.scan = (range) => scan({ ...range, limit: pages[scans++ % pages.length]! });
-    await serviceOf(2).dropUnnamedSnapshots();
-    expect(keptSnapshots()).toEqual(named);
-  });
+  it.each([[[1]], [[2]], [[0, 1]], [[0, 1, 0, 2]]])(
+    'is told from orphans when index scans return %j entries',
+    async (pages) => {
+      const source = snapshots.add(9);
+      const named: (VolumeId | undefined)[] = [];
+      for (const name of ['a', 'b', 'c', 'd', 'e']) {
+        // Two objects have adjacent snapshot ids; orphans lie before, between and after the others.
+        if (name !== 'c') await snapshots.of(1).keep(source);
+        await copySnapshot(name, { snapshotId: source });
+        named.push((await stat(name))?.snapshot?.id);
+      }
+      await copySnapshot('e', { snapshotId: source });
+      named.push((await stat('e'))?.snapshot?.id);
+      await snapshots.of(1).keep(source);
+      let scans = 0;
+      const scan = table.scan.bind(table);
+      table.scan = (range) => scan({ ...range, limit: pages[scans++ % pages.length]! });
+      await serviceOf(2).dropUnnamedSnapshots();
+      expect(keptSnapshots()).toEqual(named);
+    },
+  );
 });

@@ -23,7 +23,13 @@ let service: ObjectService;
 let uploads = 0;
 
 const owner = (epoch: number) =>
-  new ObjectService({ table, clock, epoch, isOpen: (generation) => !closed.has(generation), snapshots: snapshots.of(epoch) });
+  new ObjectService({
+    table,
+    clock,
+    epoch,
+    isOpen: (generation) => !closed.has(generation),
+    snapshots: snapshots.of(epoch),
+  });
 
 beforeEach(() => {
   table = new SortedTable();
@@ -58,7 +64,9 @@ const look = async (name = 'x') => service.look({ account, container: 'box', nam
 /** As a gateway does it, which looks first. */
 async function remove(name = 'x', container = 'box') {
   const { object } = await service.look({ account, container, name });
-  return object === null ? { refused: 'no-object' } : service.remove({ account, container, name, upload: object.upload, conditions: {} });
+  return object === null
+    ? { refused: 'no-object' }
+    : service.remove({ account, container, name, upload: object.upload, conditions: {} });
 }
 const graves = () => table.entries.filter(({ key }) => key[0] === GRAVES[0]);
 
@@ -140,11 +148,20 @@ describe('what was overwritten or deleted', () => {
     await makeBox('other');
     const source = upload({ headers: { 'x-object-meta-a': '1', 'x-object-meta-b': '2' } });
     await service.commit(source);
-    const { blocks, size, etag, ...copy } = upload({ container: 'other', headers: { 'x-object-meta-b': '', 'x-object-meta-c': '3' } });
-    expect(await service.copy({ ...copy, contentType: null, from: place, fromConditions: {}, isFresh: false })).toMatchObject({ etag: source.etag });
+    const { blocks, size, etag, ...copy } = upload({
+      container: 'other',
+      headers: { 'x-object-meta-b': '', 'x-object-meta-c': '3' },
+    });
+    expect(
+      await service.copy({ ...copy, contentType: null, from: place, fromConditions: {}, isFresh: false }),
+    ).toMatchObject({ etag: source.etag });
     await remove();
     const { object, account: counted } = await service.look({ account, container: 'other', name: 'x' });
-    expect(object).toMatchObject({ blocks: source.blocks, size: source.size, headers: { 'x-object-meta-a': '1', 'x-object-meta-c': '3' } });
+    expect(object).toMatchObject({
+      blocks: source.blocks,
+      size: source.size,
+      headers: { 'x-object-meta-a': '1', 'x-object-meta-c': '3' },
+    });
     expect(object?.headers).not.toHaveProperty('x-object-meta-b');
     expect(counted).toMatchObject({ objects: 1, bytes: source.size });
   });
@@ -172,7 +189,13 @@ describe('the copy of a snapshot', () => {
     await makeBox();
     const first = copy(monday);
     const answer = await service.copySnapshot(first);
-    expect((await look()).object).toMatchObject({ size: 9000, blocks: [], etag: 'snapshot-3', snapshot: { id: 3, root: null }, contentType: 'a/b' });
+    expect((await look()).object).toMatchObject({
+      size: 9000,
+      blocks: [],
+      etag: 'snapshot-3',
+      snapshot: { id: 3, root: null },
+      contentType: 'a/b',
+    });
     expect((await look()).container).toMatchObject({ objects: 1, bytes: 9000 });
     expect(await service.copySnapshot(first), 'asked again').toEqual(answer);
     snapshots.present.delete(monday);
@@ -232,18 +255,26 @@ describe('the disk in an object', () => {
 
   it('is laid out once, and stays while somebody may make a volume of it', async () => {
     await makeBox();
-    await expect(service.disk(query)).rejects.toMatchObject({ code: 'not-found', message: 'there is no file /demo/box/x' });
+    await expect(service.disk(query)).rejects.toMatchObject({
+      code: 'not-found',
+      message: 'there is no file /demo/box/x',
+    });
     const first = upload();
     await service.commit(first);
     expect(await service.disk(query)).toBeNull();
     expect(await service.layOut({ ...query, upload: first.upload, disk: written(3) })).toBeNull();
-    expect(await service.layOut({ ...query, upload: first.upload, disk: written(5) }), 'of another who did the same work').toBeNull();
+    expect(
+      await service.layOut({ ...query, upload: first.upload, disk: written(5) }),
+      'of another who did the same work',
+    ).toBeNull();
     expect(await service.disk(query)).toEqual({ size: 9, blockBytes: 4 << 20, blocks: written(3).blocks });
     expect(await service.disk({ ...query, reading: 'raw' })).toBeNull();
 
     await service.commit(upload());
     expect(await service.disk(query), 'of what is there now').toBeNull();
-    expect(await service.layOut({ ...query, upload: first.upload, disk: written(5) })).toEqual({ refused: 'no-object' });
+    expect(await service.layOut({ ...query, upload: first.upload, disk: written(5) })).toEqual({
+      refused: 'no-object',
+    });
     const isKept = () => table.entries.some(({ blocks }) => blocks.some(({ generation }) => generation === 77));
     await service.sweep(10, clock.nowMs());
     expect(isKept()).toBe(true);
@@ -287,7 +318,15 @@ describe('an object that is to delete itself', () => {
     await service.commit(upload({ deleteAt }));
     const kept = upload({ deleteAt, name: 'kept' });
     await service.commit(kept);
-    await service.changeObject({ ...place, name: 'kept', upload: kept.upload, headers: {}, contentType: null, deleteAt: null, conditions: {} });
+    await service.changeObject({
+      ...place,
+      name: 'kept',
+      upload: kept.upload,
+      headers: {},
+      contentType: null,
+      deleteAt: null,
+      conditions: {},
+    });
     clock.advance(59_999);
     await service.sweep(10, clock.nowMs());
     expect((await look()).object).not.toBeNull();
@@ -302,10 +341,17 @@ describe('an object that is to delete itself', () => {
 
 describe('names', () => {
   it('of one account never reach into another', async () => {
-    await expect(service.look({ account: 'demo\0box', container: null, name: null })).rejects.toMatchObject({ code: 'invalid-argument' });
+    await expect(service.look({ account: 'demo\0box', container: null, name: null })).rejects.toMatchObject({
+      code: 'invalid-argument',
+    });
     await service.changeContainer({ account: 'dem', container: 'o', headers: {}, mayCreate: true });
     expect(
-      containersIn(await service.containers({ account, query: { limit: 9, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false } })),
+      containersIn(
+        await service.containers({
+          account,
+          query: { limit: 9, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false },
+        }),
+      ),
     ).toEqual([]);
   });
 
@@ -329,7 +375,13 @@ const container = fc.constantFrom('one', 'two');
 const step = fc.oneof(
   fc.record({ kind: fc.constant('make' as const), container }),
   fc.record({ kind: fc.constant('drop' as const), container }),
-  fc.record({ kind: fc.constant('put' as const), container, name, isFirst: fc.boolean(), fault: fc.constantFrom('none', 'fails', 'answer is lost') }),
+  fc.record({
+    kind: fc.constant('put' as const),
+    container,
+    name,
+    isFirst: fc.boolean(),
+    fault: fc.constantFrom('none', 'fails', 'answer is lost'),
+  }),
   fc.record({ kind: fc.constant('repeat' as const), which: fc.nat(20) }),
   fc.record({ kind: fc.constant('copy' as const), container, name, to: fc.record({ container, name }) }),
   fc.record({ kind: fc.constant('remove' as const), container, name }),
@@ -346,7 +398,8 @@ async function both(noted: Map<string, Map<string, Noted>>, answered: UploadComm
   }
   if (taken.kind === 'repeat') {
     const again = answered[taken.which];
-    if (again !== undefined && clock.nowMs() - again.size < HOUR_MS) expect(await service.commit(again)).toMatchObject({ etag: again.etag });
+    if (again !== undefined && clock.nowMs() - again.size < HOUR_MS)
+      expect(await service.commit(again)).toMatchObject({ etag: again.etag });
     return;
   }
   const box = noted.get(taken.container);
@@ -364,8 +417,15 @@ async function both(noted: Map<string, Map<string, Noted>>, answered: UploadComm
     const { blocks, size, etag, ...request } = upload({ ...taken.to });
     const from = { account, container: taken.container, name: taken.name };
     const [source, target] = [box?.get(taken.name), noted.get(taken.to.container)];
-    const expected = target === undefined ? { refused: 'no-container' } : source === undefined ? { refused: 'no-object' } : { etag: source.etag };
-    expect(await service.copy({ ...request, contentType: null, from, fromConditions: {}, isFresh: false })).toMatchObject(expected);
+    const expected =
+      target === undefined
+        ? { refused: 'no-container' }
+        : source === undefined
+          ? { refused: 'no-object' }
+          : { etag: source.etag };
+    expect(
+      await service.copy({ ...request, contentType: null, from, fromConditions: {}, isFresh: false }),
+    ).toMatchObject(expected);
     if (source !== undefined) target?.set(taken.to.name, source);
   } else {
     const request = upload({
@@ -397,10 +457,16 @@ describe('any history', () => {
           const all = [...noted.values()].flatMap((box) => [...box.values()]);
           const bytes = all.reduce((sum, { size }) => sum + size, 0);
           const { account: counted } = await service.look({ account, container: null, name: null });
-          expect(counted ?? { containers: 0, objects: 0, bytes: 0 }).toMatchObject({ containers: noted.size, objects: all.length, bytes });
+          expect(counted ?? { containers: 0, objects: 0, bytes: 0 }).toMatchObject({
+            containers: noted.size,
+            objects: all.length,
+            bytes,
+          });
           const query = { limit: 100, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
           for (const [each, box] of noted) {
-            const expected = [...box].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, { etag, size }]) => ({ name: key, etag, bytes: size }));
+            const expected = [...box]
+              .sort(([a], [b]) => (a < b ? -1 : 1))
+              .map(([key, { etag, size }]) => ({ name: key, etag, bytes: size }));
             expect(objectsIn(await service.objects({ account, container: each, query }))).toMatchObject(expected);
           }
           clock.advance(3 * HOUR_MS);

@@ -1,4 +1,7 @@
-/** Nodes that can own the object index: the real owner, index, registry and leases over one memory store, on a manual clock. */
+/**
+ * Nodes that can own the object index: the real owner, index, registry and leases over one memory store, on a manual
+ * clock.
+ */
 import { WorldRegistry } from '../../chaos/sim/volume/registry.ts';
 import { type ArchipelagoError, type LivenessEpoch, silentLog, type VolumeId } from '../../src/base/index.ts';
 import { type BlockStore, openMemoryStore, storeCall, type VolumeStore } from '../../src/blocker/index.ts';
@@ -125,7 +128,11 @@ export class OwnerNode {
 
   /** Gives an expired node a new liveness epoch, with a lease that lasts for ever. */
   revive(): void {
-    this.livenessEpoch = this.cluster.apply<'reviveNode'>({ type: 'reviveNode', node: this.name, livenessEpoch: this.livenessEpoch }).livenessEpoch;
+    this.livenessEpoch = this.cluster.apply<'reviveNode'>({
+      type: 'reviveNode',
+      node: this.name,
+      livenessEpoch: this.livenessEpoch,
+    }).livenessEpoch;
     this.lease.begin(this.livenessEpoch);
     this.renew(Number.POSITIVE_INFINITY);
   }
@@ -139,7 +146,16 @@ export class OwnerNode {
     const generation = await this.owner.answer('openGeneration', {});
     const data = { size: 5, blockBytes: 4 << 20, blocks: [{ generation, first: 0, count: 1 }], etag: 'ab'.repeat(16) };
     const metadata = { contentType: 'text/plain', headers: {}, deleteAt: null };
-    return { ...CONTAINER, name, upload: `${this.name}${++this.uploads}`, generation, conditions: {}, ...data, ...metadata, ...fields };
+    return {
+      ...CONTAINER,
+      name,
+      upload: `${this.name}${++this.uploads}`,
+      generation,
+      conditions: {},
+      ...data,
+      ...metadata,
+      ...fields,
+    };
   }
 
   /** Stores an object, and returns its commit request. */
@@ -169,7 +185,8 @@ export class OwnerNode {
       takeOver: async (id, epoch, clean) => {
         this.takeovers.push({ epoch, clean });
         const takeover = await store.takeOver(id, epoch, clean);
-        // Intercepted after it has taken effect, so that a test can let another node take over before this one continues.
+        // Intercepted after it has taken effect, so that a test can let another node take over before this one
+        // continues.
         await this.calls
           .run('takeOver', () => this.openLogs++)
           .catch(async (error: unknown) => {

@@ -1,4 +1,7 @@
-/** A table in memory, without any tree: what the rules of object storage are tried on. Changes may take their time, fail, or lose their answer. */
+/**
+ * A table in memory, without any tree: what the rules of object storage are tried on. Changes may take their time,
+ * fail, or lose their answer.
+ */
 import { ArchipelagoError } from '../../src/base/index.ts';
 import type { Decision, Scanned, ScanQuery, Table, TableEntry, TableValue } from '../../src/mapper/index.ts';
 import { toByteString } from '../../src/mapper/table/core/byte-string.ts';
@@ -46,7 +49,10 @@ export class SortedTable implements Table {
     return { entries: entries.map(({ key, value }) => [toByteString(key), toByteString(value)]), next };
   }
 
-  async change<Result>(keys: readonly Uint8Array[], decide: (found: readonly (TableEntry | null)[]) => Decision<Result>): Promise<Result> {
+  async change<Result>(
+    keys: readonly Uint8Array[],
+    decide: (found: readonly (TableEntry | null)[]) => Decision<Result>,
+  ): Promise<Result> {
     const fault = this.fault();
     if (fault === 'fails') throw new ArchipelagoError('unavailable', 'planted: nothing was done');
     const { put, remove, result } = decide(keys.map((key) => found(this.decided, key)));

@@ -11,7 +11,10 @@ export class TestClock extends ManualClock {
   }
 }
 
-/** Runs all work that is ready. These tests do no real I/O, so the number of event loop turns does not depend on the machine. */
+/**
+ * Runs all work that is ready. These tests do no real I/O, so the number of event loop turns does not depend on the
+ * machine.
+ */
 export async function settle(): Promise<void> {
   for (let turn = 0; turn < 20; turn++) await nextTurn();
 }

@@ -1,4 +1,7 @@
-/** What the owner of the object index does for garbage collection: it closes generations, purges tombstones, drops snapshots and writes checkpoints. */
+/**
+ * What the owner of the object index does for garbage collection: it closes generations, purges tombstones, drops
+ * snapshots and writes checkpoints.
+ */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Generation } from '../../src/base/index.ts';
 import { PageCache } from '../../src/mapper/index.ts';
@@ -24,8 +27,10 @@ beforeEach(async () => {
 const isOpen = (generation: Generation) => cluster.record.uploads?.includes(generation);
 const keep = (node: OwnerNode, generations: Generation[], released: Generation[] = []) =>
   node.owner.answer('keepGenerations', { generations, released });
-const remove = ({ name, upload }: UploadCommit) => a.owner.answer('remove', { ...CONTAINER, name, upload, conditions: {} });
-const objectCount = async (node: OwnerNode) => (await node.owner.answer('look', { ...CONTAINER, name: null })).container?.objects;
+const remove = ({ name, upload }: UploadCommit) =>
+  a.owner.answer('remove', { ...CONTAINER, name, upload, conditions: {} });
+const objectCount = async (node: OwnerNode) =>
+  (await node.owner.answer('look', { ...CONTAINER, name: null })).container?.objects;
 const inSeconds = (seconds: number) => cluster.clock.wallMs() / 1000 + seconds;
 
 async function copySnapshot(name: string): Promise<UploadCommit> {
@@ -78,7 +83,9 @@ describe('upload generations', () => {
     await b.owner.own();
     const [, current] = cluster.record.openGenerations;
     for (const generation of [previous!, current!])
-      expect(await b.owner.answer('commit', await b.upload('x', { generation, blocks: [] }))).toEqual({ refused: 'closed' });
+      expect(await b.owner.answer('commit', await b.upload('x', { generation, blocks: [] }))).toEqual({
+        refused: 'closed',
+      });
     await cluster.run(MAINTENANCE_MS);
     expect(cluster.record.openGenerations).toEqual([current]);
   });
@@ -87,7 +94,9 @@ describe('upload generations', () => {
 describe('background maintenance', () => {
   it('removes all expired objects in one run, also more than one batch of them', async () => {
     const request = await a.upload('x', { deleteAt: inSeconds(5) });
-    await Promise.all(Array.from({ length: 250 }, (_, at) => a.owner.answer('commit', { ...request, name: `${at}`, upload: `${at}` })));
+    await Promise.all(
+      Array.from({ length: 250 }, (_, at) => a.owner.answer('commit', { ...request, name: `${at}`, upload: `${at}` })),
+    );
     await a.put('later', { deleteAt: inSeconds(15) });
     await cluster.run(MAINTENANCE_MS);
     expect(await objectCount(a)).toBe(1);
@@ -194,7 +203,9 @@ describe('background maintenance', () => {
 describe('the snapshot of an object', () => {
   it('is kept for two hours after the object is deleted', async () => {
     const copy = await copySnapshot('copy');
-    expect(cluster.keptSnapshots()).toMatchObject([{ id: (await a.stat('copy'))?.snapshot?.id, createdAt: '2026-01-31T02:00:00.000Z' }]);
+    expect(cluster.keptSnapshots()).toMatchObject([
+      { id: (await a.stat('copy'))?.snapshot?.id, createdAt: '2026-01-31T02:00:00.000Z' },
+    ]);
     await remove(copy);
     await cluster.run(TOMBSTONE_MS - MAINTENANCE_MS);
     expect(cluster.keptSnapshots()).toHaveLength(1);
@@ -223,7 +234,15 @@ describe('the block map of an object', () => {
   const mapDisk = () => a.owner.answer('mapDisk', disk) as Promise<DiskMap>;
   const clone = ({ generation, root, blockBytes }: DiskMap) => {
     const sizes = { sizeBytes: blockBytes, blockSizeBytes: blockBytes };
-    return cluster.apply<'cloneFile'>({ type: 'cloneFile', generation, root, name: 'vm', account: 'demo', ...sizes, createdAt: CREATED_AT });
+    return cluster.apply<'cloneFile'>({
+      type: 'cloneFile',
+      generation,
+      root,
+      name: 'vm',
+      account: 'demo',
+      ...sizes,
+      createdAt: CREATED_AT,
+    });
   };
 
   async function storeImage(): Promise<UploadCommit> {
@@ -301,7 +320,10 @@ describe('the block map of an object', () => {
     expect(cluster.keptSnapshots()).toHaveLength(1);
     resume();
     await settle();
-    expect(cluster.keptSnapshots(), 'generations that have become unneeded during the delay are still open').toHaveLength(1);
+    expect(
+      cluster.keptSnapshots(),
+      'generations that have become unneeded during the delay are still open',
+    ).toHaveLength(1);
     await cluster.run(11 * MINUTE_MS);
     expect(cluster.keptSnapshots()).toEqual([]);
   });

@@ -41,7 +41,11 @@ describe('acquisition', () => {
 
   it('happens once, on the first of several concurrent requests', async () => {
     expect(a.owner.owned()).toEqual([]);
-    expect(await Promise.all([a.stat('x'), a.owner.own(), a.createContainer()])).toEqual([null, { epoch: 1 }, { isNew: true }]);
+    expect(await Promise.all([a.stat('x'), a.owner.own(), a.createContainer()])).toEqual([
+      null,
+      { epoch: 1 },
+      { isNew: true },
+    ]);
     await a.stat('x');
     expect(cluster.record.owner).toEqual({ node: 'a', epoch: 1 });
     expect(a.owner.owned()).toEqual([{ id: cluster.record.id, clients: 0 }]);
@@ -74,15 +78,18 @@ describe('acquisition', () => {
     expect(await stateOf(a.createContainer())).toBe('resolved');
   });
 
-  it.each(['acquire', 'acquire response', 'takeOver', 'appendJournal', 'sync'])('can be repeated after a failure of %s', async (call) => {
-    await storeAtA();
-    cluster.expire(a);
-    b.calls.fail(call);
-    await expect(b.stat('x')).rejects.toMatchObject({ code: 'io-error' });
-    expect([b.owner.owned(), b.openLogs]).toEqual([[], 0]);
-    expect(await b.stat('x')).toMatchObject({ upload: stored.upload });
-    expect(cluster.record.owner).toEqual({ node: 'b', epoch: 2 });
-  });
+  it.each(['acquire', 'acquire response', 'takeOver', 'appendJournal', 'sync'])(
+    'can be repeated after a failure of %s',
+    async (call) => {
+      await storeAtA();
+      cluster.expire(a);
+      b.calls.fail(call);
+      await expect(b.stat('x')).rejects.toMatchObject({ code: 'io-error' });
+      expect([b.owner.owned(), b.openLogs]).toEqual([[], 0]);
+      expect(await b.stat('x')).toMatchObject({ upload: stored.upload });
+      expect(cluster.record.owner).toEqual({ node: 'b', epoch: 2 });
+    },
+  );
 
   it('closes the log before it reports a failure, so that a retry does not open the log twice', async () => {
     a.calls.fail('sync');
@@ -232,7 +239,10 @@ describe('loss of ownership', () => {
     const current = await b.put('x');
     expect(await stateOf(a.owner.answer('commit', stale))).toMatch(/^(stale-epoch|unavailable|timeout)$/);
     expect([a.owner.owned(), a.openLogs]).toEqual([[], 0]);
-    expect(cluster.record.owner, 'the previous owner cannot release the new ownership').toEqual({ node: 'b', epoch: 2 });
+    expect(cluster.record.owner, 'the previous owner cannot release the new ownership').toEqual({
+      node: 'b',
+      epoch: 2,
+    });
     cluster.expire(b);
     expect(await cluster.start('c').stat('x')).toMatchObject({ upload: current.upload });
   });
@@ -270,15 +280,25 @@ describe('a response', () => {
 
   const { account } = CONTAINER;
   const target = () => ({ ...CONTAINER, name: 'x', upload: stored.upload, conditions: {} });
-  const copy = () => ({ ...target(), name: 'y', upload: 'copy', generation: stored.generation, headers: {}, deleteAt: null, contentType: 'a/b' });
+  const copy = () => ({
+    ...target(),
+    name: 'y',
+    upload: 'copy',
+    generation: stored.generation,
+    headers: {},
+    deleteAt: null,
+    contentType: 'a/b',
+  });
   const changes: Record<string, () => Promise<unknown>> = {
     changeAccount: () => a.owner.answer('changeAccount', { account, headers: { 'x-account-meta-a': '1' } }),
     changeContainer: () => a.createContainer('new'),
     removeContainer: () => a.owner.answer('removeContainer', { account, container: 'empty' }),
     commit: () => a.put('y'),
-    copy: () => a.owner.answer('copy', { ...copy(), from: { ...CONTAINER, name: 'x' }, fromConditions: {}, isFresh: false }),
+    copy: () =>
+      a.owner.answer('copy', { ...copy(), from: { ...CONTAINER, name: 'x' }, fromConditions: {}, isFresh: false }),
     copySnapshot: () => a.owner.answer('copySnapshot', { ...copy(), snapshotId: cluster.snapshot() }),
-    changeObject: () => a.owner.answer('changeObject', { ...target(), headers: {}, contentType: 'a/b', deleteAt: null }),
+    changeObject: () =>
+      a.owner.answer('changeObject', { ...target(), headers: {}, contentType: 'a/b', deleteAt: null }),
     remove: () => a.owner.answer('remove', target()),
     removeAll: () => a.owner.answer('removeAll', { account, doomed: [{ container: 'box', name: 'x' }] }),
     layOut: () => a.owner.answer('layOut', { ...target(), reading: 'raw', disk: null }),
@@ -312,7 +332,9 @@ describe('a response', () => {
       a.owner.answer('commit', first),
       a.owner.answer('commit', second),
     ];
-    expect(await Promise.all([read, objects, containers, retry, conflict].map(stateOf))).toEqual(Array(5).fill('pending'));
+    expect(await Promise.all([read, objects, containers, retry, conflict].map(stateOf))).toEqual(
+      Array(5).fill('pending'),
+    );
     resume();
     expect(await read).toMatchObject({ upload: first.upload });
     expect(objectsIn(await objects)).toMatchObject([{ name: 'x' }, { name: 'y' }]);
@@ -356,7 +378,10 @@ describe('a store failure', () => {
     a.calls.fail('sync');
     const change = a.createContainer('one');
     expect(await stateOf(change)).toBe('pending');
-    expect([a.owner.owned(), a.openLogs], 'the failed index serves nothing while the registry is slow').toEqual([[], 0]);
+    expect([a.owner.owned(), a.openLogs], 'the failed index serves nothing while the registry is slow').toEqual([
+      [],
+      0,
+    ]);
     resume();
     expect(await stateOf(change)).toBe(OUTCOME_UNKNOWN);
   });

@@ -17,7 +17,11 @@ beforeEach(() => {
   clock.advance(3_600_000);
   const open = (count: number) => calls.run('open', () => Array.from({ length: count }, () => ++last as Generation));
   const close = (list: readonly Generation[]) => calls.run('close', () => closed.push([...list]));
-  generations = new UploadGenerations({ clock, open, close, settled: () => calls.run('settled', () => undefined) }, [INHERITED], []);
+  generations = new UploadGenerations(
+    { clock, open, close, settled: () => calls.run('settled', () => undefined) },
+    [INHERITED],
+    [],
+  );
 });
 
 describe('upload generations', () => {

@@ -53,7 +53,9 @@ test('what is released is closed with the next look, and maps when they are in t
   expect(generations.isOpen(used)).toBe(false);
   await generations.closeUnneeded();
   expect(asked.at(-1)).toBe(`close ${used}`);
-  await expect(generations.closeMaps(), 'the owner before may have made maps').rejects.toMatchObject({ code: 'unavailable' });
+  await expect(generations.closeMaps(), 'the owner before may have made maps').rejects.toMatchObject({
+    code: 'unavailable',
+  });
   expect(generations.isOpen(map)).toBe(true);
   generations.keep([generation(7)], []);
   await generations.closeMaps();

@@ -9,7 +9,16 @@ let index = 0;
 
 function entry(session: number, sequence: number, text: string, acknowledged = 1): Entry {
   const data = Registers.command({ key: 'k', append: text });
-  return { index: ++index as LogIndex, term: 1 as Term, kind: 'command', data, clientId: 'a', session, sequence, acknowledged };
+  return {
+    index: ++index as LogIndex,
+    term: 1 as Term,
+    kind: 'command',
+    data,
+    clientId: 'a',
+    session,
+    sequence,
+    acknowledged,
+  };
 }
 
 /** A member with the state that it has stored. */
@@ -20,7 +29,11 @@ class Member {
 
   constructor(stored: ReadonlyMap<string, Uint8Array> = new Map()) {
     this.stored = new Map(stored);
-    this.applier.load([...stored].map(([key, value]): StateEntry => ({ key, value })).sort((one, other) => (one.key < other.key ? -1 : 1)));
+    this.applier.load(
+      [...stored]
+        .map(([key, value]): StateEntry => ({ key, value }))
+        .sort((one, other) => (one.key < other.key ? -1 : 1)),
+    );
   }
 
   apply(each: Entry): string {

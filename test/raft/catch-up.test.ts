@@ -1,4 +1,7 @@
-/** A new member of a group with a large state, over real disks and in real time: the snapshot goes in pieces, and the group goes on. */
+/**
+ * A new member of a group with a large state, over real disks and in real time: the snapshot goes in pieces, and the
+ * group goes on.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -79,7 +82,10 @@ class Group {
       directory: join(this.root, id),
       bootstrap,
       stateMachine: machine,
-      transport: { send: (to, frame) => void setImmediate(() => this.passes(id, to, frame) && this.nodes.get(to)?.receive(id, frame)) },
+      transport: {
+        send: (to, frame) =>
+          void setImmediate(() => this.passes(id, to, frame) && this.nodes.get(to)?.receive(id, frame)),
+      },
       clock: systemClock,
       log: silentLog,
       random: new Prng(id.charCodeAt(0)),
@@ -114,7 +120,10 @@ function turn(): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, 5));
 }
 
-/** What passes between the leader and the newcomer, until the first snapshot is there; on a slow machine another one may have to follow. */
+/**
+ * What passes between the leader and the newcomer, until the first snapshot is there; on a slow machine another one may
+ * have to follow.
+ */
 class Watched {
   /** Chunks sent, repetitions included, and those acknowledged. */
   sent = 0;
@@ -154,7 +163,8 @@ describe(`a new member of a group with ${Math.round(STATE_BYTES / 1e6)} MB of st
     const leader = await group.leader();
     const encode = (text: string) => new TextEncoder().encode(text);
     const fills = Math.ceil(STATE_BYTES / (BLOCK_BYTES * BLOCKS_PER_COMMAND));
-    for (let number = 0; number < fills; number++) await leader.propose(encode(`fill ${number}`), { timeoutMs: 120_000 });
+    for (let number = 0; number < fills; number++)
+      await leader.propose(encode(`fill ${number}`), { timeoutMs: 120_000 });
     // A snapshot is made of the stored state, which lags behind the applied one.
     const { storage } = leader as unknown as { storage: { applied: number } };
     while (storage.applied < leader.status().appliedIndex) await turn();
@@ -177,7 +187,8 @@ describe(`a new member of a group with ${Math.round(STATE_BYTES / 1e6)} MB of st
     const newcomer = group.nodes.get('d') as RaftNode;
     leader.changeMembers({ voters: VOTERS, learners: ['d'] });
 
-    // One client that never rests, and what it had committed at each quarter of the transfer. A single slow sync takes as long as a tenth does.
+    // One client that never rests, and what it had committed at each quarter of the transfer. A single slow sync takes
+    // as long as a tenth does.
     const quarters: number[] = [];
     let commits = 0;
     while (group.machines.get('d')?.sums.size !== fills * BLOCKS_PER_COMMAND) {

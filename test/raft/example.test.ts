@@ -21,8 +21,16 @@ describe('the example of the library', () => {
 
 describe('the table of options', () => {
   it('names every option that has a default, with that default', () => {
-    const rows = new Map([...document.matchAll(/^\| `([\w.]+)` \| ([\d ]+)/gm)].map(([, name, value]) => [name, Number(value?.replaceAll(' ', ''))]));
-    const expected = { ...DEFAULTS, ...Object.fromEntries(Object.entries(DEFAULT_CORE_OPTIONS).map(([name, value]) => [coreName(name), value])) };
+    const rows = new Map(
+      [...document.matchAll(/^\| `([\w.]+)` \| ([\d ]+)/gm)].map(([, name, value]) => [
+        name,
+        Number(value?.replaceAll(' ', '')),
+      ]),
+    );
+    const expected = {
+      ...DEFAULTS,
+      ...Object.fromEntries(Object.entries(DEFAULT_CORE_OPTIONS).map(([name, value]) => [coreName(name), value])),
+    };
     expect(Object.fromEntries(rows)).toEqual(expected);
   });
 });

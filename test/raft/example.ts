@@ -45,7 +45,8 @@ export async function main(): Promise<[string, number]> {
       directory: join(root, id),
       bootstrap: ids,
       stateMachine: counter,
-      // A real transport carries the frame to another process and tells there, authenticated, who sent it. Never inside the call.
+      // A real transport carries the frame to another process and tells there, authenticated, who sent it. Never inside
+      // the call.
       transport: { send: (to, frame) => void setImmediate(() => nodes.get(to)?.receive(id, frame)) },
       clock,
       log: silentLog,
@@ -59,7 +60,8 @@ export async function main(): Promise<[string, number]> {
   }
   const [a, b] = [nodes.get('a') as RaftNode, nodes.get('b') as RaftNode];
 
-  // To any member; it waits for a leader, and resolves when the command is durable on two of the three and applied at `a`.
+  // To any member; it waits for a leader, and resolves when the command is durable on two of the three and applied at
+  // `a`.
   await a.propose(Buffer.from('40'), { timeoutMs: 20_000 });
   const result = await a.propose(Buffer.from('2'), { timeoutMs: 20_000 });
 

@@ -164,8 +164,13 @@ describe('a running group', () => {
     await cluster.append(leader, 'k', '');
     const before = cluster.writes;
     const texts = Array.from({ length: 100 }, (_, place) => `${place};`);
-    await cluster.settle(Promise.all(texts.map((append) => cluster.node(leader).propose(Registers.command({ key: 'k', append })))));
-    await cluster.until(() => THREE.every((id) => cluster.machine(id).values.get('k') === texts.join('')), 'all have all, in order');
+    await cluster.settle(
+      Promise.all(texts.map((append) => cluster.node(leader).propose(Registers.command({ key: 'k', append })))),
+    );
+    await cluster.until(
+      () => THREE.every((id) => cluster.machine(id).values.get('k') === texts.join('')),
+      'all have all, in order',
+    );
     // One batch a member, and maybe one more of what was applied before.
     expect(cluster.writes - before).toBeLessThanOrEqual(2 * THREE.length);
   });
@@ -233,7 +238,8 @@ describe('a running group', () => {
   it('drops frames that make no sense', async () => {
     cluster = await Cluster.start(THREE);
     await cluster.leader();
-    for (const junk of [new Uint8Array(0), new Uint8Array([0xff, 0xff, 0xff]), new Uint8Array([8, 99])]) cluster.node('a').receive('b', junk);
+    for (const junk of [new Uint8Array(0), new Uint8Array([0xff, 0xff, 0xff]), new Uint8Array([8, 99])])
+      cluster.node('a').receive('b', junk);
     expect(await cluster.append('a', 'k', '1')).toBe('1');
   });
 });
@@ -327,12 +333,22 @@ describe('a snapshot on its way', () => {
     cluster.allow = (from, to, frame) => {
       const decoded = decodeFrame(frame);
       // The first acknowledgement of the log is the one of the snapshot.
-      if (from === away && 'raft' in decoded && decoded.raft.type === 'appendReply' && !decoded.raft.rejected && lost++ === 0) return false;
+      if (
+        from === away &&
+        'raft' in decoded &&
+        decoded.raft.type === 'appendReply' &&
+        !decoded.raft.rejected &&
+        lost++ === 0
+      )
+        return false;
       return allow(from, to, frame);
     };
     await cluster.until(() => lost > 0, 'the acknowledgement was lost');
     const before = cluster.clock.nowMs();
-    await cluster.until(() => cluster.node(leader).coreStatus().progress.get(away)?.state === 'replicate', 'the leader knows');
+    await cluster.until(
+      () => cluster.node(leader).coreStatus().progress.get(away)?.state === 'replicate',
+      'the leader knows',
+    );
     expect(cluster.clock.nowMs() - before).toBeLessThan(1_000);
   });
 
@@ -360,7 +376,10 @@ describe('a snapshot on its way', () => {
     for (let i = 0; i < 20; i++) await cluster.append(leader, `key-${i}`, '!');
     expect(hasAll()).toBe(false);
     await cluster.until(hasAll, 'it caught up');
-    await cluster.until(() => cluster.machine(away).values.get('key-19')?.endsWith('!') === true, 'and what came later');
+    await cluster.until(
+      () => cluster.machine(away).values.get('key-19')?.endsWith('!') === true,
+      'and what came later',
+    );
     expect([...cluster.machine(away).values].sort()).toEqual([...cluster.machine(leader).values].sort());
   });
 });

@@ -11,7 +11,14 @@ const THREE = ['a', 'b', 'c'] as const;
 
 function append(commit: number, { to = 'b', term = 1, previous = commit } = {}): MessageOf<'append'> {
   return {
-    ...{ type: 'append', from: 'a', to, term: term as Term, previousIndex: previous as LogIndex, previousTerm: 1 as Term },
+    ...{
+      type: 'append',
+      from: 'a',
+      to,
+      term: term as Term,
+      previousIndex: previous as LogIndex,
+      previousTerm: 1 as Term,
+    },
     ...{ entries: [], commit: commit as LogIndex, quiet: true },
   };
 }
@@ -78,12 +85,15 @@ describe('a group', () => {
   }
 
   /** `notices` are the frames that carry nothing but a commit index. */
-  async function withNotices(story: (cluster: Cluster, leader: string, notices: Notice[]) => Promise<void>): Promise<void> {
+  async function withNotices(
+    story: (cluster: Cluster, leader: string, notices: Notice[]) => Promise<void>,
+  ): Promise<void> {
     const cluster = await Cluster.start(THREE);
     const notices: Notice[] = [];
     cluster.allow = (_from, to, frame) => {
       const decoded = decodeFrame(frame);
-      if ('raft' in decoded && decoded.raft.type === 'append' && decoded.raft.quiet) notices.push({ to, atMs: cluster.clock.nowMs() });
+      if ('raft' in decoded && decoded.raft.type === 'append' && decoded.raft.quiet)
+        notices.push({ to, atMs: cluster.clock.nowMs() });
       return true;
     };
     try {
@@ -102,7 +112,8 @@ describe('a group', () => {
     withNotices(async (cluster, leader, notices) => {
       const commands = async () => {
         // Nothing comes between an answer and the next command, not even time.
-        for (let round = 0; round < 20; round++) await cluster.node(leader).propose(Registers.command({ key: 'k', append: '.' }));
+        for (let round = 0; round < 20; round++)
+          await cluster.node(leader).propose(Registers.command({ key: 'k', append: '.' }));
       };
       await cluster.settle(commands());
       await cluster.until(() => THREE.every((id) => appended(cluster, id).length === 20), 'all have all');
@@ -125,7 +136,10 @@ describe('a group', () => {
     withNotices(async (cluster, leader, notices) => {
       const [asking, other] = THREE.filter((id) => id !== leader) as [string, string];
       await cluster.append(asking, 'urgent', 'x');
-      await cluster.until(() => cluster.machine(other).values.get('urgent') === 'x', 'the other one applies it as well');
+      await cluster.until(
+        () => cluster.machine(other).values.get('urgent') === 'x',
+        'the other one applies it as well',
+      );
       const [first, second] = notices as [Notice, Notice];
       expect(second.atMs).toBe(first.atMs);
     }));
@@ -136,7 +150,8 @@ describe('a group', () => {
       let noticesBefore = -1;
       cluster.allow = (from, to, frame) => {
         const decoded = decodeFrame(frame);
-        if (noticesBefore < 0 && 'raft' in decoded && decoded.raft.type === 'heartbeat' && decoded.raft.round > 0) noticesBefore = notices.length;
+        if (noticesBefore < 0 && 'raft' in decoded && decoded.raft.type === 'heartbeat' && decoded.raft.round > 0)
+          noticesBefore = notices.length;
         return allow(from, to, frame);
       };
       const command = cluster.node(leader).propose(Registers.command({ key: 'k', append: '.' }));

@@ -1,4 +1,7 @@
-/** Members whose disks are put back to earlier copies, in the simulator: as the code is, and without the rule that refuses them. */
+/**
+ * Members whose disks are put back to earlier copies, in the simulator: as the code is, and without the rule that
+ * refuses them.
+ */
 import { expect, it } from 'vitest';
 import { RESTORE_BUGS } from '../../chaos/sim/raft/bugs/restores.ts';
 import { RAFT } from '../../chaos/sim/raft/scenario.ts';

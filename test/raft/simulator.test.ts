@@ -64,7 +64,14 @@ describe('linearizability', () => {
     call,
     return: end,
   });
-  const read = (value: string | undefined, call: number, end: number): Operation => ({ id: ++ids, kind: 'read', key: 'x', value, call, return: end });
+  const read = (value: string | undefined, call: number, end: number): Operation => ({
+    id: ++ids,
+    kind: 'read',
+    key: 'x',
+    value,
+    call,
+    return: end,
+  });
 
   it.each<[string, boolean, Operation[]]>([
     ['nothing', true, []],
@@ -80,7 +87,11 @@ describe('linearizability', () => {
     ['an open write that is never seen', true, [write('1', 1), read(undefined, 2, 3)]],
     ['an open write that is seen before its call', false, [read('1', 1, 2), write('1', 3)]],
     ['an open write that is seen and then gone', false, [write('1', 1), read('1', 2, 3), read(undefined, 4, 5)]],
-    ['two orders at once', false, [write('1', 1, 9), write('2', 1, 9), read('1', 2, 3), read('2', 4, 5), read('1', 6, 7)]],
+    [
+      'two orders at once',
+      false,
+      [write('1', 1, 9), write('2', 1, 9), read('1', 2, 3), read('2', 4, 5), read('1', 6, 7)],
+    ],
   ])('of %s: %s', (_name, expected, history) => {
     expect(isLinearizable(history)).toBe(expected);
     expect(isLinearizable([...history].reverse())).toBe(expected);
@@ -141,7 +152,12 @@ describe('linearizability by zones', () => {
       call,
       return: call + 1,
     });
-    const history = [operation(1, 'write', 'a', 1), operation(2, 'read', 'a', 3), operation(3, 'write', 'b', 5), operation(4, 'write', 'a', 7)];
+    const history = [
+      operation(1, 'write', 'a', 1),
+      operation(2, 'read', 'a', 3),
+      operation(3, 'write', 'b', 5),
+      operation(4, 'write', 'a', 7),
+    ];
     expect(isLinearizable([...history, operation(5, 'read', 'a', 9)])).toBe(true);
     expect(isLinearizable([...history, operation(5, 'read', 'b', 9)])).toBe(false);
   });

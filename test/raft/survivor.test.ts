@@ -17,7 +17,8 @@ async function goOnAlone(id: string, ...texts: readonly string[]): Promise<strin
     const survivor = await Survivor.open(storage, new Registers());
     survivor.passTerm(1_000);
     const answers: string[] = [];
-    for (const text of texts) answers.push(Buffer.from(await survivor.propose(Registers.command({ key: 'k', append: text }))).toString());
+    for (const text of texts)
+      answers.push(Buffer.from(await survivor.propose(Registers.command({ key: 'k', append: text }))).toString());
     await survivor.goOnAlone(id);
     return answers;
   } finally {

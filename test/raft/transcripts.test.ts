@@ -1,6 +1,6 @@
 /**
- * Protocol tests as transcripts: `transcripts/*.txt` hold commands, and below each what the members did in answer. `REWRITE=1` writes the
- * files anew; the diff is what is reviewed.
+ * Protocol tests as transcripts: `transcripts/*.txt` hold commands, and below each what the members did in answer.
+ * `REWRITE=1` writes the files anew; the diff is what is reviewed.
  *
  *   new a b c [learners=d] [option=number …]   members of one group
  *   tick ID [times] · campaign ID · propose ID text … · read ID context · transfer ID target
@@ -10,9 +10,10 @@
  *   repeat FROM→TO [type]       … and will arrive once more
  *   drop FROM→TO [type]         … are lost        hold FROM→TO [type]: … are set aside     release: … arrive now
  *   stabilize [ID …]            writes and messages among these members (default: all), until nothing is left
- *   elect ID with ID …          makes ID the leader by the votes of the others named, whom it lets forget their leader; what else was in flight is lost
+ *   elect ID with ID …          makes ID the leader by the votes of the others named, whom it lets forget their leader;
+ *                               what else was in flight is lost
  *   quietly …                   any of these, without its lines; several commands of one line are separated by `;`
- *   restart ID · compact ID index · status [ID …] · in-flight
+ *                               restart ID · compact ID index · status [ID …] · in-flight
  */
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -73,7 +74,9 @@ class Transcript {
         world.member(id).core.transferLeader(words[1] as string);
         return;
       case 'configure':
-        world.member(id).core.proposeConfiguration({ voters: listOf(words, 'voters'), learners: listOf(words, 'learners') });
+        world
+          .member(id)
+          .core.proposeConfiguration({ voters: listOf(words, 'voters'), learners: listOf(words, 'learners') });
         return;
       case 'persist':
         for (let left = Number(words[1] ?? 1); left > 0; left--) world.persist(id);
@@ -130,7 +133,8 @@ class Transcript {
   private elect(id: string, voters: readonly string[]): void {
     const { world } = this;
     for (const voter of voters) {
-      // Until it would vote for another, and not long enough to campaign itself, whatever timeout it drew: a pre-candidate votes too.
+      // Until it would vote for another, and not long enough to campaign itself, whatever timeout it drew: a
+      // pre-candidate votes too.
       for (let left = 10; left > 0; left--) world.member(voter).core.tick();
     }
     world.collect();
@@ -140,8 +144,12 @@ class Transcript {
       // Again after a refusal, which tells it the others' term.
       if (world.member(id).core.role === 'follower') world.member(id).core.campaign();
       world.collect();
-      for (const each of [id, ...voters]) while (world.member(each).writes.length > 0 && world.member(id).core.role !== 'leader') world.persist(each);
-      for (const message of this.pickQuietly((one) => [id, ...voters].includes(one.from) && [id, ...voters].includes(one.to))) world.deliver(message);
+      for (const each of [id, ...voters])
+        while (world.member(each).writes.length > 0 && world.member(id).core.role !== 'leader') world.persist(each);
+      for (const message of this.pickQuietly(
+        (one) => [id, ...voters].includes(one.from) && [id, ...voters].includes(one.to),
+      ))
+        world.deliver(message);
     }
     world.inFlight = world.inFlight.filter((message) => message.from === id && message.type === 'append');
     world.takeLines();
@@ -158,7 +166,14 @@ class Transcript {
     const member = this.world.member(id);
     const entries = texts.map((text) => {
       const sequence = ++member.sequence;
-      return { kind: 'command' as const, data: new TextEncoder().encode(text), clientId: id, session: 1, sequence, acknowledged: 1 };
+      return {
+        kind: 'command' as const,
+        data: new TextEncoder().encode(text),
+        clientId: id,
+        session: 1,
+        sequence,
+        acknowledged: 1,
+      };
     });
     const refusal = member.core.propose(entries);
     if (refusal !== null) this.world.say(`${id}: refused, ${refusal}`);
@@ -168,7 +183,9 @@ class Transcript {
   private pick([link = '', type]: readonly string[]): Message[] {
     const [from, to] = link.split('→');
     const fits = (message: Message) =>
-      (from === '*' || message.from === from) && (to === '*' || message.to === to) && (type === undefined || message.type === type);
+      (from === '*' || message.from === from) &&
+      (to === '*' || message.to === to) &&
+      (type === undefined || message.type === type);
     const picked = this.pickQuietly(fits);
     if (picked.length === 0) this.world.say(`no ${type ?? 'message'} ${link}`);
     return picked;
@@ -176,9 +193,12 @@ class Transcript {
 
   private status(id: string): void {
     const status = this.world.member(id).core.status();
-    const { role, term, leader, baseIndex, commitIndex, persistedIndex, lastIndex, lastTerm, configuration, progress } = status;
+    const { role, term, leader, baseIndex, commitIndex, persistedIndex, lastIndex, lastTerm, configuration, progress } =
+      status;
     const log = `log ${baseIndex}..${lastIndex}/${lastTerm}, persisted ${persistedIndex}, commit ${commitIndex}`;
-    this.world.say(`${id}: ${role} of term ${term}, leader ${leader ?? 'none'}; ${log}; ${describeConfiguration(configuration)}`);
+    this.world.say(
+      `${id}: ${role} of term ${term}, leader ${leader ?? 'none'}; ${log}; ${describeConfiguration(configuration)}`,
+    );
     for (const [other, { state, match, next, inflightAppends }] of progress) {
       this.world.say(`   ${other}: ${state}, match ${match}, next ${next}, ${inflightAppends} under way`);
     }

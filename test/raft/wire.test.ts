@@ -35,7 +35,8 @@ class Draw {
 
   text = () => ['', 'a', 'node-17', 'Ägäis', '⛵'.repeat(60)][this.random.below(5)] as string;
 
-  bytes = () => new Uint8Array(this.random.chance(0.1) ? 20_000 : this.random.below(200)).map(() => this.random.below(256));
+  bytes = () =>
+    new Uint8Array(this.random.chance(0.1) ? 20_000 : this.random.below(200)).map(() => this.random.below(256));
 
   list = <Item>(item: () => Item): Item[] => Array.from({ length: this.random.below(4) }, item);
 
@@ -82,10 +83,14 @@ class Draw {
     const configuration = { voters: names(), outgoing: names(), learners: names(), learnersNext: names() };
     const snapshot = { index: this.counter(), term: this.counter(), configuration } as never;
     const entries = this.list(() => ({ key: this.text(), value: this.bytes() }));
-    const bodies: FrameBody[] = this.bodies().map((body) => ({ raft: { from, to, term: this.counter(), ...body } as Message }));
+    const bodies: FrameBody[] = this.bodies().map((body) => ({
+      raft: { from, to, term: this.counter(), ...body } as Message,
+    }));
     const { counter, flag } = this;
     const whole = { count: counter(), sum: this.random.next32() };
-    bodies.push({ chunk: { transfer: counter(), term: counter(), snapshot, sequence: counter(), entries, last: flag(), ...whole } });
+    bodies.push({
+      chunk: { transfer: counter(), term: counter(), snapshot, sequence: counter(), entries, last: flag(), ...whole },
+    });
     bodies.push({ chunkReply: { transfer: counter(), next: counter(), restart: flag() } });
     return bodies.map((body) => ({ from, to, ...body }));
   }
@@ -117,12 +122,23 @@ describe('a frame', () => {
 
   it('with entries that were sent or received before is the same as without such a memory', () => {
     const frame = (entries: readonly Entry[]) => {
-      const message = { from: 'a', to: 'b', term: 1, type: 'append', previousIndex: 0, previousTerm: 0, entries, commit: 0, quiet: false };
+      const message = {
+        from: 'a',
+        to: 'b',
+        term: 1,
+        type: 'append',
+        previousIndex: 0,
+        previousTerm: 0,
+        entries,
+        commit: 0,
+        quiet: false,
+      };
       return encodeFrame('a', 'b', { raft: message as unknown as Message });
     };
     const draws = new Draw(9);
     const sent = Array.from({ length: 6 }, () => draws.entry(true) as unknown as Entry);
-    const received = (decodeFrame(frame(sent.slice(0, 3).map(copyOf))) as unknown as { raft: { entries: Entry[] } }).raft.entries;
+    const received = (decodeFrame(frame(sent.slice(0, 3).map(copyOf))) as unknown as { raft: { entries: Entry[] } })
+      .raft.entries;
     const other = draws.entry(true) as unknown as Entry;
     const [first, second, third] = sent as [Entry, Entry, Entry];
     const lists = [
@@ -157,12 +173,19 @@ describe('a frame', () => {
         try {
           decodeFrame(altered);
         } catch (error) {
-          expect(error).toMatchObject({ name: 'ArchipelagoError', code: expect.stringMatching(/^(invalid-argument|unsupported-version)$/) });
+          expect(error).toMatchObject({
+            name: 'ArchipelagoError',
+            code: expect.stringMatching(/^(invalid-argument|unsupported-version)$/),
+          });
         }
       }
     }
-    expect(() => decodeFrame(Uint8Array.from([8, 2]))).toThrow(expect.objectContaining({ code: 'unsupported-version' }));
-    expect(() => decodeFrame(Uint8Array.from([8, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1]))).toThrow(/cannot be read/);
+    expect(() => decodeFrame(Uint8Array.from([8, 2]))).toThrow(
+      expect.objectContaining({ code: 'unsupported-version' }),
+    );
+    expect(() =>
+      decodeFrame(Uint8Array.from([8, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 1])),
+    ).toThrow(/cannot be read/);
     expect(() => decodeFrame(new Uint8Array(0))).toThrow(expect.objectContaining({ code: 'unsupported-version' }));
   });
 });

@@ -4,7 +4,10 @@ import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { NUMBERS } from '../../src/registry/recovery.ts';
 import { epoch, GIB, id, life, NOON, Story } from './story.ts';
 
-/** Two volumes and a snapshot; the second volume and the snapshot were made after a copy, from which the cluster then goes on. */
+/**
+ * Two volumes and a snapshot; the second volume and the snapshot were made after a copy, from which the cluster then
+ * goes on.
+ */
 function lost() {
   const [before, after] = [new Story(), new Story()];
   for (const story of [before, after]) {
@@ -34,7 +37,13 @@ it('brings back what was made since, under the same ids, without an owner', () =
   const { after, records, snapshot, made } = lost();
   for (const volume of records) after.do({ type: 'adopt', volume });
   expect(after.volume(id(1))).toMatchObject({ name: 'renamed', sizeBytes: 2 * GIB });
-  expect(after.volume(made)).toMatchObject({ name: 'made', owner: null, epoch: NUMBERS, clean: false, openGenerations: [] });
+  expect(after.volume(made)).toMatchObject({
+    name: 'made',
+    owner: null,
+    epoch: NUMBERS,
+    clean: false,
+    openGenerations: [],
+  });
   expect(after.volume(snapshot.id)).toEqual(snapshot);
   const again = [...after.registry.volumes()];
   for (const volume of records) after.do({ type: 'adopt', volume });

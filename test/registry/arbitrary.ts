@@ -8,7 +8,9 @@ import { creation, epoch, generation, hashOf, id, life, MIB, NOON } from './stor
 
 const counter = fc.nat({ max: 2 ** 31 - 1 });
 const text = fc.string({ unit: 'binary', maxLength: 20 });
-const labels = fc.dictionary(fc.string({ maxLength: 8 }), text, { noNullPrototype: true }).filter((record) => !Object.hasOwn(record, '__proto__'));
+const labels = fc
+  .dictionary(fc.string({ maxLength: 8 }), text, { noNullPrototype: true })
+  .filter((record) => !Object.hasOwn(record, '__proto__'));
 const root = fc.option(
   fc.record(
     { generation: counter.map(generation), sequence: counter, checksum: fc.nat({ max: 0xffff_ffff }), blocks: counter },
@@ -22,7 +24,8 @@ const size = fc.oneof(
 const volume = counter.map(id);
 const held = { id: volume, epoch: counter.map(epoch) };
 const addresses = fc.array(text, { maxLength: 3 });
-const shape = <Fields extends Record<string, fc.Arbitrary<unknown>>>(fields: Fields) => fc.record(fields, { noNullPrototype: true });
+const shape = <Fields extends Record<string, fc.Arbitrary<unknown>>>(fields: Fields) =>
+  fc.record(fields, { noNullPrototype: true });
 
 const anyRecord = shape({
   id: volume,
@@ -48,7 +51,14 @@ const anyRecord = shape({
 
 /** Any command that has the right types, most of them against the rules. */
 export const anyCommand = fc.oneof(
-  shape({ type: fc.constant('startNode'), name: text, peerId: text, controlAddresses: addresses, dataAddresses: addresses, version: text }),
+  shape({
+    type: fc.constant('startNode'),
+    name: text,
+    peerId: text,
+    controlAddresses: addresses,
+    dataAddresses: addresses,
+    version: text,
+  }),
   shape({
     type: fc.constant('create'),
     name: text,
@@ -60,13 +70,33 @@ export const anyCommand = fc.oneof(
   }),
   shape({ type: fc.constant('finishImport'), id: volume }),
   shape({ type: fc.constant('clone'), snapshotId: volume, name: text, sizeBytes: fc.option(size), createdAt: text }),
-  shape({ type: fc.constant('cloneForAccount'), snapshotId: volume, name: text, sizeBytes: fc.option(size), createdAt: text, account: text }),
-  shape({ type: fc.constant('acquire'), id: volume, node: text, livenessEpoch: counter.map(life), epoch: counter.map(epoch) }),
+  shape({
+    type: fc.constant('cloneForAccount'),
+    snapshotId: volume,
+    name: text,
+    sizeBytes: fc.option(size),
+    createdAt: text,
+    account: text,
+  }),
+  shape({
+    type: fc.constant('acquire'),
+    id: volume,
+    node: text,
+    livenessEpoch: counter.map(life),
+    epoch: counter.map(epoch),
+  }),
   shape({ type: fc.constant('handOver'), ...held, to: text, toLivenessEpoch: counter.map(life) }),
   shape({ type: fc.constant('release'), ...held }),
   shape({ type: fc.constant('reserveGeneration'), ...held }),
   shape({ type: fc.constant('cancelReservation'), ...held, generation: counter.map(generation) }),
-  shape({ type: fc.constant('snapshot'), ...held, generation: counter.map(generation), name: text, root, createdAt: text }),
+  shape({
+    type: fc.constant('snapshot'),
+    ...held,
+    generation: counter.map(generation),
+    name: text,
+    root,
+    createdAt: text,
+  }),
   shape({ type: fc.constant('requestCollection') }),
   shape({ type: fc.constant('beginCollection'), node: text, livenessEpoch: counter.map(life), startedAt: text }),
   shape({
@@ -92,7 +122,11 @@ export const anyCommand = fc.oneof(
   }),
   shape({ type: fc.constant('remove'), ...held }),
   shape({ type: fc.constant('revokeInvitation'), invitationId: text }),
-  shape({ type: fc.constant('invite'), invitation: shape({ id: text, secretHash: text, expiresAtMs: counter }), nowMs: counter }),
+  shape({
+    type: fc.constant('invite'),
+    invitation: shape({ id: text, secretHash: text, expiresAtMs: counter }),
+    nowMs: counter,
+  }),
   shape({
     type: fc.constant('redeem'),
     invitationId: text,
@@ -104,7 +138,13 @@ export const anyCommand = fc.oneof(
     dataAddresses: addresses,
     version: text,
   }),
-  shape({ type: fc.constant('removeNode'), name: text, peerId: text, controlAddresses: addresses, force: fc.boolean() }),
+  shape({
+    type: fc.constant('removeNode'),
+    name: text,
+    peerId: text,
+    controlAddresses: addresses,
+    force: fc.boolean(),
+  }),
   shape({ type: fc.constant('raiseLevel'), level: fc.constant(LATEST_LEVEL) }),
   shape({ type: fc.constant('expireNode'), node: text, livenessEpoch: counter.map(life), term: counter }),
   shape({ type: fc.constant('reviveNode'), node: text, livenessEpoch: counter.map(life) }),
@@ -134,7 +174,13 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('endAdoption') }),
   shape({
     type: fc.constant('addUser'),
-    user: shape({ account: text, name: text, role: fc.constantFrom('owner', 'operator', 'member'), keyHash: text, changedAtMs: counter }),
+    user: shape({
+      account: text,
+      name: text,
+      role: fc.constantFrom('owner', 'operator', 'member'),
+      keyHash: text,
+      changedAtMs: counter,
+    }),
     tokenSecret: text,
   }),
   shape({ type: fc.constant('changeKey'), account: text, name: text, keyHash: text, changedAtMs: counter }),
@@ -143,7 +189,13 @@ export const anyCommand = fc.oneof(
   shape({ type: fc.constant('createTable'), createdAt: text }),
   shape({ type: fc.constant('keepSnapshot'), ...held, snapshotId: volume, createdAt: text }),
   shape({ type: fc.constant('dropSnapshots'), ...held, snapshots: fc.array(volume, { maxLength: 3 }) }),
-  shape({ type: fc.constant('dropUnnamed'), ...held, from: volume, to: fc.option(volume), named: fc.array(volume, { maxLength: 3 }) }),
+  shape({
+    type: fc.constant('dropUnnamed'),
+    ...held,
+    from: volume,
+    to: fc.option(volume),
+    named: fc.array(volume, { maxLength: 3 }),
+  }),
   shape({
     type: fc.constant('cloneFile'),
     generation: counter.map(generation),
@@ -155,7 +207,11 @@ export const anyCommand = fc.oneof(
     createdAt: text,
   }),
   shape({ type: fc.constant('openUploads'), ...held, count: counter }),
-  shape({ type: fc.constant('closeGenerations'), ...held, generations: fc.array(counter.map(generation), { maxLength: 3 }) }),
+  shape({
+    type: fc.constant('closeGenerations'),
+    ...held,
+    generations: fc.array(counter.map(generation), { maxLength: 3 }),
+  }),
 ) as fc.Arbitrary<Command>;
 
 /** What somebody means to do, before it is known to what. The numbers choose among what there is. */
@@ -173,7 +229,10 @@ export interface Intent {
 
 const NODES = ['a', 'b', 'c', 'd', 'e'];
 const NAMES = ['v', 'w', 'x', 'y', 'z', 'é', 'bad/name'];
-const mostlyZero = fc.oneof({ weight: 6, arbitrary: fc.constant(0) }, { weight: 1, arbitrary: fc.constantFrom(-1, 1, -2) });
+const mostlyZero = fc.oneof(
+  { weight: 6, arbitrary: fc.constant(0) },
+  { weight: 1, arbitrary: fc.constantFrom(-1, 1, -2) },
+);
 /** A removed node never comes back, so that too many removals leave nobody to do anything. */
 const TYPES: [Command['type'], number][] = [
   ['startNode', 4],
@@ -272,7 +331,11 @@ export function commandFor(intent: Intent, registry: Registry): Command {
         version: flag ? versionOf(LATEST_LEVEL) : '0.1.0',
       };
     case 'create':
-      return creation(name, { sizeBytes, importer: flag ? { node, livenessEpoch } : null, labels: flag ? { b: '1', a: '2' } : {} });
+      return creation(name, {
+        sizeBytes,
+        importer: flag ? { node, livenessEpoch } : null,
+        labels: flag ? { b: '1', a: '2' } : {},
+      });
     case 'finishImport':
       return { type, id: volume };
     case 'cloneForAccount':
@@ -319,7 +382,14 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'beginCollection':
       return { type, node, livenessEpoch, startedAt: NOON };
     case 'finishCollection':
-      return { type, cycle: registry.collection().cycle, finishedAt: NOON, freedObjects: intent.size, freedBytes: intent.size * 512, error: null };
+      return {
+        type,
+        cycle: registry.collection().cycle,
+        finishedAt: NOON,
+        freedObjects: intent.size,
+        freedBytes: intent.size * 512,
+        error: null,
+      };
     case 'resize':
       return { type, ...held, sizeBytes, shrink: flag };
     case 'clearZeroFrom':
@@ -331,13 +401,26 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'open':
       return { type, id: volume, node, livenessEpoch, shared: flag };
     case 'openFirmly':
-      return { type, id: volume, node, livenessEpoch, shared: flag, sticky: intent.size % 2 === 0, force: intent.size > 2 };
+      return {
+        type,
+        id: volume,
+        node,
+        livenessEpoch,
+        shared: flag,
+        sticky: intent.size % 2 === 0,
+        force: intent.size > 2,
+      };
     case 'disconnect':
       return { type, id: volume, client: flag ? '10.0.0.7' : null };
     case 'lock': {
       // As often as not by the owner, since only then a broken lock has to be followed by more.
       const by = (flag ? target?.owner?.node : null) ?? node;
-      return { type, id: volume, node: by, livenessEpoch: by === node ? livenessEpoch : life(registry.node(by)?.livenessEpoch ?? 0) };
+      return {
+        type,
+        id: volume,
+        node: by,
+        livenessEpoch: by === node ? livenessEpoch : life(registry.node(by)?.livenessEpoch ?? 0),
+      };
     }
     case 'close':
     case 'unlock':
@@ -355,12 +438,24 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'adopt':
       return {
         type,
-        volume: { ...adoptable, id: flag ? volume : id(intent.volume), name, sizeBytes, kind: intent.size === 1 ? 'snapshot' : 'volume' },
+        volume: {
+          ...adoptable,
+          id: flag ? volume : id(intent.volume),
+          name,
+          sizeBytes,
+          kind: intent.size === 1 ? 'snapshot' : 'volume',
+        },
       };
     case 'endAdoption':
       return { type };
     case 'addUser': {
-      const user = { account: node, name, role: flag ? 'owner' : 'operator', keyHash: 'k', changedAtMs: intent.size } as const;
+      const user = {
+        account: node,
+        name,
+        role: flag ? 'owner' : 'operator',
+        keyHash: 'k',
+        changedAtMs: intent.size,
+      } as const;
       return { type, user, tokenSecret: hashOf(name) };
     }
     case 'changeKey':
@@ -374,16 +469,36 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'cloneFile': {
       const open = records.find(({ kind }) => kind === 'table')?.uploads?.[0];
       const root = flag ? { generation: generation(1), sequence: 1, checksum: 1, blocks: intent.size } : null;
-      return { type, generation: open ?? generation(1), root, name, account: node, sizeBytes, blockSizeBytes: MIB, createdAt: NOON };
+      return {
+        type,
+        generation: open ?? generation(1),
+        root,
+        name,
+        account: node,
+        sizeBytes,
+        blockSizeBytes: MIB,
+        createdAt: NOON,
+      };
     }
     case 'keepSnapshot': {
       const snapshots = records.filter(({ kind }) => kind === 'snapshot');
-      return { type, ...held, snapshotId: snapshots[intent.size % (snapshots.length + 1)]?.id ?? volume, createdAt: NOON };
+      return {
+        type,
+        ...held,
+        snapshotId: snapshots[intent.size % (snapshots.length + 1)]?.id ?? volume,
+        createdAt: NOON,
+      };
     }
     case 'dropSnapshots':
       return { type, ...held, snapshots: records.slice(0, intent.size).map((record) => record.id) };
     case 'dropUnnamed':
-      return { type, ...held, from: id(0), to: flag ? null : id(intent.volume), named: records.slice(0, intent.size).map((record) => record.id) };
+      return {
+        type,
+        ...held,
+        from: id(0),
+        to: flag ? null : id(intent.volume),
+        named: records.slice(0, intent.size).map((record) => record.id),
+      };
     case 'openUploads':
       return { type, ...held, count: intent.size };
     case 'closeGenerations': {
@@ -401,12 +516,21 @@ export function commandFor(intent: Intent, registry: Registry): Command {
       const snapshot = snapshots[intent.size % (snapshots.length + 1)];
       const reverted = snapshot?.originId == null ? null : registry.byId(snapshot.originId);
       if (snapshot === undefined || reverted === null) return { type, ...held, snapshotId: volume };
-      return { type, id: reverted.id, epoch: epoch(Math.max(0, reverted.epoch + intent.epochError)), snapshotId: snapshot.id };
+      return {
+        type,
+        id: reverted.id,
+        epoch: epoch(Math.max(0, reverted.epoch + intent.epochError)),
+        snapshotId: snapshot.id,
+      };
     }
     case 'revokeInvitation':
       return { type, invitationId: `i${intent.size}` };
     case 'invite':
-      return { type, invitation: { id: `i${intent.size}`, secretHash: hashOf(`i${intent.size}`), expiresAtMs: 1000 + intent.volume }, nowMs: 1000 };
+      return {
+        type,
+        invitation: { id: `i${intent.size}`, secretHash: hashOf(`i${intent.size}`), expiresAtMs: 1000 + intent.volume },
+        nowMs: 1000,
+      };
     case 'redeem':
       return {
         type,
@@ -453,7 +577,8 @@ const adoptable: VolumeRecord = {
 
 function isFor(type: Command['type'], { hold, revoked, kind, owner }: VolumeRecord): boolean {
   if (type === 'revoke' || type === 'unlock') return hold?.mode === 'locked';
-  if (['openUploads', 'closeGenerations', 'keepSnapshot', 'dropSnapshots', 'dropUnnamed'].includes(type)) return kind === 'table';
+  if (['openUploads', 'closeGenerations', 'keepSnapshot', 'dropSnapshots', 'dropUnnamed'].includes(type))
+    return kind === 'table';
   if (type === 'close') return hold !== null && hold.mode !== 'locked';
   if (type === 'lock') return kind === 'volume' && owner !== null && hold === null;
   return type === 'grant' && revoked;

@@ -47,7 +47,9 @@ describe('propose', () => {
         return new Uint8Array();
       },
     };
-    await expect(propose(log, creation('disk', { sizeBytes: Number.NaN }))).rejects.toMatchObject({ code: 'invalid-argument' });
+    await expect(propose(log, creation('disk', { sizeBytes: Number.NaN }))).rejects.toMatchObject({
+      code: 'invalid-argument',
+    });
     expect(proposed).toBe(0);
   });
 });

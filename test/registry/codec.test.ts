@@ -2,7 +2,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, AssertionFailure, type VolumeId } from '../../src/base/index.ts';
 import { MAX_LABEL_VALUE_BYTES } from '../../src/base/names.ts';
-import { decodeCommand, decodeResult, encodeCommand, encodeResult, MAX_COMMAND_BYTES, typeOfCommand } from '../../src/registry/codec.ts';
+import {
+  decodeCommand,
+  decodeResult,
+  encodeCommand,
+  encodeResult,
+  MAX_COMMAND_BYTES,
+  typeOfCommand,
+} from '../../src/registry/codec.ts';
 import type { Command } from '../../src/registry/commands.ts';
 import { decodeEntry, encodeEntry, keyOf } from '../../src/registry/entries.ts';
 import { LATEST_LEVEL } from '../../src/registry/levels.ts';
@@ -11,12 +18,15 @@ import { anyCommand } from './arbitrary.ts';
 import { creation, epoch, generation, id, life, NOON, ownedDisk, Story } from './story.ts';
 
 const versioned = (json: string, version = 1) => Buffer.concat([Buffer.of(version), Buffer.from(json)]);
-const coded = (code: string, message = /./) => expect.objectContaining({ code, message: expect.stringMatching(message) });
+const coded = (code: string, message = /./) =>
+  expect.objectContaining({ code, message: expect.stringMatching(message) });
 
 describe('commands', () => {
   it('look like this in the log; a change of these lines is a new version', () => {
     const command: Command = { type: 'acquire', id: id(5), node: 'a', livenessEpoch: life(2), epoch: epoch(7) };
-    expect(Buffer.from(encodeCommand(command)).toString('latin1')).toBe('\u0001{"type":"acquire","id":5,"node":"a","livenessEpoch":2,"epoch":7}');
+    expect(Buffer.from(encodeCommand(command)).toString('latin1')).toBe(
+      '\u0001{"type":"acquire","id":5,"node":"a","livenessEpoch":2,"epoch":7}',
+    );
     expect(Buffer.from(encodeCommand(creation('disk', { labels: { a: 'b' } }))).toString('latin1')).toBe(
       `\u0001{"type":"create","name":"disk","sizeBytes":1073741824,"blockSizeBytes":4194304,"labels":{"a":"b"},"importer":null,"createdAt":"${NOON}"}`,
     );
@@ -48,7 +58,8 @@ describe('commands', () => {
       { type: 'unknown' },
       null,
     ];
-    for (const command of bad) expect(() => encodeCommand(command as Command)).toThrow(coded('invalid-argument', /^malformed command: /));
+    for (const command of bad)
+      expect(() => encodeCommand(command as Command)).toThrow(coded('invalid-argument', /^malformed command: /));
     expect(() => encodeCommand(creation('x'.repeat(MAX_COMMAND_BYTES)))).toThrow(coded('invalid-argument', /too long/));
   });
 
@@ -58,7 +69,14 @@ describe('commands', () => {
     const labels = Object.fromEntries(Array.from({ length: MAX_LABELS }, (_, i) => [`${i}`.padStart(63, 'k'), value]));
     new Story().do(creation('\\'.repeat(255), { labels }));
     const addresses = Array.from({ length: MAX_ADDRESSES }, () => `/${'"'.repeat(254)}`);
-    const start = { type: 'startNode', name: 'a', peerId: 'p', controlAddresses: addresses, dataAddresses: addresses, version: '1' } as const;
+    const start = {
+      type: 'startNode',
+      name: 'a',
+      peerId: 'p',
+      controlAddresses: addresses,
+      dataAddresses: addresses,
+      version: '1',
+    } as const;
     new Story().do(start);
     // A relabelling of all names all keys twice: those to go and those to come.
     const story = new Story();
@@ -100,7 +118,9 @@ describe('results', () => {
     expect(decodeResult('rename', encodeResult('rename', { ok: record }, 1))).toEqual({ ok: record });
     const acquired = { ok: { record, generation: generation(4), clean: false } };
     expect(decodeResult('acquire', encodeResult('acquire', acquired, 1))).toEqual(acquired);
-    expect(decodeResult('reserveGeneration', encodeResult('reserveGeneration', { ok: generation(4) }, 1))).toEqual({ ok: 4 });
+    expect(decodeResult('reserveGeneration', encodeResult('reserveGeneration', { ok: generation(4) }, 1))).toEqual({
+      ok: 4,
+    });
     const refused = { error: new ArchipelagoError('stale-epoch', 'too late', { hint: 'again' }).toBody() };
     expect(decodeResult('startNode', encodeResult('startNode', refused, 1))).toEqual(refused);
   });
@@ -135,10 +155,14 @@ describe('stored entries', () => {
     const key = keyOf('volume', volume);
     expect(decodeEntry(key, bytes)).toEqual({ kind: 'volume', value: volume });
     expect(bytes).toEqual(story.stored.get(key));
-    expect(encodeEntry('counters', { nextGeneration: generation(4), nextVolumeId: id(3) }, 1)).toEqual(story.stored.get('c'));
+    expect(encodeEntry('counters', { nextGeneration: generation(4), nextVolumeId: id(3) }, 1)).toEqual(
+      story.stored.get('c'),
+    );
   });
 
   it('are checked before they are written', () => {
-    expect(() => encodeEntry('counters', { nextVolumeId: Number.NaN as VolumeId, nextGeneration: generation(1) }, 1)).toThrow(AssertionFailure);
+    expect(() =>
+      encodeEntry('counters', { nextVolumeId: Number.NaN as VolumeId, nextGeneration: generation(1) }, 1),
+    ).toThrow(AssertionFailure);
   });
 });

@@ -57,9 +57,21 @@ describe('a reservation', () => {
 });
 
 describe('a cycle', () => {
-  const begin = (story: Story, node: string) => story.do({ type: 'beginCollection', node, livenessEpoch: story.lifeOf(node), startedAt: NOON });
-  const finish = (cycle: number, freedObjects: number, error: null | { code: 'io-error'; message: string; hint: null } = null) =>
-    ({ type: 'finishCollection', cycle, finishedAt: LATER, freedObjects, freedBytes: freedObjects * 512, error }) as const;
+  const begin = (story: Story, node: string) =>
+    story.do({ type: 'beginCollection', node, livenessEpoch: story.lifeOf(node), startedAt: NOON });
+  const finish = (
+    cycle: number,
+    freedObjects: number,
+    error: null | { code: 'io-error'; message: string; hint: null } = null,
+  ) =>
+    ({
+      type: 'finishCollection',
+      cycle,
+      finishedAt: LATER,
+      freedObjects,
+      freedBytes: freedObjects * 512,
+      error,
+    }) as const;
 
   it('learns what was given out before it, and adds to the totals at its end', () => {
     const story = ownedDisk();
@@ -92,7 +104,10 @@ describe('a cycle', () => {
     const story = ownedDisk();
     story.refuse({ type: 'beginCollection', node: 'a', livenessEpoch: life(7), startedAt: NOON }, 'stale-epoch');
     story.refuse({ type: 'beginCollection', node: 'x', livenessEpoch: life(1), startedAt: NOON }, 'stale-epoch');
-    story.refuse({ type: 'beginCollection', node: 'a', livenessEpoch: life(1), startedAt: 'today' }, 'invalid-argument');
+    story.refuse(
+      { type: 'beginCollection', node: 'a', livenessEpoch: life(1), startedAt: 'today' },
+      'invalid-argument',
+    );
   });
 
   it('is wanted after a removal or a request, until the next one is begun', () => {

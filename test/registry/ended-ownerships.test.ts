@@ -12,7 +12,8 @@ describe('expireNode', () => {
     story.create('other');
     story.acquire(id(4), 'b');
     expect(story.do(expiry)).toMatchObject({ name: 'a', livenessEpoch: 1, alive: false });
-    for (const volume of [1, 3]) expect(story.volume(id(volume))).toMatchObject({ owner: null, clean: false, epoch: 1 });
+    for (const volume of [1, 3])
+      expect(story.volume(id(volume))).toMatchObject({ owner: null, clean: false, epoch: 1 });
     expect(story.volume(id(4)).owner?.node).toBe('b');
     expect(story.acquire(id(1), 'b')).toMatchObject({ clean: false, record: { epoch: 2 } });
   });
@@ -26,7 +27,8 @@ describe('expireNode', () => {
     story.refuse({ ...expiry, node: 'nobody' }, 'not-found');
   });
 
-  // A leader of term 1 waited, was deposed, and its proposal went on to the leader of term 2, which has renewed the lease meanwhile.
+  // A leader of term 1 waited, was deposed, and its proposal went on to the leader of term 2, which has renewed the
+  // lease meanwhile.
   it('counts in an entry of the term that was waited in, and in no other', () => {
     const story = ownedDisk();
     story.term = 2;
@@ -60,9 +62,16 @@ describe('an expired node', () => {
     const acquire = { type: 'acquire', id: id(1), node: 'a', livenessEpoch: life(1), epoch: epoch(1) } as const;
     story.refuse(acquire, 'stale-epoch', /expired/);
     story.acquire(id(1), 'b');
-    story.refuse({ type: 'handOver', id: id(1), epoch: epoch(2), to: 'a', toLivenessEpoch: life(1) }, 'stale-epoch', /expired/);
+    story.refuse(
+      { type: 'handOver', id: id(1), epoch: epoch(2), to: 'a', toLivenessEpoch: life(1) },
+      'stale-epoch',
+      /expired/,
+    );
     story.refuse({ type: 'lock', id: id(1), node: 'a', livenessEpoch: life(1) }, 'stale-epoch');
-    expect(story.do({ type: 'reviveNode', node: 'a', livenessEpoch: life(1) })).toMatchObject({ livenessEpoch: 2, alive: true });
+    expect(story.do({ type: 'reviveNode', node: 'a', livenessEpoch: life(1) })).toMatchObject({
+      livenessEpoch: 2,
+      alive: true,
+    });
     story.refuse(acquire, 'stale-epoch');
     story.handOver(id(1), 'a');
   });
@@ -126,6 +135,10 @@ describe('grant', () => {
   it('is not needed where the lock was held by another node than the owner', () => {
     const story = ownedDisk();
     story.do({ type: 'lock', id: id(1), node: 'b', livenessEpoch: life(1) });
-    expect(story.do({ type: 'revoke', id: id(1), holder: 'b' })).toMatchObject({ owner: { node: 'a' }, revoked: false, fenced: ['b'] });
+    expect(story.do({ type: 'revoke', id: id(1), holder: 'b' })).toMatchObject({
+      owner: { node: 'a' },
+      revoked: false,
+      fenced: ['b'],
+    });
   });
 });

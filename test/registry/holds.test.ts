@@ -12,7 +12,8 @@ function disk(): Story {
 const opening = (story: Story, node: string, shared = false) =>
   ({ type: 'open', id: id(1), node, livenessEpoch: story.lifeOf(node), shared }) as const;
 const closing = (node: string) => ({ type: 'close', id: id(1), node }) as const;
-const locking = (story: Story, node: string) => ({ type: 'lock', id: id(1), node, livenessEpoch: story.lifeOf(node) }) as const;
+const locking = (story: Story, node: string) =>
+  ({ type: 'lock', id: id(1), node, livenessEpoch: story.lifeOf(node) }) as const;
 const unlocking = (node: string) => ({ type: 'unlock', id: id(1), node }) as const;
 const revoking = (holder: string) => ({ type: 'revoke', id: id(1), holder }) as const;
 
@@ -213,7 +214,10 @@ describe('openFirmly', () => {
     const story = upgraded();
     story.do(firmly(story, 'b', { shared: true, sticky: true }));
     story.do(opening(story, 'c', true));
-    expect(story.do(revoking('b'))).toMatchObject({ fenced: ['b'], hold: { mode: 'shared', holders: [{ node: 'c' }] } });
+    expect(story.do(revoking('b'))).toMatchObject({
+      fenced: ['b'],
+      hold: { mode: 'shared', holders: [{ node: 'c' }] },
+    });
     story.refuse(revoking('c'), 'conflict');
   });
 
@@ -233,7 +237,10 @@ describe('openFirmly', () => {
       const opened = story.do(firmly(story, 'b', { force: true }));
       expect(holdOf(opened)).toBe('exclusive b');
       expect(opened).toMatchObject({ fenced: take === 'shared' ? ['a', 'c'] : ['a'], revoked: true });
-      expect(story.do(firmly(story, 'a', { force: true }))).toMatchObject({ fenced: take === 'shared' ? ['b', 'c'] : ['b'], revoked: true });
+      expect(story.do(firmly(story, 'a', { force: true }))).toMatchObject({
+        fenced: take === 'shared' ? ['b', 'c'] : ['b'],
+        revoked: true,
+      });
     }
   });
 
@@ -243,6 +250,9 @@ describe('openFirmly', () => {
     expect(story.do(firmly(story, 'b', { shared: true, force: true }))).toMatchObject({ fenced: [], revoked: false });
     expect(holdOf(story.volume(id(1)))).toBe('shared a b');
     story.do(firmly(story, 'c', { force: true }));
-    expect(story.do(firmly(story, 'b', { shared: true, force: true }))).toMatchObject({ fenced: ['a', 'c'], revoked: true });
+    expect(story.do(firmly(story, 'b', { shared: true, force: true }))).toMatchObject({
+      fenced: ['a', 'c'],
+      revoked: true,
+    });
   });
 });

@@ -35,7 +35,9 @@ describe('raising the level', () => {
     const story = clusterOf({ a: '0.2.0', b: '0.1.0', c: '0.1.0' });
     story.do({ type: 'expireNode', node: 'c', livenessEpoch: story.lifeOf('c'), term: 1 });
     story.refuse(raise, 'conflict', /needs version 0\.2\.0.*"b" \(0\.1\.0\), "c" \(0\.1\.0\)/);
-    expect(() => story.registry.check(encodeCommand(raise)), 'it does not get as far as the log').toThrow(/"b" \(0\.1\.0\)/);
+    expect(() => story.registry.check(encodeCommand(raise)), 'it does not get as far as the log').toThrow(
+      /"b" \(0\.1\.0\)/,
+    );
     story.startNode('b', { version: '0.2.0' });
     story.do({ type: 'removeNode', name: 'c', peerId: 'peerc', controlAddresses: [], force: false });
     story.registry.check(encodeCommand(raise));
@@ -54,9 +56,19 @@ describe('raising the level', () => {
   it('keeps older programs out', () => {
     const story = clusterOf({ a: '0.2.0', b: '0.2.0' });
     story.do(raise);
-    const older = { type: 'startNode', name: 'b', peerId: 'peerb', controlAddresses: [], dataAddresses: [], version: '0.1.0' } as const;
+    const older = {
+      type: 'startNode',
+      name: 'b',
+      peerId: 'peerb',
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '0.1.0',
+    } as const;
     story.refuse(older, 'unsupported-version', /"b" runs version 0\.1\.0/);
-    story.refuse({ ...older, type: 'redeem', name: 'c', invitationId: 'i', secretHash: '0'.repeat(64), nowMs: 0 }, 'unsupported-version');
+    story.refuse(
+      { ...older, type: 'redeem', name: 'c', invitationId: 'i', secretHash: '0'.repeat(64), nowMs: 0 },
+      'unsupported-version',
+    );
   });
 });
 
@@ -65,9 +77,13 @@ describe('what is written', () => {
     const story = clusterOf({ a: '0.2.0' });
     story.create('before');
     expect([...story.stored.values()].map(([version]) => version)).toEqual([...story.stored].map(() => 1));
-    expect(Buffer.from(story.stored.get('c') ?? []).toString('latin1')).toBe('\u0001{"nextVolumeId":2,"nextGeneration":1}');
+    expect(Buffer.from(story.stored.get('c') ?? []).toString('latin1')).toBe(
+      '\u0001{"nextVolumeId":2,"nextGeneration":1}',
+    );
     story.do(raise);
-    expect(Buffer.from(story.stored.get('c') ?? []).toString('latin1')).toBe('\u0002{"nextVolumeId":2,"nextGeneration":1,"level":2}');
+    expect(Buffer.from(story.stored.get('c') ?? []).toString('latin1')).toBe(
+      '\u0002{"nextVolumeId":2,"nextGeneration":1,"level":2}',
+    );
     story.create('after');
     expect(story.stored.get('v/0000000000000002')?.[0]).toBe(2);
     expect([...story.reload().volumes()].map(({ name }) => name)).toEqual(['after', 'before']);

@@ -1,4 +1,7 @@
-/** Who may join, who has left for good, and what becomes of a removed node's volumes: each command and refusal as a short story. */
+/**
+ * Who may join, who has left for good, and what becomes of a removed node's volumes: each command and refusal as a
+ * short story.
+ */
 import { describe, expect, it } from 'vitest';
 import type { Command } from '../../src/registry/commands.ts';
 import { epoch, hashOf, id, life, ownedDisk, Story } from './story.ts';
@@ -23,7 +26,8 @@ const joining = (name: string, fields: Partial<Extract<Command, { type: 'redeem'
     ...fields,
   }) as const;
 
-const removal = (name: string, force = false) => ({ type: 'removeNode', name, peerId: `peer${name}`, controlAddresses: [], force }) as const;
+const removal = (name: string, force = false) =>
+  ({ type: 'removeNode', name, peerId: `peer${name}`, controlAddresses: [], force }) as const;
 
 function invited(): Story {
   const story = ownedDisk();
@@ -34,7 +38,9 @@ function invited(): Story {
 describe('invite', () => {
   it('opens an invitation until its time; what has expired goes with the next one', () => {
     const story = invited();
-    expect(story.registry.openInvitations(EXPIRES_MS - 1)).toEqual([{ id: 'first', secretHash: hashOf('first'), expiresAtMs: EXPIRES_MS }]);
+    expect(story.registry.openInvitations(EXPIRES_MS - 1)).toEqual([
+      { id: 'first', secretHash: hashOf('first'), expiresAtMs: EXPIRES_MS },
+    ]);
     expect(story.registry.openInvitations(EXPIRES_MS)).toEqual([]);
     expect(story.stored.has('i/first')).toBe(true);
     story.do(invitation('second', EXPIRES_MS + 1, EXPIRES_MS));
@@ -46,7 +52,10 @@ describe('invite', () => {
     const story = invited();
     story.do(invitation('first'));
     expect(story.registry.openInvitations(0)).toHaveLength(1);
-    story.refuse({ ...invitation('first'), invitation: { id: 'first', secretHash: hashOf('x'), expiresAtMs: EXPIRES_MS } }, 'exists');
+    story.refuse(
+      { ...invitation('first'), invitation: { id: 'first', secretHash: hashOf('x'), expiresAtMs: EXPIRES_MS } },
+      'exists',
+    );
   });
 
   it('can be taken back, and then nobody joins with it', () => {
@@ -63,7 +72,10 @@ describe('invite', () => {
   it('refuses what is malformed, over before it began, or too many', () => {
     const story = new Story();
     story.refuse(invitation('a/b'), 'invalid-argument');
-    story.refuse({ ...invitation('a'), invitation: { id: 'a', secretHash: 'abc', expiresAtMs: EXPIRES_MS } }, 'invalid-argument');
+    story.refuse(
+      { ...invitation('a'), invitation: { id: 'a', secretHash: 'abc', expiresAtMs: EXPIRES_MS } },
+      'invalid-argument',
+    );
     story.refuse(invitation('a', 1_000_000), 'invalid-argument', /expired/);
     for (let number = 0; number < 32; number++) story.do(invitation(`i${number}`));
     story.refuse(invitation('more'), 'conflict', /32 invitations are open/);
@@ -94,7 +106,10 @@ describe('redeem', () => {
     const story = invited();
     story.do(joining('c'));
     // The reply was lost; the second attempt found other ports.
-    expect(story.do(joining('c', { controlAddresses: ['/dns4/c/tcp/9'] }))).toMatchObject({ controlAddresses: ['/dns4/c/tcp/9'], livenessEpoch: 0 });
+    expect(story.do(joining('c', { controlAddresses: ['/dns4/c/tcp/9'] }))).toMatchObject({
+      controlAddresses: ['/dns4/c/tcp/9'],
+      livenessEpoch: 0,
+    });
     story.startNode('c');
     story.refuse(joining('c'), 'exists', /there is a node "c"/);
   });
@@ -136,7 +151,14 @@ describe('removeNode', () => {
     expect([...story.stored.keys()].sort()).toEqual(['c', 'n/a', 'r/b', 'v/0000000000000001', 'v/0000000000000002']);
     expect(story.reload().removedNodes()).toEqual(story.registry.removedNodes());
     // Its start was under way, or it begins again without knowing.
-    const start = { type: 'startNode', name: 'b', peerId: 'peerb', controlAddresses: [], dataAddresses: [], version: '1' } as const;
+    const start = {
+      type: 'startNode',
+      name: 'b',
+      peerId: 'peerb',
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '1',
+    } as const;
     story.refuse(start, 'removed');
     story.refuse({ ...start, name: 'z' }, 'removed', /belonged to node "b"/);
     story.refuse({ type: 'acquire', id: id(1), node: 'b', livenessEpoch: life(1), epoch: epoch(1) }, 'not-found');
@@ -178,9 +200,22 @@ describe('removeNode', () => {
 
   it('takes out a first member that never started, as the sender knows it', () => {
     const story = ownedDisk();
-    const gone = { type: 'removeNode', name: 'c', peerId: 'peerc', controlAddresses: ['/dns4/c/tcp/7'], force: false } as const;
+    const gone = {
+      type: 'removeNode',
+      name: 'c',
+      peerId: 'peerc',
+      controlAddresses: ['/dns4/c/tcp/7'],
+      force: false,
+    } as const;
     expect(story.do(gone)).toEqual({ name: 'c', peerId: 'peerc', controlAddresses: ['/dns4/c/tcp/7'] });
-    const start = { type: 'startNode', name: 'c', peerId: 'peerc', controlAddresses: [], dataAddresses: [], version: '1' } as const;
+    const start = {
+      type: 'startNode',
+      name: 'c',
+      peerId: 'peerc',
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '1',
+    } as const;
     story.refuse(start, 'removed');
   });
 
@@ -196,6 +231,8 @@ describe('removeNode', () => {
     const node = story.stored.get('n/b');
     story.do(removal('b'));
     story.stored.set('n/b', node ?? Buffer.of());
-    expect(() => story.reload()).toThrow(expect.objectContaining({ code: 'corrupt', message: expect.stringContaining('node b') }));
+    expect(() => story.reload()).toThrow(
+      expect.objectContaining({ code: 'corrupt', message: expect.stringContaining('node b') }),
+    );
   });
 });

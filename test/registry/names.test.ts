@@ -1,7 +1,15 @@
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { MAX_BLOCK_BYTES, MAX_VOLUME_BYTES, MIN_BLOCK_BYTES, volumeNameProblem } from '../../src/base/names.ts';
-import { checkBlockSize, checkLabels, checkNodeName, checkSize, checkVolumeName, MAX_LABELS, quote } from '../../src/registry/names.ts';
+import {
+  checkBlockSize,
+  checkLabels,
+  checkNodeName,
+  checkSize,
+  checkVolumeName,
+  MAX_LABELS,
+  quote,
+} from '../../src/registry/names.ts';
 import { KIB, MIB } from './story.ts';
 
 /** The message and hint of a refusal, or 'fine'. */
@@ -45,7 +53,9 @@ describe('a volume name', () => {
   it.each(cases)('%j: %s', (name, expected) => expect(verdict(() => checkVolumeName(name))).toContain(expected));
 
   it('is shown in messages without control characters, and shortened', () => {
-    expect(verdict(() => checkVolumeName('a\u001b[31m\u009b\u007f'))).toBe(String.raw`volume name "a\u001b[31m\u009b\u007f" has a control character`);
+    expect(verdict(() => checkVolumeName('a\u001b[31m\u009b\u007f'))).toBe(
+      String.raw`volume name "a\u001b[31m\u009b\u007f" has a control character`,
+    );
     expect(verdict(() => checkVolumeName('x'.repeat(10_000))).length).toBeLessThan(150);
     expect(quote(`${'x'.repeat(79)}💾`)).toBe(`"${'x'.repeat(79)}${String.raw`\ud83d`}…"`);
   });
@@ -83,7 +93,9 @@ describe('a size', () => {
     [MAX_VOLUME_BYTES + 512, 4 * MIB, 'above the limit of 4 PiB'],
     [2 ** 48 + 512, 64 * KIB, 'more than 2^32 blocks'],
   ];
-  it.each(cases)('%d in blocks of %d: %s', (size, blockSize, expected) => expect(verdict(() => checkSize(size, blockSize))).toContain(expected));
+  it.each(cases)('%d in blocks of %d: %s', (size, blockSize, expected) =>
+    expect(verdict(() => checkSize(size, blockSize))).toContain(expected),
+  );
 
   it('comes with the size to use instead', () => {
     expect(() => checkSize(1000, MIB)).toThrow(expect.objectContaining({ hint: 'the next larger multiple is 1024' }));
@@ -93,7 +105,8 @@ describe('a size', () => {
 describe('a block size', () => {
   it('is a power of two from 64 KiB to 64 MiB', () => {
     const allowed: number[] = [];
-    for (let size = 1; size <= 2 ** 40; size *= 2) if (verdict(() => checkBlockSize(size)) === 'fine') allowed.push(size);
+    for (let size = 1; size <= 2 ** 40; size *= 2)
+      if (verdict(() => checkBlockSize(size)) === 'fine') allowed.push(size);
     expect(allowed).toHaveLength(11);
     expect([allowed[0], allowed.at(-1)]).toEqual([MIN_BLOCK_BYTES, MAX_BLOCK_BYTES]);
     for (const size of [0, -65536, 3 * MIB, 65537, 65536.5, Number.NaN, Number.POSITIVE_INFINITY]) {
@@ -118,7 +131,9 @@ describe('labels', () => {
     ['k'.repeat(63), 'x', true],
     ['k'.repeat(64), 'x', false],
   ];
-  it.each(cases)('%j = %j: %s', (key, value, fine) => expect(verdict(() => checkLabels({ [key]: value })) === 'fine').toBe(fine));
+  it.each(cases)('%j = %j: %s', (key, value, fine) =>
+    expect(verdict(() => checkLabels({ [key]: value })) === 'fine').toBe(fine),
+  );
 
   it('are bounded in number', () => {
     const some = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, '']));
@@ -137,16 +152,28 @@ describe('a refusal', () => {
     [() => checkVolumeName('a/\n'), String.raw`volume name "a/\n" has a control character`, NAME],
     [() => checkVolumeName('\ud800/'), String.raw`volume name "\ud800/" is not well-formed Unicode`, NAME],
     [() => checkVolumeName('é'.repeat(128)), `volume name "${'é'.repeat(80)}…" is longer than 255 bytes`, NAME],
-    [() => checkNodeName('a b'), 'node name "a b" is not allowed', 'a node name is 1 to 63 of A-Z a-z 0-9 . _ - and starts with a letter or digit'],
+    [
+      () => checkNodeName('a b'),
+      'node name "a b" is not allowed',
+      'a node name is 1 to 63 of A-Z a-z 0-9 . _ - and starts with a letter or digit',
+    ],
     [() => checkSize(0, MIB), 'size 0 is not above zero', 'a size is a positive multiple of 512 bytes'],
-    [() => checkSize(2 ** 53, MIB), 'size 9007199254740992 is above the limit of 4 PiB', 'the largest volume has 4503599627370496 bytes'],
+    [
+      () => checkSize(2 ** 53, MIB),
+      'size 9007199254740992 is above the limit of 4 PiB',
+      'the largest volume has 4503599627370496 bytes',
+    ],
     [() => checkSize(1000, MIB), 'size 1000 is not a multiple of 512', 'the next larger multiple is 1024'],
     [
       () => checkSize(2 ** 49, 64 * KIB),
       'size 562949953421312 needs more than 2^32 blocks of 65536 bytes',
       'with this block size a volume has at most 281474976710656 bytes; a larger block size allows more',
     ],
-    [() => checkBlockSize(1000), 'block size 1000 is not allowed', 'a block size is a power of two from 64K (65536) to 64M (67108864)'],
+    [
+      () => checkBlockSize(1000),
+      'block size 1000 is not allowed',
+      'a block size is a power of two from 64K (65536) to 64M (67108864)',
+    ],
     [
       () => checkLabels({ 'a b': '' }),
       'label key "a b" is not allowed',

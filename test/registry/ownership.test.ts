@@ -1,4 +1,7 @@
-/** Who owns a volume, under which epoch, and what an entry that commits late can no longer do: each command and refusal as a short story. */
+/**
+ * Who owns a volume, under which epoch, and what an entry that commits late can no longer do: each command and refusal
+ * as a short story.
+ */
 import { describe, expect, it } from 'vitest';
 import type { ErrorCode } from '../../src/base/index.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
@@ -11,7 +14,14 @@ describe('startNode', () => {
   it('counts the starts of a node, and takes over its new addresses and version', () => {
     const story = new Story();
     expect(story.startNode('a')).toBe(1);
-    const start = { type: 'startNode', name: 'a', peerId: 'peera', controlAddresses: ['/ip4/1/tcp/9'], dataAddresses: [], version: '1.1.0' } as const;
+    const start = {
+      type: 'startNode',
+      name: 'a',
+      peerId: 'peera',
+      controlAddresses: ['/ip4/1/tcp/9'],
+      dataAddresses: [],
+      version: '1.1.0',
+    } as const;
     expect(story.do(start)).toEqual({
       name: 'a',
       peerId: 'peera',
@@ -50,7 +60,14 @@ describe('startNode', () => {
 
   it('refuses another identity under a known name, and the node keeps what it owns', () => {
     const story = ownedDisk();
-    const start = { type: 'startNode', name: 'a', peerId: 'stranger', controlAddresses: [], dataAddresses: [], version: '1.0.0' } as const;
+    const start = {
+      type: 'startNode',
+      name: 'a',
+      peerId: 'stranger',
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '1.0.0',
+    } as const;
     story.refuse(start, 'conflict', /another identity/);
     expect(story.volume(id(1)).owner?.node).toBe('a');
   });
@@ -65,7 +82,15 @@ describe('startNode', () => {
     ['an empty version', { version: '' }],
   ];
   it.each(bad)('refuses %s', (_, fields) => {
-    const start = { type: 'startNode', name: 'a', peerId: 'peera', controlAddresses: [], dataAddresses: [], version: '1', ...fields } as const;
+    const start = {
+      type: 'startNode',
+      name: 'a',
+      peerId: 'peera',
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '1',
+      ...fields,
+    } as const;
     new Story().refuse(start, 'invalid-argument');
   });
 });
@@ -79,10 +104,25 @@ describe('import', () => {
 
   it('is owned by its node only, until it is finished', () => {
     const story = importing();
-    story.refuse({ type: 'acquire', id: id(3), node: 'b', livenessEpoch: life(1), epoch: epoch(0) }, 'in-use', /imported by node "a"/);
+    story.refuse(
+      { type: 'acquire', id: id(3), node: 'b', livenessEpoch: life(1), epoch: epoch(0) },
+      'in-use',
+      /imported by node "a"/,
+    );
     story.acquire(id(3), 'a');
     story.refuse({ type: 'handOver', id: id(3), epoch: epoch(1), to: 'b', toLivenessEpoch: life(1) }, 'in-use');
-    story.refuse({ type: 'snapshot', id: id(3), epoch: epoch(1), generation: generation(3), name: 'early', root: null, createdAt: NOON }, 'in-use');
+    story.refuse(
+      {
+        type: 'snapshot',
+        id: id(3),
+        epoch: epoch(1),
+        generation: generation(3),
+        name: 'early',
+        root: null,
+        createdAt: NOON,
+      },
+      'in-use',
+    );
     expect(story.do({ type: 'finishImport', id: id(3) })).toMatchObject({ importer: null, owner: { node: 'a' } });
     expect(story.handOver(id(3), 'b').owner).toEqual({ node: 'b', epoch: 2 });
   });
@@ -121,7 +161,11 @@ describe('acquire', () => {
       generation: 4,
     });
     story.release(id(3));
-    expect(story.acquire(id(3), 'a')).toMatchObject({ record: { owner: { node: 'a', epoch: 2 } }, clean: true, generation: 5 });
+    expect(story.acquire(id(3), 'a')).toMatchObject({
+      record: { owner: { node: 'a', epoch: 2 } },
+      clean: true,
+      generation: 5,
+    });
   });
 
   it('answers the owner that asks again like the first time, whatever it did since', () => {
@@ -132,7 +176,9 @@ describe('acquire', () => {
     expect(story.do(again)).toEqual({ record: story.volume(id(1)), generation: 1, clean: true });
     expect(story.volume(id(1)).epoch).toBe(1);
     // Also at a replica that was made of stored entries, and the answer is not given to another node.
-    expect(story.reload().apply(encodeCommand(again), 99, 1)).toEqual(story.registry.apply(encodeCommand(again), 99, 1));
+    expect(story.reload().apply(encodeCommand(again), 99, 1)).toEqual(
+      story.registry.apply(encodeCommand(again), 99, 1),
+    );
     story.refuse({ ...again, node: 'b' }, 'stale-epoch');
   });
 
@@ -148,7 +194,8 @@ describe('acquire', () => {
     const handedOver = ownedDisk();
     handedOver.handOver(id(1), 'b');
     handedOver.refuse(again, 'stale-epoch');
-    // b got epoch 2 by the handover: that it asked for it, too, and late, does not make it an acquisition with a generation.
+    // b got epoch 2 by the handover: that it asked for it, too, and late, does not make it an acquisition with a
+    // generation.
     handedOver.refuse({ ...again, node: 'b', epoch: epoch(1) }, 'stale-epoch');
     handedOver.handOver(id(1), 'a');
     handedOver.refuse({ ...again, epoch: epoch(2) }, 'stale-epoch');
@@ -163,14 +210,20 @@ describe('acquire', () => {
     ['nothing', 'not-found', { id: id(9) }],
   ];
   it.each(bad)('refuses %s', (_, code, fields) => {
-    ownedDisk().refuse({ type: 'acquire', id: id(1), node: 'a', livenessEpoch: life(1), epoch: epoch(0), ...fields }, code);
+    ownedDisk().refuse(
+      { type: 'acquire', id: id(1), node: 'a', livenessEpoch: life(1), epoch: epoch(0), ...fields },
+      code,
+    );
   });
 
   it('refuses all but the last epoch of a volume without an owner', () => {
     const story = ownedDisk();
     story.release(id(1));
     for (const stale of [0, 2, 3])
-      story.refuse({ type: 'acquire', id: id(1), node: 'b', livenessEpoch: life(1), epoch: epoch(stale) }, 'stale-epoch');
+      story.refuse(
+        { type: 'acquire', id: id(1), node: 'b', livenessEpoch: life(1), epoch: epoch(stale) },
+        'stale-epoch',
+      );
     expect(story.acquire(id(1), 'b').record.epoch).toBe(2);
   });
 });
@@ -197,7 +250,10 @@ describe('handOver', () => {
     ['of nothing', 'not-found', { id: id(9) }],
   ];
   it.each(bad)('refuses one %s', (_, code, fields) => {
-    ownedDisk().refuse({ type: 'handOver', id: id(1), epoch: epoch(1), to: 'b', toLivenessEpoch: life(1), ...fields }, code);
+    ownedDisk().refuse(
+      { type: 'handOver', id: id(1), epoch: epoch(1), to: 'b', toLivenessEpoch: life(1), ...fields },
+      code,
+    );
   });
 });
 
@@ -207,7 +263,15 @@ describe('commands that only the owner may give', () => {
     { type: 'release', id: id(1), epoch: epoch(1) },
     { type: 'reserveGeneration', id: id(1), epoch: epoch(1) },
     { type: 'cancelReservation', id: id(1), epoch: epoch(1), generation: generation(3) },
-    { type: 'snapshot', id: id(1), epoch: epoch(1), generation: generation(3), name: 'late', root: ROOT, createdAt: NOON },
+    {
+      type: 'snapshot',
+      id: id(1),
+      epoch: epoch(1),
+      generation: generation(3),
+      name: 'late',
+      root: ROOT,
+      createdAt: NOON,
+    },
     { type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB },
   ];
   const epochs: Command[] = [
@@ -228,17 +292,21 @@ describe('commands that only the owner may give', () => {
     restarted.refuse(command, 'stale-epoch');
   });
 
-  // Counterexample 'registry commands conditional on (owner, epoch)': a proposes, is cut off and loses its lease; b takes over, and only
-  // then the proposal commits. Applying it would cut a snapshot of b's volume at a's map, or take the volume from b.
-  it.each([...owners, ...epochs])('$type: proposed before a failover and committed after it, does nothing', (command) => {
-    const story = ownedDisk();
-    story.startNode('a');
-    story.acquire(id(1), 'b');
-    story.refuse(command, 'stale-epoch', /owner b and epoch 2/);
-    // Nor when a owns it again: its map has been another one since.
-    story.handOver(id(1), 'a');
-    story.refuse(command, 'stale-epoch', /owner a and epoch 3/);
-  });
+  // Counterexample 'registry commands conditional on (owner, epoch)': a proposes, is cut off and loses its lease; b
+  // takes over, and only then the proposal commits. Applying it would cut a snapshot of b's volume at a's map, or take
+  // the volume from b.
+  it.each([...owners, ...epochs])(
+    '$type: proposed before a failover and committed after it, does nothing',
+    (command) => {
+      const story = ownedDisk();
+      story.startNode('a');
+      story.acquire(id(1), 'b');
+      story.refuse(command, 'stale-epoch', /owner b and epoch 2/);
+      // Nor when a owns it again: its map has been another one since.
+      story.handOver(id(1), 'a');
+      story.refuse(command, 'stale-epoch', /owner a and epoch 3/);
+    },
+  );
 
   it.each([...owners, ...epochs])('$type: of a volume whose name was given away, meets nothing', (command) => {
     const story = ownedDisk();

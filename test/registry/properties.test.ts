@@ -1,7 +1,8 @@
 /**
- * What no sequence of commands may break. Verified after each command: names, ids, epochs, ownerships, generations and snapshots follow
- * the rules below; replicas agree byte for byte, one that has just loaded its state among them; listeners can keep up. Not verified here:
- * that each command does what it is for (the stories), and what Raft does with the entries.
+ * What no sequence of commands may break. Verified after each command: names, ids, epochs, ownerships, generations and
+ * snapshots follow the rules below; replicas agree byte for byte, one that has just loaded its state among them;
+ * listeners can keep up. Not verified here: that each command does what it is for (the stories), and what Raft does
+ * with the entries.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -61,7 +62,8 @@ class Watch {
     expect(new Set([...after.values()].map(({ name }) => name)).size).toBe(after.size);
     expect(this.mirror).toEqual(after);
     expect(new Set(registry.nodes().map(({ peerId }) => peerId)).size).toBe(registry.nodes().length);
-    for (const record of after.values()) this.checkChange(registry, before.get(record.id) ?? null, record, 'ok' in result ? command.type : null);
+    for (const record of after.values())
+      this.checkChange(registry, before.get(record.id) ?? null, record, 'ok' in result ? command.type : null);
     for (const { name } of registry.nodes()) {
       expect(this.removedNames.has(name), 'a removed node stays away').toBe(false);
       const scan = [...after.values()].filter(({ owner, importer }) => owner?.node === name || importer === name);
@@ -71,10 +73,20 @@ class Watch {
     else expect(after).toEqual(before);
   }
 
-  private checkChange(registry: Registry, was: VolumeRecord | null, is: VolumeRecord, by: Command['type'] | null): void {
+  private checkChange(
+    registry: Registry,
+    was: VolumeRecord | null,
+    is: VolumeRecord,
+    by: Command['type'] | null,
+  ): void {
     const first = registry.incarnation * NUMBERS;
     if (by === 'recover' && is.kind === 'volume') {
-      expect(is).toMatchObject({ owner: null, epoch: Math.max(was?.epoch ?? 0, first), clean: false, zeroFromBytes: null });
+      expect(is).toMatchObject({
+        owner: null,
+        epoch: Math.max(was?.epoch ?? 0, first),
+        clean: false,
+        zeroFromBytes: null,
+      });
       return;
     }
     if (was === null && by === 'adopt') {
@@ -119,7 +131,8 @@ class Watch {
     }
     if (is.zeroFromBytes !== null) expect(is.zeroFromBytes).toBeLessThanOrEqual(is.sizeBytes);
     // What was cut off stays cut off until it is cleared.
-    if (was.zeroFromBytes !== null && is.zeroFromBytes !== null) expect(is.zeroFromBytes).toBeLessThanOrEqual(was.zeroFromBytes);
+    if (was.zeroFromBytes !== null && is.zeroFromBytes !== null)
+      expect(is.zeroFromBytes).toBeLessThanOrEqual(was.zeroFromBytes);
     if (is.sizeBytes < was.sizeBytes) expect(is.zeroFromBytes).toBe(is.sizeBytes);
     if (is.kind === 'snapshot') expect({ ...is, name: was.name, labels: was.labels }).toEqual(was);
   }
@@ -154,20 +167,23 @@ class Watch {
       }
       this.removedNames.add(command.name);
     }
-    // The end of an ownership closes no generation: what a paused owner still appends counts until the next one has taken the log over.
+    // The end of an ownership closes no generation: what a paused owner still appends counts until the next one has
+    // taken the log over.
     for (const [id, { openGenerations }] of before) {
       const open = after.get(id)?.openGenerations ?? [];
       const closed = after.has(id) && openGenerations.some((generation) => !open.includes(generation));
       if (closed) expect(['snapshot', 'release', 'recover']).toContain(command.type);
     }
     if (command.type === 'expireNode') {
-      for (const [id, record] of before) expect(after.get(id)?.owner).toEqual(record.owner?.node === command.node ? null : record.owner);
+      for (const [id, record] of before)
+        expect(after.get(id)?.owner).toEqual(record.owner?.node === command.node ? null : record.owner);
     }
     if (command.type === 'expireNode' || command.type === 'grant') expect(command.term).toBe(1);
     // Only a release makes a history clean.
     for (const [id, record] of after)
       if (record.clean && before.get(id)?.clean === false) expect([command.type, target?.id]).toEqual(['release', id]);
-    if (!['startNode', 'remove', 'removeNode'].includes(command.type)) for (const id of before.keys()) expect(after.has(id)).toBe(true);
+    if (!['startNode', 'remove', 'removeNode'].includes(command.type))
+      for (const id of before.keys()) expect(after.has(id)).toBe(true);
   }
 
   private give(generation: unknown): void {
@@ -178,7 +194,17 @@ class Watch {
 
 /** Where stories begin: in an empty registry most commands are refused. */
 const SOMETHING_TO_DO: readonly Command[] = [
-  ...['a', 'b'].map((name) => ({ type: 'startNode', name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: '1' }) as const),
+  ...['a', 'b'].map(
+    (name) =>
+      ({
+        type: 'startNode',
+        name,
+        peerId: `peer${name}`,
+        controlAddresses: [],
+        dataAddresses: [],
+        version: '1',
+      }) as const,
+  ),
   creation('v'),
   creation('w'),
 ];
@@ -210,7 +236,8 @@ describe('any sequence of commands', () => {
       }),
       { numRuns: 150 },
     );
-    // The test is only worth something if the sequences get somewhere: every command succeeds, and the interesting refusals happen.
+    // The test is only worth something if the sequences get somewhere: every command succeeds, and the interesting
+    // refusals happen.
     const seen = [...outcomes.keys()];
     const succeeded = seen.filter((outcome) => outcome.endsWith(' ok'));
     // Of 30; the rarest few take a lucky row of others before them.

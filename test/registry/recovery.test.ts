@@ -18,8 +18,13 @@ function copied(): Story {
 it('gives out nothing that the store may have', () => {
   const story = copied();
   story.do({ type: 'recover', incarnation: 1 });
-  for (const volume of [id(1), id(2)]) expect(story.volume(volume)).toMatchObject({ epoch: NUMBERS, clean: false, owner: null });
-  const { record, generation: named, clean } = story.do({ type: 'acquire', id: id(1), node: 'a', livenessEpoch: life(1), epoch: epoch(NUMBERS) });
+  for (const volume of [id(1), id(2)])
+    expect(story.volume(volume)).toMatchObject({ epoch: NUMBERS, clean: false, owner: null });
+  const {
+    record,
+    generation: named,
+    clean,
+  } = story.do({ type: 'acquire', id: id(1), node: 'a', livenessEpoch: life(1), epoch: epoch(NUMBERS) });
   expect({ epoch: record.epoch, clean }).toEqual({ epoch: NUMBERS + 1, clean: false });
   expect(named).toBe(generation(NUMBERS));
   expect(story.create('new').id).toBe(id(NUMBERS));
@@ -38,7 +43,11 @@ it('has numbers of its own in each incarnation, also from the same copy', () => 
 it('collects nothing, since it would remove what it does not know', () => {
   const story = copied();
   story.do({ type: 'recover', incarnation: 1 });
-  story.refuse({ type: 'beginCollection', node: 'a', livenessEpoch: life(1), startedAt: NOON }, 'conflict', /nothing is collected/);
+  story.refuse(
+    { type: 'beginCollection', node: 'a', livenessEpoch: life(1), startedAt: NOON },
+    'conflict',
+    /nothing is collected/,
+  );
 });
 
 it('drops nothing beyond an end that a volume had before', () => {

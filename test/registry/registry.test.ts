@@ -1,4 +1,6 @@
-/** What the registry answers and tells, what it loads, and what stops it. Its commands are in the files beside this one. */
+/**
+ * What the registry answers and tells, what it loads, and what stops it. Its commands are in the files beside this one.
+ */
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, AssertionFailure, type ErrorCode } from '../../src/base/index.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
@@ -14,7 +16,12 @@ describe('queries', () => {
     const namesAfter = (name: string) => Array.from(story.registry.volumes(name), (record) => record.name);
     const names = () => [...story.registry.volumes()].map(({ name }) => name);
     expect(names()).toEqual(['base', 'disk', 'zebra', 'Älg']);
-    expect(['base', 'c', 'Älg', 'a'].map(namesAfter)).toEqual([['disk', 'zebra', 'Älg'], ['disk', 'zebra', 'Älg'], [], names()]);
+    expect(['base', 'c', 'Älg', 'a'].map(namesAfter)).toEqual([
+      ['disk', 'zebra', 'Älg'],
+      ['disk', 'zebra', 'Älg'],
+      [],
+      names(),
+    ]);
     const seen: string[] = [];
     for (const { name } of story.registry.volumes()) {
       seen.push(name);
@@ -27,7 +34,11 @@ describe('queries', () => {
   it('hands out records that nobody can change', () => {
     const story = ownedDisk();
     const [node] = story.registry.nodes() as [NodeRecord, NodeRecord];
-    const record = story.registry.byName('disk') as { owner: { epoch: number }; labels: Record<string, string>; sizeBytes: number };
+    const record = story.registry.byName('disk') as {
+      owner: { epoch: number };
+      labels: Record<string, string>;
+      sizeBytes: number;
+    };
     expect(() => Object.assign(record, { sizeBytes: 1 })).toThrow(TypeError);
     expect(() => Object.assign(record.owner, { epoch: 9 })).toThrow(TypeError);
     expect(() => Object.assign(record.labels, { a: 'b' })).toThrow(TypeError);
@@ -87,23 +98,40 @@ describe('load', () => {
 
   function expectRefused(story: Story, code: ErrorCode, message: string): void {
     const before = snapshotOf(story.registry);
-    expect(() => story.registry.load(entriesOf(story))).toThrow(expect.objectContaining({ code, message: expect.stringContaining(message) }));
+    expect(() => story.registry.load(entriesOf(story))).toThrow(
+      expect.objectContaining({ code, message: expect.stringContaining(message) }),
+    );
     expect(snapshotOf(story.registry)).toEqual(before);
   }
 
   const unreadable: [string, ErrorCode, string, (stored: Map<string, Uint8Array>) => void][] = [
     ['an unknown key', 'corrupt', 'unknown kind of key', (stored) => stored.set('x/1', json({}))],
-    ['a newer format', 'unsupported-version', 'format version 99', (stored) => stored.set('c', Buffer.of(99, 0x7b, 0x7d))],
+    [
+      'a newer format',
+      'unsupported-version',
+      'format version 99',
+      (stored) => stored.set('c', Buffer.of(99, 0x7b, 0x7d)),
+    ],
     ['no format', 'corrupt', 'empty', (stored) => stored.set('c', Buffer.of())],
     ['no JSON', 'corrupt', 'not JSON', (stored) => stored.set('c', Buffer.of(1, 0x7b))],
-    ['an unknown field', 'corrupt', 'more', (stored) => stored.set('c', json({ nextVolumeId: 3, nextGeneration: 2, more: 1 }))],
+    [
+      'an unknown field',
+      'corrupt',
+      'more',
+      (stored) => stored.set('c', json({ nextVolumeId: 3, nextGeneration: 2, more: 1 })),
+    ],
     [
       'a volume under the key of another',
       'corrupt',
       'belongs to "v/0000000000000001"',
       (stored) => stored.set(BASE, stored.get(DISK) ?? Buffer.of()),
     ],
-    ['a node under the key of another', 'corrupt', 'belongs to "n/a"', (stored) => stored.set('n/b', stored.get('n/a') ?? Buffer.of())],
+    [
+      'a node under the key of another',
+      'corrupt',
+      'belongs to "n/a"',
+      (stored) => stored.set('n/b', stored.get('n/a') ?? Buffer.of()),
+    ],
     ['no counters', 'corrupt', 'its id was never given out', (stored) => stored.delete('c')],
     ['no node of an owner', 'corrupt', 'its owner a is no node', (stored) => stored.delete('n/a')],
   ];
@@ -165,6 +193,8 @@ describe('a log entry that cannot be decoded', () => {
   it.each(entries)('%s: stops the node instead of being skipped', (_, code, entry) => {
     const registry = new Registry();
     expect(() => registry.apply(entry, 17, 1)).toThrow(ArchipelagoError);
-    expect(() => registry.apply(entry, 17, 1)).toThrow(expect.objectContaining({ code, message: expect.stringContaining('log entry 17') }));
+    expect(() => registry.apply(entry, 17, 1)).toThrow(
+      expect.objectContaining({ code, message: expect.stringContaining('log entry 17') }),
+    );
   });
 });

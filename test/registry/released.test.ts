@@ -1,4 +1,7 @@
-/** Until the level is raised, this version and those before it apply every entry alike, byte for byte: else their states would drift apart. */
+/**
+ * Until the level is raised, this version and those before it apply every entry alike, byte for byte: else their states
+ * would drift apart.
+ */
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -41,12 +44,16 @@ it.each([
     .sample(fc.tuple(intents, fc.array(anyCommand, { maxLength: 30 })), { numRuns: LOGS })
     .map(([meant, strange]) => logOf(level, meant, strange));
   const theirs = JSON.parse(
-    await run(process.execPath, [join(import.meta.dirname, '../support/fixtures/apply-logs.ts'), earlier], { input: JSON.stringify(logs) }),
+    await run(process.execPath, [join(import.meta.dirname, '../support/fixtures/apply-logs.ts'), earlier], {
+      input: JSON.stringify(logs),
+    }),
   );
   const ours = applyLogs(() => new Registry(), logs);
   for (const [at, log] of logs.entries()) {
     for (const [index, command] of log.entries()) {
-      expect(ours[at]?.[index], `log ${at}, entry ${index}: ${Buffer.from(command, 'base64')}`).toEqual(theirs[at][index]);
+      expect(ours[at]?.[index], `log ${at}, entry ${index}: ${Buffer.from(command, 'base64')}`).toEqual(
+        theirs[at][index],
+      );
     }
   }
 });

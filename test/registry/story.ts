@@ -1,4 +1,7 @@
-/** A small vocabulary for tests of the registry: commands go in as bytes, as Raft would apply them, and come back as values or refusals. */
+/**
+ * A small vocabulary for tests of the registry: commands go in as bytes, as Raft would apply them, and come back as
+ * values or refusals.
+ */
 import { createHash } from 'node:crypto';
 import { expect } from 'vitest';
 import type { Epoch, ErrorCode, Generation, LivenessEpoch, VolumeId } from '../../src/base/index.ts';
@@ -51,7 +54,8 @@ export class Story {
   /** Applies a command that has to succeed. */
   do<Type extends Command['type']>(command: CommandOf<Type>): CommandValues[Type] {
     const result = this.apply<Type>(command);
-    if ('error' in result) throw new Error(`${command.type} was refused: ${result.error.code}: ${result.error.message}`);
+    if ('error' in result)
+      throw new Error(`${command.type} was refused: ${result.error.code}: ${result.error.message}`);
     return result.ok;
   }
 
@@ -81,11 +85,23 @@ export class Story {
 
   /** What a node does that looked at the record just now. */
   acquire(volume: VolumeId, node: string): CommandValues['acquire'] {
-    return this.do({ type: 'acquire', id: volume, node, livenessEpoch: this.lifeOf(node), epoch: this.volume(volume).epoch });
+    return this.do({
+      type: 'acquire',
+      id: volume,
+      node,
+      livenessEpoch: this.lifeOf(node),
+      epoch: this.volume(volume).epoch,
+    });
   }
 
   handOver(volume: VolumeId, to: string): VolumeRecord {
-    return this.do({ type: 'handOver', id: volume, epoch: this.volume(volume).epoch, to, toLivenessEpoch: this.lifeOf(to) });
+    return this.do({
+      type: 'handOver',
+      id: volume,
+      epoch: this.volume(volume).epoch,
+      to,
+      toLivenessEpoch: this.lifeOf(to),
+    });
   }
 
   release(volume: VolumeId): VolumeRecord {
@@ -124,7 +140,16 @@ export class Story {
 }
 
 export function creation(name: string, fields: Partial<CommandOf<'create'>> = {}): CommandOf<'create'> {
-  return { type: 'create', name, sizeBytes: GIB, blockSizeBytes: 4 * MIB, labels: {}, importer: null, createdAt: NOON, ...fields };
+  return {
+    type: 'create',
+    name,
+    sizeBytes: GIB,
+    blockSizeBytes: 4 * MIB,
+    labels: {},
+    importer: null,
+    createdAt: NOON,
+    ...fields,
+  };
 }
 
 /** All that queries can see. */
@@ -138,7 +163,15 @@ export function snapshotOf(registry: Registry): unknown {
   const collection = registry.collection();
   const files = { users: registry.users(), secret: registry.tokenSecret };
   return JSON.parse(
-    JSON.stringify({ volumes, nodes, removed: sortedBy(removed, 'name'), invitations: sortedBy(invitations, 'id'), held, collection, files }),
+    JSON.stringify({
+      volumes,
+      nodes,
+      removed: sortedBy(removed, 'name'),
+      invitations: sortedBy(invitations, 'id'),
+      held,
+      collection,
+      files,
+    }),
   );
 }
 
@@ -147,7 +180,9 @@ function sortedBy<Key extends string>(values: readonly { readonly [K in Key]: st
   return [...values].sort((a, b) => (a[key] < b[key] ? -1 : 1));
 }
 
-/** Nodes a and b; volume 1 `disk`, owned by a under epoch 1; snapshot 2 `base` of it; generation 3 reserved for another. */
+/**
+ * Nodes a and b; volume 1 `disk`, owned by a under epoch 1; snapshot 2 `base` of it; generation 3 reserved for another.
+ */
 export function ownedDisk(): Story {
   const story = new Story();
   story.startNode('a');

@@ -14,7 +14,15 @@ function owned(): Story {
 }
 
 describe('a volume out of a file', () => {
-  const clone = { type: 'cloneFile', root: ROOT, name: 'vm', account: 'demo', sizeBytes: GIB, blockSizeBytes: 4 * MIB, createdAt: NOON } as const;
+  const clone = {
+    type: 'cloneFile',
+    root: ROOT,
+    name: 'vm',
+    account: 'demo',
+    sizeBytes: GIB,
+    blockSizeBytes: 4 * MIB,
+    createdAt: NOON,
+  } as const;
 
   it('begins with the map, and is of the account', () => {
     const story = owned();
@@ -56,10 +64,24 @@ describe('a snapshot that is kept for a file', () => {
     const disk = story.create('disk');
     story.acquire(disk.id, 'b');
     const reserved = story.do({ type: 'reserveGeneration', id: disk.id, epoch: epoch(1) });
-    const monday = story.do({ type: 'snapshot', id: disk.id, epoch: epoch(1), generation: reserved, name: 'monday', root: ROOT, createdAt: NOON });
+    const monday = story.do({
+      type: 'snapshot',
+      id: disk.id,
+      epoch: epoch(1),
+      generation: reserved,
+      name: 'monday',
+      root: ROOT,
+      createdAt: NOON,
+    });
     const keep = { type: 'keepSnapshot', id: id(1), epoch: epoch(1), snapshotId: monday.id, createdAt: NOON } as const;
     const [first, second] = [story.do(keep), story.do({ ...keep, snapshotId: monday.id })];
-    expect(first).toMatchObject({ kind: 'snapshot', root: ROOT, sizeBytes: monday.sizeBytes, labels: {}, originId: null });
+    expect(first).toMatchObject({
+      kind: 'snapshot',
+      root: ROOT,
+      sizeBytes: monday.sizeBytes,
+      labels: {},
+      originId: null,
+    });
     story.do({ type: 'remove', id: monday.id, epoch: epoch(0) });
     expect(Array.from(story.registry.volumes(), ({ name }) => name)).toEqual(['disk']);
     expect(story.registry.byName(first.name)).toBeNull();
@@ -75,7 +97,9 @@ describe('a snapshot that is kept for a file', () => {
     story.acquire(id(1), 'b');
     expect(story.do({ ...drop, epoch: epoch(2), to: second.id })).toEqual([]);
     expect(story.do({ ...drop, epoch: epoch(2), from: second.id })).toEqual([second.id]);
-    expect(story.do({ type: 'dropSnapshots', id: id(1), epoch: epoch(2), snapshots: [first.id, disk.id, id(99)] })).toEqual([first.id]);
+    expect(
+      story.do({ type: 'dropSnapshots', id: id(1), epoch: epoch(2), snapshots: [first.id, disk.id, id(99)] }),
+    ).toEqual([first.id]);
     expect(story.registry.byId(disk.id)).not.toBeNull();
   });
 });

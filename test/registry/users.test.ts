@@ -3,7 +3,8 @@ import { expect, it } from 'vitest';
 import { hashOf, Story } from './story.ts';
 
 const anna = { account: 'demo', name: 'anna', role: 'owner', keyHash: 'hash-1', changedAtMs: 1000 } as const;
-const adding = (fields: object = {}, secret = 'first') => ({ type: 'addUser', user: { ...anna, ...fields }, tokenSecret: hashOf(secret) }) as const;
+const adding = (fields: object = {}, secret = 'first') =>
+  ({ type: 'addUser', user: { ...anna, ...fields }, tokenSecret: hashOf(secret) }) as const;
 
 function atLevel3(): Story {
   const story = new Story();
@@ -18,7 +19,11 @@ it('adds users, and keeps the secret that came with the first one', () => {
   expect(story.do(adding())).toEqual(anna);
   story.do(adding({ account: 'Demo', name: 'zoe', role: 'operator' }, 'second'));
   story.do(adding({ name: 'Bob' }));
-  expect(story.registry.users().map(({ account, name }) => `${account}:${name}`)).toEqual(['Demo:zoe', 'demo:Bob', 'demo:anna']);
+  expect(story.registry.users().map(({ account, name }) => `${account}:${name}`)).toEqual([
+    'Demo:zoe',
+    'demo:Bob',
+    'demo:anna',
+  ]);
   expect(story.registry.tokenSecret).toBe(hashOf('first'));
   expect(story.events.at(-1)).toEqual({ kind: 'users' });
   const again = story.reload();
@@ -42,7 +47,11 @@ it('refuses what is there, what is not, and what is no name', () => {
   story.do(adding());
   story.refuse(adding({ keyHash: 'other' }), 'exists', /user "anna" in account "demo"/);
   story.refuse({ type: 'removeUser', account: 'demo', name: 'bob' }, 'not-found', /user "bob"/);
-  story.refuse({ type: 'changeKey', account: 'other', name: 'anna', keyHash: 'k', changedAtMs: 1 }, 'not-found', /account "other"/);
+  story.refuse(
+    { type: 'changeKey', account: 'other', name: 'anna', keyHash: 'k', changedAtMs: 1 },
+    'not-found',
+    /account "other"/,
+  );
   for (const account of ['', 'a:b', 'a/b', 'é', '-a', 'a'.repeat(65)])
     story.refuse(adding({ account }), 'invalid-argument', /no name for an account/);
   story.refuse(adding({ name: 'a b' }), 'invalid-argument', /no name for a user/);

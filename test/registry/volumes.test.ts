@@ -100,7 +100,10 @@ describe('create', () => {
     for (const level of [2, 3]) story.do({ type: 'raiseLevel', level });
     story.refuse(creation('id:9'), 'invalid-argument', /kept for the volume with that id/);
     story.refuse({ type: 'rename', id: id(1), name: 'id:9' }, 'invalid-argument');
-    story.refuse({ type: 'clone', snapshotId: id(2), name: 'id:9', sizeBytes: null, createdAt: NOON }, 'invalid-argument');
+    story.refuse(
+      { type: 'clone', snapshotId: id(2), name: 'id:9', sizeBytes: null, createdAt: NOON },
+      'invalid-argument',
+    );
     const cut = { id: id(1), epoch: epoch(1), generation: story.reserve(id(1)), root: null, createdAt: NOON };
     story.refuse({ type: 'snapshot', ...cut, name: 'id:9' }, 'invalid-argument');
     expect(story.do({ type: 'rename', id: early.id, name: 'id:1' }).name, 'the name that it has').toBe('id:1');
@@ -131,7 +134,15 @@ describe('create', () => {
 describe('clone', () => {
   it('starts at the map of its snapshot and keeps its block size', () => {
     const story = ownedDisk();
-    story.do({ type: 'snapshot', id: id(1), epoch: epoch(1), generation: generation(3), name: 'full', root: ROOT, createdAt: NOON });
+    story.do({
+      type: 'snapshot',
+      id: id(1),
+      epoch: epoch(1),
+      generation: generation(3),
+      name: 'full',
+      root: ROOT,
+      createdAt: NOON,
+    });
     const clone = story.do({ type: 'clone', snapshotId: id(3), name: 'copy', sizeBytes: null, createdAt: NOON });
     expect(clone).toMatchObject({
       id: 4,
@@ -152,7 +163,9 @@ describe('clone', () => {
 
   it('may be larger than its snapshot', () => {
     const story = ownedDisk();
-    expect(story.do({ type: 'clone', snapshotId: id(2), name: 'copy', sizeBytes: 2 * GIB, createdAt: NOON }).sizeBytes).toBe(2 * GIB);
+    expect(
+      story.do({ type: 'clone', snapshotId: id(2), name: 'copy', sizeBytes: 2 * GIB, createdAt: NOON }).sizeBytes,
+    ).toBe(2 * GIB);
   });
 
   const bad: [string, ErrorCode, object][] = [
@@ -165,7 +178,10 @@ describe('clone', () => {
     ['at no time', 'invalid-argument', { createdAt: 'now' }],
   ];
   it.each(bad)('refuses one %s', (_, code, fields) => {
-    ownedDisk().refuse({ type: 'clone', snapshotId: id(2), name: 'copy', sizeBytes: null, createdAt: NOON, ...fields }, code);
+    ownedDisk().refuse(
+      { type: 'clone', snapshotId: id(2), name: 'copy', sizeBytes: null, createdAt: NOON, ...fields },
+      code,
+    );
   });
 });
 
@@ -173,7 +189,15 @@ describe('snapshot', () => {
   it('records the root under a name and an id of its own, and leaves the volume as it is', () => {
     const story = ownedDisk();
     const before = story.volume(id(1));
-    const snapshot = story.do({ type: 'snapshot', id: id(1), epoch: epoch(1), generation: generation(3), name: 'cut', root: ROOT, createdAt: NOON });
+    const snapshot = story.do({
+      type: 'snapshot',
+      id: id(1),
+      epoch: epoch(1),
+      generation: generation(3),
+      name: 'cut',
+      root: ROOT,
+      createdAt: NOON,
+    });
     expect(snapshot).toMatchObject({
       id: 3,
       name: 'cut',
@@ -198,7 +222,9 @@ describe('snapshot', () => {
     story.do({ ...cut, generation: generation(4) });
     story.refuse({ ...cut, name: 'twice', generation: generation(4) }, 'conflict');
     expect(story.reserve(id(1))).toBe(5);
-    expect(story.do({ type: 'cancelReservation', id: id(1), epoch: epoch(1), generation: generation(5) })).toMatchObject({
+    expect(
+      story.do({ type: 'cancelReservation', id: id(1), epoch: epoch(1), generation: generation(5) }),
+    ).toMatchObject({
       openGenerations: [4, 5],
       reservation: null,
     });
@@ -207,7 +233,15 @@ describe('snapshot', () => {
 
   it('refuses a taken or a bad name, and a volume that has yet to drop what a shrink cut off', () => {
     const story = ownedDisk();
-    const cut = { type: 'snapshot', id: id(1), epoch: epoch(1), generation: generation(3), name: 'cut', root: null, createdAt: NOON } as const;
+    const cut = {
+      type: 'snapshot',
+      id: id(1),
+      epoch: epoch(1),
+      generation: generation(3),
+      name: 'cut',
+      root: null,
+      createdAt: NOON,
+    } as const;
     story.refuse({ ...cut, name: 'base' }, 'exists');
     story.refuse({ ...cut, name: 'disk' }, 'exists');
     story.refuse({ ...cut, name: '' }, 'invalid-argument');
@@ -236,9 +270,17 @@ describe('resize', () => {
     story.refuse(grow, 'in-use', /being dropped/);
     // The owner dropped from there on; meanwhile the volume was shrunk once more.
     story.resize(id(1), MIB, true);
-    story.refuse({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: GIB / 2 }, 'in-use', /shrunk|zeros/);
-    expect(story.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB }).zeroFromBytes).toBeNull();
-    expect(story.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB }).zeroFromBytes).toBeNull();
+    story.refuse(
+      { type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: GIB / 2 },
+      'in-use',
+      /shrunk|zeros/,
+    );
+    expect(
+      story.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB }).zeroFromBytes,
+    ).toBeNull();
+    expect(
+      story.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB }).zeroFromBytes,
+    ).toBeNull();
     expect(story.do(grow)).toMatchObject({ sizeBytes: GIB, zeroFromBytes: null });
   });
 
@@ -259,7 +301,10 @@ describe('resize', () => {
     ['of nothing', 'not-found', { id: id(9) }],
   ];
   it.each(bad)('refuses one %s', (_, code, fields) => {
-    ownedDisk().refuse({ type: 'resize', id: id(1), epoch: epoch(1), sizeBytes: 2 * GIB, shrink: false, ...fields }, code);
+    ownedDisk().refuse(
+      { type: 'resize', id: id(1), epoch: epoch(1), sizeBytes: 2 * GIB, shrink: false, ...fields },
+      code,
+    );
   });
 });
 
@@ -289,7 +334,9 @@ describe('label', () => {
   it('sets, replaces and removes, on volumes and snapshots', () => {
     const story = ownedDisk();
     story.do({ type: 'label', id: id(1), labels: { zone: 'north', app: 'db' } });
-    expect(story.do({ type: 'label', id: id(1), labels: { zone: null, app: 'web', constructor: 'me', gone: null } }).labels).toEqual({
+    expect(
+      story.do({ type: 'label', id: id(1), labels: { zone: null, app: 'web', constructor: 'me', gone: null } }).labels,
+    ).toEqual({
       app: 'web',
       constructor: 'me',
     });

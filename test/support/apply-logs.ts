@@ -10,7 +10,10 @@ export interface Applied {
 const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64');
 
 /** Each log a list of commands in base64. */
-export function applyLogs(newRegistry: () => Pick<StateMachine, 'apply'>, logs: readonly (readonly string[])[]): Applied[][] {
+export function applyLogs(
+  newRegistry: () => Pick<StateMachine, 'apply'>,
+  logs: readonly (readonly string[])[],
+): Applied[][] {
   return logs.map((log) => {
     const registry = newRegistry();
     return log.map((command, at) => {

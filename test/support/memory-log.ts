@@ -9,7 +9,8 @@ interface Line {
 
 export function memoryLog(): { log: Log; lines: Line[] } {
   const lines: Line[] = [];
-  const at = (level: string) => (fields: object, message: string) => void lines.push({ level, fields: { ...fields }, message });
+  const at = (level: string) => (fields: object, message: string) =>
+    void lines.push({ level, fields: { ...fields }, message });
   const log: Log = { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), child: () => log };
   return { log, lines };
 }

@@ -5,7 +5,8 @@ import { closeSync, mkdirSync, openSync, rmSync, truncateSync, writeFileSync, wr
 const BLOCK = 4096;
 
 /** What `OvercommittedDisk` runs, for `requireTools`. */
-export const DISK_TOOLS = process.getuid?.() === 0 ? ['mount', 'umount', 'mke2fs', 'debugfs', 'fallocate'] : ['the right to mount'];
+export const DISK_TOOLS =
+  process.getuid?.() === 0 ? ['mount', 'umount', 'mke2fs', 'debugfs', 'fallocate'] : ['the right to mount'];
 
 export class OvercommittedDisk {
   private readonly backing: string;
@@ -21,7 +22,20 @@ export class OvercommittedDisk {
     run('mount', '-t', 'tmpfs', '-o', 'size=120M', 'tmpfs', backing);
     writeFileSync(this.image, '');
     truncateSync(this.image, 512 << 20);
-    run('mke2fs', '-q', '-F', '-t', 'ext4', '-b', `${BLOCK}`, '-J', 'size=4', '-E', 'lazy_itable_init=0,lazy_journal_init=0', this.image);
+    run(
+      'mke2fs',
+      '-q',
+      '-F',
+      '-t',
+      'ext4',
+      '-b',
+      `${BLOCK}`,
+      '-J',
+      'size=4',
+      '-E',
+      'lazy_itable_init=0,lazy_journal_init=0',
+      this.image,
+    );
     // The file system itself has its room, and only data is short of it.
     const journal = Number(/\(\d+-\d+\):(\d+)/.exec(run('debugfs', '-R', 'stat <8>', this.image))?.[1]);
     for (const [offset, length] of [

@@ -1,4 +1,7 @@
-/** Earlier versions, out of the history and with the packages of their own lock files: what this one has to work beside, and to go back to. */
+/**
+ * Earlier versions, out of the history and with the packages of their own lock files: what this one has to work beside,
+ * and to go back to.
+ */
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { run } from '../../chaos/process/programs.ts';

@@ -9,11 +9,15 @@ function run(outcome: string, ci: boolean) {
   const { CI: _, ...inherited } = process.env;
   const env = { ...inherited, OUTCOME: outcome, NO_COLOR: '1', ...(ci && { CI: 'true' }) };
   const vitest = `${ROOT}/node_modules/vitest/vitest.mjs`;
-  const { status, stdout } = spawnSync(process.execPath, [vitest, 'run', '--root', ROOT, '--config', 'test/support/fixtures/vitest.config.ts'], {
-    cwd: ROOT,
-    env,
-    encoding: 'utf8',
-  });
+  const { status, stdout } = spawnSync(
+    process.execPath,
+    [vitest, 'run', '--root', ROOT, '--config', 'test/support/fixtures/vitest.config.ts'],
+    {
+      cwd: ROOT,
+      env,
+      encoding: 'utf8',
+    },
+  );
   return { failed: status !== 0, lastLine: stdout.trimEnd().split('\n').at(-1), stdout };
 }
 

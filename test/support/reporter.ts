@@ -1,4 +1,7 @@
-/** The last lines of a test run: what was skipped and why, a fresh seed, then the counts. With CI set, a skipped test fails the run. */
+/**
+ * The last lines of a test run: what was skipped and why, a fresh seed, then the counts. With CI set, a skipped test
+ * fails the run.
+ */
 import type { Reporter, SerializedError, TestModule } from 'vitest/node';
 
 export default class ClosingReporter implements Reporter {
@@ -18,11 +21,17 @@ export default class ClosingReporter implements Reporter {
       }
     }
     if (skipped.length > 0) {
-      const verdict = process.env['CI'] ? 'which fails a run in CI' : '`npm run setup:host` installs the tools that suites need';
-      process.stdout.write(`\n${skipped.length} skipped (${verdict}):\n${skipped.map((name) => `  ${name}\n`).join('')}`);
+      const verdict = process.env['CI']
+        ? 'which fails a run in CI'
+        : '`npm run setup:host` installs the tools that suites need';
+      process.stdout.write(
+        `\n${skipped.length} skipped (${verdict}):\n${skipped.map((name) => `  ${name}\n`).join('')}`,
+      );
       if (process.env['CI']) process.exitCode = 1;
     }
-    const seed = modules.map(({ project }) => project.config.env?.['ARCHIPELAGO_TEST_SEED']).find((each) => each !== undefined);
+    const seed = modules
+      .map(({ project }) => project.config.env?.['ARCHIPELAGO_TEST_SEED'])
+      .find((each) => each !== undefined);
     if (seed !== undefined) process.stdout.write(`\nARCHIPELAGO_TEST_SEED=${seed} repeats the seeds of this run.\n`);
     process.stdout.write(`\n${passed} passed, ${failed} failed\n`);
   }

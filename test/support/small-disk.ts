@@ -5,7 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /** Returns the mount point. `options` are appended to those of a tmpfs. */
-export function mountSmall(kind: 'tmpfs' | 'ext4', bytes: number, atEnd: (end: () => void) => void, options = ''): string {
+export function mountSmall(
+  kind: 'tmpfs' | 'ext4',
+  bytes: number,
+  atEnd: (end: () => void) => void,
+  options = '',
+): string {
   const home = mkdtempSync(join(tmpdir(), 'archipelago-disk-'));
   const [mount, image] = [join(home, 'mount'), join(home, 'image')];
   mkdirSync(mount);
@@ -17,7 +22,9 @@ export function mountSmall(kind: 'tmpfs' | 'ext4', bytes: number, atEnd: (end: (
   if (kind === 'ext4') execFileSync('mkfs.ext4', ['-q', '-E', 'lazy_journal_init=1', image, `${bytes / 1024}k`]);
   execFileSync(
     'mount',
-    kind === 'ext4' ? ['-o', 'loop,noinit_itable', image, mount] : ['-t', 'tmpfs', '-o', `size=${bytes}${options}`, 'tmpfs', mount],
+    kind === 'ext4'
+      ? ['-o', 'loop,noinit_itable', image, mount]
+      : ['-t', 'tmpfs', '-o', `size=${bytes}${options}`, 'tmpfs', mount],
   );
   return mount;
 }

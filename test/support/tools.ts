@@ -26,8 +26,8 @@ const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
 };
 
 /**
- * `const suite = requireTools(['fio', 'qemu-io'])`, then `suite('story', () => …)`. It is `describe` where all tools are there. Elsewhere the
- * suite is skipped, saying what is missing, except where CI is set: there the file fails.
+ * `const suite = requireTools(['fio', 'qemu-io'])`, then `suite('story', () => …)`. It is `describe` where all tools
+ * are there. Elsewhere the suite is skipped, saying what is missing, except where CI is set: there the file fails.
  */
 export function requireTools(tools: readonly string[]): (name: string, body: () => void) => void {
   const missing = tools.filter((tool) => !isInstalled(tool));

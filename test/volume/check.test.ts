@@ -51,7 +51,10 @@ it('a check reports objects that another volume may change', async () => {
   expect((await cluster.until(volumes.check(snapshot))).problems).toEqual([]);
   expect((await cluster.until(volumes.check(other))).problems).toEqual([]);
   // As if the registry had given one generation out twice.
-  volumes.update({ ...cluster.record('other'), openGenerations: cluster.record('other').openGenerations.map(() => 1 as Generation) });
+  volumes.update({
+    ...cluster.record('other'),
+    openGenerations: cluster.record('other').openGenerations.map(() => 1 as Generation),
+  });
   const { problems } = await cluster.until(volumes.check(snapshot));
   expect(problems[0]).toBe("block 0: its object of generation 1 may be changed by volume 'other'");
   expect(problems).toHaveLength(4);
@@ -62,7 +65,10 @@ it('a comparison whose map was collected fails, and says why', async () => {
   const root = await cluster.until(volumes.root(id));
   cluster.disk.pages.clear();
   const request = { from: null, to: root, sizeBytes: 8 * BLOCK_BYTES, blockSizeBytes: BLOCK_BYTES, start: 0 };
-  await expect(cluster.until(diffPage(store, request))).rejects.toMatchObject({ code: 'unavailable', hint: expect.stringContaining('begin again') });
+  await expect(cluster.until(diffPage(store, request))).rejects.toMatchObject({
+    code: 'unavailable',
+    hint: expect.stringContaining('begin again'),
+  });
 });
 
 it('a client of a snapshot that was removed while it attached is told so', async () => {
@@ -71,5 +77,8 @@ it('a client of a snapshot that was removed while it attached is told so', async
   const device = await volumes.attach('s');
   cluster.apply({ type: 'remove', id: snapshot, epoch: cluster.record('s').epoch });
   await expect(cluster.until(write(device, 0, 1))).rejects.toMatchObject({ code: 'read-only' });
-  await expect(cluster.until(flush(device))).rejects.toMatchObject({ code: 'not-found', message: expect.stringContaining("'s' was removed") });
+  await expect(cluster.until(flush(device))).rejects.toMatchObject({
+    code: 'not-found',
+    message: expect.stringContaining("'s' was removed"),
+  });
 });

@@ -24,7 +24,8 @@ const owner = () => cluster.record('v').owner?.node;
 const attach = (node: string) => cluster.until(cluster.node(node).volumes.attach('v'));
 /** Time for whatever is going to move. */
 const pass = (ms = 3 * MIN_STAY_MS) => cluster.turns(200, ms);
-const migrate = (from: string, to: string) => cluster.until(cluster.node(from).volumes.handOver(volumeId(), cluster.node(to)));
+const migrate = (from: string, to: string) =>
+  cluster.until(cluster.node(from).volumes.handOver(volumeId(), cluster.node(to)));
 const hold = (type: 'open' | 'lock', node: string) => {
   const { livenessEpoch } = cluster.node(node);
   if (type === 'lock') cluster.apply({ type, id: volumeId(), node, livenessEpoch });

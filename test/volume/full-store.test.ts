@@ -1,4 +1,7 @@
-/** Random histories of volumes on stores that are full now and then: nothing acknowledged is lost, and nothing refused comes back. */
+/**
+ * Random histories of volumes on stores that are full now and then: nothing acknowledged is lost, and nothing refused
+ * comes back.
+ */
 import { expect, test } from 'vitest';
 import { type FullStore, worldOfFullStore } from '../../chaos/sim/volume/full.ts';
 

@@ -18,7 +18,8 @@ test('the latest deadline counts, in whatever order they come', () => {
   expect(lease.valid).toBe(false);
 });
 
-// Counterexample: A expired, heartbeats, gets a new lease, has not yet applied its expiry, and acknowledges under its old ownership.
+// Counterexample: A expired, heartbeats, gets a new lease, has not yet applied its expiry, and acknowledges under its
+// old ownership.
 test('what was acquired under one liveness epoch is never answered for under the lease of another', () => {
   const clock = new ManualClock();
   const leases = new NodeLease(clock, 1000);
@@ -48,7 +49,8 @@ test('who waits for an extension hears of it, or that it has taken too long', ()
   expect(heard).toEqual([true, false]);
 });
 
-// Counterexample: a lock is broken, then the volume gets a label, so its owner hears of the revocation again. The leader counts from the first time.
+// Counterexample: a lock is broken, then the volume gets a label, so its owner hears of the revocation again. The
+// leader counts from the first time.
 test('hearing of a revocation again gives no more time', () => {
   const clock = new ManualClock();
   const lease = new Lease(clock);

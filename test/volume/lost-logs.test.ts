@@ -1,4 +1,7 @@
-/** A volume whose log is missing or has lost a part, on the `file` store: errors instead of zeros, no garbage collection, and a repair that works. */
+/**
+ * A volume whose log is missing or has lost a part, on the `file` store: errors instead of zeros, no garbage
+ * collection, and a repair that works.
+ */
 import { cpSync, existsSync, rmSync, statSync, truncateSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -105,7 +108,12 @@ class Host {
   }
 
   collect(): Promise<void> {
-    const begun = this.story.do({ type: 'beginCollection', node: 'a', livenessEpoch: this.story.lifeOf('a'), startedAt: NOON });
+    const begun = this.story.do({
+      type: 'beginCollection',
+      node: 'a',
+      livenessEpoch: this.story.lifeOf('a'),
+      startedAt: NOON,
+    });
     return new Collection(begun, {
       store: this.store,
       bootId: 'boot',
@@ -195,18 +203,21 @@ it('records nothing below level 4, and records the log at the first flush after 
   await expect.poll(() => host.record.logEnd).toMatchObject({ segment: 0 });
 });
 
-it.each([3, 4])('opens a never-written volume whose owners all died before they created its log, at level %i', async (level) => {
-  const host = await Host.start(3);
-  await host.halt();
-  for (let owner = 0; owner < 3; owner++) {
-    host.story.startNode('a');
-    host.story.acquire(host.id, 'a');
-  }
-  host.story.do({ type: 'raiseLevel', level });
-  await host.boot();
-  await host.collect();
-  expect(await read(await host.attach(), 0)).toBe(0);
-});
+it.each([3, 4])(
+  'opens a never-written volume whose owners all died before they created its log, at level %i',
+  async (level) => {
+    const host = await Host.start(3);
+    await host.halt();
+    for (let owner = 0; owner < 3; owner++) {
+      host.story.startNode('a');
+      host.story.acquire(host.id, 'a');
+    }
+    host.story.do({ type: 'raiseLevel', level });
+    await host.boot();
+    await host.collect();
+    expect(await read(await host.attach(), 0)).toBe(0);
+  },
+);
 
 it('serves a new volume in a store that has no space for its first checkpoint', async () => {
   const host = await Host.start(4);
@@ -248,7 +259,11 @@ it('serves what is left of a journal once the loss is accepted', async () => {
 it('neither serves nor snapshots a doubtful volume, and gives it no empty log', async () => {
   const host = await Host.start(3);
   host.story.do({ type: 'label', id: host.id, labels: doubtLabel(LOG_IS_MISSING) });
-  const refusal = { code: 'conflict', message: expect.stringContaining(LOG_IS_MISSING), hint: expect.stringContaining('volume accept') };
+  const refusal = {
+    code: 'conflict',
+    message: expect.stringContaining(LOG_IS_MISSING),
+    hint: expect.stringContaining('volume accept'),
+  };
   await expect(host.attach()).rejects.toMatchObject(refusal);
   await expect(host.volumes.snapshot(host.id, 'monday')).rejects.toMatchObject(refusal);
   await expect(host.volumes.own(host.id)).rejects.toMatchObject({ code: 'corrupt' });

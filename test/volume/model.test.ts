@@ -1,9 +1,10 @@
 /**
- * Random histories of served volumes over the simulated disk, against a naive twin. Verified: what is acknowledged survives the death of the
- * process, what is flushed survives the power, and what is not is then old or new, never torn or foreign; snapshots never change and hold
- * what was acknowledged at their cut; clones are independent; overlapping I/O is linearizable for each sector; full and failing disks lose
- * nothing acknowledged; nothing is flushed after a failed sync; collection removes nothing that any of this
- * needs, and in the end all that nothing refers to. Not verified: ownership between nodes, and leases.
+ * Random histories of served volumes over the simulated disk, against a naive twin. Verified: what is acknowledged
+ * survives the death of the process, what is flushed survives the power, and what is not is then old or new, never torn
+ * or foreign; snapshots never change and hold what was acknowledged at their cut; clones are independent; overlapping
+ * I/O is linearizable for each sector; full and failing disks lose nothing acknowledged; nothing is flushed after a
+ * failed sync; collection removes nothing that any of this needs, and in the end all that nothing refers to. Not
+ * verified: ownership between nodes, and leases.
  */
 import { describe, expect, test } from 'vitest';
 import { World } from '../../chaos/sim/volume/world.ts';

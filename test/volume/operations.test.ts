@@ -1,4 +1,7 @@
-/** What an owner does to a whole volume while its store fails: nothing is declared done that a power failure could take back. */
+/**
+ * What an owner does to a whole volume while its store fails: nothing is declared done that a power failure could take
+ * back.
+ */
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { BLOCK_BYTES } from '../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../chaos/sim/ownership/io.ts';
@@ -24,7 +27,9 @@ afterEach(() => {
 test('a shrink is not finished before it is durable', async () => {
   const { volumes, store } = cluster.node('a');
   store.faults.syncError = 1;
-  await expect(cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true }))).rejects.toMatchObject({ code: 'io-error' });
+  await expect(
+    cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true })),
+  ).rejects.toMatchObject({ code: 'io-error' });
   expect(cluster.record('v').zeroFromBytes).toBe(BLOCK_BYTES);
 });
 
@@ -77,13 +82,18 @@ test('a shrink under clients is refused, wherever they are attached, unless it i
 });
 
 test('a removal that is refused takes nothing away', async () => {
-  await expect(cluster.until(cluster.node('a').volumes.removeVolume(volumeId()))).rejects.toMatchObject({ code: 'in-use' });
+  await expect(cluster.until(cluster.node('a').volumes.removeVolume(volumeId()))).rejects.toMatchObject({
+    code: 'in-use',
+  });
   cluster.kill('a');
   cluster.voidOwnerships('a');
   expect(await cluster.until(read(await attach('b'), 0))).toBe(9);
 });
 
-/** Node b has taken the volume over from a, which may still be writing, and cannot claim anything until the result is called. */
+/**
+ * Node b has taken the volume over from a, which may still be writing, and cannot claim anything until the result is
+ * called.
+ */
 async function takenOverWithoutClaims(): Promise<() => void> {
   const claim = vi.spyOn(SimObject.prototype, 'claim').mockImplementation((waiter) => {
     queueMicrotask(() => waiter.storeDone(new ArchipelagoError('no-space', 'simulated: no space for a copy')));
@@ -110,7 +120,9 @@ test('a shrink is not finished while the block that it cuts cannot be claimed', 
   const thereIsSpace = await takenOverWithoutClaims();
   const { volumes } = cluster.node('b');
   const sizeBytes = BLOCK_BYTES + 512;
-  await expect(cluster.until(volumes.resize(volumeId(), { sizeBytes, shrink: true }))).rejects.toMatchObject({ code: 'no-space' });
+  await expect(cluster.until(volumes.resize(volumeId(), { sizeBytes, shrink: true }))).rejects.toMatchObject({
+    code: 'no-space',
+  });
   expect(cluster.record('v').zeroFromBytes).toBe(sizeBytes);
   thereIsSpace();
   await cluster.until(volumes.resize(volumeId(), { sizeBytes: 8 * BLOCK_BYTES, shrink: false }));
@@ -119,7 +131,8 @@ test('a shrink is not finished while the block that it cuts cannot be claimed', 
   expect(await cluster.until(read(b, sizeBytes, BLOCK_BYTES))).toBe(0);
 });
 
-// Counterexample: the walk over the map passes a block whose page was evicted a moment ago, and what the owner before has under way lands in it.
+// Counterexample: the walk over the map passes a block whose page was evicted a moment ago, and what the owner before
+// has under way lands in it.
 test('a block is claimed also when its page has to be loaded again', async () => {
   const { store } = cluster.node('a');
   [store.atOnce, store.holding] = [0, 1];

@@ -69,10 +69,19 @@ test('only clients of the node that has a volume open exclusively change it, whe
   await ownedByA();
   const [a, b, c] = [await attach('a'), await attach('b'), await attach('c')];
   const open = (name: string, shared = false) =>
-    cluster.apply({ type: 'open', id: volumeId(), node: name, livenessEpoch: cluster.node(name).livenessEpoch, shared });
+    cluster.apply({
+      type: 'open',
+      id: volumeId(),
+      node: name,
+      livenessEpoch: cluster.node(name).livenessEpoch,
+      shared,
+    });
   open('b');
   await cluster.until(write(b, 0, 1));
-  await expect(cluster.until(write(a, 0, 2))).rejects.toMatchObject({ code: 'read-only', message: expect.stringContaining('node b') });
+  await expect(cluster.until(write(a, 0, 2))).rejects.toMatchObject({
+    code: 'read-only',
+    message: expect.stringContaining('node b'),
+  });
   await expect(cluster.until(write(c, 0, 3))).rejects.toMatchObject({ code: 'read-only' });
   expect(await cluster.until(read(c, 0))).toBe(1);
   await cluster.until(flush(c));
@@ -96,7 +105,10 @@ test('the holder of a broken lock gives the volume up, and changes it no longer'
   await cluster.until(write(b, 0, 2));
   await cluster.turns(100, 1000);
   expect(cluster.record('v')).toMatchObject({ revoked: false, clean: false, epoch: 2 });
-  await expect(cluster.until(write(a, 0, 3))).rejects.toMatchObject({ code: 'read-only', message: expect.stringContaining('lock was broken') });
+  await expect(cluster.until(write(a, 0, 3))).rejects.toMatchObject({
+    code: 'read-only',
+    message: expect.stringContaining('lock was broken'),
+  });
   expect(await cluster.until(read(a, 0))).toBe(2);
 });
 
@@ -136,7 +148,8 @@ test('an owner whose end was never told is not waited for', async () => {
   expect(await cluster.until(read(b, 0))).toBe(2);
 });
 
-// Counterexample: the leader has waited for the lease that there was, and given the volume to others; the write is answered, and gone.
+// Counterexample: the leader has waited for the lease that there was, and given the volume to others; the write is
+// answered, and gone.
 test('what is held for want of a lease is not answered under one that is granted after the lock was broken', async () => {
   await ownedByA();
   const a = await attach('a');

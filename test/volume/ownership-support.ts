@@ -19,7 +19,9 @@ export async function ownedByA(nodes = ['a', 'b', 'c']): Promise<Cluster> {
   return cluster;
 }
 
-/** A node whose control process stands still from now on: its data process learns nothing, and holds what it has done. */
+/**
+ * A node whose control process stands still from now on: its data process learns nothing, and holds what it has done.
+ */
 export function controlStandsStill(name: string): Node & { behind: (() => void)[] } {
   const node = cluster.node(name);
   Object.assign(node.lease, { deadlineMs: 0 });
@@ -31,4 +33,5 @@ export const volumeId = () => cluster.record('v').id;
 export const target = (name: string): Node & { name: string } => cluster.node(name);
 export const handOver = (from: string, to: string) => cluster.node(from).volumes.handOver(volumeId(), target(to));
 /** The volume 'v' as a node's process sees it. */
-export const volumeAt = (node: string) => (cluster.node(node).volumes as unknown as { volumeById(id: VolumeId): Volume }).volumeById(volumeId());
+export const volumeAt = (node: string) =>
+  (cluster.node(node).volumes as unknown as { volumeById(id: VolumeId): Volume }).volumeById(volumeId());

@@ -19,7 +19,9 @@ test('a node that is not the owner forwards', async () => {
   expect(await cluster.until(read(a, 0))).toBe(1);
   expect(await cluster.until(read(b, 512))).toBe(2);
   await cluster.until(flush(b));
-  await expect(cluster.until(write(b, 8 * BLOCK_BYTES - 512, 1, 1024))).rejects.toMatchObject({ code: 'invalid-argument' });
+  await expect(cluster.until(write(b, 8 * BLOCK_BYTES - 512, 1, 1024))).rejects.toMatchObject({
+    code: 'invalid-argument',
+  });
 });
 
 test('where there is data is told at every node, wherever the volume goes meanwhile', async () => {
@@ -201,7 +203,8 @@ test('a handover whose last word was refused is not made', async () => {
   await cluster.until(write(a, 0, 2));
 });
 
-// Counterexample: a fold of the owner before has begun to write pages that no header names. The next one writes others under the same names.
+// Counterexample: a fold of the owner before has begun to write pages that no header names. The next one writes others
+// under the same names.
 test('the next owner numbers pages from where the last one has stopped', async () => {
   await ownedByA();
   Object.defineProperty(volumeAt('a').served?.map, 'pageSequence', { value: 1000 });
@@ -294,7 +297,9 @@ test('what was told for a handover that was refused does not count at the failov
   const [a, b] = [await attach('a'), await attach('b')];
   await cluster.until(write(a, 0, 1));
   const stale = { name: 'b', livenessEpoch: (target('b').livenessEpoch + 1) as Node['livenessEpoch'] };
-  await expect(cluster.until(cluster.node('a').volumes.handOver(volumeId(), stale))).rejects.toMatchObject({ code: 'stale-epoch' });
+  await expect(cluster.until(cluster.node('a').volumes.handOver(volumeId(), stale))).rejects.toMatchObject({
+    code: 'stale-epoch',
+  });
   for (let block = 0; block < 8; block++) await cluster.until(write(a, block * BLOCK_BYTES, 2));
   await cluster.until(cluster.node('a').volumes.check(volumeId()));
   await cluster.until(write(a, 0, 3));
@@ -387,7 +392,8 @@ test('the death of the owner loses nothing acknowledged', async () => {
   await cluster.until(underWay);
   expect(cluster.record('v').owner?.node).toBe('b');
   expect(await cluster.until(read(b, 0, 2048))).toBe(99);
-  for (let block = 1; block < 8; block++) expect(await cluster.until(read(b, block * BLOCK_BYTES, 2048))).toBe(10 + block);
+  for (let block = 1; block < 8; block++)
+    expect(await cluster.until(read(b, block * BLOCK_BYTES, 2048))).toBe(10 + block);
 });
 
 test('an owner that loses lease and volume during a snapshot lets go of what it holds', async () => {
@@ -474,7 +480,9 @@ test('shrunk space reads as zeros when it is grown again', async () => {
   await cluster.until(cluster.node('a').volumes.snapshot(volumeId(), 's'));
   await cluster.until(write(b, 2 * BLOCK_BYTES, 8, 4096));
   const { volumes } = cluster.node('a');
-  await expect(cluster.until(volumes.resize(volumeId(), { sizeBytes: 2 * BLOCK_BYTES + 3072, shrink: false }))).rejects.toMatchObject({
+  await expect(
+    cluster.until(volumes.resize(volumeId(), { sizeBytes: 2 * BLOCK_BYTES + 3072, shrink: false })),
+  ).rejects.toMatchObject({
     code: 'conflict',
   });
   const pastEnd = write(b, 7 * BLOCK_BYTES, 1).catch((error: { code: string }) => error.code);
@@ -498,7 +506,9 @@ test('shrunk space that could not be dropped is dropped when there is room, befo
   for (let block = 0; block < 8; block++) await cluster.until(write(a, block * BLOCK_BYTES, 9, 4096));
   const { volumes, store } = cluster.node('a');
   store.faults.noSpace = 1;
-  await expect(cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true }))).rejects.toMatchObject({ code: 'no-space' });
+  await expect(
+    cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true })),
+  ).rejects.toMatchObject({ code: 'no-space' });
   expect(cluster.record('v').zeroFromBytes).toBe(BLOCK_BYTES);
   expect(await cluster.until(read(a, 0, 4096))).toBe(9);
   cluster.kill('a');

@@ -1,11 +1,18 @@
 /**
- * Random sequences of operations on volumes in a memory store, each answered before the next, against arrays of bytes: at least a million of them.
- * What is under way at the same time, faults and crashes are for the simulator.
+ * Random sequences of operations on volumes in a memory store, each answered before the next, against arrays of bytes:
+ * at least a million of them. What is under way at the same time, faults and crashes are for the simulator.
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { type ArchipelagoError, type Epoch, type Generation, type PageRef, silentLog, type VolumeId } from '../../src/base/index.ts';
+import {
+  type ArchipelagoError,
+  type Epoch,
+  type Generation,
+  type PageRef,
+  silentLog,
+  type VolumeId,
+} from '../../src/base/index.ts';
 import { openMemoryStore } from '../../src/blocker/index.ts';
 import { OpenMap, PageCache, PagedTree } from '../../src/mapper/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../src/volume/device.ts';
@@ -94,7 +101,12 @@ class Machine {
     for (const { served, model, sectors } of this.volumes) await this.read(served, model, 0, sectors);
     for (const { root, model, sectors } of this.snapshots) {
       const blockStore = this.store;
-      const options = { blockStore, pages: new PagedTree(blockStore, root, this.cache), owned: null, blockSizeBytes: BLOCK_BYTES };
+      const options = {
+        blockStore,
+        pages: new PagedTree(blockStore, root, this.cache),
+        owned: null,
+        blockSizeBytes: BLOCK_BYTES,
+      };
       const served = new ServedVolume({ ...options, sizeBytes: sectors * SECTOR });
       await this.read(served, model, 0, sectors);
       served.forgetBlocks();
@@ -116,14 +128,21 @@ class Machine {
     const data = new Uint8Array(count * SECTOR).fill(0xee);
     await this.io(served, IO_READ, first, data);
     const expected = new Uint8Array(count * SECTOR);
-    for (let sector = 0; sector < count; sector++) expected.fill(model[first + sector] as number, sector * SECTOR, (sector + 1) * SECTOR);
+    for (let sector = 0; sector < count; sector++)
+      expected.fill(model[first + sector] as number, sector * SECTOR, (sector + 1) * SECTOR);
     if (Buffer.compare(data, expected) !== 0) {
       const at = data.findIndex((byte, place) => byte !== expected[place]);
       throw new Error(`sector ${first + Math.floor(at / SECTOR)} shows ${data[at]}, not ${expected[at]}`);
     }
   }
 
-  private async change({ served, model }: OpenVolume, kind: IoKind, first: number, count: number, value: number): Promise<void> {
+  private async change(
+    { served, model }: OpenVolume,
+    kind: IoKind,
+    first: number,
+    count: number,
+    value: number,
+  ): Promise<void> {
     await this.io(served, kind, first, new Uint8Array(count * SECTOR).fill(value));
     model.fill(value, first, first + count);
   }
@@ -131,7 +150,11 @@ class Machine {
   /** Anew, or from a snapshot. */
   private async create(value: number): Promise<void> {
     const from = value % 3 === 0 ? undefined : this.snapshots[value % Math.max(1, this.snapshots.length)];
-    const [id, sectors, model] = [++this.lastId as VolumeId, from?.sectors ?? MAX_SECTORS, from?.model.slice() ?? new Uint8Array(MAX_SECTORS)];
+    const [id, sectors, model] = [
+      ++this.lastId as VolumeId,
+      from?.sectors ?? MAX_SECTORS,
+      from?.model.slice() ?? new Uint8Array(MAX_SECTORS),
+    ];
     const initialRoot = from?.root ?? null;
     this.volumes.push({ id, initialRoot, epoch: 1, sectors, model, ...(await this.open(id, 1, initialRoot, sectors)) });
   }
@@ -146,7 +169,17 @@ class Machine {
     const epoch = number as Epoch;
     const takeover = await blockStore.takeOver(volume, epoch, false);
     const naming = { generation: ++this.lastGeneration as Generation };
-    const map = await OpenMap.open({ blockStore, takeover, volume, epoch, initialRoot, naming, bootId: 'b', cache, log: silentLog });
+    const map = await OpenMap.open({
+      blockStore,
+      takeover,
+      volume,
+      epoch,
+      initialRoot,
+      naming,
+      bootId: 'b',
+      cache,
+      log: silentLog,
+    });
     const sizes = { sizeBytes: sectors * SECTOR, blockSizeBytes: BLOCK_BYTES };
     return { map, served: new ServedVolume({ blockStore, pages: map.pages, owned: { map, epoch, lease }, ...sizes }) };
   }

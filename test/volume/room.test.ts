@@ -43,7 +43,14 @@ class Guest {
     lease.extend(Number.POSITIVE_INFINITY);
     const owned = { map, epoch: map.store.epoch, lease };
     const claims = { clock: this.clock, log: silentLog };
-    this.served = new ServedVolume({ blockStore, pages: map.pages, owned, sizeBytes: 8 * BLOCK_BYTES, blockSizeBytes: BLOCK_BYTES, claims });
+    this.served = new ServedVolume({
+      blockStore,
+      pages: map.pages,
+      owned,
+      sizeBytes: 8 * BLOCK_BYTES,
+      blockSizeBytes: BLOCK_BYTES,
+      claims,
+    });
   }
 
   /** A takeover, when there was an owner before. */
@@ -114,7 +121,9 @@ class Guest {
 
   /** The lengths of its segments. */
   get journal(): number[] {
-    return [...(this.disk.logs.get(VOLUME)?.get(this.map.store.epoch)?.segments.values() ?? [])].map(({ length }) => length);
+    return [...(this.disk.logs.get(VOLUME)?.get(this.map.store.epoch)?.segments.values() ?? [])].map(
+      ({ length }) => length,
+    );
   }
 
   pass(milliseconds: number): void {
@@ -126,7 +135,11 @@ test('a write waits for room while reads, flushes and what needs none go on, and
   const guest = await Guest.start();
   expect(await guest.ended(guest.write(0, 1))).toBe('done');
   guest.disk.isFull = true;
-  const waiting = [guest.write(SECTOR, 2), guest.write(BLOCK_BYTES, 3), guest.write(2 * BLOCK_BYTES - SECTOR, 4, 2 * SECTOR)];
+  const waiting = [
+    guest.write(SECTOR, 2),
+    guest.write(BLOCK_BYTES, 3),
+    guest.write(2 * BLOCK_BYTES - SECTOR, 4, 2 * SECTOR),
+  ];
   for (const io of waiting) expect(await guest.ended(io)).toBe('waits');
   expect(await guest.read(BLOCK_BYTES)).toBe(0);
   expect(await guest.ended(guest.write(0, 5))).toBe('done');
@@ -139,7 +152,9 @@ test('a write waits for room while reads, flushes and what needs none go on, and
   guest.disk.isFull = false;
   guest.pass(1000);
   for (const io of waiting) expect(await guest.ended(io)).toBe('done');
-  const found = await Promise.all([0, SECTOR, BLOCK_BYTES, 2 * BLOCK_BYTES - SECTOR, 2 * BLOCK_BYTES].map((offset) => guest.read(offset)));
+  const found = await Promise.all(
+    [0, SECTOR, BLOCK_BYTES, 2 * BLOCK_BYTES - SECTOR, 2 * BLOCK_BYTES].map((offset) => guest.read(offset)),
+  );
   expect(found).toEqual([0, 2, 3, 4, 4]);
 });
 
@@ -197,7 +212,8 @@ test('what waits for room is not done for a client that has gone, nor past the e
 // Counterexample: each refused record leaves a segment behind, until the journal has too many.
 test('owners follow one another in a full store, and each finds what was answered', async () => {
   const first = await Guest.start();
-  for (let block = 0; block < 4; block++) expect(await first.ended(first.write(block * BLOCK_BYTES, 1 + block))).toBe('done');
+  for (let block = 0; block < 4; block++)
+    expect(await first.ended(first.write(block * BLOCK_BYTES, 1 + block))).toBe('done');
   const { disk } = first;
   disk.isFull = true;
   let guest = first;
@@ -212,7 +228,10 @@ test('owners follow one another in a full store, and each finds what was answere
   }
   guest = await Guest.start(disk, 30);
   const { length } = guest.journal;
-  for (let time = 0; time < 20; time++) expect(await guest.record({ kind: 'plain', index: 7, generation: guest.map.naming })).toEqual(['no-space']);
+  for (let time = 0; time < 20; time++)
+    expect(await guest.record({ kind: 'plain', index: 7, generation: guest.map.naming })).toEqual(['no-space']);
   expect(guest.journal).toHaveLength(length);
-  expect(await Promise.all([0, 1, 2, 3, 7].map((block) => guest.map.pages.generationOf(block)))).toEqual([1, 1, 1, 0, 0]);
+  expect(await Promise.all([0, 1, 2, 3, 7].map((block) => guest.map.pages.generationOf(block)))).toEqual([
+    1, 1, 1, 0, 0,
+  ]);
 });

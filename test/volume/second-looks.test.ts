@@ -10,7 +10,10 @@ afterEach(() => {
   expect(cluster.internalErrors).toEqual([]);
 });
 
-/** As node b takes the volume's log over: under which epochs, and whether it takes the owner before for one that has left nothing. */
+/**
+ * As node b takes the volume's log over: under which epochs, and whether it takes the owner before for one that has
+ * left nothing.
+ */
 function takeoversOfB(): { epochs: number[]; clean: boolean[] } {
   const seen = { epochs: [] as number[], clean: [] as boolean[] };
   const { store } = cluster.node('b');
@@ -31,7 +34,8 @@ async function diedOverAHandover(): Promise<void> {
   expect(volumeAt('b').receiveHandOver(message, [], { nextPageSequence: 0, answered: [], placed: false })).toBe(true);
 }
 
-// Counterexample: b takes itself for the heir of the handover, and claims nothing of what the owner before has under way.
+// Counterexample: b takes itself for the heir of the handover, and claims nothing of what the owner before has under
+// way.
 test.each([
   ['by an answer that was lost', true],
   ['while the owner before has told it everything', false],
@@ -86,7 +90,8 @@ test('who hears of lost writes gives the volume up before he serves it', async (
 test('a log that cannot be read is synced before it counts as damaged', async () => {
   const damaged = new ArchipelagoError('corrupt', 'a record is damaged');
   const forgotten = new ArchipelagoError('io-error', 'the disk did not take it');
-  const takeover = (sync: () => Promise<void>) => ({ takeover: { lost: null, segments: [], store: { sync } }, volume: 1 }) as never;
+  const takeover = (sync: () => Promise<void>) =>
+    ({ takeover: { lost: null, segments: [], store: { sync } }, volume: 1 }) as never;
   const open = () => Promise.reject(damaged);
   await expect(
     openTaken(
@@ -141,21 +146,25 @@ test('what is sent for an earlier ownership of the same node is not taken', asyn
   expect(await cluster.until(read(b, 0))).toBe(2);
 });
 
-// Counterexample: the last of the shrunk space is dropped while the volume is being released, and then it takes I/O that its next owner does not know of.
+// Counterexample: the last of the shrunk space is dropped while the volume is being released, and then it takes I/O
+// that its next owner does not know of.
 test('what is released before it was served takes nothing any more', async () => {
   await ownedByA();
   const { store, volumes } = cluster.node('a');
   const a = await attach('a');
   for (let block = 0; block < 8; block++) await cluster.until(write(a, block * BLOCK_BYTES, 9, 4096));
   store.faults.noSpace = 1;
-  await expect(cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true }))).rejects.toMatchObject({ code: 'no-space' });
+  await expect(
+    cluster.until(volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true })),
+  ).rejects.toMatchObject({ code: 'no-space' });
   cluster.kill('a');
   cluster.voidOwnerships('a');
 
   const held = new Map<string, () => void>();
   const propose = cluster.propose.bind(cluster);
   cluster.propose = async (node, command) => {
-    if (command.type === 'clearZeroFrom' || command.type === 'release') await new Promise<void>((resolve) => held.set(command.type, resolve));
+    if (command.type === 'clearZeroFrom' || command.type === 'release')
+      await new Promise<void>((resolve) => held.set(command.type, resolve));
     return propose(node, command);
   };
   const b = cluster.node('b').volumes;

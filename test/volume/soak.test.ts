@@ -1,8 +1,8 @@
 /**
- * Random stories of three nodes: each has clients that write to sectors of their own and to shared ones while links are cut and slow, owners
- * change, snapshot, fold and die. Verified: every I/O is answered without an error, each client reads what it wrote last in its own sectors,
- * a shared sector shows something that was written to it, and flushed or not nothing acknowledged is lost with a process. Not verified: power
- * failures and full disks, which `world.ts` has.
+ * Random stories of three nodes: each has clients that write to sectors of their own and to shared ones while links are
+ * cut and slow, owners change, snapshot, fold and die. Verified: every I/O is answered without an error, each client
+ * reads what it wrote last in its own sectors, a shared sector shows something that was written to it, and flushed or
+ * not nothing acknowledged is lost with a process. Not verified: power failures and full disks, which `world.ts` has.
  */
 import { expect, test } from 'vitest';
 import { BLOCK_BYTES, Cluster } from '../../chaos/sim/ownership/cluster.ts';
@@ -82,7 +82,11 @@ class Soak {
     }
   }
 
-  private async clientStep(device: Parameters<typeof read>[0], mine: readonly number[], alive: () => boolean): Promise<void> {
+  private async clientStep(
+    device: Parameters<typeof read>[0],
+    mine: readonly number[],
+    alive: () => boolean,
+  ): Promise<void> {
     const { prng } = this;
     const lot = prng.below(10);
     const offset = mine[prng.below(mine.length)] as number;
@@ -107,7 +111,8 @@ class Soak {
     } else if (lot < 9) {
       const expected = this.own.get(offset);
       const found = await read(device, offset);
-      if (alive() && expected !== undefined && found !== expected) throw new Error(`${found} at ${offset}, where ${expected} was written`);
+      if (alive() && expected !== undefined && found !== expected)
+        throw new Error(`${found} at ${offset}, where ${expected} was written`);
     } else await flush(device);
   }
 
@@ -134,7 +139,8 @@ class Soak {
       },
       (error: { code?: string }) => {
         this.operation = null;
-        if (!['unavailable', 'timeout', 'stale-epoch', 'exists', 'in-use'].includes(error.code ?? '')) this.failure ??= error;
+        if (!['unavailable', 'timeout', 'stale-epoch', 'exists', 'in-use'].includes(error.code ?? ''))
+          this.failure ??= error;
       },
     );
   }
@@ -168,7 +174,8 @@ class Soak {
   }
 
   private restoreLinks(): void {
-    for (const name of NAMES) for (const [peer, link] of this.cluster.node(name).links) if (!link.connected) this.cluster.restore(name, peer);
+    for (const name of NAMES)
+      for (const [peer, link] of this.cluster.node(name).links) if (!link.connected) this.cluster.restore(name, peer);
   }
 
   private speedUp(): void {

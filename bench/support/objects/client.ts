@@ -31,13 +31,20 @@ export class ObjectClient {
     return answer;
   }
 
-  private send(method: string, url: string, headers: Record<string, string>, body: Uint8Array | null = null): Promise<Answer> {
+  private send(
+    method: string,
+    url: string,
+    headers: Record<string, string>,
+    body: Uint8Array | null = null,
+  ): Promise<Answer> {
     return new Promise((resolve, reject) => {
       const sent = request(url, { method, headers, agent: this.agent }, (response) => {
         const pieces: Buffer[] = [];
         response.on('data', (piece: Buffer) => pieces.push(piece));
         response.on('error', reject);
-        response.on('end', () => resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(pieces) }));
+        response.on('end', () =>
+          resolve({ status: response.statusCode ?? 0, headers: response.headers, body: Buffer.concat(pieces) }),
+        );
       });
       sent.on('error', reject);
       sent.end(body ?? undefined);

@@ -38,7 +38,9 @@ export async function disks({ cluster, authUrl, user, key }: DisksOptions): Prom
       pairs.push({ ours: await beside([authUrl, user, key], () => p99(kind)), peer });
     }
     const { ours, peer } = middlePair(pairs);
-    results.push(figure(`4 KiB ${kind} of a guest beside 1065 clients, p99`, ours, peer, 'ms', { of: 'ratio', limit: 1.3 }));
+    results.push(
+      figure(`4 KiB ${kind} of a guest beside 1065 clients, p99`, ours, peer, 'ms', { of: 'ratio', limit: 1.3 }),
+    );
   }
   return results;
 }
@@ -46,7 +48,9 @@ export async function disks({ cluster, authUrl, user, key }: DisksOptions): Prom
 /** Clients would be on other machines: here they take what processors have left. */
 async function beside<Result>(client: readonly string[], work: () => Promise<Result>): Promise<Result> {
   const program = fileURLToPath(new URL('load.ts', import.meta.url));
-  const child = spawn('nice', ['-n', '19', process.execPath, program, ...client], { stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn('nice', ['-n', '19', process.execPath, program, ...client], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
   const exited = once(child, 'exit');
   const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
   await lines.next();

@@ -1,6 +1,6 @@
 /**
- * What files cost, the more there are. Most names are put in by copies on the server, which are files like others and write no blocks; they are asked for as the
- * process that serves files asks for them.
+ * What files cost, the more there are. Most names are put in by copies on the server, which are files like others and
+ * write no blocks; they are asked for as the process that serves files asks for them.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,7 +22,9 @@ const SIZES = [10_000, 100_000, 1_000_000];
 /** So that no figure has what a program costs that has just begun. */
 const WARM_UP = 4_000;
 const PARALLEL = 256;
-/** A generation is told to be needed each so many names, which is well within the minute after which it would be closed. */
+/**
+ * A generation is told to be needed each so many names, which is well within the minute after which it would be closed.
+ */
 const NAMES_A_TELLING = 20_000;
 /** Of processor time in a second, by all data processes: heartbeats and the like. */
 const IDLE_SECONDS = 0.1;
@@ -138,7 +140,16 @@ function copier({ ask }: FileRequests, account: string) {
   const open = () => ask('openGeneration', {});
   return async (count: number, next: () => string) => {
     generation ??= await open();
-    const named = { generation, from, conditions: {}, fromConditions: {}, headers: {}, deleteAt: null, contentType: null, isFresh: false };
+    const named = {
+      generation,
+      from,
+      conditions: {},
+      fromConditions: {},
+      headers: {},
+      deleteAt: null,
+      contentType: null,
+      isFresh: false,
+    };
     await ask('keepGenerations', { generations: [generation], released: [] });
     await inParallel(count, PARALLEL, async () => {
       const upload = `growth ${copied++}`;
@@ -158,7 +169,10 @@ async function cpuMs(count: number, pids: readonly number[], work: () => Promise
   return ((usedSeconds(pids) - before) * 1000) / count;
 }
 
-/** The owner still writes pages for the names that have just come. That is a part of what these cost, and not of what comes next. */
+/**
+ * The owner still writes pages for the names that have just come. That is a part of what these cost, and not of what
+ * comes next.
+ */
 async function idle(pids: readonly number[]): Promise<void> {
   for (let [before, now] = [0, usedSeconds(pids)]; now - before > IDLE_SECONDS; ) {
     await sleep(1000);

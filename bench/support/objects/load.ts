@@ -1,6 +1,6 @@
 /**
- * A program of its own: 64 clients that upload, one that lists, and a thousand that send a byte a second, until it is told to end. Says what they did.
- * Arguments: `AUTH_URL USER KEY`.
+ * A program of its own: 64 clients that upload, one that lists, and a thousand that send a byte a second, until it is
+ * told to end. Says what they did. Arguments: `AUTH_URL USER KEY`.
  */
 import { connect, type Socket } from 'node:net';
 import { ObjectClient } from './client.ts';

@@ -25,9 +25,13 @@ interface Peer extends Door {
 /** OpenStack Swift, with one copy. */
 export async function startSwift(directory: string): Promise<Peer> {
   const ports = await freePorts(5, '127.0.0.1');
-  const child = spawn('/usr/bin/python3', [join(import.meta.dirname, 'swift-peer.py'), directory, ...ports.map(String)], {
-    stdio: ['pipe', 'pipe', 'ignore'],
-  });
+  const child = spawn(
+    '/usr/bin/python3',
+    [join(import.meta.dirname, 'swift-peer.py'), directory, ...ports.map(String)],
+    {
+      stdio: ['pipe', 'pipe', 'ignore'],
+    },
+  );
   const [line] = (await once(createInterface(child.stdout), 'line')) as [string];
   const pids = line.split(' ').map(Number);
   const stop = async () => {
@@ -44,9 +48,13 @@ export async function startRadosgw(confFile: string): Promise<Peer> {
   await admin('user', 'create', `--uid=${ACCOUNT}`, `--display-name=${ACCOUNT}`);
   await admin('subuser', 'create', `--uid=${ACCOUNT}`, `--subuser=${USER}`, '--access=full');
   await admin('key', 'create', `--subuser=${USER}`, '--key-type=swift', `--secret-key=${KEY}`);
-  const child = spawn('radosgw', ['--conf', confFile, '-n', 'client.admin', '-f', '--rgw-frontends', `beast endpoint=127.0.0.1:${port}`], {
-    stdio: 'ignore',
-  });
+  const child = spawn(
+    'radosgw',
+    ['--conf', confFile, '-n', 'client.admin', '-f', '--rgw-frontends', `beast endpoint=127.0.0.1:${port}`],
+    {
+      stdio: 'ignore',
+    },
+  );
   const exited = once(child, 'exit');
   const stop = async () => {
     child.kill('SIGKILL');

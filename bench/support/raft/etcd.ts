@@ -1,6 +1,6 @@
 /**
- * etcd's gRPC API over node:http2: the two calls that the bench needs, with messages encoded by protobufjs. And three members of etcd with
- * its default settings, but for names, directories and ports.
+ * etcd's gRPC API over node:http2: the two calls that the bench needs, with messages encoded by protobufjs. And three
+ * members of etcd with its default settings, but for names, directories and ports.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { type ClientHttp2Session, connect, constants } from 'node:http2';

@@ -1,6 +1,6 @@
 /**
- * The client process of the bench: some clients, each with one put under way at a time, spread over some connections. Run for each measurement
- * anew; tells its parent what it measured.
+ * The client process of the bench: some clients, each with one put under way at a time, spread over some connections.
+ * Run for each measurement anew; tells its parent what it measured.
  */
 import { createConnection, type Socket } from 'node:net';
 import { EtcdClient } from './etcd.ts';

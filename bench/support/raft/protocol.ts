@@ -1,6 +1,7 @@
 /**
- * What the bench's register service and its clients say to each other over TCP, pipelined in both directions: u32 length of what follows, u32
- * number of the request, and for a request u16 length of the key, key and value. A reply carries the number alone.
+ * What the bench's register service and its clients say to each other over TCP, pipelined in both directions: u32
+ * length of what follows, u32 number of the request, and for a request u16 length of the key, key and value. A reply
+ * carries the number alone.
  */
 export const REPLY_BYTES = 8;
 

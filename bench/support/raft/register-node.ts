@@ -1,6 +1,6 @@
 /**
- * A member of the bench's group, as a process: a `RaftNode` over links of `src/net` with its log on the disk, and registers that clients set
- * over TCP. Talks to its parent over IPC: tells its addresses, is told those of the others.
+ * A member of the bench's group, as a process: a `RaftNode` over links of `src/net` with its log on the disk, and
+ * registers that clients set over TCP. Talks to its parent over IPC: tells its addresses, is told those of the others.
  */
 import { randomBytes } from 'node:crypto';
 import { createServer, type Socket } from 'node:net';

@@ -1,7 +1,8 @@
 /**
- * A guest of 512 bytes: the boot sector of its own disk. It writes number after number, each with a checksum to the sector of that number,
- * through the BIOS, one at a time, and reports each on the serial port once its write was answered. A write that fails it reports as well,
- * and stops. With a disk whose write cache is off, what was answered is durable, so each write is one with its fsync.
+ * A guest of 512 bytes: the boot sector of its own disk. It writes number after number, each with a checksum to the
+ * sector of that number, through the BIOS, one at a time, and reports each on the serial port once its write was
+ * answered. A write that fails it reports as well, and stops. With a disk whose write cache is off, what was answered
+ * is durable, so each write is one with its fsync.
  */
 
 export const SECTOR_BYTES = 512;
@@ -97,17 +98,24 @@ export interface Report {
   readonly atMs: number;
 }
 
-/** What is wrong with what the guest has reported: an error of its disk, or a number that is missing, doubled or out of order. */
+/**
+ * What is wrong with what the guest has reported: an error of its disk, or a number that is missing, doubled or out of
+ * order.
+ */
 export function problemsOfReports(reports: readonly Report[]): string[] {
-  const wrong = reports.findIndex(({ text }, place) => text !== (place + 1).toString(16).toUpperCase().padStart(8, '0'));
+  const wrong = reports.findIndex(
+    ({ text }, place) => text !== (place + 1).toString(16).toUpperCase().padStart(8, '0'),
+  );
   if (wrong === -1) return [];
   const { text } = reports[wrong] as Report;
-  return [`in place of the number ${wrong + 1} the guest reported '${text}'${text.startsWith('E') ? ', an error of its disk' : ''}`];
+  return [
+    `in place of the number ${wrong + 1} the guest reported '${text}'${text.startsWith('E') ? ', an error of its disk' : ''}`,
+  ];
 }
 
 /**
- * What is wrong with a disk, read from its beginning, after the guest has reported `last` numbers and was stopped. One more may be there: it
- * was written and not reported any more.
+ * What is wrong with a disk, read from its beginning, after the guest has reported `last` numbers and was stopped. One
+ * more may be there: it was written and not reported any more.
  */
 export function problemsOfDisk(disk: Buffer, last: number): string[] {
   const problems: string[] = [];

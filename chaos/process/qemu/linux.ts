@@ -1,6 +1,7 @@
 /**
- * A guest with Debian's kernel that writes and syncs files on ext4 without a pause, and says so on its serial port. It has its disk by QEMU, or by the
- * kernel's own NBD client over TCP. Nothing is installed: kernel, busybox and nbd-client come from packages that `npm run setup:host` unpacks.
+ * A guest with Debian's kernel that writes and syncs files on ext4 without a pause, and says so on its serial port. It
+ * has its disk by QEMU, or by the kernel's own NBD client over TCP. Nothing is installed: kernel, busybox and
+ * nbd-client come from packages that `npm run setup:host` unpacks.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,15 +14,29 @@ import { eventually } from '../wait.ts';
 export const GUEST_PACKAGES = '/usr/local/share/archipelago-guest';
 /** What is not built into the kernel for virtual machines, each after what it needs itself. */
 const MODULES = [
-  ...['drivers/virtio/virtio_ring', 'drivers/virtio/virtio', 'drivers/virtio/virtio_pci_modern_dev', 'drivers/virtio/virtio_pci_legacy_dev'],
-  ...['drivers/virtio/virtio_pci', 'drivers/block/virtio_blk', 'net/core/failover', 'drivers/net/net_failover', 'drivers/net/virtio_net'],
+  ...[
+    'drivers/virtio/virtio_ring',
+    'drivers/virtio/virtio',
+    'drivers/virtio/virtio_pci_modern_dev',
+    'drivers/virtio/virtio_pci_legacy_dev',
+  ],
+  ...[
+    'drivers/virtio/virtio_pci',
+    'drivers/block/virtio_blk',
+    'net/core/failover',
+    'drivers/net/net_failover',
+    'drivers/net/virtio_net',
+  ],
   'drivers/block/nbd',
 ];
 const FILES = 64;
 /** The program that keeps a volume as a block device. */
 const KEEPER = join(import.meta.dirname, '../../../src/gateway/host-device');
 
-/** The guest's first program. `$disk` is from the kernel's command line; without one, the guest does what it is told on its serial port. */
+/**
+ * The guest's first program. `$disk` is from the kernel's command line; without one, the guest does what it is told on
+ * its serial port.
+ */
 const INIT = `#!/bin/busybox sh
 /bin/busybox --install -s /bin
 export PATH=/bin LD_LIBRARY_PATH=/lib64 PERL5LIB=/lib64
@@ -76,20 +91,30 @@ export function prepareLinux(directory: string): LinuxImage {
     ['modules', MODULES.map((name) => basename(name)).join('\n')],
     ['bin/busybox', readFileSync(join(root, 'bin/busybox'))],
   ]);
-  for (const name of MODULES) files.set(`${basename(name)}.ko`, readFileSync(join(root, 'lib/modules', version, 'kernel', `${name}.ko`)));
+  for (const name of MODULES)
+    files.set(`${basename(name)}.ko`, readFileSync(join(root, 'lib/modules', version, 'kernel', `${name}.ko`)));
   writeFileSync(image.bareInitrd, archiveOf(files));
   const libraries = `${root}/usr/lib/x86_64-linux-gnu:${root}/lib/x86_64-linux-gnu`;
   // Busybox has a `mke2fs` that is another one.
-  const ofHost = { mkext4: '/sbin/mke2fs', e2fsck: '/sbin/e2fsck', resize2fs: '/sbin/resize2fs', perl: '/usr/bin/perl' };
+  const ofHost = {
+    mkext4: '/sbin/mke2fs',
+    e2fsck: '/sbin/e2fsck',
+    resize2fs: '/sbin/resize2fs',
+    perl: '/usr/bin/perl',
+  };
   const programs = { 'nbd-client': join(root, 'sbin/nbd-client'), ...ofHost };
   for (const [name, program] of Object.entries(programs)) {
     files.set(`bin/${name}`, readFileSync(program));
     const listed = execFileSync('ldd', [program], { encoding: 'utf8', env: { LD_LIBRARY_PATH: libraries } });
-    for (const [library] of listed.matchAll(/\/\S+\.so\S*/g)) files.set(`lib64/${basename(library)}`, readFileSync(library));
+    for (const [library] of listed.matchAll(/\/\S+\.so\S*/g))
+      files.set(`lib64/${basename(library)}`, readFileSync(library));
   }
-  const modules = execFileSync('perl', ['-e', 'use strict; use warnings; print join q{ }, values %INC'], { encoding: 'utf8' }).split(' ');
+  const modules = execFileSync('perl', ['-e', 'use strict; use warnings; print join q{ }, values %INC'], {
+    encoding: 'utf8',
+  }).split(' ');
   for (const module of modules) files.set(`lib64/${basename(module)}`, readFileSync(module));
-  for (const name of readdirSync(KEEPER)) if (name.endsWith('.pl')) files.set(`bin/${name}`, readFileSync(join(KEEPER, name)));
+  for (const name of readdirSync(KEEPER))
+    if (name.endsWith('.pl')) files.set(`bin/${name}`, readFileSync(join(KEEPER, name)));
   writeFileSync(image.initrd, gzipSync(archiveOf(files), { level: 1 }));
   return image;
 }
@@ -136,12 +161,36 @@ export class LinuxGuest {
   }
 
   /** Boots one that begins to write by itself. */
-  static async boot(atEnd: AtEnd, { kernel, initrd }: LinuxImage, name: string, { disk, arguments: given }: LinuxDisk): Promise<LinuxGuest> {
+  static async boot(
+    atEnd: AtEnd,
+    { kernel, initrd }: LinuxImage,
+    name: string,
+    { disk, arguments: given }: LinuxDisk,
+  ): Promise<LinuxGuest> {
     const child = spawn(
       'qemu-system-x86_64',
       [
-        ...['-nodefaults', '-no-user-config', '-display', 'none', '-no-reboot', '-machine', 'pc,accel=tcg', '-m', '192', '-serial', 'stdio'],
-        ...['-kernel', kernel, '-initrd', initrd, '-append', `console=ttyS0 quiet panic=-1 no_timer_check disk=${disk}`],
+        ...[
+          '-nodefaults',
+          '-no-user-config',
+          '-display',
+          'none',
+          '-no-reboot',
+          '-machine',
+          'pc,accel=tcg',
+          '-m',
+          '192',
+          '-serial',
+          'stdio',
+        ],
+        ...[
+          '-kernel',
+          kernel,
+          '-initrd',
+          initrd,
+          '-append',
+          `console=ttyS0 quiet panic=-1 no_timer_check disk=${disk}`,
+        ],
         ...given,
       ],
       { stdio: ['pipe', 'pipe', 'pipe'] },

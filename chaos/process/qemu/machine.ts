@@ -1,4 +1,6 @@
-/** One QEMU process, without a display and without acceleration, with one disk, such as an NBD export. Steered over QMP. */
+/**
+ * One QEMU process, without a display and without acceleration, with one disk, such as an NBD export. Steered over QMP.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -56,8 +58,17 @@ export class Machine {
     });
   }
 
-  /** `incoming`: it waits for a guest at that socket, else it boots from its disk. `directory` takes sockets named after `name`. */
-  static async start(atEnd: AtEnd, directory: string, name: string, disk: DiskOptions, incoming: string | null): Promise<Machine> {
+  /**
+   * `incoming`: it waits for a guest at that socket, else it boots from its disk. `directory` takes sockets named after
+   * `name`.
+   */
+  static async start(
+    atEnd: AtEnd,
+    directory: string,
+    name: string,
+    disk: DiskOptions,
+    incoming: string | null,
+  ): Promise<Machine> {
     const qmpSocket = join(directory, `${name}.qmp`);
     const child = spawn(
       'qemu-system-x86_64',
@@ -116,7 +127,10 @@ export class Machine {
   }
 
   /** Resolves when QEMU has said so, even if that was before the call. */
-  async hasSaid(event: string, matches: (data: Readonly<Record<string, unknown>>) => boolean = () => true): Promise<void> {
+  async hasSaid(
+    event: string,
+    matches: (data: Readonly<Record<string, unknown>>) => boolean = () => true,
+  ): Promise<void> {
     await eventually(`QEMU says ${event}`, () => {
       return this.events.some((each) => each.event === event && matches(each.data ?? {})) || this.failIfEnded();
     });
@@ -128,7 +142,8 @@ export class Machine {
     await this.execute('migrate', { uri: `unix:${socket}` });
     await this.hasSaid('MIGRATION', ({ status }) => status === 'completed' || status === 'failed');
     const report = await this.execute<MigrationReport>('query-migrate');
-    if (report.status !== 'completed') throw new Error(`the migration ended as ${report.status}: ${this.errors}${other.errors}`);
+    if (report.status !== 'completed')
+      throw new Error(`the migration ended as ${report.status}: ${this.errors}${other.errors}`);
     await other.hasSaid('RESUME');
     return report;
   }

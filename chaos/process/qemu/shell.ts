@@ -1,4 +1,7 @@
-/** A guest with Debian's kernel that does what it is told: a shell on its serial port. It reaches the host's loopback at 10.0.2.2. */
+/**
+ * A guest with Debian's kernel that does what it is told: a shell on its serial port. It reaches the host's loopback at
+ * 10.0.2.2.
+ */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { AtEnd } from '../ending.ts';
@@ -26,7 +29,19 @@ export class GuestShell {
     const child = spawn(
       'qemu-system-x86_64',
       [
-        ...['-nodefaults', '-no-user-config', '-display', 'none', '-no-reboot', '-machine', 'pc,accel=tcg', '-m', '256', '-serial', 'stdio'],
+        ...[
+          '-nodefaults',
+          '-no-user-config',
+          '-display',
+          'none',
+          '-no-reboot',
+          '-machine',
+          'pc,accel=tcg',
+          '-m',
+          '256',
+          '-serial',
+          'stdio',
+        ],
         ...['-kernel', kernel, '-initrd', initrd, '-append', 'console=ttyS0 quiet panic=-1 no_timer_check'],
         ...['-netdev', 'user,id=net', '-device', 'virtio-net-pci,netdev=net'],
       ],

@@ -6,7 +6,9 @@ import type { Report } from './guest.ts';
 import { type DiskOptions, Machine } from './machine.ts';
 
 export interface Journey {
-  /** The longest that the guest had to wait between two writes, from before the migration until after `arrived`, in ms. */
+  /**
+   * The longest that the guest had to wait between two writes, from before the migration until after `arrived`, in ms.
+   */
   readonly pauseMs: number;
   /** How long QEMU says that the guest did not run. */
   readonly downtimeMs: number;
@@ -44,8 +46,8 @@ export class TravellingGuest {
   }
 
   /**
-   * Migrates it to a new QEMU with another way to its disk. `arrived` is called when the guest runs there and the old QEMU is gone; the guest
-   * then writes `numbers` more.
+   * Migrates it to a new QEMU with another way to its disk. `arrived` is called when the guest runs there and the old
+   * QEMU is gone; the guest then writes `numbers` more.
    */
   async migrate(disk: DiskOptions, numbers: number, arrived: () => Promise<unknown>): Promise<Journey> {
     const source = this.machine;

@@ -1,6 +1,7 @@
 /**
- * Clients at three nodes compete for a few objects with conditional PUT, POST, COPY and DELETE, and read them, while the owner of the object index, object
- * gateways and whole nodes are killed and paused. The history of each key must be linearizable.
+ * Clients at three nodes compete for a few objects with conditional PUT, POST, COPY and DELETE, and read them, while
+ * the owner of the object index, object gateways and whole nodes are killed and paused. The history of each key must be
+ * linearizable.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
@@ -24,7 +25,8 @@ const BACK_OFF_MS = 100;
 
 export const soak: Soak = {
   name: 'conditional',
-  summary: 'conditional PUT, POST, COPY and DELETE of shared objects under kills and pauses: the history of each key is linearizable',
+  summary:
+    'conditional PUT, POST, COPY and DELETE of shared objects under kills and pauses: the history of each key is linearizable',
   minutes: 10,
   run: async (options) => new ConditionalSoak(await startCluster(options.atEnd), options).run(),
 };
@@ -72,11 +74,16 @@ class ConditionalSoak {
   private async startClients(): Promise<ConditionalClient[]> {
     const { cluster, log, prng } = this;
     const service = await serveFiles(cluster, CONTAINER);
-    const stored = await askFor(service, 0, `${CONTAINER}/${TEMPLATE}`, { method: 'PUT', body: Buffer.from(TEMPLATE), timeoutMs: 60_000 });
+    const stored = await askFor(service, 0, `${CONTAINER}/${TEMPLATE}`, {
+      method: 'PUT',
+      body: Buffer.from(TEMPLATE),
+      timeoutMs: 60_000,
+    });
     if (typeof stored === 'string' || stored.status !== 201) throw new Error('the template could not be stored');
     return Array.from(
       { length: CLIENTS },
-      (_, at) => new ConditionalClient({ name: `c${at + 1}`, node: at % cluster.names.length, service, log, prng: prng.fork() }),
+      (_, at) =>
+        new ConditionalClient({ name: `c${at + 1}`, node: at % cluster.names.length, service, log, prng: prng.fork() }),
     );
   }
 
@@ -93,7 +100,8 @@ class ConditionalSoak {
     const { faults, options } = this;
     const { counts } = this.log;
     const isDone = () =>
-      faults.count >= countFor(options.minutes, FAULTS_A_MINUTE) && counts.operations >= countFor(options.minutes, OPERATIONS_A_MINUTE);
+      faults.count >= countFor(options.minutes, FAULTS_A_MINUTE) &&
+      counts.operations >= countFor(options.minutes, OPERATIONS_A_MINUTE);
     while (!this.isOver && !isDone()) {
       await faults.next();
       const enough = counts.operations + OPERATIONS_BETWEEN_FAULTS;

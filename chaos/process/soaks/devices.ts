@@ -1,6 +1,7 @@
 /**
- * Files are written and synced on two block devices of volumes, one by each driver: FUSE and a loop device on this host, and the kernel's own NBD client in
- * a guest. Meanwhile both volumes move from node to node, their owner is killed, and each node restarts. Ten rounds at full length.
+ * Files are written and synced on two block devices of volumes, one by each driver: FUSE and a loop device on this
+ * host, and the kernel's own NBD client in a guest. Meanwhile both volumes move from node to node, their owner is
+ * killed, and each node restarts. Ten rounds at full length.
  */
 import { startCluster } from '../cluster.ts';
 import { type DeviceHost, DeviceWriter, hostHere, hostInGuest, keep, release } from '../devices.ts';
@@ -36,7 +37,9 @@ export const soak: Soak = {
         await progress();
         faults += 3;
       }
-      note(`round ${round}: ${await Promise.all(devices.map(async ({ host, writer }) => `${await writer.written()} files by ${host.driver}`))}`);
+      note(
+        `round ${round}: ${await Promise.all(devices.map(async ({ host, writer }) => `${await writer.written()} files by ${host.driver}`))}`,
+      );
     }
     const problems: string[] = [];
     let files = 0;

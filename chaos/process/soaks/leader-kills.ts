@@ -1,6 +1,7 @@
 /**
- * Three daemons under I/O, whose leader is killed and started again every ten seconds. The clients' node, which owns the volumes, is never killed:
- * when it leads, its control process alone is paused until another one leads. The I/O gets slower, and nothing else.
+ * Three daemons under I/O, whose leader is killed and started again every ten seconds. The clients' node, which owns
+ * the volumes, is never killed: when it leads, its control process alone is paused until another one leads. The I/O
+ * gets slower, and nothing else.
  */
 import { startCluster } from '../cluster.ts';
 import { startLoads } from '../io.ts';

@@ -1,7 +1,8 @@
 /**
- * Clients upload, copy, replace, remove, read and list files at three nodes, make disks of them and files of these, and write to disks, while the store is
- * collected all the time and owners, processes that serve files, and whole nodes are killed and paused. Each file and disk has to be what its client was told,
- * at all nodes and with all of its bytes; and when all are removed their room has to come back.
+ * Clients upload, copy, replace, remove, read and list files at three nodes, make disks of them and files of these, and
+ * write to disks, while the store is collected all the time and owners, processes that serve files, and whole nodes are
+ * killed and paused. Each file and disk has to be what its client was told, at all nodes and with all of its bytes; and
+ * when all are removed their room has to come back.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
@@ -29,7 +30,8 @@ const LONG_MINUTES = 1;
 
 export const soak: Soak = {
   name: 'objects',
-  summary: 'files and disks made of each other, written and removed while owners and gateways are killed: none lost, none torn, no room lost',
+  summary:
+    'files and disks made of each other, written and removed while owners and gateways are killed: none lost, none torn, no room lost',
   minutes: 10,
   run: async (options) => new ObjectSoak(await startCluster(options.atEnd), options).run(),
 };
@@ -77,8 +79,14 @@ class ObjectSoak {
     const service = await serveFiles(cluster, CONTAINER);
     const common = () => ({ prng: this.prng.fork(), signal: this.ended.signal });
     this.service = service;
-    this.clients = Array.from({ length: CLIENTS }, (_, place) => new FileClient({ ...service, ...common(), name: `c${place + 1}` }));
-    this.diskClients = Array.from({ length: DISK_CLIENTS }, (_, place) => new DiskClient({ cluster, service, ...common(), name: `d${place + 1}` }));
+    this.clients = Array.from(
+      { length: CLIENTS },
+      (_, place) => new FileClient({ ...service, ...common(), name: `c${place + 1}` }),
+    );
+    this.diskClients = Array.from(
+      { length: DISK_CLIENTS },
+      (_, place) => new DiskClient({ cluster, service, ...common(), name: `d${place + 1}` }),
+    );
   }
 
   /** Faults under requests, until the counts are reached or something is wrong. */
@@ -107,9 +115,14 @@ class ObjectSoak {
     while (this.faults.count < countFor(minutes, FAULTS_A_MINUTE) && !signal.aborted) {
       const before = this.changes;
       await this.faults.next();
-      await eventually('files are changed after a fault', () => signal.aborted || this.changes >= before + ANSWERS_BETWEEN_FAULTS);
+      await eventually(
+        'files are changed after a fault',
+        () => signal.aborted || this.changes >= before + ANSWERS_BETWEEN_FAULTS,
+      );
     }
-    const isDone = () => this.changes >= countFor(minutes, FEWEST_CHANGES_A_MINUTE) && this.disks >= countFor(minutes, FEWEST_DISKS_A_MINUTE);
+    const isDone = () =>
+      this.changes >= countFor(minutes, FEWEST_CHANGES_A_MINUTE) &&
+      this.disks >= countFor(minutes, FEWEST_DISKS_A_MINUTE);
     await eventually('the clients have changed enough objects and disks', () => signal.aborted || isDone());
     this.ended.abort();
   }
@@ -119,7 +132,9 @@ class ObjectSoak {
     const { signal } = this.ended;
     while (!signal.aborted) {
       const isLong = AbortSignal.timeout(COLLECTION_TIMEOUT_MS);
-      const { status } = await this.cluster.cli(['gc', 'run', ...options], { signal: AbortSignal.any([signal, isLong]) });
+      const { status } = await this.cluster.cli(['gc', 'run', ...options], {
+        signal: AbortSignal.any([signal, isLong]),
+      });
       if (status === 0) this.collections++;
     }
   }
@@ -133,7 +148,10 @@ class ObjectSoak {
     }
   }
 
-  /** All nodes are up: each has to show what the clients know, also after a collection, and after a start of all from what the store has. */
+  /**
+   * All nodes are up: each has to show what the clients know, also after a collection, and after a start of all from
+   * what the store has.
+   */
   private async judge(): Promise<void> {
     await this.cluster.ready();
     await this.audit();

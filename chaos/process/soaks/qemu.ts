@@ -1,7 +1,8 @@
 /**
- * A guest on QEMU that writes numbered, checksummed sectors, each durable before the next, is migrated live from node to node, its disk with
- * it: the source has it through one node, the target through another, and the ownership follows. Twenty times at full length. Every other time
- * the volume is opened and closed at the two nodes in the order in which Ganeti does it.
+ * A guest on QEMU that writes numbered, checksummed sectors, each durable before the next, is migrated live from node
+ * to node, its disk with it: the source has it through one node, the target through another, and the ownership follows.
+ * Twenty times at full length. Every other time the volume is opened and closed at the two nodes in the order in which
+ * Ganeti does it.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -50,7 +51,9 @@ export const soak: Soak = {
       const owner = await cluster.owner('disk');
       if (owner !== to) problems.push(`after migration ${done + 1} the owner is ${owner}, not ${to}`);
       longestMs = Math.max(longestMs, pauseMs);
-      note(`migration ${done + 1} to ${to}: longest pause of the guest ${pauseMs.toFixed(1)} ms, of which QEMU says ${downtimeMs} ms`);
+      note(
+        `migration ${done + 1} to ${to}: longest pause of the guest ${pauseMs.toFixed(1)} ms, of which QEMU says ${downtimeMs} ms`,
+      );
       from = to;
     }
     await guest.end();
@@ -58,7 +61,12 @@ export const soak: Soak = {
     problems.push(...problemsOfReports(reports));
     for (const node of cluster.names) problems.push(...(await problemsAt(cluster, node, reports.length)));
     for (const problem of problems) note(problem);
-    return { migrations: done, numbers: reports.length, longestPauseMs: Math.round(longestMs), violations: problems.length };
+    return {
+      migrations: done,
+      numbers: reports.length,
+      longestPauseMs: Math.round(longestMs),
+      violations: problems.length,
+    };
   },
 };
 

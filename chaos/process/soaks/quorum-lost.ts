@@ -1,6 +1,6 @@
 /**
- * Three daemons under I/O, of which two control processes are paused for the whole time and then go on. I/O waits or goes on meanwhile, commands
- * fail as unavailable, and afterwards both work, without an error to any client.
+ * Three daemons under I/O, of which two control processes are paused for the whole time and then go on. I/O waits or
+ * goes on meanwhile, commands fail as unavailable, and afterwards both work, without an error to any client.
  */
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
@@ -35,7 +35,10 @@ export const soak: Soak = {
     note('and go on');
     if (signal.aborted) return { writes: 0, longestWriteMs: 0, violations: problems.length };
     await cluster.ready();
-    await eventually('commands work again', async () => (await cluster.cli(['volume', 'create', 'after', '--size', '1M'])).status === 0);
+    await eventually(
+      'commands work again',
+      async () => (await cluster.cli(['volume', 'create', 'after', '--size', '1M'])).status === 0,
+    );
     await sleepUntilAborted(MARGIN_MS, signal);
     const load = await loads.finish();
     for (const problem of [...problems, ...load.problems]) note(problem);

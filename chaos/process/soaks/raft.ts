@@ -1,6 +1,7 @@
 /**
- * Three and then five daemons, of which any minority is killed, paused and started again, while clients change the registry. Afterwards every
- * node, and every node after all were killed once more, has to show each command that was acknowledged, once, and nothing that was refused.
+ * Three and then five daemons, of which any minority is killed, paused and started again, while clients change the
+ * registry. Afterwards every node, and every node after all were killed once more, has to show each command that was
+ * acknowledged, once, and nothing that was refused.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
@@ -64,7 +65,13 @@ class RegistrySoak {
     this.clients = Array.from(
       { length: CLIENTS },
       (_, place) =>
-        new RegistryClient({ name: `c${place + 1}`, prng: prng.fork(), nodes: admins, drawnTo: () => this.nemesis.next, signal: this.ended.signal }),
+        new RegistryClient({
+          name: `c${place + 1}`,
+          prng: prng.fork(),
+          nodes: admins,
+          drawnTo: () => this.nemesis.next,
+          signal: this.ended.signal,
+        }),
     );
   }
 
@@ -93,7 +100,11 @@ class RegistrySoak {
         this.ended.abort();
         throw error;
       });
-    const results = await Promise.allSettled([guarded(this.faults()), ...this.clients.map((client) => guarded(client.run())), this.tell()]);
+    const results = await Promise.allSettled([
+      guarded(this.faults()),
+      ...this.clients.map((client) => guarded(client.run())),
+      this.tell(),
+    ]);
     const reasons = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
     // What was found counts for more than what did not come about because of it.
     const reason = reasons.find((each) => each instanceof Violation) ?? reasons[0];
@@ -138,7 +149,10 @@ class RegistrySoak {
     }
   }
 
-  /** All nodes are up: what they show has to be what the clients know, and the same, also after a start from their disks. */
+  /**
+   * All nodes are up: what they show has to be what the clients know, and the same, also after a start from their
+   * disks.
+   */
   private async judge(): Promise<void> {
     await this.cluster.ready();
     await this.audit();
@@ -154,13 +168,16 @@ class RegistrySoak {
     for (;;) {
       const lists = new Map<string, string>();
       for (const name of this.cluster.names) {
-        const volumes = await this.cluster.admin(name).call<Shown[]>('GET', '/v1/volumes', undefined, { timeoutMs: AUDIT_TIMEOUT_MS });
+        const volumes = await this.cluster
+          .admin(name)
+          .call<Shown[]>('GET', '/v1/volumes', undefined, { timeoutMs: AUDIT_TIMEOUT_MS });
         observeAll(models, volumes, `${name}, in the end`);
         lists.set(name, JSON.stringify(volumes));
       }
       if (new Set(lists.values()).size === 1) return;
       // A command whose outcome is unknown may still come, between two of the lists. All give up within seconds.
-      if (performance.now() >= deadline) throw new Violation('states-agree', `the nodes show different volumes: ${describeLists(lists)}`);
+      if (performance.now() >= deadline)
+        throw new Violation('states-agree', `the nodes show different volumes: ${describeLists(lists)}`);
     }
   }
 

@@ -32,13 +32,26 @@ export const soak: Soak = {
     // Not the node that has the names: rclone would find nobody where it was told to go.
     const place = cluster.names.findIndex((name) => name !== ownerOfFiles(cluster));
     const rclone = (node: number, ...args: string[]) =>
-      runBeside(atEnd, 'rclone', ['--config', '', '--swift-auth', authUrls[node]!, '--swift-user', USER, '--swift-key', key, ...args]);
+      runBeside(atEnd, 'rclone', [
+        '--config',
+        '',
+        '--swift-auth',
+        authUrls[node]!,
+        '--swift-user',
+        USER,
+        '--swift-key',
+        key,
+        ...args,
+      ]);
     let isOver = false;
     const copied = rclone(place, 'copy', tree, `:swift:${CONTAINER}`, '--transfers', '16').finally(() => {
       isOver = true;
     });
     const stored = async () => {
-      const { headers } = await fetch(`${storageUrls[place]}/${CONTAINER}`, { method: 'HEAD', headers: { 'x-auth-token': token } });
+      const { headers } = await fetch(`${storageUrls[place]}/${CONTAINER}`, {
+        method: 'HEAD',
+        headers: { 'x-auth-token': token },
+      });
       return Number(headers.get('x-container-object-count'));
     };
     await eventually('the first files are there', async () => isOver || (await stored()) > 0);
@@ -56,7 +69,10 @@ export const soak: Soak = {
       await Promise.race([copied, sleepUntilAborted(PERIOD_MS, signal)]);
     }
     if (signal.aborted) return { files, kills, violations: 0 };
-    const results = [await copied, await rclone((place + 1) % cluster.names.length, 'check', '--download', tree, `:swift:${CONTAINER}`)];
+    const results = [
+      await copied,
+      await rclone((place + 1) % cluster.names.length, 'check', '--download', tree, `:swift:${CONTAINER}`),
+    ];
     const problems = results.filter(({ status }) => status !== 0);
     for (const { status, stderr } of problems) note(`rclone ended with ${status}:\n${stderr.slice(-4_000)}`);
     if (kills === 0) throw new Error('this run proves nothing: rclone was done before anybody was killed');

@@ -1,7 +1,7 @@
 /**
- * Three nodes restart in turn, as a service manager does it, under guests whose disks do not come back by themselves once their connection has
- * ended: QEMU with a bare URI, QEMU as libvirt starts it, and the kernel's own NBD client. Each writes files on ext4 through a node of its own, and
- * syncs each. Ten rounds at full length.
+ * Three nodes restart in turn, as a service manager does it, under guests whose disks do not come back by themselves
+ * once their connection has ended: QEMU with a bare URI, QEMU as libvirt starts it, and the kernel's own NBD client.
+ * Each writes files on ext4 through a node of its own, and syncs each. Ten rounds at full length.
  */
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -49,9 +49,15 @@ export const soak: Soak = {
     await Promise.all(guests.map((guest) => guest.end()));
     const problems = guests.flatMap((guest) => guest.problems());
     for (const problem of problems) note(problem);
-    for (const guest of guests) note(`guest ${guest.name}: ${guest.written} files, longest pause ${Math.round(guest.longestPauseMs())} ms`);
+    for (const guest of guests)
+      note(`guest ${guest.name}: ${guest.written} files, longest pause ${Math.round(guest.longestPauseMs())} ms`);
     const longestPauseMs = Math.round(Math.max(...guests.map((guest) => guest.longestPauseMs())));
-    return { restarts, files: guests.reduce((sum, { written }) => sum + written, 0), longestPauseMs, violations: problems.length };
+    return {
+      restarts,
+      files: guests.reduce((sum, { written }) => sum + written, 0),
+      longestPauseMs,
+      violations: problems.length,
+    };
   },
 };
 
@@ -59,15 +65,38 @@ export const soak: Soak = {
 function disks(cluster: Cluster, port: number): Record<string, LinuxDisk> {
   const server = { type: 'unix', path: cluster.node('n2').nbdSocket };
   // As libvirt 9 writes them for `<disk type='network'>`.
-  const storage = { driver: 'nbd', server, export: 'libvirt', 'node-name': 'libvirt-1-storage', 'auto-read-only': true, discard: 'unmap' };
-  const format = { 'node-name': 'libvirt-1-format', 'read-only': false, discard: 'unmap', driver: 'raw', file: 'libvirt-1-storage' };
+  const storage = {
+    driver: 'nbd',
+    server,
+    export: 'libvirt',
+    'node-name': 'libvirt-1-storage',
+    'auto-read-only': true,
+    discard: 'unmap',
+  };
+  const format = {
+    'node-name': 'libvirt-1-format',
+    'read-only': false,
+    discard: 'unmap',
+    driver: 'raw',
+    file: 'libvirt-1-storage',
+  };
   return {
     plain: { disk: '/dev/vda', arguments: ['-drive', `file=${cluster.uri('plain', 'n1')},format=raw,if=virtio`] },
     libvirt: {
       disk: '/dev/vda',
-      arguments: ['-blockdev', JSON.stringify(storage), '-blockdev', JSON.stringify(format), '-device', 'virtio-blk-pci,drive=libvirt-1-format'],
+      arguments: [
+        '-blockdev',
+        JSON.stringify(storage),
+        '-blockdev',
+        JSON.stringify(format),
+        '-device',
+        'virtio-blk-pci,drive=libvirt-1-format',
+      ],
     },
-    kernel: { disk: `nbd:${port}:kernel`, arguments: ['-netdev', 'user,id=net', '-device', 'virtio-net-pci,netdev=net'] },
+    kernel: {
+      disk: `nbd:${port}:kernel`,
+      arguments: ['-netdev', 'user,id=net', '-device', 'virtio-net-pci,netdev=net'],
+    },
   };
 }
 
@@ -76,7 +105,10 @@ async function serveOnTcp(cluster: Cluster, node: string): Promise<number> {
   const [port] = (await freePorts(1, '127.0.0.1')) as [number];
   const names = cluster.names;
   for (const name of names) await cluster.terminate(name);
-  appendFileSync(join(cluster.directory, node, 'node.toml'), `\n[nbd]\nlisten = "127.0.0.1:${port}"\ninsecure = true\n`);
+  appendFileSync(
+    join(cluster.directory, node, 'node.toml'),
+    `\n[nbd]\nlisten = "127.0.0.1:${port}"\ninsecure = true\n`,
+  );
   for (const name of names) await cluster.startFront(name);
   for (const name of names) await cluster.start(name);
   await cluster.ready();

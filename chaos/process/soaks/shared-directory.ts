@@ -1,6 +1,7 @@
 /**
- * Three hosts over one GlusterFS volume. Two volumes are written and verified from two nodes, while their owners are killed, paused and made to hand them over.
- * No host sees what another one has in its memory: what was acknowledged has to be on the server, and what a former owner writes late must not show.
+ * Three hosts over one GlusterFS volume. Two volumes are written and verified from two nodes, while their owners are
+ * killed, paused and made to hand them over. No host sees what another one has in its memory: what was acknowledged has
+ * to be on the server, and what a former owner writes late must not show.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { prepareCluster } from '../cluster.ts';
@@ -23,7 +24,8 @@ const FAULTS_A_MINUTE = 8;
 
 export const soak: Soak = {
   name: 'shared-directory',
-  summary: 'three hosts over one GlusterFS volume, owners killed, paused and migrated under I/O: every acknowledged write there (needs root)',
+  summary:
+    'three hosts over one GlusterFS volume, owners killed, paused and migrated under I/O: every acknowledged write there (needs root)',
   minutes: 5,
   async run({ minutes, seed, note, atEnd, signal }) {
     const prng = new Prng(seed);

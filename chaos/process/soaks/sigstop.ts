@@ -1,7 +1,7 @@
 /**
- * Three daemons under I/O, of which one after the other stands still for half a second to ten: its whole process group, or its control process
- * alone. Two volumes are written and verified from two nodes, which are paused like any other, owners and forwarders alike. The I/O gets slower,
- * and nothing else.
+ * Three daemons under I/O, of which one after the other stands still for half a second to ten: its whole process group,
+ * or its control process alone. Two volumes are written and verified from two nodes, which are paused like any other,
+ * owners and forwarders alike. The I/O gets slower, and nothing else.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { prepareCluster } from '../cluster.ts';
@@ -18,7 +18,8 @@ const PAUSES_A_MINUTE = 9;
 
 export const soak: Soak = {
   name: 'sigstop',
-  summary: 'random daemons paused for 0.5 to 10 s, whole or their control process alone, under I/O from two nodes: nothing but slower I/O',
+  summary:
+    'random daemons paused for 0.5 to 10 s, whole or their control process alone, under I/O from two nodes: nothing but slower I/O',
   minutes: 5,
   async run({ minutes, seed, note, atEnd, signal }) {
     const prng = new Prng(seed);
@@ -29,18 +30,22 @@ export const soak: Soak = {
       { volume: 'right', owner: 'n1', node: 'n2' },
     ]);
     const pauses = { whole: 0, control: 0 };
-    const isDone = () => pauses.whole > 0 && pauses.control > 0 && pauses.whole + pauses.control >= countFor(minutes, PAUSES_A_MINUTE);
+    const isDone = () =>
+      pauses.whole > 0 && pauses.control > 0 && pauses.whole + pauses.control >= countFor(minutes, PAUSES_A_MINUTE);
     while (!isDone() && !signal.aborted) {
       const node = cluster.names[prng.below(cluster.names.length)] as string;
       const kind = prng.chance(0.5) ? 'whole' : 'control';
       const pauseMs = MIN_PAUSE_MS + prng.below(MAX_PAUSE_MS - MIN_PAUSE_MS);
       const gapMs = MIN_GAP_MS + prng.below(MAX_GAP_MS - MIN_GAP_MS);
-      const send = (which: 'SIGSTOP' | 'SIGCONT') => (kind === 'whole' ? cluster.signal(node, which) : cluster.signalControl(node, which));
+      const send = (which: 'SIGSTOP' | 'SIGCONT') =>
+        kind === 'whole' ? cluster.signal(node, which) : cluster.signalControl(node, which);
       send('SIGSTOP');
       await sleepUntilAborted(pauseMs, signal);
       send('SIGCONT');
       pauses[kind]++;
-      note(`${node} stood still for ${pauseMs} ms, ${kind === 'whole' ? 'with all its processes' : 'its control process alone'}`);
+      note(
+        `${node} stood still for ${pauseMs} ms, ${kind === 'whole' ? 'with all its processes' : 'its control process alone'}`,
+      );
       await sleep(gapMs);
     }
     if (signal.aborted) return { ...pauses, writes: 0, longestWriteMs: 0, violations: 0 };

@@ -1,4 +1,7 @@
-/** Planted bugs in the file driver: most are steps towards durability, or fences, that are left out or come in another order. */
+/**
+ * Planted bugs in the file driver: most are steps towards durability, or fences, that are left out or come in another
+ * order.
+ */
 import { constants } from 'node:fs';
 import { cacheName } from '../../../src/blocker/file/stored-logs.ts';
 import type { FileVolumeStore } from '../../../src/blocker/file/volume-store.ts';
@@ -122,7 +125,8 @@ export const BUGS: readonly FileBug[] = [
     stallsClaims: true,
     calls(calls) {
       const [remove, removeDirectory] = [calls.rmSync.bind(calls), calls.rmdirSync.bind(calls)];
-      // The claims also survive the removal of the former log, which would end them too. Only removing the whole volume still works.
+      // The claims also survive the removal of the former log, which would end them too. Only removing the whole volume
+      // still works.
       let removesVolume = false;
       calls.rmSync = (path, options) => {
         if (VOLUME.test(path)) removesVolume = true;
@@ -211,7 +215,8 @@ export const BUGS: readonly FileBug[] = [
     caughtBy: 'corrupt',
     calls(calls) {
       const write = calls.writeFileSync.bind(calls);
-      calls.writeFileSync = (path, data) => write(path, path.endsWith('/owner') ? JSON.stringify({ ...JSON.parse(`${data}`), copied: null }) : data);
+      calls.writeFileSync = (path, data) =>
+        write(path, path.endsWith('/owner') ? JSON.stringify({ ...JSON.parse(`${data}`), copied: null }) : data);
     },
   },
   {
@@ -248,7 +253,13 @@ interface FileInside {
   readonly gated: boolean;
   readonly descriptor: { readonly users: number } | null;
   dirty: boolean;
-  later(descriptor: unknown, what: string, offset: number, length: number, waiter: StoreWaiter): (error: NodeJS.ErrnoException | null) => void;
+  later(
+    descriptor: unknown,
+    what: string,
+    offset: number,
+    length: number,
+    waiter: StoreWaiter,
+  ): (error: NodeJS.ErrnoException | null) => void;
 }
 
 function markEarly(store: FileVolumeStore, file: FileInside): void {

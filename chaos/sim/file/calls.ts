@@ -1,4 +1,7 @@
-/** The file calls of one simulated process: what is not done at once ends late and in any order, may do a part, fails as it is told, and dies with the process. */
+/**
+ * The file calls of one simulated process: what is not done at once ends late and in any order, may do a part, fails as
+ * it is told, and dies with the process.
+ */
 import { constants } from 'node:fs';
 import { assert, Prng } from '../../../src/base/index.ts';
 import type { FileSystem } from '../../../src/blocker/file/file-system.ts';
@@ -195,7 +198,12 @@ export class FileCalls implements FileSystem {
     const fd = this.nextFd++;
     const file = node instanceof SimFile ? node : null;
     if (file !== null) file.users++;
-    this.descriptors.set(fd, { node, path, isSynchronous: (flags & O_DSYNC) === O_DSYNC, errorsTold: file?.errors.sample() ?? 0 });
+    this.descriptors.set(fd, {
+      node,
+      path,
+      isSynchronous: (flags & O_DSYNC) === O_DSYNC,
+      errorsTold: file?.errors.sample() ?? 0,
+    });
     return fd;
   }
 
@@ -345,12 +353,15 @@ export class FileCalls implements FileSystem {
   }
 
   promise<Result>(work: () => Result): Promise<Result> {
-    return new Promise((resolve, reject) => this.later(work, (error, result) => (error === null ? resolve(result) : reject(error))));
+    return new Promise((resolve, reject) =>
+      this.later(work, (error, result) => (error === null ? resolve(result) : reject(error))),
+    );
   }
 
   open: FileSystem['open'] = (path, flags, _mode, done) => this.later(() => this.openSync(path, flags), done);
   close: FileSystem['close'] = (fd, done) => this.later(() => this.closeNow(fd), done);
-  read: FileSystem['read'] = (fd, into, offset, length, position, done) => this.later(() => this.readSync(fd, into, offset, length, position), done);
+  read: FileSystem['read'] = (fd, into, offset, length, position, done) =>
+    this.later(() => this.readSync(fd, into, offset, length, position), done);
   write: FileSystem['write'] = (fd, data, offset, length, position, done) =>
     this.later(() => this.writeSync(fd, data, offset, length, position), done);
   ftruncate: FileSystem['ftruncate'] = (fd, length, done) => this.later(() => this.ftruncateSync(fd, length), done);
@@ -378,7 +389,9 @@ export class FileCalls implements FileSystem {
     };
     const program = () => (end ?? begin())();
     this.programs.add(program);
-    return new Promise((resolve, reject) => this.syncLater(begin, (error) => (error === null ? resolve() : reject(error))));
+    return new Promise((resolve, reject) =>
+      this.syncLater(begin, (error) => (error === null ? resolve() : reject(error))),
+    );
   }
 
   readonly promises: FileSystem['promises'] = {
@@ -394,7 +407,8 @@ export class FileCalls implements FileSystem {
         this.disk.rename({ ...place, to: this.find(existing) });
       }),
     mkdir: (path, options) => this.promise(() => this.mkdirSync(path, options)),
-    mkdtemp: (prefix) => this.promise(() => this.mkdirSync(`${prefix}${++this.made}-${this.prng.next32()}`, {}) as string),
+    mkdtemp: (prefix) =>
+      this.promise(() => this.mkdirSync(`${prefix}${++this.made}-${this.prng.next32()}`, {}) as string),
     opendir: (path) => this.promise(() => this.listed(this.readdirSync(path))),
     readFile: (path) => this.promise(() => this.readFileSync(path)),
     readdir: (path) => this.promise(() => this.readdirSync(path)),
@@ -402,7 +416,13 @@ export class FileCalls implements FileSystem {
     rm: (path, options) => this.promise(() => this.rmSync(path, options)),
     rmdir: (path) => this.promise(() => this.rmdirSync(path)),
     stat: (path) => this.promise(() => this.stat(path)),
-    statfs: () => this.promise(() => ({ bsize: BLOCK_BYTES, blocks: DISK_BLOCKS, bfree: DISK_BLOCKS / 2, bavail: DISK_BLOCKS / 2 })),
+    statfs: () =>
+      this.promise(() => ({
+        bsize: BLOCK_BYTES,
+        blocks: DISK_BLOCKS,
+        bfree: DISK_BLOCKS / 2,
+        bavail: DISK_BLOCKS / 2,
+      })),
     unlink: (path) => this.promise(() => this.unlinkSync(path)),
     // Others may find it half done.
     writeFile: async (path, data, { flag = O_CREAT | O_TRUNC }) => {
@@ -433,5 +453,8 @@ function newFile(): SimFile {
 }
 
 function failure(code: string, path?: string): NodeJS.ErrnoException {
-  return Object.assign(new Error(`${code}: simulated${path === undefined ? '' : `, '${path}'`}`), { code, ...(path !== undefined && { path }) });
+  return Object.assign(new Error(`${code}: simulated${path === undefined ? '' : `, '${path}'`}`), {
+    code,
+    ...(path !== undefined && { path }),
+  });
 }

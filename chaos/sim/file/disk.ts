@@ -1,7 +1,8 @@
 /**
- * A disk with a file system on it, as the processes of one host see it and as a power failure leaves it. Of what was not synced, any part may be
- * kept: each sector, and each change of names by itself, so a later one without an earlier one. Renames are whole, as all file systems of Linux
- * have them. Real disks keep more order than that; nothing may depend on it.
+ * A disk with a file system on it, as the processes of one host see it and as a power failure leaves it. Of what was
+ * not synced, any part may be kept: each sector, and each change of names by itself, so a later one without an earlier
+ * one. Renames are whole, as all file systems of Linux have them. Real disks keep more order than that; nothing may
+ * depend on it.
  */
 import type { Prng } from '../../../src/base/index.ts';
 import { SimFile, WriteBackErrors } from '../volume/file.ts';
@@ -38,9 +39,13 @@ export class FileDisk {
     this.pending.push(names);
   }
 
-  /** What a sync of a directory that begins now makes durable, or one of everything; the result is called when it ends. */
+  /**
+   * What a sync of a directory that begins now makes durable, or one of everything; the result is called when it ends.
+   */
   capture(directory: Directory | null): () => void {
-    const captured = this.pending.filter((names) => directory === null || names.some((name) => name.directory === directory));
+    const captured = this.pending.filter(
+      (names) => directory === null || names.some((name) => name.directory === directory),
+    );
     return () => {
       for (const names of captured) this.keep(names);
     };
@@ -54,7 +59,9 @@ export class FileDisk {
       const to = directory.entries.get(name);
       if (to !== undefined && directory.durable.get(name) !== to) {
         const place = directory;
-        const made = this.pending.findLast((names) => names.some((each) => each.directory === place && each.name === name));
+        const made = this.pending.findLast((names) =>
+          names.some((each) => each.directory === place && each.name === name),
+        );
         if (made !== undefined) this.keep(made);
       }
       directory = to;
@@ -90,12 +97,16 @@ export class FileDisk {
     return hasChanged;
   }
 
-  /** The power fails, or the device goes away and comes back without a restart of the host; after the processes have died. */
+  /**
+   * The power fails, or the device goes away and comes back without a restart of the host; after the processes have
+   * died.
+   */
   losePower(prng: Prng): void {
     this.mount++;
     if (prng.chance(0.5)) this.boot++;
     const kept = prng.below(3) / 2;
-    for (const names of this.pending.splice(0)) if (prng.chance(kept)) for (const { directory, name, to } of names) set(directory.durable, name, to);
+    for (const names of this.pending.splice(0))
+      if (prng.chance(kept)) for (const { directory, name, to } of names) set(directory.durable, name, to);
     forget(this.root);
     this.errors = new WriteBackErrors();
     for (const file of this.files()) file.losePower(prng);
@@ -106,8 +117,11 @@ export class FileDisk {
     if (at < 0) return;
     for (const { directory, name, to } of names) set(directory.durable, name, to);
     // What came before it for the same name can no longer show.
-    const isOver = (earlier: Name) => names.some(({ directory, name }) => earlier.directory === directory && earlier.name === name);
-    const before = this.pending.slice(0, at).map((each) => (each.some(isOver) ? each.filter((name) => !isOver(name)) : each));
+    const isOver = (earlier: Name) =>
+      names.some(({ directory, name }) => earlier.directory === directory && earlier.name === name);
+    const before = this.pending
+      .slice(0, at)
+      .map((each) => (each.some(isOver) ? each.filter((name) => !isOver(name)) : each));
     this.pending = [...before.filter(({ length }) => length > 0), ...this.pending.slice(at + 1)];
   }
 }

@@ -24,7 +24,10 @@ export interface FileGroundOptions {
   readonly losesWrites?: boolean;
   /** The disk is a server's, and each process has a host of its own. */
   readonly isShared?: boolean;
-  /** The rename that ends a claim is slow, so that it can still be in flight when the next owner has claimed the same object. */
+  /**
+   * The rename that ends a claim is slow, so that it can still be in flight when the next owner has claimed the same
+   * object.
+   */
   readonly stallsClaims?: boolean;
   /** Puts a mistake into the calls of each process. */
   readonly plant?: ((calls: FileCalls) => void) | undefined;
@@ -39,7 +42,8 @@ export class FileGround implements Ground {
   constructor(options: FileGroundOptions = {}) {
     this.options = options;
     const calls = new FileCalls(this.disk, 0);
-    for (const name of ['blocks', 'pages', 'volumes', 'syncs']) calls.mkdirSync(`${DIRECTORY}/${name}`, { recursive: true });
+    for (const name of ['blocks', 'pages', 'volumes', 'syncs'])
+      calls.mkdirSync(`${DIRECTORY}/${name}`, { recursive: true });
     this.disk.capture(null)();
   }
 
@@ -103,7 +107,9 @@ export class FileGround implements Ground {
 
   hasHeader(volume: VolumeId): boolean {
     const logs = this.below('volumes', volume.toString(16).padStart(16, '0'));
-    return logs !== null && [...logs.entries.values()].some((log) => log instanceof Directory && log.entries.has('header'));
+    return (
+      logs !== null && [...logs.entries.values()].some((log) => log instanceof Directory && log.entries.has('header'))
+    );
   }
 
   private below(...names: readonly string[]): Directory | null {
@@ -130,7 +136,8 @@ export class FileGround implements Ground {
 function stallClaims(calls: FileCalls): void {
   const { rename } = calls.promises;
   calls.promises.rename = async (from, to) => {
-    if (from.includes('/claims/')) for (let left = calls.prng.below(MOST_STALLED_CALLS); left > 0; left--) await calls.promise(() => undefined);
+    if (from.includes('/claims/'))
+      for (let left = calls.prng.below(MOST_STALLED_CALLS); left > 0; left--) await calls.promise(() => undefined);
     return rename(from, to);
   };
 }
@@ -138,5 +145,7 @@ function stallClaims(calls: FileCalls): void {
 /** The calls as an object that can be copied. */
 function bound(calls: FileCalls): FileSystem {
   const names = Object.keys(systemFiles) as (keyof FileSystem)[];
-  return Object.fromEntries(names.map((name) => [name, name === 'promises' ? calls.promises : calls[name].bind(calls)])) as unknown as FileSystem;
+  return Object.fromEntries(
+    names.map((name) => [name, name === 'promises' ? calls.promises : calls[name].bind(calls)]),
+  ) as unknown as FileSystem;
 }

@@ -11,7 +11,11 @@ export const FILE: Scenario = {
   canHave(seed, bugName) {
     const bug = BUGS.find(({ name }) => name === bugName);
     const { losesWrites, isShared, stallsClaims } = diskOf(seed);
-    return isShared === (bug?.isShared === true) && (losesWrites || !bug?.losesWrites) && (stallsClaims || !bug?.stallsClaims);
+    return (
+      isShared === (bug?.isShared === true) &&
+      (losesWrites || !bug?.losesWrites) &&
+      (stallsClaims || !bug?.stallsClaims)
+    );
   },
 
   run(seed, bugName) {

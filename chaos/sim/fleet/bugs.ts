@@ -12,7 +12,8 @@ export const FLEET_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'turns-wait-for-each-other',
-    mistake: 'who gives a volume away keeps the turn until the next owner serves it, and that one may be giving one away himself',
+    mistake:
+      'who gives a volume away keeps the turn until the next owner serves it, and that one may be giving one away himself',
     seed: 1,
     caughtBy: 'liveness',
     data({ takeovers, volumes }) {

@@ -1,6 +1,6 @@
 /**
- * A thousand machines on three nodes, each with a volume of its own, where every takeover takes its time of the processor. All begin at once, hosts are slow
- * for seconds, one dies, and those that are left drain to each other.
+ * A thousand machines on three nodes, each with a volume of its own, where every takeover takes its time of the
+ * processor. All begin at once, hosts are slow for seconds, one dies, and those that are left drain to each other.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
@@ -29,7 +29,14 @@ export class Fleet extends Surroundings {
 
   constructor(seed: number, bug: WorldBug | null) {
     const random = new Prng(seed);
-    const setting = { ...drawSetting(random.fork()), names: ['a', 'b', 'c'], networkMs: 1, logDiskMs: 1, storeMs: 0.5, keepEntries: 10_000 };
+    const setting = {
+      ...drawSetting(random.fork()),
+      names: ['a', 'b', 'c'],
+      networkMs: 1,
+      logDiskMs: 1,
+      storeMs: 0.5,
+      keepEntries: 10_000,
+    };
     super({ ...setting, takeoverMs: TAKEOVER_MS, merges: false }, random);
     this.bug = bug;
     this.machines = Array.from({ length: MACHINES }, (_, place) => {
@@ -59,7 +66,13 @@ export class Fleet extends Surroundings {
     this.expectLeases(1, 'the others drained');
     const acknowledgedWrites = this.machines.reduce((sum, { writes }) => sum + writes, 0);
     return {
-      totals: { events: this.events, crashes: 1, failovers: this.expired.size, handovers: this.handovers, acknowledgedWrites },
+      totals: {
+        events: this.events,
+        crashes: 1,
+        failovers: this.expired.size,
+        handovers: this.handovers,
+        acknowledgedWrites,
+      },
       counts: { fleets: 1 },
     };
   }
@@ -73,7 +86,8 @@ export class Fleet extends Surroundings {
   }
 
   applied({ registry }: ControlProcess): void {
-    for (const { name, livenessEpoch, alive } of registry.nodes()) if (!alive) this.expired.add(`${name} ${livenessEpoch}`);
+    for (const { name, livenessEpoch, alive } of registry.nodes())
+      if (!alive) this.expired.add(`${name} ${livenessEpoch}`);
   }
 
   dataDied(data: DataProcess): void {
@@ -86,7 +100,10 @@ export class Fleet extends Surroundings {
   }
 
   private async makeVolumes(): Promise<void> {
-    await this.until('there is a leader', () => this.leader !== null && this.nodes.every(({ data }) => data?.serving === true));
+    await this.until(
+      'there is a leader',
+      () => this.leader !== null && this.nodes.every(({ data }) => data?.serving === true),
+    );
     const make = ({ volume: name }: Machine) =>
       this.leader?.control?.propose<'create'>({
         type: 'create',
@@ -98,7 +115,9 @@ export class Fleet extends Surroundings {
         createdAt: new Date(0).toISOString(),
       });
     for (const machine of this.machines) make(machine)?.catch((error: unknown) => this.fail(error));
-    await this.until('all volumes are made', () => this.nodes.every(({ data }) => data?.volumes.names().length === MACHINES));
+    await this.until('all volumes are made', () =>
+      this.nodes.every(({ data }) => data?.volumes.names().length === MACHINES),
+    );
   }
 
   /** Each machine gets an answer to something that it asks for from now on. */
@@ -122,7 +141,8 @@ export class Fleet extends Surroundings {
     const drain = async ({ name, control }: SimNode): Promise<void> => {
       const others = nodes.map((node) => node.name).filter((other) => other !== name);
       const { moved, left } = await (control as ControlProcess).drain(others);
-      if (moved < left) throw new Stuck(`node ${name} has moved ${moved} volumes to the other one, and ${left} are left`);
+      if (moved < left)
+        throw new Stuck(`node ${name} has moved ${moved} volumes to the other one, and ${left} are left`);
       this.handovers += moved;
       draining--;
     };

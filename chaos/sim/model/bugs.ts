@@ -25,7 +25,9 @@ function replace<Target extends object, Method extends (...parameters: never[]) 
   original: Method,
   wrong: (this: Target, original: Method, ...parameters: Parameters<Method>) => ReturnType<Method>,
 ): () => void {
-  const name = Object.getOwnPropertyNames(target).find((key) => Object.getOwnPropertyDescriptor(target, key)!.value === original)!;
+  const name = Object.getOwnPropertyNames(target).find(
+    (key) => Object.getOwnPropertyDescriptor(target, key)!.value === original,
+  )!;
   Reflect.set(target, name, function (this: Target, ...parameters: Parameters<Method>) {
     return wrong.call(this, original.bind(this) as Method, ...parameters);
   });
@@ -99,7 +101,11 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(planner, planner['planNewer'], (original, { base, newer, current }) =>
-        original({ base, current, newer: Object.assign(Object.create(newer), { users: () => base.users(), user: base.user.bind(base) }) }),
+        original({
+          base,
+          current,
+          newer: Object.assign(Object.create(newer), { users: () => base.users(), user: base.user.bind(base) }),
+        }),
       ),
   },
   {
@@ -109,12 +115,17 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     caughtBy: 'newest-state-wins',
     plant: () =>
       replace(planner, planner['planNewer'], (original, { base, newer, current }) =>
-        original({ base, current, newer: Object.create(newer, { tokenSecret: { value: base.tokenSecret ?? newer.tokenSecret } }) }),
+        original({
+          base,
+          current,
+          newer: Object.create(newer, { tokenSecret: { value: base.tokenSecret ?? newer.tokenSecret } }),
+        }),
       ),
   },
   {
     name: 'adoption-removes-unattached-clones',
-    mistake: 'with a damaged backup in the store, `gc adopt` takes a clone that has no log yet for one that has no data',
+    mistake:
+      'with a damaged backup in the store, `gc adopt` takes a clone that has no log yet for one that has no data',
     seed: 27,
     caughtBy: 'nothing-removed',
     plant: () =>
@@ -152,7 +163,9 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     plant: () =>
       replace(admin, admin.adopt, (original, request) => {
         if (!request.dryRun) return original(request);
-        return original(request).finally(replace(planner, planner.plan, (plan, backups) => plan({ ...backups, mayBeOutdated: false })));
+        return original(request).finally(
+          replace(planner, planner.plan, (plan, backups) => plan({ ...backups, mayBeOutdated: false })),
+        );
       }),
   },
 ];
@@ -166,7 +179,8 @@ function oldestSet(parts: readonly StoredPart[], clusterId: string): StoredPart[
 const RECEIPT_BUGS: readonly ModelBug[] = [
   {
     name: 'tombstone-taken-for-receipt',
-    mistake: 'a DELETE takes the tombstone that another request has left for proof of its own success, although it has a request id',
+    mistake:
+      'a DELETE takes the tombstone that another request has left for proof of its own success, although it has a request id',
     seed: 12,
     caughtBy: 'exactly-once',
     plant: () => replace(objects, objects.remove, (original, request) => original(request, null)),
@@ -202,7 +216,10 @@ const REPAIR_BUGS: readonly ModelBug[] = [
         const keepsLabel = (command: Uint8Array) => Buffer.from(command).includes(USERS_LOST_LABEL);
         const propose: typeof options.raft.propose = (command, ...rest) => {
           const id = options.registry.table()?.id;
-          return options.raft.propose(id && keepsLabel(command) ? encodeCommand({ type: 'label', id, labels: {} }) : command, ...rest);
+          return options.raft.propose(
+            id && keepsLabel(command) ? encodeCommand({ type: 'label', id, labels: {} }) : command,
+            ...rest,
+          );
         };
         Reflect.set(this, 'options', { ...options, raft: { ...options.raft, propose } });
         return original(account, request).finally(() => Reflect.set(this, 'options', options));

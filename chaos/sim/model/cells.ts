@@ -1,4 +1,7 @@
-/** The data that clients write and read: two sectors of each block, called cells. Each write fills a cell with a number that no other write uses. */
+/**
+ * The data that clients write and read: two sectors of each block, called cells. Each write fills a cell with a number
+ * that no other write uses.
+ */
 import { SECTOR_BYTES } from '../../../src/base/index.ts';
 
 /** The default, which `gc adopt` assumes for a volume that it finds by its log. */

@@ -13,7 +13,11 @@ export const CONTAINER = 'box';
 export const OBJECT_NAMES = ['a', 'b', 'c'];
 export const TAG_HEADER = 'x-object-meta-tag';
 
-export async function withDevice<Result>(node: Node, { id }: Disk, work: (device: Device) => Promise<Result>): Promise<Result> {
+export async function withDevice<Result>(
+  node: Node,
+  { id }: Disk,
+  work: (device: Device) => Promise<Result>,
+): Promise<Result> {
   const device = await node.data.services.volumes.attach(`id:${id}`);
   try {
     return await work(device);
@@ -30,18 +34,29 @@ export async function checkDisk(run: Run, disk: Disk, node = run.anyNode()): Pro
       const bytes = new Uint8Array(CELL_BYTES).fill(0xee);
       await submit(device, IO_READ, offsetOf(cell), bytes);
       const value = valueIn(bytes);
-      if (!cells[cell]!.includes(value)) run.violate('correct-or-error', `cell ${cell} of ${what} reads ${value}, not ${cells[cell]!.join(' or ')}`);
+      if (!cells[cell]!.includes(value))
+        run.violate('correct-or-error', `cell ${cell} of ${what} reads ${value}, not ${cells[cell]!.join(' or ')}`);
     }
   });
   await run.attempt(reading, run.mayFail('read', disk.logId), 'nothing-removed', `reading ${what}`);
 }
 
 /** Reads an object, and keeps the states of the model that explain the response. */
-export async function checkObject(run: Run, name: string, node = run.anyNode(), property: Property = 'correct-or-error'): Promise<void> {
+export async function checkObject(
+  run: Run,
+  name: string,
+  node = run.anyNode(),
+  property: Property = 'correct-or-error',
+): Promise<void> {
   const { model } = run;
   if (!model.hasContainer) return;
   const mayFail = run.mayFail('read', run.registry.table()?.id);
-  const found = await run.attempt(readObject(node, name), mayFail, 'nothing-removed', `reading object ${name} at ${node.name}`);
+  const found = await run.attempt(
+    readObject(node, name),
+    mayFail,
+    'nothing-removed',
+    `reading object ${name} at ${node.name}`,
+  );
   if (found === FAILED) return;
   const explaining = model.objects.filter((objects) => matches(objects.get(name), found));
   if (explaining.length === 0) {
@@ -58,7 +73,9 @@ async function readObject({ gateway }: Node, name: string): Promise<ObjectFacts 
   const cells: number[][] = [];
   let facts = { tag: 0, sizeBytes: 1 };
   for (let cell = 0; cell < cellsWithin(facts.sizeBytes).length; cell++) {
-    const { status, headers, body } = await gateway.request('GET', path, { range: `bytes=${offsetOf(cell)}-${offsetOf(cell) + CELL_BYTES - 1}` });
+    const { status, headers, body } = await gateway.request('GET', path, {
+      range: `bytes=${offsetOf(cell)}-${offsetOf(cell) + CELL_BYTES - 1}`,
+    });
     if (status === 404) return null;
     if (status !== 206) throw new ArchipelagoError('internal', `GET ${path} has the status ${status}`);
     facts = { tag: Number(headers[TAG_HEADER]), sizeBytes: Number(String(headers['content-range']).split('/')[1]) };
@@ -74,7 +91,9 @@ function matches(expected: StoredObject | undefined, found: ObjectFacts | null):
 }
 
 function describeObject(object: ObjectFacts | null): string {
-  return object === null ? 'absent' : `tag ${object.tag} with ${describeCells(object.cells.slice(0, cellsWithin(object.sizeBytes).length))}`;
+  return object === null
+    ? 'absent'
+    : `tag ${object.tag} with ${describeCells(object.cells.slice(0, cellsWithin(object.sizeBytes).length))}`;
 }
 
 function describeCells(cells: Cells): string {
@@ -92,8 +111,10 @@ export function labelsOf({ labels: { [DOUBT_LABEL]: _, ...labels } }: VolumeReco
 
 function checkUsers(run: Run): void {
   const [found, expected] = [usersOf(run.registry), run.model.users];
-  if (!isDeepStrictEqual(found, expected)) run.violate('newest-state-wins', `the users are ${[...found].join(' ')}, not ${[...expected].join(' ')}`);
-  if (found.size > 0 && run.registry.tokenSecret !== run.model.tokenSecret) run.violate('newest-state-wins', 'the token signing secret is outdated');
+  if (!isDeepStrictEqual(found, expected))
+    run.violate('newest-state-wins', `the users are ${[...found].join(' ')}, not ${[...expected].join(' ')}`);
+  if (found.size > 0 && run.registry.tokenSecret !== run.model.tokenSecret)
+    run.violate('newest-state-wins', 'the token signing secret is outdated');
 }
 
 /** Reads only the registry, so it opens no volume and can follow every step. */
@@ -101,12 +122,16 @@ export function checkRegistry(run: Run): void {
   const { registry, model } = run;
   checkUsers(run);
   for (const disk of model.disks.values()) {
-    const stored = registry.byId(disk.id) ?? run.violate('nothing-removed', `${disk.kind} ${disk.name} (id ${disk.id}) is gone`);
+    const stored =
+      registry.byId(disk.id) ?? run.violate('nothing-removed', `${disk.kind} ${disk.name} (id ${disk.id}) is gone`);
     const record = { ...stored, labels: labelsOf(stored) };
     for (const field of ['name', 'sizeBytes', 'labels'] as const) {
       if (isDeepStrictEqual(record[field], disk[field])) continue;
       const [found, expected] = [record, disk].map((each) => JSON.stringify(each[field]));
-      run.violate('newest-state-wins', `${disk.kind} ${disk.name} (id ${disk.id}) has the ${field} ${found}, not ${expected}`);
+      run.violate(
+        'newest-state-wins',
+        `${disk.kind} ${disk.name} (id ${disk.id}) has the ${field} ${found}, not ${expected}`,
+      );
     }
   }
   for (const { id, kind, name } of registry.volumes()) {

@@ -3,7 +3,10 @@ import type { VolumeId } from '../../../src/base/index.ts';
 import type { VolumeRecord } from '../../../src/registry/index.ts';
 import type { Cells } from './cells.ts';
 
-/** The content of a snapshot, or of a volume from its creation or last revert on. It lives in the store, so no loss of the registry changes it. */
+/**
+ * The content of a snapshot, or of a volume from its creation or last revert on. It lives in the store, so no loss of
+ * the registry changes it.
+ */
 export interface Content {
   cells: Cells;
   /** The cells that the volume started with. Only the registry records where they are. */
@@ -12,7 +15,10 @@ export interface Content {
   readonly written: Set<number>;
   /** The cells with an acknowledged write since the volume's last snapshot. */
   readonly unshared: Set<number>;
-  /** The registry position of the first write that was acknowledged at level 4 or above. From then on the registry must record that the log exists. */
+  /**
+   * The registry position of the first write that was acknowledged at level 4 or above. From then on the registry must
+   * record that the log exists.
+   */
   loggedAt: number | null;
 }
 

@@ -1,4 +1,7 @@
-/** The steps of a run, drawn from its seed; their execution; and the reduction of a failing plan to the steps that matter. */
+/**
+ * The steps of a run, drawn from its seed; their execution; and the reduction of a failing plan to the steps that
+ * matter.
+ */
 import { broken, Prng } from '../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../src/registry/index.ts';
 import { checkEverything, checkRegistry } from './checks.ts';

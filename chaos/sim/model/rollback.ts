@@ -1,6 +1,7 @@
 /**
- * What a disaster does to the model. The store keeps all data; the registry goes back to the newest state that is left anywhere. Each thing that cannot be
- * known afterwards is marked as an allowance here. Every other difference is a violation.
+ * What a disaster does to the model. The store keeps all data; the registry goes back to the newest state that is left
+ * anywhere. Each thing that cannot be known afterwards is marked as an allowance here. Every other difference is a
+ * violation.
  */
 import type { VolumeId } from '../../../src/base/index.ts';
 import { doubtOf, hadLog, logOf, type VolumeRecord } from '../../../src/registry/index.ts';
@@ -16,7 +17,9 @@ function diskOf(record: VolumeRecord): Disk {
 }
 
 export class Rollback {
-  /** The disks at the time of the disaster, by log. Any other log or snapshot had been removed or reverted by its user. */
+  /**
+   * The disks at the time of the disaster, by log. Any other log or snapshot had been removed or reverted by its user.
+   */
   readonly live: ReadonlyMap<VolumeId, Disk>;
   /** Volumes that clients have attached before the adoption, and whether a write was acknowledged. */
   readonly attached = new Map<VolumeId, boolean>();
@@ -40,7 +43,10 @@ export class Rollback {
     this.goBackTo(newer);
   }
 
-  /** Allowance: the names, sizes, labels and users that only the lost registry had are lost, and so are its snapshots and never-written volumes. */
+  /**
+   * Allowance: the names, sizes, labels and users that only the lost registry had are lost, and so are its snapshots
+   * and never-written volumes.
+   */
   private goBackTo(state: RegistryState): void {
     const { run } = this;
     const registry = registryOf(state);
@@ -69,7 +75,9 @@ export class Rollback {
     if (!run.cluster.faults.logs.has(logId) && !isLogRecorded) content.cells = either(content.cells, content.initial);
   }
 
-  /** Compares the registry after `gc adopt` with the model, which takes over the facts that the allowances leave open. */
+  /**
+   * Compares the registry after `gc adopt` with the model, which takes over the facts that the allowances leave open.
+   */
   compare(): void {
     const { run } = this;
     const { model, registry } = run;
@@ -87,7 +95,8 @@ export class Rollback {
     const logs = new Set(Array.from(model.disks.values(), ({ logId }) => logId));
     for (const [logId, { name }] of this.live) {
       const isWritten = model.contentOf({ logId }).written.size > 0;
-      if (isWritten && !logs.has(logId)) run.violate('nothing-removed', `no volume has log ${logId}, with the writes to ${name}`);
+      if (isWritten && !logs.has(logId))
+        run.violate('nothing-removed', `no volume has log ${logId}, with the writes to ${name}`);
     }
   }
 
@@ -95,7 +104,8 @@ export class Rollback {
     const { run } = this;
     const outdated = this.outdated.get(disk.id);
     if (logOf(record) !== disk.logId) {
-      // Allowance: a volume that a client has opened in its state before a revert keeps that state. Its newer log must become another volume.
+      // Allowance: a volume that a client has opened in its state before a revert keeps that state. Its newer log must
+      // become another volume.
       if (logOf(record) === outdated?.logId && this.attached.has(disk.id))
         Object.assign(disk, { logId: outdated.logId, sizeBytes: record.sizeBytes });
       else run.violate('newest-state-wins', `volume ${disk.name} has log ${logOf(record)}, not ${disk.logId}`);
@@ -118,8 +128,10 @@ export class Rollback {
     run.count('volume found by its log');
     run.model.disks.set(disk.id, disk);
     if (!this.live.has(disk.logId)) run.damaged.add(disk.logId);
-    // Allowance: only the lost registry had the root that a clone or a reverted volume started from. Such a volume must be marked as doubtful.
-    if (doubtOf(record) !== null) content.cells = content.cells.map((values, cell) => (content.written.has(cell) ? values : [...values, 0]));
+    // Allowance: only the lost registry had the root that a clone or a reverted volume started from. Such a volume must
+    // be marked as doubtful.
+    if (doubtOf(record) !== null)
+      content.cells = content.cells.map((values, cell) => (content.written.has(cell) ? values : [...values, 0]));
     const cut = content.cells.findIndex((values, cell) => offsetOf(cell) >= disk.sizeBytes && !values.includes(0));
     if (cut !== -1 && record.name.startsWith('found-') && this.live.has(disk.logId)) {
       run.violate('nothing-removed', `${disk.name} ends before cell ${cut}, which has data`);

@@ -20,7 +20,10 @@ export type Property =
   | 'exactly-once'
   /** A check finds no problem in a sound index, and a repair loses only the key ranges that it prints. */
   | 'repair-loses-only-damage'
-  /** What an account without users has left passes to a new user only with `--reuse`, unless a recovery has lost its users. */
+  /**
+   * What an account without users has left passes to a new user only with `--reuse`, unless a recovery has lost its
+   * users.
+   */
   | 'closed-account-stays-closed'
   /** A request fails only because of a fault. */
   | 'available';
@@ -28,7 +31,10 @@ export type Property =
 export interface Operation {
   readonly name: string;
   readonly weight: number;
-  /** Operations that set up the states in which this one is most likely to go wrong. The plan puts some of them right before it. */
+  /**
+   * Operations that set up the states in which this one is most likely to go wrong. The plan puts some of them right
+   * before it.
+   */
   readonly prelude?: readonly string[];
   /** Does nothing if the model has nothing to act on. An operation that acts calls `Run.note`. */
   perform(run: Run): Promise<unknown>;
@@ -52,7 +58,9 @@ export class Run {
   joinedAt = 0;
   /** Between a recovery and the end of `gc adopt`. */
   isRecovering = false;
-  /** Logs and snapshots that are damaged, or that garbage collection was entitled to delete. Requests for them may fail. */
+  /**
+   * Logs and snapshots that are damaged, or that garbage collection was entitled to delete. Requests for them may fail.
+   */
   readonly damaged = new Set<VolumeId>();
   /** Each step has its own, so that leaving out a step changes the others as little as possible. */
   random = new Prng(0);
@@ -112,8 +120,16 @@ export class Run {
     return lacksSpace || this.isRecovering || ids.some((id) => id !== undefined && this.damaged.has(id));
   }
 
-  /** Waits for a request. Its failure violates `property` unless `mayFail` is set; an internal error always ends the run. */
-  async attempt<Result>(request: Promise<Result>, mayFail: boolean, property: Property = 'available', what = 'the request') {
+  /**
+   * Waits for a request. Its failure violates `property` unless `mayFail` is set; an internal error always ends the
+   * run.
+   */
+  async attempt<Result>(
+    request: Promise<Result>,
+    mayFail: boolean,
+    property: Property = 'available',
+    what = 'the request',
+  ) {
     try {
       return await this.cluster.time.until(request);
     } catch (error) {

@@ -14,7 +14,11 @@ export const MODEL: Scenario = {
     const execution = await execute(plan).finally(restore);
     if (execution.error === null) {
       const { history, counts } = execution.run;
-      const { 'kill and restart': crashes = 0, elect: elections = 0, 'acknowledged write': acknowledgedWrites = 0 } = counts;
+      const {
+        'kill and restart': crashes = 0,
+        elect: elections = 0,
+        'acknowledged write': acknowledgedWrites = 0,
+      } = counts;
       return { totals: { events: history.length, crashes, elections, acknowledgedWrites }, counts };
     }
     // A search for a planted bug would spend most of its time on reductions.

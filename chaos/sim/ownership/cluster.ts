@@ -1,8 +1,16 @@
 /**
- * A few nodes in one process, for stories about ownership: real volumes and sessions over the simulated disk, a registry that every node sees
- * at once or when the story says so, and links that are slow, cut and restored. Time moves only when the story moves it.
+ * A few nodes in one process, for stories about ownership: real volumes and sessions over the simulated disk, a
+ * registry that every node sees at once or when the story says so, and links that are slow, cut and restored. Time
+ * moves only when the story moves it.
  */
-import { ArchipelagoError, type Clock, type LivenessEpoch, type Log, silentLog, Turns } from '../../../src/base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  type LivenessEpoch,
+  type Log,
+  silentLog,
+  Turns,
+} from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { decodeResult, encodeCommand } from '../../../src/registry/codec.ts';
 import { type Command, type CommandValues, LATEST_LEVEL, type VolumeRecord } from '../../../src/registry/index.ts';
@@ -130,7 +138,14 @@ export class Cluster {
     const node = new Node(this, name, this.seed++);
     for (const other of this.nodes) if (other.alive && other.name !== name) this.linkUp(node, other);
     this.nodes.push(node);
-    const started = this.apply({ type: 'startNode', name, peerId: peerId(name), controlAddresses: [], dataAddresses: [], version: '1.0.0' });
+    const started = this.apply({
+      type: 'startNode',
+      name,
+      peerId: peerId(name),
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '1.0.0',
+    });
     node.livenessEpoch = started.livenessEpoch;
     node.volumes.replaceAll([...this.registry.volumes()]);
     return node;
@@ -178,7 +193,14 @@ export class Cluster {
 
   /** What the leader does when a lease has run out, as far as this registry has it. */
   voidOwnerships(name: string): void {
-    this.apply({ type: 'startNode', name, peerId: peerId(name), controlAddresses: [], dataAddresses: [], version: '1.0.0' });
+    this.apply({
+      type: 'startNode',
+      name,
+      peerId: peerId(name),
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '1.0.0',
+    });
   }
 
   /** The lease of a node that lives has run out, and it has taken a new liveness epoch since. */
@@ -205,7 +227,10 @@ export class Cluster {
     return decoded.ok;
   }
 
-  propose<Type extends Command['type']>(node: Node, command: Extract<Command, { type: Type }>): Promise<CommandValues[Type]> {
+  propose<Type extends Command['type']>(
+    node: Node,
+    command: Extract<Command, { type: Type }>,
+  ): Promise<CommandValues[Type]> {
     return new Promise((resolve, reject) => {
       const commit = () => {
         if (!node.alive) return;
@@ -229,7 +254,15 @@ export class Cluster {
 
   create(name: string, blocks: number): VolumeRecord {
     const createdAt = new Date(0).toISOString();
-    return this.apply({ type: 'create', name, sizeBytes: blocks * BLOCK_BYTES, blockSizeBytes: BLOCK_BYTES, labels: {}, importer: null, createdAt });
+    return this.apply({
+      type: 'create',
+      name,
+      sizeBytes: blocks * BLOCK_BYTES,
+      blockSizeBytes: BLOCK_BYTES,
+      labels: {},
+      importer: null,
+      createdAt,
+    });
   }
 
   record(name: string): VolumeRecord {

@@ -1,4 +1,7 @@
-/** A store whose operations can be kept under way for as long as a story likes: those of a paused process, or of a slow disk. */
+/**
+ * A store whose operations can be kept under way for as long as a story likes: those of a paused process, or of a slow
+ * disk.
+ */
 import type { Operation } from '../volume/operation.ts';
 import { SimStore } from '../volume/store.ts';
 

@@ -61,7 +61,15 @@ export class Ledger {
 
   /** A write that is under way may take effect once more, until it is answered. */
   again({ kind, key, value }: Open): Open {
-    const operation = { id: this.history.length + 1, kind, key, value, call: ++this.time, return: Number.POSITIVE_INFINITY, optional: true };
+    const operation = {
+      id: this.history.length + 1,
+      kind,
+      key,
+      value,
+      call: ++this.time,
+      return: Number.POSITIVE_INFINITY,
+      optional: true,
+    };
     this.history.push(operation);
     return operation;
   }
@@ -80,7 +88,10 @@ export class Ledger {
     operation.return = returned;
   }
 
-  /** After a failure of the power: what was not answered may have been done or not, and what was not durable is there or not. Or after a return to a snapshot. */
+  /**
+   * After a failure of the power: what was not answered may have been done or not, and what was not durable is there or
+   * not. Or after a return to a snapshot.
+   */
   beginAnew(): void {
     this.era++;
     this.stale.beginAnew();
@@ -89,7 +100,14 @@ export class Ledger {
   /** With this a place begins anew. */
   holds(place: string, write: number): void {
     const at = ++this.time;
-    this.history.push({ id: this.history.length + 1, kind: 'write', key: this.keyOf(place), value: valueAfter(write), call: at, return: at });
+    this.history.push({
+      id: this.history.length + 1,
+      kind: 'write',
+      key: this.keyOf(place),
+      value: valueAfter(write),
+      call: at,
+      return: at,
+    });
   }
 
   /** A guest was told of an error, which it must never be while a quorum comes back in time. */
@@ -102,7 +120,9 @@ export class Ledger {
   check(): void {
     if (this.failure !== null) throw this.failure;
     // A read that nobody was told of says nothing.
-    checkLinearizable(this.history.filter(({ kind, return: end }) => kind === 'write' || end !== Number.POSITIVE_INFINITY));
+    checkLinearizable(
+      this.history.filter(({ kind, return: end }) => kind === 'write' || end !== Number.POSITIVE_INFINITY),
+    );
   }
 
   private keyOf(place: string): string {

@@ -98,7 +98,8 @@ export class SimLink implements Link {
     };
     const responder: Responder = {
       replyBytes: 1 << 25,
-      reply: (status, replyMetadata, replyPayload = NOTHING) => answer((to) => to.replied(status, replyMetadata.slice(), replyPayload.slice())),
+      reply: (status, replyMetadata, replyPayload = NOTHING) =>
+        answer((to) => to.replied(status, replyMetadata.slice(), replyPayload.slice())),
       fail: (error) => answer((to) => to.failed(error)),
     };
     this.carry(() => {
@@ -112,7 +113,9 @@ export class SimLink implements Link {
 
   call(type: number, metadata: Uint8Array, payload: Uint8Array | null, { timeoutMs }: CallOptions): Promise<Reply> {
     return new Promise((resolve, reject) => {
-      const timer = this.clock.setTimer(timeoutMs, () => reject(new ArchipelagoError('timeout', `no answer from ${this.name}`)));
+      const timer = this.clock.setTimer(timeoutMs, () =>
+        reject(new ArchipelagoError('timeout', `no answer from ${this.name}`)),
+      );
       this.request(type, metadata, payload, {
         replied: (status, replyMetadata, replyPayload) => {
           timer.cancel();
@@ -129,7 +132,9 @@ export class SimLink implements Link {
   waitUp(timeoutMs: number): Promise<void> {
     if (this.connected) return Promise.resolve();
     return new Promise((resolve, reject) => {
-      const timer = this.clock.setTimer(timeoutMs, () => reject(new ArchipelagoError('timeout', `no connection to ${this.name}`)));
+      const timer = this.clock.setTimer(timeoutMs, () =>
+        reject(new ArchipelagoError('timeout', `no connection to ${this.name}`)),
+      );
       const end = this.onUp(() => {
         end();
         timer.cancel();

@@ -1,4 +1,7 @@
-/** Nodes that own, hand over and take over a volume: the histories that the rules of the protocol prevent, and random worlds. */
+/**
+ * Nodes that own, hand over and take over a volume: the histories that the rules of the protocol prevent, and random
+ * worlds.
+ */
 import type { Report, Scenario } from '../scenario.ts';
 import type { HistoryBug } from './bugs/bug.ts';
 import { tellHistory } from './histories/history.ts';
@@ -37,11 +40,15 @@ async function history(number: number, bug: HistoryBug | null): Promise<Report> 
   const told = HISTORIES[number % HISTORIES.length];
   if (told === undefined) throw new Error('there are histories');
   const { cluster, ledger } = await tellHistory(told, bug);
-  return { totals: { events: cluster.disk.operations, acknowledgedWrites: ledger.acknowledgedWrites }, counts: { histories: 1 } };
+  return {
+    totals: { events: cluster.disk.operations, acknowledgedWrites: ledger.acknowledgedWrites },
+    counts: { histories: 1 },
+  };
 }
 
 async function world(seed: number, bug: WorldHooks | null): Promise<Report> {
-  const { events, faults, disk, network, elections, acknowledgedWrites, handovers, expirations, ...counts } = await new World(seed, bug).run();
+  const { events, faults, disk, network, elections, acknowledgedWrites, handovers, expirations, ...counts } =
+    await new World(seed, bug).run();
   const partitions = faults.partitions + faults.oneWayPartitions + faults.bridgePartitions;
   const crashes = faults.crashes + faults.dataDeaths + faults.powerFailures;
   const pauses = faults.pauses + faults.dataPauses + faults.controlPauses;

@@ -1,6 +1,7 @@
 /**
- * Words to tell a history of the ownership protocol in: three nodes and one volume of eight blocks, of which node a is the owner at first.
- * Time stands still unless somebody waits for it, so nothing happens in the background that the story does not say.
+ * Words to tell a history of the ownership protocol in: three nodes and one volume of eight blocks, of which node a is
+ * the owner at first. Time stands still unless somebody waits for it, so nothing happens in the background that the
+ * story does not say.
  */
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { OpenMap } from '../../../src/mapper/index.ts';
@@ -140,7 +141,11 @@ export class Story {
   }
 
   async flush(at: string): Promise<void> {
-    await this.settle(submit(this.device(at), IO_FLUSH, 0, new Uint8Array(0)).catch((error: unknown) => this.ledger.failed('a flush', error)));
+    await this.settle(
+      submit(this.device(at), IO_FLUSH, 0, new Uint8Array(0)).catch((error: unknown) =>
+        this.ledger.failed('a flush', error),
+      ),
+    );
   }
 
   /** Zeros over a whole block, answered or not. */
@@ -162,7 +167,9 @@ export class Story {
     const sector = sectorNumber(place);
     const bytes = new Uint8Array(SECTOR_BYTES).fill(0xee);
     await this.settle(
-      submit(device, IO_READ, sector * SECTOR_BYTES, bytes).catch((error: unknown) => this.ledger.failed(`a read of snapshot ${name}`, error)),
+      submit(device, IO_READ, sector * SECTOR_BYTES, bytes).catch((error: unknown) =>
+        this.ledger.failed(`a read of snapshot ${name}`, error),
+      ),
     );
     this.ledger.snapshots.read(`${name} sector ${sector}`, writeIn(bytes, sector));
     await device.close();
@@ -185,7 +192,10 @@ export class Story {
     return this.node(at).volumes.snapshot(this.volume.id, name);
   }
 
-  /** As an administrator has it done, when all guests have gone. From then on places show what `content` says, and others nothing. */
+  /**
+   * As an administrator has it done, when all guests have gone. From then on places show what `content` says, and
+   * others nothing.
+   */
   async revert(name: string, content: readonly (readonly [Place, number])[]): Promise<void> {
     const { registry, host } = this.cluster;
     this.cluster.raiseLevel();
@@ -215,7 +225,10 @@ export class Story {
 
   // ---- what happens to nodes ----
 
-  /** The node is paused for longer than its lease, or cut off: it hears of nothing any more, and what it has under way lands when it likes. */
+  /**
+   * The node is paused for longer than its lease, or cut off: it hears of nothing any more, and what it has under way
+   * lands when it likes.
+   */
   pause(name: string): void {
     const node = this.node(name);
     node.behind ??= [];
@@ -326,9 +339,12 @@ export class Story {
     const deadlineMs = clock.nowMs() + PATIENCE_MS;
     while (!ended) {
       if (clock.nowMs() > deadlineMs) {
-        // A node that retries after an internal error stalls too, but that is a crash and no finding of the liveness check.
+        // A node that retries after an internal error stalls too, but that is a crash and no finding of the liveness
+        // check.
         const [internal] = this.cluster.internalErrors;
-        throw internal === undefined ? new Stuck(`after ${PATIENCE_MS} ms something that was waited for has not come`) : new Error(internal);
+        throw internal === undefined
+          ? new Stuck(`after ${PATIENCE_MS} ms something that was waited for has not come`)
+          : new Error(internal);
       }
       await this.cluster.turns(5, 20);
     }
@@ -346,7 +362,8 @@ export class Story {
       node.heldProposals = null;
     }
     await this.settle(Promise.all(this.pending.keys()));
-    for (const name of this.devices.keys()) for (let block = 0; block < BLOCKS; block++) await this.read(name, { block });
+    for (const name of this.devices.keys())
+      for (let block = 0; block < BLOCKS; block++) await this.read(name, { block });
     this.ledger.check();
   }
 }

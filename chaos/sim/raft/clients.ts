@@ -1,4 +1,6 @@
-/** Clients that write and read registers, one operation at a time each, at any running member, and note what they saw. */
+/**
+ * Clients that write and read registers, one operation at a time each, at any running member, and note what they saw.
+ */
 import { ArchipelagoError, type Prng } from '../../../src/base/index.ts';
 import type { Operation } from '../../checkers/linearizability.ts';
 import type { Scheduler } from '../scheduler.ts';
@@ -24,7 +26,13 @@ export class Clients {
   private readonly noteRefused: (operation: number) => void;
   private readonly setting: ClientSetting;
 
-  constructor(scheduler: Scheduler, random: Prng, pick: () => Member | null, noteRefused: (operation: number) => void, setting: ClientSetting) {
+  constructor(
+    scheduler: Scheduler,
+    random: Prng,
+    pick: () => Member | null,
+    noteRefused: (operation: number) => void,
+    setting: ClientSetting,
+  ) {
     this.scheduler = scheduler;
     this.random = random;
     this.pick = pick;
@@ -89,7 +97,11 @@ export class Clients {
   }
 
   /** Hears of an operation's end once: its answer, or the crash of the member that it was asked at. */
-  private watch(member: Member, answer: Promise<unknown>, done: (error: ArchipelagoError | 'crash' | null) => void): void {
+  private watch(
+    member: Member,
+    answer: Promise<unknown>,
+    done: (error: ArchipelagoError | 'crash' | null) => void,
+  ): void {
     const end = (error: ArchipelagoError | 'crash' | null) => {
       if (!member.waiting.delete(crashed)) return;
       this.completed++;

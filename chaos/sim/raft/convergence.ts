@@ -29,14 +29,16 @@ export async function converge(world: World): Promise<void> {
   );
   const lastMs = world.scheduler.nowMs + CONVERGENCE_MS;
   while (outcome === 'pending' && world.scheduler.nowMs < lastMs) await world.pass(50);
-  if (outcome !== 'all') throw outcome === 'pending' ? new Stuck(`proposals after healing get no answer: ${describe(world)}`) : outcome;
+  if (outcome !== 'all')
+    throw outcome === 'pending' ? new Stuck(`proposals after healing get no answer: ${describe(world)}`) : outcome;
   await agreement(world);
 }
 
 async function agreement(world: World): Promise<void> {
   const endMs = world.scheduler.nowMs + CONVERGENCE_MS;
   while (!hasConverged(world)) {
-    if (world.scheduler.nowMs >= endMs) throw new Stuck(`no agreement ${CONVERGENCE_MS} ms after healing: ${describe(world)}`);
+    if (world.scheduler.nowMs >= endMs)
+      throw new Stuck(`no agreement ${CONVERGENCE_MS} ms after healing: ${describe(world)}`);
     await world.pass(100);
   }
 }

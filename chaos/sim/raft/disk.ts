@@ -1,7 +1,7 @@
 /**
- * A simulated disk with the contract of `RaftStorage`: a batch is durable as a whole when its write resolves. A crash during a write leaves
- * all of that batch or nothing of it; an error leaves that open as well. What is below that (records, files, torn writes) is simulated by
- * `level-disk.ts`, which has the production storage on top.
+ * A simulated disk with the contract of `RaftStorage`: a batch is durable as a whole when its write resolves. A crash
+ * during a write leaves all of that batch or nothing of it; an error leaves that open as well. What is below that
+ * (records, files, torn writes) is simulated by `level-disk.ts`, which has the production storage on top.
  */
 import { assert, crc32, type Prng } from '../../../src/base/index.ts';
 import type {
@@ -49,7 +49,10 @@ export interface DiskCounts {
   /** Writes under way at a crash that left nothing, and that left everything. */
   lostAtCrash: number;
   savedAtCrash: number;
-  /** Crashes of disks that are simulated by the record, and what power failures did to the record that was being written. */
+  /**
+   * Crashes of disks that are simulated by the record, and what power failures did to the record that was being
+   * written.
+   */
   processDeaths: number;
   powerFailures: number;
   tornRecords: number;
@@ -72,7 +75,10 @@ export interface DiskBug {
   /** The place that a view of the state is labelled with. */
   viewed?(at: SnapshotMeta): SnapshotMeta;
   /** The state that a snapshot leaves, in place of what was staged. */
-  installed?(staged: ReadonlyMap<string, Uint8Array>, old: ReadonlyMap<string, Uint8Array>): ReadonlyMap<string, Uint8Array>;
+  installed?(
+    staged: ReadonlyMap<string, Uint8Array>,
+    old: ReadonlyMap<string, Uint8Array>,
+  ): ReadonlyMap<string, Uint8Array>;
 }
 
 export const NO_DISK_COUNTS: DiskCounts = {
@@ -107,7 +113,14 @@ export class Disk {
     this.random = random;
     this.counts = counts;
     const origin = { index: 0 as LogIndex, term: 0 as Term, configuration };
-    this.durable = { hardState: { term: 0 as Term, votedFor: null }, base: origin, entries: [], applied: origin, state: new Map(), starts: 0 };
+    this.durable = {
+      hardState: { term: 0 as Term, votedFor: null },
+      base: origin,
+      entries: [],
+      applied: origin,
+      state: new Map(),
+      starts: 0,
+    };
   }
 
   crash(): void {
@@ -197,7 +210,8 @@ export class Disk {
 
   private durationMs(): number {
     const { conditions, random } = this;
-    if (conditions.slowChance === 0 || !random.chance(conditions.slowChance)) return conditions.writeMs * (0.2 + random.unit());
+    if (conditions.slowChance === 0 || !random.chance(conditions.slowChance))
+      return conditions.writeMs * (0.2 + random.unit());
     this.counts.slow++;
     return conditions.slowMs * random.unit();
   }
@@ -348,6 +362,7 @@ function entriesOf(state: ReadonlyMap<string, Uint8Array>): StateEntry[] {
 
 function digestOf(entries: readonly StateEntry[]): StateDigest {
   let sum = 0;
-  for (const { key, value } of entries) sum = (sum + crc32(value, crc32(new TextEncoder().encode(key)))) % 0x1_0000_0000;
+  for (const { key, value } of entries)
+    sum = (sum + crc32(value, crc32(new TextEncoder().encode(key)))) % 0x1_0000_0000;
   return { count: entries.length, sum };
 }

@@ -1,4 +1,7 @@
-/** A look inside a running member, for checkers, planted bugs and the nemesis. Nothing of this is part of the library's interface. */
+/**
+ * A look inside a running member, for checkers, planted bugs and the nemesis. Nothing of this is part of the library's
+ * interface.
+ */
 import type { Applier } from '../../../src/raft/applier.ts';
 import type { RaftCore } from '../../../src/raft/core/core.ts';
 import type { CoreState } from '../../../src/raft/core/state.ts';
@@ -21,7 +24,15 @@ export interface Inside {
 
 export function inside(node: RaftNode): Inside {
   const { core, applier, proposals, barriers, storage, writes } = node as unknown as Omit<Inside, 'state'>;
-  return { core, applier, proposals, barriers, storage, writes, state: (core as unknown as { state: CoreState }).state };
+  return {
+    core,
+    applier,
+    proposals,
+    barriers,
+    storage,
+    writes,
+    state: (core as unknown as { state: CoreState }).state,
+  };
 }
 
 /** The log after its base, as the core holds it now. */
@@ -35,7 +46,9 @@ export function campaignNow(node: RaftNode): void {
   (node as unknown as { schedulePump(): void }).schedulePump();
 }
 
-/** Tells of each frame, before it goes to the transport, what is in it: a message of the core, or a part of a snapshot. */
+/**
+ * Tells of each frame, before it goes to the transport, what is in it: a message of the core, or a part of a snapshot.
+ */
 export function onTransmit(node: RaftNode, tell: (to: string, kind: string, message: Message | null) => void): void {
   const fields = node as unknown as { transmit(to: string, body: FrameBody): void };
   const transmit = fields.transmit.bind(node);

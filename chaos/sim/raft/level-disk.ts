@@ -1,19 +1,28 @@
 /**
- * A simulated disk under the production storage: a LevelDB, whose log can be torn, and the file of the watermark. Two sorts of crash: the
- * process dies, and what it wrote stays; or the power fails, and what was not synced is lost from some place on, the record there being
- * torn or damaged. LevelDB drops such a record in silence when it opens, with all behind it.
+ * A simulated disk under the production storage: a LevelDB, whose log can be torn, and the file of the watermark. Two
+ * sorts of crash: the process dies, and what it wrote stays; or the power fails, and what was not synced is lost from
+ * some place on, the record there being torn or damaged. LevelDB drops such a record in silence when it opens, with all
+ * behind it.
  */
 import { crc32, type Prng, silentLog, viewOf } from '../../../src/base/index.ts';
 import { type Configuration, LevelStorage, type RaftStorage, type StorageBatch } from '../../../src/raft/index.ts';
 import type { LevelFiles } from '../../../src/raft/storage/level-files.ts';
 import { decodeMeta, decodeRun, type Meta } from '../../../src/raft/storage/records.ts';
-import { type Database, type DatabaseBatch, type DatabaseSnapshot, entryKey, META_KEY } from '../../../src/raft/storage/recovery.ts';
+import {
+  type Database,
+  type DatabaseBatch,
+  type DatabaseSnapshot,
+  entryKey,
+  META_KEY,
+} from '../../../src/raft/storage/recovery.ts';
 import type { Mark, Marks } from '../../../src/raft/storage/watermark.ts';
 import type { Host } from '../host.ts';
 import { Disk, type DiskCounts, kindOf, type WriteKind } from './disk.ts';
 
 type Records = Map<string, Uint8Array>;
-type Operation = { readonly type: 'put'; readonly key: string; readonly value: Uint8Array } | { readonly type: 'del'; readonly key: string };
+type Operation =
+  | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
+  | { readonly type: 'del'; readonly key: string };
 
 /** Of a record of the log: CRC-32 of what follows the header, and its length. */
 const HEADER_BYTES = 8;
@@ -52,7 +61,13 @@ export class LevelDisk extends Disk {
       openMark: () => ({ watermark: this.marks, found: this.marks.find() }),
       syncDirectories: () => {},
     });
-    const storage = await LevelStorage.open({ id: this.id, directory: `disk of ${this.id}`, bootstrap: this.bootstrap, log: silentLog, openFiles });
+    const storage = await LevelStorage.open({
+      id: this.id,
+      directory: `disk of ${this.id}`,
+      bootstrap: this.bootstrap,
+      log: silentLog,
+      openFiles,
+    });
     const { write, install } = storage;
     let lastIndex = storage.initial.base.index + storage.initial.entries.length;
     storage.write = (batch: StorageBatch) => {
@@ -122,7 +137,8 @@ export class LevelDisk extends Disk {
     }
     const found = readRecord(left);
     if (found !== null) carryOut(this.synced, found);
-    else if (this.bug.tornBatchCounts === true) carryOut(this.synced, torn.slice(0, Math.floor((torn.length * left.byteLength) / record.byteLength)));
+    else if (this.bug.tornBatchCounts === true)
+      carryOut(this.synced, torn.slice(0, Math.floor((torn.length * left.byteLength) / record.byteLength)));
   }
 
   private database(): Database {
@@ -255,7 +271,9 @@ function carryOut(records: Records, operations: readonly Operation[]): void {
 
 /** A batch as it stands in the log. */
 function recordOf(operations: readonly Operation[]): Uint8Array {
-  const plain = operations.map((operation) => (operation.type === 'put' ? { ...operation, value: [...operation.value] } : operation));
+  const plain = operations.map((operation) =>
+    operation.type === 'put' ? { ...operation, value: [...operation.value] } : operation,
+  );
   const payload = new TextEncoder().encode(JSON.stringify(plain));
   const record = new Uint8Array(HEADER_BYTES + payload.byteLength);
   record.set(payload, HEADER_BYTES);
@@ -270,7 +288,9 @@ function readRecord(record: Uint8Array): Operation[] | null {
   const payload = record.subarray(HEADER_BYTES);
   if (viewOf(record).getUint32(4) !== payload.byteLength || viewOf(record).getUint32(0) !== crc32(payload)) return null;
   const plain = JSON.parse(new TextDecoder().decode(payload)) as (Operation & { value: number[] })[];
-  return plain.map((operation) => (operation.type === 'put' ? { ...operation, value: Uint8Array.from(operation.value) } : operation));
+  return plain.map((operation) =>
+    operation.type === 'put' ? { ...operation, value: Uint8Array.from(operation.value) } : operation,
+  );
 }
 
 /** Nothing of it, a part from the front, or all with some bytes that are not those that were written. */
@@ -279,6 +299,7 @@ function tear(record: Uint8Array, random: Prng): Uint8Array {
   if (random.chance(0.6)) return record.slice(0, 1 + random.below(record.byteLength - 1));
   const damaged = record.slice();
   const start = random.below(damaged.byteLength);
-  for (let at = start; at < Math.min(damaged.byteLength, start + 64); at++) damaged[at] = (damaged[at] as number) ^ (1 + random.below(255));
+  for (let at = start; at < Math.min(damaged.byteLength, start + 64); at++)
+    damaged[at] = (damaged[at] as number) ^ (1 + random.below(255));
   return damaged;
 }

@@ -1,6 +1,6 @@
 /**
- * What a nemesis can do, and how a world's share of it is drawn: some worlds see a little of everything, others one theme thick and fast, since
- * many mistakes show only when the same trouble comes again before the group has recovered.
+ * What a nemesis can do, and how a world's share of it is drawn: some worlds see a little of everything, others one
+ * theme thick and fast, since many mistakes show only when the same trouble comes again before the group has recovered.
  */
 import { ArchipelagoError, type Prng } from '../../../src/base/index.ts';
 import type { WriteKind } from './disk.ts';
@@ -34,7 +34,15 @@ const FRAME_KINDS = [
   'chunk',
   'chunkReply',
 ] as const;
-const WRITE_KINDS: readonly WriteKind[] = ['vote', 'append', 'overwrite', 'overwrite', 'state', 'compaction', 'installation'];
+const WRITE_KINDS: readonly WriteKind[] = [
+  'vote',
+  'append',
+  'overwrite',
+  'overwrite',
+  'state',
+  'compaction',
+  'installation',
+];
 
 const heal: Move = ({ world, isPlotting }) => {
   if (isPlotting) return;
@@ -51,7 +59,8 @@ const crashLeader: Move = (nemesis) => {
 
 /** Several at once, back soon: they are asked the same questions again. */
 const crashVoters: Move = (nemesis) => {
-  for (const id of nemesis.world.initialVoters) if (nemesis.random.chance(0.6)) nemesis.crash(id, nemesis.random.unit() * 200);
+  for (const id of nemesis.world.initialVoters)
+    if (nemesis.random.chance(0.6)) nemesis.crash(id, nemesis.random.unit() * 200);
 };
 
 const crashAll: Move = (nemesis) => {
@@ -211,7 +220,11 @@ const troubleMessages: Move = (nemesis) => {
   nemesis.counts.troubledMessages++;
   const kind = nemesis.oneOf(FRAME_KINDS);
   const does = nemesis.oneOf(['delay', 'delay', 'lose', 'echo', 'echo'] as const);
-  world.network.troubles.set(kind, { does, chance: 0.2 + 0.8 * random.unit(), delayMs: random.chance(0.5) ? 300 : 3_000 });
+  world.network.troubles.set(kind, {
+    does,
+    chance: 0.2 + 0.8 * random.unit(),
+    delayMs: random.chance(0.5) ? 300 : 3_000,
+  });
   nemesis.later(500 + random.unit() * 3_000, () => world.network.troubles.delete(kind));
 };
 
@@ -280,7 +293,8 @@ const changeAtElection: Move = (nemesis) => {
   );
 };
 
-const weighted = (weights: ReadonlyMap<Move, number>): WeightedMove[] => [...weights].map(([move, weight]) => ({ move, weight }));
+const weighted = (weights: ReadonlyMap<Move, number>): WeightedMove[] =>
+  [...weights].map(([move, weight]) => ({ move, weight }));
 
 /** In worlds of many sorts of trouble, each may be there or not. */
 const ANYTHING: readonly Move[] = [

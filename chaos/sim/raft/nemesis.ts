@@ -91,7 +91,12 @@ export class Nemesis implements Watch {
     for (const id of world.ids) {
       const disk = world.disk(id);
       disk.onWrite = null;
-      Object.assign(disk.conditions, { writeMs: world.setting.diskMs, slowChance: 0, errorChance: 0, readErrorChance: 0 });
+      Object.assign(disk.conditions, {
+        writeMs: world.setting.diskMs,
+        slowChance: 0,
+        errorChance: 0,
+        readErrorChance: 0,
+      });
       world.restart(id);
     }
   }
@@ -223,7 +228,9 @@ export class Nemesis implements Watch {
 
   private springTraps(on: Trap['on'], id: string, kind: string | null, to = ''): void {
     if (this.traps.length === 0) return;
-    const sprung = this.traps.filter((trap) => trap.on === on && (trap.kind === null || trap.kind === kind) && trap.spring(id, to));
+    const sprung = this.traps.filter(
+      (trap) => trap.on === on && (trap.kind === null || trap.kind === kind) && trap.spring(id, to),
+    );
     if (sprung.length > 0) this.traps = this.traps.filter((trap) => !sprung.includes(trap));
   }
 }

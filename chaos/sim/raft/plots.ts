@@ -1,11 +1,13 @@
-/** Moves of several steps, each a situation in which a member must remember something, or must not believe something. */
+/**
+ * Moves of several steps, each a situation in which a member must remember something, or must not believe something.
+ */
 import { campaignNow } from './inside.ts';
 import type { Move } from './moves.ts';
 import type { Nemesis } from './nemesis.ts';
 
 /**
- * All start anew and two campaign at the same moment. The others hear the second one late, lose the first one while it is being elected,
- * and crash: whoever forgets its vote then gives another.
+ * All start anew and two campaign at the same moment. The others hear the second one late, lose the first one while it
+ * is being elected, and crash: whoever forgets its vote then gives another.
  */
 export const rivals: Move = (nemesis) => {
   const { world, random } = nemesis;
@@ -33,8 +35,8 @@ export const rivals: Move = (nemesis) => {
 };
 
 /**
- * All start anew, and one campaigns; the answers are late. By the time they come it campaigns again, against another one that gets the votes
- * of this second time.
+ * All start anew, and one campaigns; the answers are late. By the time they come it campaigns again, against another
+ * one that gets the votes of this second time.
  */
 export const lateVotes: Move = (nemesis) => {
   const { world, random } = nemesis;
@@ -69,8 +71,8 @@ export const lateVotes: Move = (nemesis) => {
 };
 
 /**
- * Who sends a snapshot dies before it arrives. A new leader, which does not know that so much is committed, brings the receiver beyond it; and
- * now the snapshot arrives, before the receiver hears of any commit.
+ * Who sends a snapshot dies before it arrives. A new leader, which does not know that so much is committed, brings the
+ * receiver beyond it; and now the snapshot arrives, before the receiver hears of any commit.
  */
 export const lateSnapshot: Move = (nemesis) => {
   const { world, random } = nemesis;
@@ -103,7 +105,8 @@ export const lateSnapshot: Move = (nemesis) => {
     };
     nemesis.trap({ on: 'sent', kind: 'chunk', spring }, 2_000);
   };
-  // What they acknowledge is committed without their hearing of it. Then the leader stores what it has applied, for the snapshot to have it.
+  // What they acknowledge is committed without their hearing of it. Then the leader stores what it has applied, for the
+  // snapshot to have it.
   const spring = (id: string) => {
     if (id !== heir) return false;
     deafen();
@@ -125,7 +128,10 @@ interface Roles {
   readonly others: readonly string[];
 }
 
-/** The heir leads, and what `leader` has sent to `behind` arrives when that has entries of the heir, whom it tells so late. */
+/**
+ * The heir leads, and what `leader` has sent to `behind` arrives when that has entries of the heir, whom it tells so
+ * late.
+ */
 function overtake(nemesis: Nemesis, { leader, behind, heir, others }: Roles, end: () => void): void {
   const { random } = nemesis;
   const { network } = nemesis.world;
@@ -145,8 +151,9 @@ function overtake(nemesis: Nemesis, { leader, behind, heir, others }: Roles, end
 }
 
 /**
- * Figure 8 of the Raft paper. One leader keeps an entry to itself, and then another one of a later term does; the first leads again and hands on
- * what it has, but the rest of that is lost, and so is the leader; now the second one leads again, and the others have to take what it has.
+ * Figure 8 of the Raft paper. One leader keeps an entry to itself, and then another one of a later term does; the first
+ * leads again and hands on what it has, but the rest of that is lost, and so is the leader; now the second one leads
+ * again, and the others have to take what it has.
  */
 export const olderTerm: Move = (nemesis) => {
   const { world, random } = nemesis;

@@ -1,7 +1,10 @@
 /** The replicated state of the scenario: named registers, written by operations that are each known by a number. */
 import type { StateChange, StateMachine } from '../../../src/raft/index.ts';
 
-/** Of an encoded write, big-endian: the operation, then the number of the register. A value is stored as the operation that wrote it. */
+/**
+ * Of an encoded write, big-endian: the operation, then the number of the register. A value is stored as the operation
+ * that wrote it.
+ */
 const WRITE_BYTES = 8;
 
 export interface Write {

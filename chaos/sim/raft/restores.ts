@@ -25,7 +25,8 @@ export class MemberNotes {
   /** False for a member that must not take part. */
   async admit(node: RaftNode, host: Host, disk: Disk): Promise<boolean> {
     const { id } = host;
-    const later = <Value>(run: () => Value) => new Promise<Value>((resolve) => host.in(STORE_MS * this.random.unit(), () => resolve(run())));
+    const later = <Value>(run: () => Value) =>
+      new Promise<Value>((resolve) => host.in(STORE_MS * this.random.unit(), () => resolve(run())));
     const notes = new NodeNotes({
       node: id,
       record: {

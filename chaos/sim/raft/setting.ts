@@ -1,6 +1,7 @@
 /**
- * What a world is like, drawn from its seed. Worlds differ much from one another (small and large bounds, quick and slow disks, few faults of one
- * sort or many of all), since a mistake that never shows in an average world may show at once in an odd one.
+ * What a world is like, drawn from its seed. Worlds differ much from one another (small and large bounds, quick and
+ * slow disks, few faults of one sort or many of all), since a mistake that never shows in an average world may show at
+ * once in an odd one.
  */
 import type { Prng } from '../../../src/base/index.ts';
 import type { CoreOptions } from '../../../src/raft/core/types.ts';
@@ -54,7 +55,12 @@ export function drawSetting(random: Prng): Setting {
     // One entry a message in some worlds: then followers are often half-way.
     core: { maxAppendBytes: pick([1, 200, 100_000]), maxInflightAppends: pick([1, 2, 128]) },
     snapshotChunkBytes: pick([16, 64, 100_000]),
-    clients: { count: 2 + random.below(9), thinkMs: pick([2, 15, 60]), keys: 1 + random.below(3), writes: pick([0.2, 0.5, 0.8]) },
+    clients: {
+      count: 2 + random.below(9),
+      thinkMs: pick([2, 15, 60]),
+      keys: 1 + random.below(3),
+      writes: pick([0.2, 0.5, 0.8]),
+    },
     keepEntries: random.chance(0.5) ? [pick([2, 8, 30, 200])] : [2, 8, 200],
   };
   return { ...setting, restores: !setting.records && random.chance(0.1) };

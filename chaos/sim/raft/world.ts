@@ -1,7 +1,17 @@
-/** One seeded world: members that run the production code on simulated hosts, disks and network, with every checker watching. */
+/**
+ * One seeded world: members that run the production code on simulated hosts, disks and network, with every checker
+ * watching.
+ */
 import { ArchipelagoError, AssertionFailure, Prng, silentLog } from '../../../src/base/index.ts';
 import type { CoreState } from '../../../src/raft/core/state.ts';
-import { configurationOf, type Entry, RaftNode, type RaftOptions, type RaftStorage, type Role } from '../../../src/raft/index.ts';
+import {
+  configurationOf,
+  type Entry,
+  RaftNode,
+  type RaftOptions,
+  type RaftStorage,
+  type Role,
+} from '../../../src/raft/index.ts';
 import { AppliedOnce } from '../../checkers/applied-once.ts';
 import { type Checker, type Observed, type Surroundings, Violation } from '../../checkers/checker.ts';
 import { CommittedSurvives } from '../../checkers/committed-survives.ts';
@@ -246,7 +256,12 @@ export class World implements Surroundings {
     };
     const host = new Host(id, this.scheduler, 0.9 + this.random.unit() * 0.2, touched);
     const voters = this.initialVoters.includes(id) ? this.initialVoters : [];
-    const disk = new (this.setting.records ? LevelDisk : Disk)(host, configurationOf(voters), this.random.fork(), this.diskCounts);
+    const disk = new (this.setting.records ? LevelDisk : Disk)(
+      host,
+      configurationOf(voters),
+      this.random.fork(),
+      this.diskCounts,
+    );
     disk.conditions.writeMs = this.setting.diskMs;
     const { keepEntries: choice } = this.setting;
     const keepEntries = choice[this.random.below(choice.length)] as number;
@@ -309,14 +324,20 @@ export class World implements Surroundings {
     admission.resolve();
   }
 
-  /** What an administrator does who is told that a member was put back to an earlier copy, and has the newest disk still. */
+  /**
+   * What an administrator does who is told that a member was put back to an earlier copy, and has the newest disk
+   * still.
+   */
   private restoreNewest(place: Place): void {
     place.putBack = null;
     this.crash(place.id);
     this.restart(place.id);
   }
 
-  private registersOf({ id }: Place, alive: () => boolean): { readonly machine: Registers; storage: RaftStorage | null } {
+  private registersOf(
+    { id }: Place,
+    alive: () => boolean,
+  ): { readonly machine: Registers; storage: RaftStorage | null } {
     const observer: RegistersObserver = {
       ran: (index, write) => {
         if (alive()) this.check('ran', (checker) => checker.ran?.(id, index, write));

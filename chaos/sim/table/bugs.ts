@@ -43,7 +43,8 @@ interface InsideTable {
 }
 
 const insideOwner = (owner: TableOwner): InsideOwner => owner as unknown as InsideOwner;
-const optionsOf = (service: ObjectService): ObjectServiceOptions => (service as unknown as { options: ObjectServiceOptions }).options;
+const optionsOf = (service: ObjectService): ObjectServiceOptions =>
+  (service as unknown as { options: ObjectServiceOptions }).options;
 const insideTable = ({ table }: Owned): InsideTable => table as unknown as InsideTable;
 
 /** Changes what was opened before anybody is answered by it. */
@@ -75,7 +76,9 @@ export const BUGS: readonly Bug[] = [
     mistake: 'collection looks at the generations by which files are being stored',
     seed: 5,
     caughtBy: 'no-live-object-freed',
-    hooks: whileCollecting(({ records }) => ({ records: async () => (await records()).map(({ uploads: _, ...record }) => record) })),
+    hooks: whileCollecting(({ records }) => ({
+      records: async () => (await records()).map(({ uploads: _, ...record }) => record),
+    })),
   },
   {
     name: 'files-journal-does-not-count',

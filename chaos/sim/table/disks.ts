@@ -1,4 +1,7 @@
-/** Volumes that begin as files, in a world of files. Nobody writes to them: what counts is that they have what the file had, whatever has become of that. */
+/**
+ * Volumes that begin as files, in a world of files. Nobody writes to them: what counts is that they have what the file
+ * had, whatever has become of that.
+ */
 import { ArchipelagoError, type PageRef, type VolumeId } from '../../../src/base/index.ts';
 import { PageWalk } from '../../../src/mapper/index.ts';
 import type { BlockRun } from '../../../src/mapper/table/core/types.ts';
@@ -34,7 +37,15 @@ export class WorldDisks {
   make(upload: string, { root, generation }: DiskMap): void {
     const createdAt = new Date(0).toISOString();
     const sizes = { sizeBytes: DISK_BYTES, blockSizeBytes: DISK_BYTES };
-    const clone: Clone = { type: 'cloneFile', generation, root, name: `disk${this.made + this.tooLate}`, account: 'a', ...sizes, createdAt };
+    const clone: Clone = {
+      type: 'cloneFile',
+      generation,
+      root,
+      name: `disk${this.made + this.tooLate}`,
+      account: 'a',
+      ...sizes,
+      createdAt,
+    };
     try {
       const { id } = this.registry.apply(this.planted(clone, this.registry));
       this.disks.push({ id, upload, root });
@@ -62,8 +73,12 @@ export class WorldDisks {
 /** What the map leads to, in the order of the disk. */
 export async function blocksOf({ root }: Pick<Disk, 'root'>, store: WorldStore): Promise<BlockRun[]> {
   const blocks: BlockRun[] = [];
-  const walk = new PageWalk({ page: () => undefined, object: (generation, first) => blocks.push({ generation, first, count: 1 }) });
+  const walk = new PageWalk({
+    page: () => undefined,
+    object: (generation, first) => blocks.push({ generation, first, count: 1 }),
+  });
   walk.add(root);
-  for (let page = walk.next(); page !== null; page = walk.next()) walk.supply(page, await store.readPage(page.generation, page.sequence));
+  for (let page = walk.next(); page !== null; page = walk.next())
+    walk.supply(page, await store.readPage(page.generation, page.sequence));
   return blocks;
 }

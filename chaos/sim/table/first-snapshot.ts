@@ -7,7 +7,11 @@ import type { WorldStore } from '../volume/setting.ts';
 const DISK_BYTES = 1 << 20;
 
 /** Its volume is gone when this resolves. */
-export async function makeSnapshot(registry: WorldRegistry, store: WorldStore, blocks: readonly Uint8Array[]): Promise<VolumeId> {
+export async function makeSnapshot(
+  registry: WorldRegistry,
+  store: WorldStore,
+  blocks: readonly Uint8Array[],
+): Promise<VolumeId> {
   const { id } = registry.create(DISK_BYTES, DISK_BYTES);
   const { epoch, generation } = registry.acquire(id);
   const { store: log } = await store.takeOver(id, epoch, true);

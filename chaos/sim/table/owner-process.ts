@@ -69,7 +69,10 @@ export class OwnerProcess {
     });
   }
 
-  answer<Name extends keyof FileCalls>(name: Name, request: Parameters<FileCalls[Name]>[0]): Promise<Awaited<ReturnType<FileCalls[Name]>>> {
+  answer<Name extends keyof FileCalls>(
+    name: Name,
+    request: Parameters<FileCalls[Name]>[0],
+  ): Promise<Awaited<ReturnType<FileCalls[Name]>>> {
     return Promise.race([this.owner.answer(name, request), this.gone]);
   }
 

@@ -1,11 +1,17 @@
-/** Requests on their way to the owner of the object index. From feature level 4, responses get lost and attempts arrive late. */
+/**
+ * Requests on their way to the owner of the object index. From feature level 4, responses get lost and attempts arrive
+ * late.
+ */
 import { ArchipelagoError, type Prng } from '../../../src/base/index.ts';
 import { type AskFiles, type FileCalls, RECEIPTS_LEVEL } from '../../../src/objects/calls.ts';
 import { IndexRequests } from '../../../src/objects/index-requests.ts';
 import { ManualClock } from '../manual-clock.ts';
 
 const RETRIED = ['unavailable', 'stale-epoch', 'timeout', 'no-space', 'io-error'];
-/** The result of a request whose receipt has expired before a response arrived. No attempt at it can be applied any more. */
+/**
+ * The result of a request whose receipt has expired before a response arrived. No attempt at it can be applied any
+ * more.
+ */
 export const UNKNOWN = Symbol('unknown');
 
 export interface WorldRequestsOptions {
@@ -28,7 +34,11 @@ export class WorldRequests {
 
   constructor(options: WorldRequestsOptions) {
     this.options = options;
-    this.requests = new IndexRequests(((name, request) => this.send(name, request as never)) as AskFiles, this.clock, 'gateway');
+    this.requests = new IndexRequests(
+      ((name, request) => this.send(name, request as never)) as AskFiles,
+      this.clock,
+      'gateway',
+    );
   }
 
   /** Retries until the outcome is known, or can no longer be learned. */
@@ -46,7 +56,10 @@ export class WorldRequests {
     return UNKNOWN;
   }
 
-  /** Sends a new request after an unknown outcome, as a client does. That is safe while no other client changes the object. */
+  /**
+   * Sends a new request after an unknown outcome, as a client does. That is safe while no other client changes the
+   * object.
+   */
   readonly ask = (async (name, request) => {
     for (;;) {
       const result = await this.attempt(name, request);

@@ -12,7 +12,12 @@ export const TABLE: Scenario = {
     const random = new Prng(seed).fork();
     const pick = (values: readonly number[]): number => values[random.below(values.length)] as number;
     const bug = BUGS.find(({ name }) => name === bugName);
-    const options = { seed, steps: pick([200, 500, 900]), deaths: pick([0.002, 0.01, 0.03]), faults: random.chance(0.3) };
+    const options = {
+      seed,
+      steps: pick([200, 500, 900]),
+      deaths: pick([0.002, 0.01, 0.03]),
+      faults: random.chance(0.3),
+    };
     const world = new TableWorld({ ...options, level: pick([3, 4]), ...(bug && { hooks: bug.hooks }) });
     await world.run();
     const { deaths, powerFailures, pauses, uploads, ...counts } = world.counts;

@@ -1,6 +1,6 @@
 /**
- * Files over a simulated disk: gateways upload, replace, copy, read and remove objects, while the owners of their table die, are paused and lose their disk's
- * power, and collectors remove what nothing refers to. One seed is one history.
+ * Files over a simulated disk: gateways upload, replace, copy, read and remove objects, while the owners of their table
+ * die, are paused and lose their disk's power, and collectors remove what nothing refers to. One seed is one history.
  */
 import { type ArchipelagoError, Prng, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { storeCall } from '../../../src/blocker/index.ts';
@@ -95,7 +95,9 @@ export class TableWorld {
   private gateways: Gateway[] = [];
   private collectors: WorldCollector[] = [];
   private readonly closedLogs = new ClosedLogs();
-  private readonly files: File[] = CONTAINERS.flatMap((container) => NAMES.map((name) => ({ container, name, upload: null, isBusy: false })));
+  private readonly files: File[] = CONTAINERS.flatMap((container) =>
+    NAMES.map((name) => ({ container, name, upload: null, isBusy: false })),
+  );
   private readonly disks: WorldDisks;
   /** Of a disk; null once it was removed. */
   private snapshot: VolumeId | null = null;
@@ -108,14 +110,23 @@ export class TableWorld {
   private isDigging = false;
   /** Somebody waits until much time has gone by. */
   private isHurried = false;
-  /** Files that go while a disk is made of them. Few owners die meanwhile, as the next one would begin anew with the ages of graves and maps. */
+  /**
+   * Files that go while a disk is made of them. Few owners die meanwhile, as the next one would begin anew with the
+   * ages of graves and maps.
+   */
   private losing = 0;
 
   constructor(options: TableWorldOptions) {
     this.options = options;
     this.prng = new Prng(options.seed);
     const guard = (work: Promise<void>) => this.guard(work);
-    this.requests = new WorldRequests({ level: options.level, prng: this.prng, deliver: this.deliver, turn: () => this.turn(), guard });
+    this.requests = new WorldRequests({
+      level: options.level,
+      prng: this.prng,
+      deliver: this.deliver,
+      turn: () => this.turn(),
+      guard,
+    });
     this.ask = this.requests.ask;
     this.disks = new WorldDisks(this.registry, options.hooks?.clone);
     this.ground = simulatedGround(this.prng.chance(0.5) ? 'guard' : 'copy');
@@ -131,7 +142,11 @@ export class TableWorld {
 
   async run(): Promise<void> {
     await this.until(
-      Promise.all(CONTAINERS.map((container) => this.ask('changeContainer', { account: ACCOUNT, container, headers: {}, mayCreate: true }))),
+      Promise.all(
+        CONTAINERS.map((container) =>
+          this.ask('changeContainer', { account: ACCOUNT, container, headers: {}, mayCreate: true }),
+        ),
+      ),
     );
     this.isCalm = true;
     const store = this.ground.open(this.prng.next32());
@@ -146,7 +161,8 @@ export class TableWorld {
     for (const gateway of this.gateways) gateway.isPaused = false;
     await this.until(this.whenIdle());
     for (const file of this.files) await this.until(this.read(file));
-    for (let disk = this.disks.take(() => 0); disk !== null; disk = this.disks.take(() => 0)) await this.until(this.readDisk(disk));
+    for (let disk = this.disks.take(() => 0); disk !== null; disk = this.disks.take(() => 0))
+      await this.until(this.readDisk(disk));
     await this.until(this.checkCounts());
     this.counts.disks = this.disks.made;
     this.counts.lateDisks = this.disks.tooLate;
@@ -170,7 +186,8 @@ export class TableWorld {
     for (const { store } of this.processes) for (let i = prng.below(8); i > 0; i--) store.step();
     for (const store of this.readers) store.step();
     for (const { store } of this.stale) if (prng.chance(0.1)) store.step();
-    for (const { store, isPaused } of this.gateways) if (!isPaused) for (let i = prng.below(4); i > 0; i--) store.step();
+    for (const { store, isPaused } of this.gateways)
+      if (!isPaused) for (let i = prng.below(4); i > 0; i--) store.step();
     for (const { store } of this.collectors) for (let i = prng.below(20); i > 0; i--) store.step();
     for (const process of this.processes) if (prng.chance(0.3)) process.hear();
     // Now and then much time goes by, though not while somebody reads: he may take two hours.
@@ -297,7 +314,15 @@ export class TableWorld {
     const names = await gateway.stock.take(this.prng.chance(0.5) ? null : count);
     if (!(await this.write(gateway, names, upload, count))) return;
     const { generation, first } = names;
-    const data = { size: count, blockBytes: 1, blocks: [{ generation, first, count }], etag: upload, contentType: '', headers: {}, deleteAt: null };
+    const data = {
+      size: count,
+      blockBytes: 1,
+      blocks: [{ generation, first, count }],
+      etag: upload,
+      contentType: '',
+      headers: {},
+      deleteAt: null,
+    };
     const answer = await this.ask('commit', {
       account: ACCOUNT,
       container: file.container,
@@ -317,7 +342,12 @@ export class TableWorld {
   }
 
   /** False when the gateway has died: nobody hears of it any more. */
-  private async write(gateway: Gateway, { generation, first }: UploadNames, upload: string, count: number): Promise<boolean> {
+  private async write(
+    gateway: Gateway,
+    { generation, first }: UploadNames,
+    upload: string,
+    count: number,
+  ): Promise<boolean> {
     for (let place = 0; place < count; place++) {
       const written = gateway.store.writeBlock(generation, first + place, contentOf(upload, place));
       if (!(await this.whileAlive(gateway, written))) return false;
@@ -349,7 +379,13 @@ export class TableWorld {
     const from = { account: ACCOUNT, container: source.container, name: source.name };
     const copied = { headers: {}, deleteAt: null, from, fromConditions: {}, contentType: null, isFresh: false };
     const place = { account: ACCOUNT, container: file.container, name: file.name };
-    const answer = await this.ask('copy', { ...place, upload: this.nextUpload(), generation: names.generation, conditions: {}, ...copied });
+    const answer = await this.ask('copy', {
+      ...place,
+      upload: this.nextUpload(),
+      generation: names.generation,
+      conditions: {},
+      ...copied,
+    });
     const isRefused = 'refused' in answer;
     names.end(isRefused && answer.refused === 'closed');
     if (!isRefused) {
@@ -370,7 +406,14 @@ export class TableWorld {
     if (source !== undefined) source.isBusy = true;
     const names = await this.pick(this.gateways).stock.take(0);
     const place = { account: ACCOUNT, container: file.container, name: file.name };
-    const copy = { upload: this.nextUpload(), generation: names.generation, conditions: {}, headers: {}, deleteAt: null, contentType: '' };
+    const copy = {
+      upload: this.nextUpload(),
+      generation: names.generation,
+      conditions: {},
+      headers: {},
+      deleteAt: null,
+      contentType: '',
+    };
     const answer = await this.ask('copySnapshot', { ...place, ...copy, snapshotId });
     const isRefused = 'refused' in answer;
     names.end(isRefused);
@@ -393,7 +436,10 @@ export class TableWorld {
     file.upload = null;
   }
 
-  /** Two clients have seen the same object. One replaces it with an empty one and the other deletes it, both with `If-Match`. */
+  /**
+   * Two clients have seen the same object. One replaces it with an empty one and the other deletes it, both with
+   * `If-Match`.
+   */
   private async race(file: File): Promise<void> {
     const place = { account: ACCOUNT, container: file.container, name: file.name };
     const { object } = await this.ask('look', place);
@@ -433,7 +479,9 @@ export class TableWorld {
     this.disks.make(object.etag, map);
   }
 
-  /** It is removed, and what it had may be collected: because its time is over, or because room is wanted before that. */
+  /**
+   * It is removed, and what it had may be collected: because its time is over, or because room is wanted before that.
+   */
   private async loseFile(file: File): Promise<void> {
     this.isDigging = this.prng.chance(0.5);
     await this.remove(file);
@@ -492,12 +540,18 @@ export class TableWorld {
     checkObject(`${file.container}/${file.name}`, file.upload, object?.etag ?? null);
     file.isBusy = false;
     if (object !== null)
-      await this.readBlocks(object.snapshot === null ? object : { ...object, blocks: await blocksOf(object.snapshot, store) }, store);
+      await this.readBlocks(
+        object.snapshot === null ? object : { ...object, blocks: await blocksOf(object.snapshot, store) },
+        store,
+      );
     this.readers.delete(store);
     this.counts.reads++;
   }
 
-  private async readBlocks({ etag: sum, blocks }: Pick<ObjectRecord, 'etag' | 'blocks'>, store: WorldStore): Promise<void> {
+  private async readBlocks(
+    { etag: sum, blocks }: Pick<ObjectRecord, 'etag' | 'blocks'>,
+    store: WorldStore,
+  ): Promise<void> {
     const etag = isOfSnapshot(sum) ? FIRST : sum;
     const isSlow = this.prng.chance(0.2);
     let place = 0;
@@ -521,7 +575,8 @@ export class TableWorld {
   }
 
   private async whenIdle(): Promise<void> {
-    while (this.files.some(({ isBusy }) => isBusy) || this.readers.size > 0 || this.isDigging || this.requests.late > 0) await this.turn();
+    while (this.files.some(({ isBusy }) => isBusy) || this.readers.size > 0 || this.isDigging || this.requests.late > 0)
+      await this.turn();
   }
 
   private async checkCounts(): Promise<void> {
@@ -535,7 +590,13 @@ export class TableWorld {
   // ---- collection ----
 
   private collect(): WorldCollector {
-    const collector = new WorldCollector(this.ground, this.registry, this.prng.next32(), this.closedLogs, this.options.hooks?.collection);
+    const collector = new WorldCollector(
+      this.ground,
+      this.registry,
+      this.prng.next32(),
+      this.closedLogs,
+      this.options.hooks?.collection,
+    );
     this.collectors.push(collector);
     return collector;
   }
@@ -568,7 +629,11 @@ export class TableWorld {
       for (let turns = 0; turns < 200; turns++) await this.step();
     }
     const kept = this.registry.records().filter(({ kind, name }) => kind === 'snapshot' && isHidden(name));
-    checkCount('the registry, which keeps snapshots for them,', this.files.filter(({ upload }) => isOfSnapshot(upload)).length, kept.length);
+    checkCount(
+      'the registry, which keeps snapshots for them,',
+      this.files.filter(({ upload }) => isOfSnapshot(upload)).length,
+      kept.length,
+    );
     for (const gateway of this.gateways) gateway.isPaused = true;
     await this.until(Promise.all(this.processes.map(({ owner }) => owner.release())));
     for (let cycle = 0; cycle < 2; cycle++) {

@@ -1,4 +1,7 @@
-/** Collectors of a simulated world: processes of their own over its disk, which may be slow, paused, overlap and be followed by others. */
+/**
+ * Collectors of a simulated world: processes of their own over its disk, which may be slow, paused, overlap and be
+ * followed by others.
+ */
 import type { Clock } from '../../../src/base/index.ts';
 import { Collection } from '../../../src/mapper/collection/collector.ts';
 import { type ClosedLogs, decodeHeader, PageWalk } from '../../../src/mapper/index.ts';
@@ -30,7 +33,13 @@ export class WorldCollector {
   outcome: { readonly error: unknown } | null = null;
   private readonly collection: Collection;
 
-  constructor(disk: Ground, registry: WorldRegistry, seed: number, closed: ClosedLogs, plant?: (collection: Collection) => void) {
+  constructor(
+    disk: Ground,
+    registry: WorldRegistry,
+    seed: number,
+    closed: ClosedLogs,
+    plant?: (collection: Collection) => void,
+  ) {
     this.store = disk.open(seed);
     const { store } = this;
     const options = {
@@ -58,11 +67,17 @@ export class WorldCollector {
   }
 }
 
-/** All that is on the disk has to be reachable, and the other way round. Only while nobody uses it, and all volumes are released. */
+/**
+ * All that is on the disk has to be reachable, and the other way round. Only while nobody uses it, and all volumes are
+ * released.
+ */
 export async function expectNothingDead(store: WorldStore, registry: WorldRegistry): Promise<void> {
   const reached = { object: new Set<string>(), page: new Set<string>() };
   const object = (generation: number, index: number) => reached.object.add(`${generation}/${index}`);
-  const maps = new PageWalk({ page: ({ generation, sequence }) => reached.page.add(`${generation}/${sequence}`), object });
+  const maps = new PageWalk({
+    page: ({ generation, sequence }) => reached.page.add(`${generation}/${sequence}`),
+    object,
+  });
   const tables = new TableWalk(({ generation, sequence }) => {
     reached.page.add(`${generation}/${sequence}`);
     return true;
@@ -71,15 +86,18 @@ export async function expectNothingDead(store: WorldStore, registry: WorldRegist
     const header = kind === 'snapshot' ? null : await store.readHeader(id);
     (kind === 'table' ? tables : maps).add(header ? decodeHeader(header, id).header.root : root);
   }
-  for (let page = maps.next(); page !== null; page = maps.next()) maps.supply(page, await store.readPage(page.generation, page.sequence));
-  for (let page = tables.next(); page !== null; page = tables.next()) tables.supply(page, await store.readPage(page.generation, page.sequence));
+  for (let page = maps.next(); page !== null; page = maps.next())
+    maps.supply(page, await store.readPage(page.generation, page.sequence));
+  for (let page = tables.next(); page !== null; page = tables.next())
+    tables.supply(page, await store.readPage(page.generation, page.sequence));
   const records = registry.records();
   const logs = new Set<number>();
   for await (const ids of store.listLogs()) for (const id of ids) logs.add(id);
   checkNoneDead('the log of volume', new Set(records.map(({ id }) => id)), logs);
   for (const kind of ['object', 'page'] as const) {
     const present = new Set<string>();
-    for await (const names of store.list(kind, () => true)) for (const { generation, index } of names) present.add(`${generation}/${index}`);
+    for await (const names of store.list(kind, () => true))
+      for (const { generation, index } of names) present.add(`${generation}/${index}`);
     checkNoneDead(kind, reached[kind], present);
     checkNoneMissing(reached[kind], present);
   }

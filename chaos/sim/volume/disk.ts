@@ -1,10 +1,10 @@
 /**
  * A disk that outlives every process. With the power, each unsynced sector, creation and removal is kept or dropped.
  *
- * A volume's log is kept as the file driver keeps it: each epoch has its own, a copy of the one before that is trusted only under the boot
- * that made it, until the first sync settles it. Objects have one of two fences, as the drivers have them: 'guard' refuses what comes under a
- * lower epoch than the last claim's, as RADOS does; with 'copy' a claim puts a copy in the object's place, and who has the former file open
- * goes on with that one.
+ * A volume's log is kept as the file driver keeps it: each epoch has its own, a copy of the one before that is trusted
+ * only under the boot that made it, until the first sync settles it. Objects have one of two fences, as the drivers
+ * have them: 'guard' refuses what comes under a lower epoch than the last claim's, as RADOS does; with 'copy' a claim
+ * puts a copy in the object's place, and who has the former file open goes on with that one.
  *
  * One that is exact, as RADOS is, does each change as a whole or not at all, and loses nothing that it has answered.
  */
@@ -56,7 +56,8 @@ export class SimDisk {
       if (file !== undefined && (prng.chance(0.5) || (former.linked && !file.linked))) this.objects.set(name, former);
     }
     this.replaced.clear();
-    for (const files of [this.objects, this.pages]) for (const [name, file] of files) if (!file.losePower(prng)) files.delete(name);
+    for (const files of [this.objects, this.pages])
+      for (const [name, file] of files) if (!file.losePower(prng)) files.delete(name);
     for (const logs of this.logs.values()) {
       for (const [epoch, log] of logs) {
         if (!log.settled) {
@@ -77,7 +78,8 @@ export class SimDisk {
 
   writeBack(prng: Prng): void {
     const files = [...this.objects.values(), ...this.pages.values()];
-    for (const logs of this.logs.values()) for (const log of logs.values()) if (log.settled) files.push(...log.segments.values());
+    for (const logs of this.logs.values())
+      for (const log of logs.values()) if (log.settled) files.push(...log.segments.values());
     for (const file of files) if (file.isDirty && prng.chance(0.3)) file.writeBack(prng);
   }
 }

@@ -1,9 +1,15 @@
-/** A file of the simulated disk: what the page cache shows, and what a power failure leaves of it, by sectors of 512 bytes. */
+/**
+ * A file of the simulated disk: what the page cache shows, and what a power failure leaves of it, by sectors of 512
+ * bytes.
+ */
 import type { Prng } from '../../../src/base/index.ts';
 
 export const SECTOR = 512;
 
-/** What the kernel tells of writes to the disk that have failed: once to each who was there before, and to the first of those who come later. */
+/**
+ * What the kernel tells of writes to the disk that have failed: once to each who was there before, and to the first of
+ * those who come later.
+ */
 export class WriteBackErrors {
   private count = 0;
   private isTold = true;
@@ -35,7 +41,9 @@ export class SimFile {
   /** The change that the disk has of each sector. */
   private readonly settled = new Map<number, number>();
   private changes = 0;
-  /** Of these, the ones that a truncation has taken away and nobody has written since: there is nothing to write back. */
+  /**
+   * Of these, the ones that a truncation has taken away and nobody has written since: there is nothing to write back.
+   */
   private readonly cut = new Set<number>();
   /** Sectors that could not be written and count as clean: the page cache has them until it forgets them. */
   private readonly lost = new Set<number>();
@@ -95,7 +103,8 @@ export class SimFile {
 
   /** The kernel writes back what it likes, when it likes. */
   writeBack(prng: Prng): void {
-    for (const [sector, change] of [...this.dirty]) if (prng.chance(0.5)) this.settle(sector, change, this.sector(sector));
+    for (const [sector, change] of [...this.dirty])
+      if (prng.chance(0.5)) this.settle(sector, change, this.sector(sector));
     if (prng.chance(0.5)) this.durableLength = this.length;
   }
 
@@ -111,7 +120,10 @@ export class SimFile {
     return true;
   }
 
-  /** The page cache drops what counts as clean, and with the last user what is known of errors. True when something has changed by that. */
+  /**
+   * The page cache drops what counts as clean, and with the last user what is known of errors. True when something has
+   * changed by that.
+   */
   forget(): boolean {
     if (this.users === 0 && this.dirty.size === 0) this.errors = new WriteBackErrors();
     if (this.lost.size === 0) return false;
@@ -129,7 +141,8 @@ export class SimFile {
   losePower(prng: Prng): boolean {
     if (!this.linked && prng.chance(0.5)) return false;
     const kept = prng.below(3) / 2;
-    for (const [sector, change] of [...this.dirty]) if (prng.chance(kept)) this.settle(sector, change, this.sector(sector));
+    for (const [sector, change] of [...this.dirty])
+      if (prng.chance(kept)) this.settle(sector, change, this.sector(sector));
     // A length that the file has had, or the end of a piece that was written back.
     const [least, most] = [Math.min(this.length, this.durableLength), Math.max(this.length, this.durableLength)];
     const between = Math.ceil((least + prng.below(most - least + 1)) / SECTOR) * SECTOR;

@@ -1,4 +1,7 @@
-/** Worlds on a store that is full now and then, in which time passes: some writes find room before they have waited too long, and some do not. */
+/**
+ * Worlds on a store that is full now and then, in which time passes: some writes find room before they have waited too
+ * long, and some do not.
+ */
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
 import { type Fence, SimDisk } from './disk.ts';
 import type { Ground, WorldOptions } from './setting.ts';

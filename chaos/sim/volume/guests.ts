@@ -6,7 +6,16 @@ import { checkExtents, type ToldVolume } from '../../checkers/extents-are-true.t
 import { fillSector, SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { checkFlushFails } from '../../checkers/no-flush-after-failure.ts';
 import { checkFound } from '../../checkers/no-live-object-freed.ts';
-import { BLOCK_BYTES, BLOCK_SECTORS, type Disk, MAX_IN_FLIGHT, SIZE_BYTES, SUB_BLOCK_SECTORS, USED_BLOCKS, WorldIo } from './setting.ts';
+import {
+  BLOCK_BYTES,
+  BLOCK_SECTORS,
+  type Disk,
+  MAX_IN_FLIGHT,
+  SIZE_BYTES,
+  SUB_BLOCK_SECTORS,
+  USED_BLOCKS,
+  WorldIo,
+} from './setting.ts';
 import type { PendingChange, Twin } from './twin.ts';
 import type { World } from './world.ts';
 
@@ -33,7 +42,8 @@ export function randomRange(world: World): [number, number] {
   let first = blockStart + prng.below(prng.chance(0.5) ? 8 : BLOCK_SECTORS);
   let count = 1 + prng.below(5);
   if (style === 0) [first, count] = [blockStart, BLOCK_SECTORS];
-  else if (style === 1 && (block < 2 || block === 700)) [first, count] = [blockStart + BLOCK_SECTORS - 1 - prng.below(20), 2 + prng.below(40)];
+  else if (style === 1 && (block < 2 || block === 700))
+    [first, count] = [blockStart + BLOCK_SECTORS - 1 - prng.below(20), 2 + prng.below(40)];
   else if (style <= 3) [first, count] = [blockStart + 2 * prng.below(BLOCK_SECTORS / 2), 2 * (1 + prng.below(20))];
   else if (style === 4) count = 1 + prng.below(BLOCK_SECTORS);
   const limit = USED_BLOCKS.includes(block + 1) ? blockStart + 2 * BLOCK_SECTORS : blockStart + BLOCK_SECTORS;
@@ -129,7 +139,8 @@ function toldOf(twin: Twin, start: number): ToldVolume {
   return {
     subBlockSectors: SUB_BLOCK_SECTORS,
     expectZeros: (first, count) => twin.checkRead(first, new Uint32Array((count * SECTOR_BYTES) / 4), start),
-    isZero: (first, count) => [...twin.possibleNow(range(first, first + count)).values()].every((ids) => ids.every((id) => id === 0)),
+    isZero: (first, count) =>
+      [...twin.possibleNow(range(first, first + count)).values()].every((ids) => ids.every((id) => id === 0)),
   };
 }
 

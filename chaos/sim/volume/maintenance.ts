@@ -1,4 +1,7 @@
-/** What owners do to whole volumes of a world, as `src/volume/operations.ts` does it: snapshots, handovers, removals, releases. */
+/**
+ * What owners do to whole volumes of a world, as `src/volume/operations.ts` does it: snapshots, handovers, removals,
+ * releases.
+ */
 import type { Generation } from '../../../src/base/index.ts';
 import { type Disk, MAX_SNAPSHOTS, MAX_VOLUMES, usedSectors } from './setting.ts';
 import { Twin } from './twin.ts';
@@ -117,7 +120,8 @@ export async function remove(world: World, volume: Disk): Promise<void> {
 
 export function cloneOne(world: World): void {
   const known = world.snapshots.filter(({ values }) => values !== null);
-  if (known.length === 0 || world.volumes.length >= MAX_VOLUMES || world.volumes.some(({ maintained }) => maintained)) return;
+  if (known.length === 0 || world.volumes.length >= MAX_VOLUMES || world.volumes.some(({ maintained }) => maintained))
+    return;
   const { id, values } = world.pick(known);
   world.addVolume(world.registry.clone(id), Twin.of(values as Map<number, number>));
 }

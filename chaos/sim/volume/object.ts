@@ -59,7 +59,13 @@ export class SimObject implements WritableBlockObject {
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     const part = this.onFile((file) => this.store.landPartly(file, offset, data), true);
     const land = this.onFile((file) => file.write(offset, data), true);
-    return this.writer().submit(waiter, 'write', land, part, () => offset + data.byteLength > (this.file()?.length ?? 0));
+    return this.writer().submit(
+      waiter,
+      'write',
+      land,
+      part,
+      () => offset + data.byteLength > (this.file()?.length ?? 0),
+    );
   }
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
@@ -95,14 +101,17 @@ export class SimObject implements WritableBlockObject {
       if (file === undefined) return objectMissing(this.generation, this.index);
       if (file.epoch > volume.epoch) return volume.supersededError;
       file.epoch = volume.epoch;
-      // What an owner before has written since our last sync is ours to sync from here on: a snapshot may come to hold it.
+      // What an owner before has written since our last sync is ours to sync from here on: a snapshot may come to hold
+      // it.
       this.changed();
       return null;
     };
     return volume.submit(waiter, 'cut', land, NOTHING);
   }
 
-  /** First the copy, then, at any later time, the rename: an owner that was superseded in between finds its copy gone. */
+  /**
+   * First the copy, then, at any later time, the rename: an owner that was superseded in between finds its copy gone.
+   */
   private replace(waiter: StoreWaiter): boolean {
     const volume = this.writer();
     const { disk } = this.store;
@@ -116,7 +125,8 @@ export class SimObject implements WritableBlockObject {
       const copy = from.copy();
       copy.capture()();
       const rename = (): void => {
-        // Else a power failure could bring back the log of the owner before, with records of what it has written to the former file since.
+        // Else a power failure could bring back the log of the owner before, with records of what it has written to the
+        // former file since.
         volume.settle();
         copy.linked = from.linked;
         if (!disk.replaced.has(this.name)) disk.replaced.set(this.name, from);
@@ -137,7 +147,10 @@ export class SimObject implements WritableBlockObject {
     return false;
   }
 
-  /** What `by` does to the file that this handle leads to: the one that was open at submission, or else the one of that name then. */
+  /**
+   * What `by` does to the file that this handle leads to: the one that was open at submission, or else the one of that
+   * name then.
+   */
   private onFile(by: (file: SimFile) => void, changes: boolean): () => ArchipelagoError | null {
     const { volume } = this;
     if (volume !== null && this.store.prng.chance(0.1)) volume.descriptors.delete(this.name);

@@ -1,5 +1,15 @@
-/** The registry as the owners of a simulated world use it. Commands take effect at once; what is late or lost is the stories' business. */
-import { ArchipelagoError, type Epoch, type Generation, type LivenessEpoch, type PageRef, type VolumeId } from '../../../src/base/index.ts';
+/**
+ * The registry as the owners of a simulated world use it. Commands take effect at once; what is late or lost is the
+ * stories' business.
+ */
+import {
+  ArchipelagoError,
+  type Epoch,
+  type Generation,
+  type LivenessEpoch,
+  type PageRef,
+  type VolumeId,
+} from '../../../src/base/index.ts';
 import { decodeResult, encodeCommand } from '../../../src/registry/codec.ts';
 import type { Command, CommandValues, VolumeRecord } from '../../../src/registry/index.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
@@ -20,7 +30,15 @@ export class WorldRegistry {
 
   create(sizeBytes: number, blockSizeBytes: number): VolumeRecord {
     const createdAt = CREATED_AT;
-    const record = this.apply({ type: 'create', name: this.name(), sizeBytes, blockSizeBytes, labels: {}, importer: null, createdAt });
+    const record = this.apply({
+      type: 'create',
+      name: this.name(),
+      sizeBytes,
+      blockSizeBytes,
+      labels: {},
+      importer: null,
+      createdAt,
+    });
     this.startNodesOf(record.id);
     return record;
   }
@@ -53,7 +71,13 @@ export class WorldRegistry {
     const node = nodesOf(id)[0];
     const livenessEpoch = this.registry.node(node)?.livenessEpoch;
     if (livenessEpoch === undefined) throw new Error(`there is no node ${node}`);
-    const { record, generation } = this.apply({ type: 'acquire', id, node, livenessEpoch, epoch: this.record(id).epoch });
+    const { record, generation } = this.apply({
+      type: 'acquire',
+      id,
+      node,
+      livenessEpoch,
+      epoch: this.record(id).epoch,
+    });
     return { epoch: record.epoch, generation };
   }
 
@@ -101,7 +125,14 @@ export class WorldRegistry {
   /** Its processes begin anew, and own nothing. */
   start(name: string): LivenessEpoch {
     const version = versionOf(LATEST_LEVEL);
-    return this.apply({ type: 'startNode', name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version }).livenessEpoch;
+    return this.apply({
+      type: 'startNode',
+      name,
+      peerId: `peer${name}`,
+      controlAddresses: [],
+      dataAddresses: [],
+      version,
+    }).livenessEpoch;
   }
 
   private name(): string {

@@ -9,7 +9,9 @@ import { World } from './world.ts';
 /** One of so many worlds is on a store that is full at times. */
 const FULL_EVERY = 4;
 
-/** Worlds differ much from one another: a mistake that never shows in an average world may show at once in an odd one. */
+/**
+ * Worlds differ much from one another: a mistake that never shows in an average world may show at once in an odd one.
+ */
 function drawOptions(seed: number): WorldOptions {
   const random = new Prng(seed).fork();
   const pick = (values: readonly number[]): number => values[random.below(values.length)] as number;
@@ -38,7 +40,10 @@ export const VOLUME: Scenario = {
 /** On a store that is full now and then, in turn as each driver is. */
 async function runFull(seed: number, options: Pick<WorldOptions, 'hooks'>): Promise<Report> {
   const isExact = seed % (2 * FULL_EVERY) === 0;
-  const { world, counts } = worldOfFullStore({ ...drawOptions(seed), ...options }, { fence: isExact ? 'guard' : 'copy', isExact });
+  const { world, counts } = worldOfFullStore(
+    { ...drawOptions(seed), ...options },
+    { fence: isExact ? 'guard' : 'copy', isExact },
+  );
   const report = await runWorld(world);
   return { ...report, counts: { ...report.counts, ...counts } };
 }
@@ -52,10 +57,29 @@ export async function runVolumes(
 
 async function runWorld(world: World): Promise<Report> {
   await world.run();
-  const { deaths, powerFailures, failovers, handovers, acknowledgedWrites, crashes, ios, snapshotsTaken, collected, merges, disk } = world;
+  const {
+    deaths,
+    powerFailures,
+    failovers,
+    handovers,
+    acknowledgedWrites,
+    crashes,
+    ios,
+    snapshotsTaken,
+    collected,
+    merges,
+    disk,
+  } = world;
   const cutShort = Object.fromEntries(Object.entries(crashes).map(([what, count]) => [`crashesDuring ${what}`, count]));
   return {
-    totals: { events: disk.operations + ios, crashes: deaths + powerFailures, pauses: failovers, failovers, handovers, acknowledgedWrites },
+    totals: {
+      events: disk.operations + ios,
+      crashes: deaths + powerFailures,
+      pauses: failovers,
+      failovers,
+      handovers,
+      acknowledgedWrites,
+    },
     counts: { deaths, powerFailures, ...cutShort, snapshotsTaken, collected, merges },
   };
 }

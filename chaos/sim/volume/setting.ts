@@ -1,4 +1,7 @@
-/** What a world of volumes is made of: its sizes, its options, the volumes and snapshots that it knows, and the processes that own them. */
+/**
+ * What a world of volumes is made of: its sizes, its options, the volumes and snapshots that it knows, and the
+ * processes that own them.
+ */
 import type { ArchipelagoError, PageRef, Prng, VolumeId } from '../../../src/base/index.ts';
 import type { BlockStore } from '../../../src/blocker/index.ts';
 import type { Collection } from '../../../src/mapper/collection/collector.ts';
@@ -150,6 +153,11 @@ export class Process {
 
 export function* usedSectors(): IterableIterator<number> {
   for (const block of USED_BLOCKS) {
-    for (let sector = block * BLOCK_SECTORS; sector < Math.min((block + 1) * BLOCK_SECTORS, SIZE_BYTES / SECTOR_BYTES); sector++) yield sector;
+    for (
+      let sector = block * BLOCK_SECTORS;
+      sector < Math.min((block + 1) * BLOCK_SECTORS, SIZE_BYTES / SECTOR_BYTES);
+      sector++
+    )
+      yield sector;
   }
 }

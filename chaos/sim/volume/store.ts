@@ -1,10 +1,18 @@
 /**
- * A store that answers late and in any order, fails as it is told, and dies with its process: then what was under way lands wholly, in part or
- * not at all. Its disk survives it.
+ * A store that answers late and in any order, fails as it is told, and dies with its process: then what was under way
+ * lands wholly, in part or not at all. Its disk survives it.
  */
 import { ArchipelagoError, type Epoch, type Generation, Prng, type VolumeId } from '../../../src/base/index.ts';
 import { objectExists, pageMissing, superseded } from '../../../src/blocker/answers.ts';
-import type { BlockObject, CollectedKind, ObjectName, Removed, StoreStatus, Takeover, VolumeLog } from '../../../src/blocker/store.ts';
+import type {
+  BlockObject,
+  CollectedKind,
+  ObjectName,
+  Removed,
+  StoreStatus,
+  Takeover,
+  VolumeLog,
+} from '../../../src/blocker/store.ts';
 import { type Fence, SimDisk, type SimLog, settleLog } from './disk.ts';
 import { SECTOR, SimFile } from './file.ts';
 import { SimObject } from './object.ts';
@@ -111,13 +119,29 @@ export class SimStore implements WorldStore {
       let log = source?.[0] === epoch ? source[1] : null;
       if (log === null) {
         const segments = new Map(Array.from(source?.[1].segments ?? [], ([number, file]) => [number, file.copy()]));
-        log = { boot, settled: false, header: source?.[1].header ?? null, segments, removed: new Map(), unsynced, owner: null };
+        log = {
+          boot,
+          settled: false,
+          header: source?.[1].header ?? null,
+          segments,
+          removed: new Map(),
+          unsynced,
+          owner: null,
+        };
         logs.set(epoch, log);
       } else log.unsynced ||= unsynced;
-      const segments = Array.from(log.segments, ([number, file]) => ({ number, bytes: file.bytes() })).sort((a, b) => a.number - b.number);
+      const segments = Array.from(log.segments, ([number, file]) => ({ number, bytes: file.bytes() })).sort(
+        (a, b) => a.number - b.number,
+      );
       const store = new SimVolumeStore(this, volume, epoch, log, logs);
       log.owner = store;
-      return { store, header: log.header?.slice() ?? null, segments, from: (source?.[0] as Epoch | undefined) ?? null, quiet };
+      return {
+        store,
+        header: log.header?.slice() ?? null,
+        segments,
+        from: (source?.[0] as Epoch | undefined) ?? null,
+        quiet,
+      };
     });
   }
 
@@ -191,7 +215,9 @@ export class SimStore implements WorldStore {
 
   /** The log that the next owner goes on from. */
   private trusted(volume: VolumeId): [number, SimLog] | undefined {
-    return [...(this.disk.logs.get(volume) ?? [])].sort(([a], [b]) => b - a).find(([, log]) => log.settled || log.boot === this.disk.boot);
+    return [...(this.disk.logs.get(volume) ?? [])]
+      .sort(([a], [b]) => b - a)
+      .find(([, log]) => log.settled || log.boot === this.disk.boot);
   }
 
   removeLog(volume: VolumeId): Promise<void> {

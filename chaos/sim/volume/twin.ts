@@ -1,7 +1,8 @@
 /**
- * What a naive disk would hold. For each sector it keeps the writes that may still be seen: a write is out of the question once another one,
- * which began after it had ended, is known to have taken effect; after a power failure, once another one like that is known to be durable.
- * A write that failed, or whose process died, may have taken effect or not.
+ * What a naive disk would hold. For each sector it keeps the writes that may still be seen: a write is out of the
+ * question once another one, which began after it had ended, is known to have taken effect; after a power failure, once
+ * another one like that is known to be durable. A write that failed, or whose process died, may have taken effect or
+ * not.
  */
 import { lostAtDeath } from '../../checkers/acknowledged-survives-death.ts';
 import { lostWithPower } from '../../checkers/flushed-survives-power-loss.ts';
@@ -40,9 +41,15 @@ export class Twin {
   changes = 0;
   acknowledged = 0;
   private time = 0;
-  /** When the page cache dropped something, and nobody was told yet. Until then a read shows what the disk has at that place: zeros, or what was there before. */
+  /**
+   * When the page cache dropped something, and nobody was told yet. Until then a read shows what the disk has at that
+   * place: zeros, or what was there before.
+   */
   private forgottenAt = NEVER;
-  /** When somebody was told last that something may be lost. What had begun by then the page cache shows until it forgets it, and no later flush answers for that. */
+  /**
+   * When somebody was told last that something may be lost. What had begun by then the page cache shows until it
+   * forgets it, and no later flush answers for that.
+   */
   private givenUpAt = 0;
   private readonly sectors = new Map<number, Candidate[]>();
   /** Answered and not flushed. */
@@ -110,8 +117,10 @@ export class Twin {
       const seen = this.visible(list, start).find((candidate) => candidate.id === id);
       if (seen === undefined) throw staleRead(sector, id, `${this.describe(sector)} at ${start}`);
       seen.visibleBy = Math.min(seen.visibleBy, now);
-      // What had ended before the read has taken effect by then or never will: also where nobody knows, as after a death or a failover.
-      for (const other of list) if (other.id !== id && other.end < start) other.hiddenBy = Math.min(other.hiddenBy, now);
+      // What had ended before the read has taken effect by then or never will: also where nobody knows, as after a
+      // death or a failover.
+      for (const other of list)
+        if (other.id !== id && other.end < start) other.hiddenBy = Math.min(other.hiddenBy, now);
     }
   }
 
@@ -130,7 +139,10 @@ export class Twin {
     for (const sector of this.sectors.keys()) this.prune(sector);
   }
 
-  /** The page cache has dropped what the disk did not take: any of what was not flushed may be gone, and the next flush has to say so. */
+  /**
+   * The page cache has dropped what the disk did not take: any of what was not flushed may be gone, and the next flush
+   * has to say so.
+   */
   forgetPages(): void {
     this.forgottenAt = this.now();
     for (const list of this.sectors.values()) {
@@ -163,7 +175,8 @@ export class Twin {
   }
 
   /**
-   * Takes what a sector shows while nothing is under way, after the process (or the power) has died, for what it holds from here on.
+   * Takes what a sector shows while nothing is under way, after the process (or the power) has died, for what it holds
+   * from here on.
    */
   settle(first: number, words: Uint32Array, powerFailed: boolean): void {
     if (powerFailed) this.forgottenAt = NEVER;
@@ -175,7 +188,10 @@ export class Twin {
       const list = this.list(sector);
       const possible = powerFailed ? this.surviving(list) : this.visible(list, now);
       const seen = possible.find((candidate) => candidate.id === id);
-      if (seen === undefined) throw powerFailed ? lostWithPower(sector, id, this.describe(sector)) : lostAtDeath(sector, id, this.describe(sector));
+      if (seen === undefined)
+        throw powerFailed
+          ? lostWithPower(sector, id, this.describe(sector))
+          : lostAtDeath(sector, id, this.describe(sector));
       if (powerFailed) {
         this.sectors.set(sector, [{ id, start: -1, end: now, visibleBy: now, durable: true, hiddenBy: NEVER }]);
         continue;
@@ -205,13 +221,17 @@ export class Twin {
     const twin = new Twin();
     const time = twin.now();
     for (const [sector, id] of values) {
-      if (id !== 0) twin.sectors.set(sector, [{ id, start: -1, end: time, visibleBy: time, durable: true, hiddenBy: NEVER }]);
+      if (id !== 0)
+        twin.sectors.set(sector, [{ id, start: -1, end: time, visibleBy: time, durable: true, hiddenBy: NEVER }]);
     }
     return twin;
   }
 
   private visible(list: readonly Candidate[], start: number): Candidate[] {
-    return list.filter((candidate) => candidate.hiddenBy >= start && !list.some((other) => other.visibleBy < start && other.start > candidate.end));
+    return list.filter(
+      (candidate) =>
+        candidate.hiddenBy >= start && !list.some((other) => other.visibleBy < start && other.start > candidate.end),
+    );
   }
 
   private surviving(list: readonly Candidate[]): Candidate[] {
@@ -234,7 +254,8 @@ export class Twin {
     let oldest = this.time;
     for (const change of this.pending) oldest = Math.min(oldest, change.candidates[0]?.start ?? oldest);
     for (const { start } of this.reading) oldest = Math.min(oldest, start);
-    const gone = (candidate: Candidate) => list.some((other) => other.durable && other.visibleBy < oldest && other.start > candidate.end);
+    const gone = (candidate: Candidate) =>
+      list.some((other) => other.durable && other.visibleBy < oldest && other.start > candidate.end);
     this.sectors.set(
       sector,
       list.filter((candidate) => !gone(candidate)),

@@ -1,7 +1,13 @@
 /** What the owner of a volume writes: its log and header, pages, and through `SimObject` the objects. */
 import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../../../src/base/index.ts';
 import { storeClosed, superseded } from '../../../src/blocker/answers.ts';
-import type { ObjectName, StoreWaiter, UnsyncedWatch, VolumeStore, WritableBlockObject } from '../../../src/blocker/store.ts';
+import type {
+  ObjectName,
+  StoreWaiter,
+  UnsyncedWatch,
+  VolumeStore,
+  WritableBlockObject,
+} from '../../../src/blocker/store.ts';
 import { type SimLog, settleLog } from './disk.ts';
 import { SimFile } from './file.ts';
 import { SimObject } from './object.ts';
@@ -18,7 +24,10 @@ export class SimVolumeStore implements VolumeStore {
   private readonly dirtyPages = new Set<string>();
   private readonly log: SimLog;
   private readonly logs: Map<number, SimLog>;
-  /** Of objects, by name. Operations that find one use it from their submission on; others open by name when they are done. */
+  /**
+   * Of objects, by name. Operations that find one use it from their submission on; others open by name when they are
+   * done.
+   */
   readonly descriptors = new Map<string, SimFile>();
   underWay = 0;
   private failure: ArchipelagoError | null = null;
@@ -56,7 +65,10 @@ export class SimVolumeStore implements VolumeStore {
     return superseded(this.volume, this.epoch, Math.max(...this.logs.keys()));
   }
 
-  /** A data-path operation. `land` does it; `some` does a part of it. `takesRoom`, asked when it is done, is what a full disk refuses. */
+  /**
+   * A data-path operation. `land` does it; `some` does a part of it. `takesRoom`, asked when it is done, is what a full
+   * disk refuses.
+   */
   submit(
     waiter: StoreWaiter,
     kind: OperationKind,
@@ -69,7 +81,8 @@ export class SimVolumeStore implements VolumeStore {
     const run = (): ArchipelagoError | null => {
       store.disk.operations++;
       const isRefused = store.disk.isFull && takesRoom();
-      const error = this.failure ?? (isRefused ? new ArchipelagoError('no-space', 'simulated: full') : store.fault(kind));
+      const error =
+        this.failure ?? (isRefused ? new ArchipelagoError('no-space', 'simulated: full') : store.fault(kind));
       if (error === null) return land();
       if (error !== this.failure) part();
       return error;
@@ -99,7 +112,13 @@ export class SimVolumeStore implements VolumeStore {
     this.store.start({ run: end, die, ...(kind && { kind }) });
   }
 
-  appendJournal(segment: number, position: number, bytes: Uint8Array, waiter: StoreWaiter, evenWhenFull = false): boolean {
+  appendJournal(
+    segment: number,
+    position: number,
+    bytes: Uint8Array,
+    waiter: StoreWaiter,
+    evenWhenFull = false,
+  ): boolean {
     if (this.appending) throw new Error('journal appends of one volume are made one at a time');
     this.appending = true;
     const file = (): SimFile => {
@@ -126,7 +145,13 @@ export class SimVolumeStore implements VolumeStore {
       const to = this.store.prng.below(bytes.byteLength + 1);
       file().write(position, bytes.subarray(0, to));
     };
-    const done = this.submit(ended, bytes.byteLength === 0 ? 'cut' : 'change', land, part, () => bytes.byteLength > 0 && !evenWhenFull);
+    const done = this.submit(
+      ended,
+      bytes.byteLength === 0 ? 'cut' : 'change',
+      land,
+      part,
+      () => bytes.byteLength > 0 && !evenWhenFull,
+    );
     if (done) this.appending = false;
     return done;
   }
@@ -171,7 +196,10 @@ export class SimVolumeStore implements VolumeStore {
       if (file === undefined) {
         file = new SimFile();
         pages.set(name, file);
-      } else if (writtenPages.get(file) !== undefined && Buffer.compare(writtenPages.get(file) as Uint8Array, copy) !== 0) {
+      } else if (
+        writtenPages.get(file) !== undefined &&
+        Buffer.compare(writtenPages.get(file) as Uint8Array, copy) !== 0
+      ) {
         throw new Error(`page ${name} is written twice with different bytes`);
       }
       writtenPages.set(file, copy);

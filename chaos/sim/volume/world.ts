@@ -1,6 +1,7 @@
 /**
- * Volumes over a simulated disk, without a network: random I/O, flushes, folds, snapshots, clones, handovers, faults, deaths and power
- * failures, while collectors remove what nothing refers to; each read compared with the twin. One seed is one history.
+ * Volumes over a simulated disk, without a network: random I/O, flushes, folds, snapshots, clones, handovers, faults,
+ * deaths and power failures, while collectors remove what nothing refers to; each read compared with the twin. One seed
+ * is one history.
  */
 import { ArchipelagoError, type Epoch, Prng, silentLog } from '../../../src/base/index.ts';
 import type { Takeover } from '../../../src/blocker/store.ts';
@@ -50,7 +51,17 @@ export class World {
   handovers = 0;
   acknowledgedWrites = 0;
   /** Of a process or the power, by the operation that they cut short. */
-  readonly crashes: Record<CutShort, number> = { write: 0, flush: 0, snapshot: 0, clone: 0, remove: 0, fold: 0, merge: 0, handOver: 0, collect: 0 };
+  readonly crashes: Record<CutShort, number> = {
+    write: 0,
+    flush: 0,
+    snapshot: 0,
+    clone: 0,
+    remove: 0,
+    fold: 0,
+    merge: 0,
+    handOver: 0,
+    collect: 0,
+  };
   readonly underWay = new Map<CutShort, number>();
   readonly prng: Prng;
   readonly options: WorldOptions;
@@ -87,7 +98,9 @@ export class World {
     return this.process.store;
   }
 
-  /** With an `io-error`: simulated ones do, and so does a sync whose outcome died with the process that ran it for all. */
+  /**
+   * With an `io-error`: simulated ones do, and so does a sync whose outcome died with the process that ran it for all.
+   */
   get mayFail(): boolean {
     return this.options.faults || this.takeoversInVain > 0;
   }
@@ -120,7 +133,8 @@ export class World {
     for (let i = prng.below(6); i > 0; i--) this.store.step();
     this.stepStale();
     this.process.clock.advance(STEP_MS);
-    for (let i = prng.below(4); i > 0 && this.mergeWaits.length > 0; i--) this.mergeWaits.splice(prng.below(this.mergeWaits.length), 1)[0]?.();
+    for (let i = prng.below(4); i > 0 && this.mergeWaits.length > 0; i--)
+      this.mergeWaits.splice(prng.below(this.mergeWaits.length), 1)[0]?.();
     if (prng.chance(0.02)) this.guard(fold(this, volume));
     if (prng.chance(0.015)) this.guard(snapshot(this, volume));
     if (prng.chance(this.options.handOvers ?? 0.01)) this.guard(handOver(this, volume));
@@ -136,7 +150,8 @@ export class World {
     if (prng.chance(0.02)) this.changeWeather();
     // Removals are short and rare.
     const deaths = (this.options.deaths ?? 0.004) + ((this.underWay.get('remove') ?? 0) > 0 ? 0.1 : 0);
-    if (prng.chance(deaths) || this.volumes.some(({ map }) => map?.failed && prng.chance(0.05))) await this.die(prng.chance(0.5));
+    if (prng.chance(deaths) || this.volumes.some(({ map }) => map?.failed && prng.chance(0.05)))
+      await this.die(prng.chance(0.5));
     if (prng.chance(this.options.failovers ?? 0.004)) await this.failOver();
     await nextTurn();
   }
@@ -197,7 +212,8 @@ export class World {
     for (const [what, count] of this.underWay) if (count > 0) this.crashes[what]++;
     if (this.mergeWaits.length > 0) this.crashes.merge++;
     // A clone begins at its snapshot, until its first header is there.
-    if (this.volumes.some(({ id, initialRoot }) => initialRoot !== null && !this.disk.hasHeader(id))) this.crashes.clone++;
+    if (this.volumes.some(({ id, initialRoot }) => initialRoot !== null && !this.disk.hasHeader(id)))
+      this.crashes.clone++;
     if (power && this.collectors.length > 0) this.crashes.collect++;
     this.underWay.clear();
   }
@@ -218,7 +234,8 @@ export class World {
     const { prng } = this;
     if (this.collectors.length < 2 && prng.chance(this.options.collections ?? 0.02)) this.startCollector();
     // Now and then one is paused for long.
-    for (const { store } of this.collectors) if (prng.chance(0.6)) for (let i = prng.below(12); i > 0; i--) store.step();
+    for (const { store } of this.collectors)
+      if (prng.chance(0.6)) for (let i = prng.below(12); i > 0; i--) store.step();
     if (this.collectors.length > 0 && prng.chance(0.004)) {
       this.crashes.collect++;
       this.collectors.pop()?.store.die();
@@ -227,7 +244,13 @@ export class World {
   }
 
   private startCollector(): WorldCollector {
-    const collector = new WorldCollector(this.disk, this.registry, this.prng.next32(), this.closedLogs, this.options.hooks?.collection);
+    const collector = new WorldCollector(
+      this.disk,
+      this.registry,
+      this.prng.next32(),
+      this.closedLogs,
+      this.options.hooks?.collection,
+    );
     this.collectors.push(collector);
     return collector;
   }
@@ -258,7 +281,12 @@ export class World {
     await this.pump(expectNothingDead(store, this.registry), store);
   }
 
-  async serve(volume: Disk, epoch: Epoch, takeover: Takeover, naming: Parameters<typeof OpenMap.open>[0]['naming']): Promise<void> {
+  async serve(
+    volume: Disk,
+    epoch: Epoch,
+    takeover: Takeover,
+    naming: Parameters<typeof OpenMap.open>[0]['naming'],
+  ): Promise<void> {
     const { id, initialRoot } = volume;
     const lostUnder = takeover.lost?.epoch ?? 0;
     if (lostUnder > volume.lossTold) volume.tellLoss(lostUnder);
@@ -266,7 +294,17 @@ export class World {
     const isReadAnew = lostUnder > 0 && lostUnder >= volume.servedUnder;
     const bootId = `boot ${this.disk.boot}`;
     const { store: blockStore, cache, life } = this;
-    const map = await openTaken(OpenMap.open, { blockStore, takeover, volume: id, epoch, initialRoot, naming, bootId, cache, log: silentLog });
+    const map = await openTaken(OpenMap.open, {
+      blockStore,
+      takeover,
+      volume: id,
+      epoch,
+      initialRoot,
+      naming,
+      bootId,
+      cache,
+      log: silentLog,
+    });
     // Taken over meanwhile.
     if (life !== this.life) return;
     this.options.hooks?.map?.(map);
@@ -314,18 +352,22 @@ export class World {
     await nextTurn();
   }
 
-  /** The process is paused until its lease is over, and another one takes over, perhaps one that was an owner before. */
+  /**
+   * The process is paused until its lease is over, and another one takes over, perhaps one that was an owner before.
+   */
   private async failOver(): Promise<void> {
     const { prng, stale, process } = this;
     if (stale.length >= MAX_STALE) return;
     this.failovers++;
     process.expire();
     this.underWay.clear();
-    const back = stale.length > 0 && prng.chance(0.4) ? (stale.splice(prng.below(stale.length), 1)[0] as Process) : null;
+    const back =
+      stale.length > 0 && prng.chance(0.4) ? (stale.splice(prng.below(stale.length), 1)[0] as Process) : null;
     stale.push(process);
     this.replaceProcess(back ? new Process(back.store) : this.newProcess(), false);
-    // Some volumes are looked at before anything else happens to them, and some are not touched for long. One that has lost unflushed writes
-    // with the power a moment ago, and that nobody has opened since, is always looked at: its twin has to be told what is left.
+    // Some volumes are looked at before anything else happens to them, and some are not touched for long. One that has
+    // lost unflushed writes with the power a moment ago, and that nobody has opened since, is always looked at: its
+    // twin has to be told what is left.
     this.died = new Set(this.volumes.filter((volume) => prng.chance(0.3) || this.powerFailed.has(volume)));
     await nextTurn();
   }
@@ -359,7 +401,8 @@ export class World {
     this.calm();
     for (const volume of this.volumes) {
       if (volume.served !== null || volume.maintained) continue;
-      if (this.options.cutTakeovers !== undefined && this.prng.chance(this.options.cutTakeovers)) await this.takeOverInVain(volume);
+      if (this.options.cutTakeovers !== undefined && this.prng.chance(this.options.cutTakeovers))
+        await this.takeOverInVain(volume);
       await this.untilNothingIsLost(volume, async () => {
         if (this.died.has(volume)) await this.readAll(volume);
         this.died.delete(volume);
@@ -373,7 +416,9 @@ export class World {
     await this.serve(volume, epoch, await this.store.takeOver(volume.id, epoch, false), { generation });
   }
 
-  /** Opens a volume and does something with it; again, when it turns out that the disk did not take what was written. */
+  /**
+   * Opens a volume and does something with it; again, when it turns out that the disk did not take what was written.
+   */
   private async untilNothingIsLost(volume: Disk, work: () => Promise<void>): Promise<void> {
     for (;;) {
       try {
@@ -419,14 +464,25 @@ export class World {
     this.calm();
     const { store: blockStore, cache } = this;
     const pages = new PagedTree(blockStore, snapshot.root, cache);
-    const served = new ServedVolume({ blockStore, pages, owned: null, sizeBytes: SIZE_BYTES, blockSizeBytes: BLOCK_BYTES });
+    const served = new ServedVolume({
+      blockStore,
+      pages,
+      owned: null,
+      sizeBytes: SIZE_BYTES,
+      blockSizeBytes: BLOCK_BYTES,
+    });
     const values = new Map<number, number>();
     for (const block of USED_BLOCKS) {
       const words = await readBlock(this, served, block);
       for (let place = 0; place < words.length / (SECTOR_BYTES / 4); place++) {
         const sector = block * BLOCK_SECTORS + place;
         const id = sectorId(words, place, sector);
-        checkSnapshotSector(sector, id, snapshot.possible.get(sector), snapshot.values === null ? null : snapshot.values.get(sector));
+        checkSnapshotSector(
+          sector,
+          id,
+          snapshot.possible.get(sector),
+          snapshot.values === null ? null : snapshot.values.get(sector),
+        );
         values.set(sector, id);
       }
     }

@@ -39,13 +39,19 @@ export function copyPartsIn(files: FileSystem, directory: string): CopyParts {
       const found = await unlessMissing(files.promises.readdir(home), [], `listing ${home}`);
       return found.flatMap((name) => {
         const [, set, part] = NAME.exec(name) ?? [];
-        return set === undefined || part === undefined ? [] : [{ set: Number.parseInt(set, 16), part: Number.parseInt(part, 16) }];
+        return set === undefined || part === undefined
+          ? []
+          : [{ set: Number.parseInt(set, 16), part: Number.parseInt(part, 16) }];
       });
     },
   };
 }
 
-async function unlessMissing<Value, Otherwise>(call: Promise<Value>, otherwise: Otherwise, what: string): Promise<Value | Otherwise> {
+async function unlessMissing<Value, Otherwise>(
+  call: Promise<Value>,
+  otherwise: Otherwise,
+  what: string,
+): Promise<Value | Otherwise> {
   try {
     return await call;
   } catch (error) {

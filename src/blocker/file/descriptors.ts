@@ -2,7 +2,10 @@
 import { readFileSync } from 'node:fs';
 import type { FileStoreParts } from './parts.ts';
 
-/** An open file descriptor. Whoever starts something asynchronous on it counts as a user, so that it is not closed meanwhile. */
+/**
+ * An open file descriptor. Whoever starts something asynchronous on it counts as a user, so that it is not closed
+ * meanwhile.
+ */
 export class Descriptor {
   readonly fd: number;
   users = 0;
@@ -36,7 +39,10 @@ export class Descriptor {
 }
 
 export interface DescriptorHolder {
-  /** Set at each use after the first, cleared when the cache has passed by: a second chance in place of an exact order, which would cost each use. */
+  /**
+   * Set at each use after the first, cleared when the cache has passed by: a second chance in place of an exact order,
+   * which would cost each use.
+   */
   recentlyUsed: boolean;
   readonly isBusy: boolean;
   /** Somebody has a handle, and may use it again at any time. */
@@ -45,11 +51,17 @@ export interface DescriptorHolder {
   evict(): void;
 }
 
-/** How many holders are passed over before the next idle one is taken, and before the bound is exceeded because all are busy. */
+/**
+ * How many holders are passed over before the next idle one is taken, and before the bound is exceeded because all are
+ * busy.
+ */
 const CHANCES = 64;
 const LOOKS = 256;
 
-/** All holders of an open descriptor, in the order in which they get their turn to be closed. Above `limit` one goes for each that comes. */
+/**
+ * All holders of an open descriptor, in the order in which they get their turn to be closed. Above `limit` one goes for
+ * each that comes.
+ */
 export class DescriptorCache {
   readonly limit: number;
   private readonly holders = new Set<DescriptorHolder>();

@@ -4,7 +4,9 @@ import type { FileSystem } from './file-system.ts';
 import { writeAll } from './transfer.ts';
 
 export function openFile(files: FileSystem, path: string, flags: number): Promise<number> {
-  return new Promise((resolve, reject) => files.open(path, flags, 0o600, (error, fd) => (error === null ? resolve(fd) : reject(error))));
+  return new Promise((resolve, reject) =>
+    files.open(path, flags, 0o600, (error, fd) => (error === null ? resolve(fd) : reject(error))),
+  );
 }
 
 export function closeFile(files: FileSystem, fd: number): Promise<void> {
@@ -30,7 +32,9 @@ export async function syncFile(files: FileSystem, path: string): Promise<void> {
 export async function syncDirectory(files: FileSystem, path: string): Promise<void> {
   const fd = await openFile(files, path, constants.O_RDONLY | constants.O_DIRECTORY);
   try {
-    await new Promise<void>((resolve, reject) => files.fsync(fd, (error) => (error === null ? resolve() : reject(error))));
+    await new Promise<void>((resolve, reject) =>
+      files.fsync(fd, (error) => (error === null ? resolve() : reject(error))),
+    );
   } finally {
     await closeFile(files, fd);
   }
@@ -46,7 +50,12 @@ export async function unlessGone(sync: Promise<void>): Promise<void> {
 }
 
 /** Writes a whole file and syncs it; its entry is the caller's business. */
-export async function writeDurably(files: FileSystem, path: string, bytes: Uint8Array, sync = (fd: number) => syncData(files, fd)): Promise<void> {
+export async function writeDurably(
+  files: FileSystem,
+  path: string,
+  bytes: Uint8Array,
+  sync = (fd: number) => syncData(files, fd),
+): Promise<void> {
   const fd = await openFile(files, path, constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC);
   try {
     await writeAll(files, fd, bytes, 0);

@@ -1,6 +1,7 @@
 /**
- * The calls that the driver makes to the file system of the store, under Node's names, so that a simulated disk can take its place. What has no
- * promise is for where one would count, or for what must not wait behind others in libuv's pool.
+ * The calls that the driver makes to the file system of the store, under Node's names, so that a simulated disk can
+ * take its place. What has no promise is for where one would count, or for what must not wait behind others in libuv's
+ * pool.
  */
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
@@ -40,7 +41,12 @@ export interface FileSystem {
   rmSync(path: string, options: RemoveOptions): void;
   rmdirSync(path: string): void;
 
-  open(path: string, flags: number, mode: number, done: (error: NodeJS.ErrnoException | null, fd: number) => void): void;
+  open(
+    path: string,
+    flags: number,
+    mode: number,
+    done: (error: NodeJS.ErrnoException | null, fd: number) => void,
+  ): void;
   close(fd: number, done: Done): void;
   read(fd: number, into: Uint8Array, offset: number, length: number, position: number, done: Transferred): void;
   write(fd: number, data: Uint8Array, offset: number, length: number, position: number, done: Transferred): void;
@@ -61,7 +67,9 @@ export interface FileSystem {
     rm(path: string, options: RemoveOptions): Promise<void>;
     rmdir(path: string): Promise<void>;
     stat(path: string): Promise<{ readonly blocks: number }>;
-    statfs(path: string): Promise<{ readonly bsize: number; readonly blocks: number; readonly bfree: number; readonly bavail: number }>;
+    statfs(
+      path: string,
+    ): Promise<{ readonly bsize: number; readonly blocks: number; readonly bfree: number; readonly bavail: number }>;
     unlink(path: string): Promise<void>;
     writeFile(path: string, data: string | Uint8Array, options: WriteOptions): Promise<void>;
   };
@@ -69,8 +77,8 @@ export interface FileSystem {
   /** Names the mount of the file system that holds `path`, see `mount.ts`. Empty where that is not known. */
   mountOf(path: string): string;
   /**
-   * Makes durable all that any process has written to the file system that holds `path`, and removes the file `note` once that has gone well. It goes on
-   * when this process dies.
+   * Makes durable all that any process has written to the file system that holds `path`, and removes the file `note`
+   * once that has gone well. It goes on when this process dies.
    */
   syncfs(path: string, note: string): Promise<void>;
 }
@@ -101,7 +109,8 @@ export const systemFiles: FileSystem = {
   promises: fs.promises,
   mountOf,
 
-  // Node has no syncfs(2); the program of coreutils has. Who kills the processes of a node, or ends all of a service, ends this one only when it knows what to say.
+  // Node has no syncfs(2); the program of coreutils has. Who kills the processes of a node, or ends all of a service,
+  // ends this one only when it knows what to say.
   syncfs(path, note) {
     return new Promise((resolve, reject) => {
       execFile('setsid', ['sh', '-c', 'trap "" HUP INT TERM; sync -f "$0" && rm -f "$1"', path, note], (error) => {

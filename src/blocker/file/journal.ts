@@ -27,7 +27,10 @@ export interface JournalOwner {
   readonly parts: FileStoreParts;
   readonly logDirectory: string;
   readonly failure: ArchipelagoError | null;
-  /** The same when a sync has failed: the next owner reads no more than what was flushed, so it answers what is under way as well. */
+  /**
+   * The same when a sync has failed: the next owner reads no more than what was flushed, so it answers what is under
+   * way as well.
+   */
   readonly syncFailure: ArchipelagoError | null;
   operationStarted(): void;
   operationEnded(): void;
@@ -120,7 +123,10 @@ export class Journal {
     if (entriesAdded) await syncDirectory(this.owner.parts.files, this.owner.logDirectory);
   }
 
-  /** Removes the segments below `number`. That this survives a power failure does not matter: what is below the header's is ignored. */
+  /**
+   * Removes the segments below `number`. That this survives a power failure does not matter: what is below the header's
+   * is ignored.
+   */
   async drop(number: number): Promise<void> {
     for (const segment of [...this.segments.values()]) {
       if (segment.number >= number) continue;
@@ -129,7 +135,8 @@ export class Journal {
       try {
         await this.owner.parts.files.promises.unlink(this.path(segment.number));
       } catch (error) {
-        if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw this.owner.logError(error, `removing ${segmentName(segment.number)}`);
+        if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+          throw this.owner.logError(error, `removing ${segmentName(segment.number)}`);
       }
       this.segments.delete(segment.number);
     }
@@ -156,7 +163,11 @@ export class Journal {
       }
       if (error === null) appended(segment, bytes.byteLength);
       this.owner.operationEnded();
-      waiter.storeDone(error === null ? this.owner.syncFailure : this.owner.logError(error, `appending to ${segmentName(segment.number)}`));
+      waiter.storeDone(
+        error === null
+          ? this.owner.syncFailure
+          : this.owner.logError(error, `appending to ${segmentName(segment.number)}`),
+      );
     });
     return false;
   }
@@ -165,7 +176,8 @@ export class Journal {
     if (this.current !== null && this.current.number === number) return this.current;
     let segment = this.segments.get(number);
     // Should a file be there that we do not know of, all in it is an unknown tail.
-    if (segment === undefined) segment = { number, descriptor: null, length: 0, tailUnknown: true, dirty: false, isCopy: false };
+    if (segment === undefined)
+      segment = { number, descriptor: null, length: 0, tailUnknown: true, dirty: false, isCopy: false };
     return segment;
   }
 

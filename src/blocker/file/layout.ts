@@ -6,16 +6,19 @@
  *     blocks/<generation>/<index>.new                  one that is being written as a whole
  *     pages/<generation>/<sequence>                    map pages
  *     volumes/<id>/<epoch>/header                      the log of a volume, under the epoch of its owner
- *     volumes/<id>/<epoch>/journal.<segment>
+ *                                                      volumes/<id>/<epoch>/journal.<segment>
  *     volumes/<id>/<epoch>/boot                        boot id under which this log was copied from the one before
- *     volumes/<id>/<epoch>/mount                       of the file system, under which its unsynced records are still in the page cache
+ *     volumes/<id>/<epoch>/mount                       of the file system, under which its unsynced records are still
+ *                                                      in the page cache
  *     volumes/<id>/<epoch>/settled                     there once the copy is durable
  *     volumes/<id>/<epoch>/unsynced                    there until what a dead owner left in the page cache is durable
  *     volumes/<id>/<epoch>/owner                       which process took it over
  *     volumes/<id>/<epoch>/cache.<boot>.<mount>        `boot` and `mount` as a name, by their sums
- *     volumes/<id>/<epoch>/failures                    how many failed syncs of the file system it knows of; 0 when missing
+ *     volumes/<id>/<epoch>/failures                    how many failed syncs of the file system it knows of; 0 when
+ *                                                      missing
  *     volumes/<id>/<epoch>/lost                        what the disk did not take of an owner, until that is copied
- *     volumes/<id>/<epoch>/claims/<generation>.<index> copies of objects that are to take their place
+ *                                                      volumes/<id>/<epoch>/claims/<generation>.<index> copies of
+ *                                                      objects that are to take their place
  *     volumes/<id>/<epoch>.tmp/                        a takeover that has not ended
  *     syncs/                                           syncs of the whole file system, see `whole-syncs.ts`
  *     notes/<node>                                     what a node must not have forgotten

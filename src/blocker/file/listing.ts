@@ -32,23 +32,32 @@ export async function* listNames(
 }
 
 export function listLogNames(files: FileSystem, directory: string): AsyncGenerator<readonly VolumeId[]> {
-  return inBatches(entries(files, `${directory}/${VOLUMES}`), (name) => (GENERATION.test(name) ? (Number.parseInt(name, 16) as VolumeId) : null));
+  return inBatches(entries(files, `${directory}/${VOLUMES}`), (name) =>
+    GENERATION.test(name) ? (Number.parseInt(name, 16) as VolumeId) : null,
+  );
 }
 
 /** One after the other: libuv's few threads are for guests. */
-export async function removeNames(files: FileSystem, directory: string, kind: CollectedKind, names: readonly ObjectName[]): Promise<Removed> {
+export async function removeNames(
+  files: FileSystem,
+  directory: string,
+  kind: CollectedKind,
+  names: readonly ObjectName[],
+): Promise<Removed> {
   let count = 0;
   let bytes = 0;
   const generations = new Set<number>();
   for (const { generation, index } of names) {
     const path = kind === 'object' ? objectPath(directory, generation, index) : pagePath(directory, generation, index);
-    const room = (await removeFile(files, path)) ?? (kind === 'object' ? await removeFile(files, unfinishedPath(path)) : null);
+    const room =
+      (await removeFile(files, path)) ?? (kind === 'object' ? await removeFile(files, unfinishedPath(path)) : null);
     if (room === null) continue;
     count++;
     bytes += room;
     generations.add(generation);
   }
-  for (const generation of generations) await removeIfEmpty(files, `${directory}/${DIRECTORIES[kind]}/${hex16(generation)}`);
+  for (const generation of generations)
+    await removeIfEmpty(files, `${directory}/${DIRECTORIES[kind]}/${hex16(generation)}`);
   return { count, bytes };
 }
 
@@ -69,7 +78,8 @@ export async function removeIfEmpty(files: FileSystem, path: string): Promise<vo
     await files.promises.rmdir(path);
   } catch (error) {
     // Something is left in it, or another collector was faster.
-    if (!isCode(error, 'ENOTEMPTY') && !isCode(error, 'EEXIST') && !isCode(error, 'ENOENT')) throw ArchipelagoError.from(error, `removing ${path}`);
+    if (!isCode(error, 'ENOTEMPTY') && !isCode(error, 'EEXIST') && !isCode(error, 'ENOENT'))
+      throw ArchipelagoError.from(error, `removing ${path}`);
   }
 }
 
@@ -82,7 +92,10 @@ async function* entries(files: FileSystem, path: string): AsyncGenerator<Entry> 
   }
 }
 
-async function* inBatches<Item>(from: AsyncIterable<Entry>, itemOf: (name: string) => Item | null): AsyncGenerator<Item[]> {
+async function* inBatches<Item>(
+  from: AsyncIterable<Entry>,
+  itemOf: (name: string) => Item | null,
+): AsyncGenerator<Item[]> {
   let batch: Item[] = [];
   for await (const { name } of from) {
     const item = itemOf(name);

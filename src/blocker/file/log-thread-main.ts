@@ -14,7 +14,11 @@ function carryOut(request: LogRequest): unknown {
   if ('remove' in request) return systemFiles.rmSync(request.remove, { recursive: true, force: true });
   const { place, volume, epoch, clean } = request;
   const files = usingReserve(systemFiles, () => releasePiece(place.directory, 0));
-  const parts: LogParts = { ...place, files: place.isShared ? onServer(files) : files, isDead: (owner) => isDead(owner, place.process) };
+  const parts: LogParts = {
+    ...place,
+    files: place.isShared ? onServer(files) : files,
+    isDead: (owner) => isDead(owner, place.process),
+  };
   return takeLogOver(parts, volume, epoch, clean);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Takes logs over, and removes them, in a thread of its own. While a disk syncs, a call for a directory may take seconds, in which the event loop has to
- * go on with the guests of other volumes.
+ * Takes logs over, and removes them, in a thread of its own. While a disk syncs, a call for a directory may take
+ * seconds, in which the event loop has to go on with the guests of other volumes.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -13,7 +13,12 @@ import type { TakenLog } from './takeover.ts';
 const YOUNG_GENERATION_MIB = 1;
 
 export type LogRequest =
-  | { readonly place: Omit<LogParts, 'files' | 'isDead'>; readonly volume: VolumeId; readonly epoch: Epoch; readonly clean: boolean }
+  | {
+      readonly place: Omit<LogParts, 'files' | 'isDead'>;
+      readonly volume: VolumeId;
+      readonly epoch: Epoch;
+      readonly clean: boolean;
+    }
   | { readonly remove: string };
 
 export type LogAnswer = { readonly value: unknown } | { readonly error: ErrorBody };
@@ -39,7 +44,8 @@ export class LogThread {
 
   static async start(): Promise<LogThread> {
     const worker = new Worker(new URL('log-thread-main.ts', import.meta.url), {
-      // The descriptors of a copy are closed here. The thread would close them again at its end, whoever has their numbers by then.
+      // The descriptors of a copy are closed here. The thread would close them again at its end, whoever has their
+      // numbers by then.
       trackUnmanagedFds: false,
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
     });
@@ -47,8 +53,18 @@ export class LogThread {
     return new LogThread(worker);
   }
 
-  takeLogOver({ directory, bootId, process, isShared, isAlone }: LogParts, volume: VolumeId, epoch: Epoch, clean: boolean): Promise<TakenLog> {
-    return this.ask({ place: { directory, bootId, process, isShared, isAlone }, volume, epoch, clean }) as Promise<TakenLog>;
+  takeLogOver(
+    { directory, bootId, process, isShared, isAlone }: LogParts,
+    volume: VolumeId,
+    epoch: Epoch,
+    clean: boolean,
+  ): Promise<TakenLog> {
+    return this.ask({
+      place: { directory, bootId, process, isShared, isAlone },
+      volume,
+      epoch,
+      clean,
+    }) as Promise<TakenLog>;
   }
 
   /** A directory with all that is in it, which through libuv's pool is thirty calls for a log. */

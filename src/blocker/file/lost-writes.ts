@@ -1,6 +1,6 @@
 /**
- * What an owner leaves in its log when the disk did not take all that it had written: the page cache still shows it, and forgets it when it likes. The
- * next owner copies what can be read, so that it stays what it is.
+ * What an owner leaves in its log when the disk did not take all that it had written: the page cache still shows it,
+ * and forgets it when it likes. The next owner copies what can be read, so that it stays what it is.
  */
 import type { Epoch, Generation } from '../../base/index.ts';
 import type { ObjectName } from '../store.ts';

@@ -1,9 +1,11 @@
 /**
- * Names a mount of a file system, as long as the host runs: what was written and not synced is in the page cache only until the file system is
- * unmounted. It is the inode number of the file system's folder in sysfs, which each mount of the device makes anew. The containers of a host see the
- * same number, whatever mount of their own they see the store through.
+ * Names a mount of a file system, as long as the host runs: what was written and not synced is in the page cache only
+ * until the file system is unmounted. It is the inode number of the file system's folder in sysfs, which each mount of
+ * the device makes anew. The containers of a host see the same number, whatever mount of their own they see the store
+ * through.
  *
- * Empty where there is no such folder: on Btrfs, on network file systems, on those without a disk, and where sysfs is not mounted.
+ * Empty where there is no such folder: on Btrfs, on network file systems, on those without a disk, and where sysfs is
+ * not mounted.
  */
 import { readdirSync, readlinkSync, statSync } from 'node:fs';
 import { basename } from 'node:path';

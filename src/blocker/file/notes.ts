@@ -1,5 +1,6 @@
 /**
- * The notes of nodes: a file each, with two slots of a sector, written in turn, so that a torn write leaves the other one.
+ * The notes of nodes: a file each, with two slots of a sector, written in turn, so that a torn write leaves the other
+ * one.
  *
  *   0  u32 crc of what follows    4  u64 turn    12  the note
  */
@@ -58,8 +59,13 @@ async function readNewest(files: FileSystem, path: string): Promise<Slot | null>
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw error;
   }
-  const slots = [0, SLOT_BYTES].map((at) => decode(bytes.subarray(at, at + HEAD_BYTES + NOTE_BYTES))).filter((slot) => slot !== null);
-  return slots.reduce<Slot | null>((newest, slot) => (newest === null || slot.turn > newest.turn ? slot : newest), null);
+  const slots = [0, SLOT_BYTES]
+    .map((at) => decode(bytes.subarray(at, at + HEAD_BYTES + NOTE_BYTES)))
+    .filter((slot) => slot !== null);
+  return slots.reduce<Slot | null>(
+    (newest, slot) => (newest === null || slot.turn > newest.turn ? slot : newest),
+    null,
+  );
 }
 
 function encode({ turn, note }: Slot): Uint8Array {
@@ -72,7 +78,8 @@ function encode({ turn, note }: Slot): Uint8Array {
 
 /** Null for a slot that was never written, or torn. */
 function decode(bytes: Uint8Array): Slot | null {
-  if (bytes.byteLength < HEAD_BYTES + NOTE_BYTES || viewOf(bytes).getUint32(0) !== crc32(bytes.subarray(4))) return null;
+  if (bytes.byteLength < HEAD_BYTES + NOTE_BYTES || viewOf(bytes).getUint32(0) !== crc32(bytes.subarray(4)))
+    return null;
   const turn = readCounter(viewOf(bytes), 4);
   return turn === 0 ? null : { turn, note: bytes.slice(HEAD_BYTES) };
 }

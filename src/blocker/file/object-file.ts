@@ -1,9 +1,9 @@
 /**
- * One block object as a file. All handles of one owner to one object share it, and with it one file descriptor, what is known of its
- * size, and which of its pages are in the page cache.
+ * One block object as a file. All handles of one owner to one object share it, and with it one file descriptor, what is
+ * known of its size, and which of its pages are in the page cache.
  *
- * Small transfers are synchronous where they cannot wait for the disk: reads of pages that are known to be cached, and writes. They
- * allocate nothing. All else goes through libuv's pool.
+ * Small transfers are synchronous where they cannot wait for the disk: reads of pages that are known to be cached, and
+ * writes. They allocate nothing. All else goes through libuv's pool.
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
@@ -33,13 +33,16 @@ export interface ObjectOwner {
   readonly logDirectory: string | null;
   /** Set once the owner may not go on; every later call is answered with it. */
   readonly failure: ArchipelagoError | null;
-  /** The same when a sync has failed. It answers what is under way as well: the next owner is told of what was unsynced by then. */
+  /**
+   * The same when a sync has failed. It answers what is under way as well: the next owner is told of what was unsynced
+   * by then.
+   */
   readonly syncFailure: ArchipelagoError | null;
   /** Makes the directory that is to hold the objects of a generation. */
   prepareGeneration(generation: Generation): void;
   /**
-   * Tells `stale-epoch` when a later owner has taken over by now, null when none has. Synchronous: a look at a few entries of a directory, which
-   * the takeover has read.
+   * Tells `stale-epoch` when a later owner has taken over by now, null when none has. Synchronous: a look at a few
+   * entries of a directory, which the takeover has read.
    */
   supersededNow(): ArchipelagoError | null;
   created(file: ObjectFile): void;
@@ -74,11 +77,14 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   private readonly slowReads = new Slowness(SLOW_READ_MS, 32);
   private descriptor: Descriptor | null = null;
   /**
-   * Where the file ends, known while the descriptor is open. It grows when a write *starts*, so that no truncation can cut off a write
-   * that is under way beyond the range that it zeroes (test: 'zero to the end beside a large write').
+   * Where the file ends, known while the descriptor is open. It grows when a write *starts*, so that no truncation can
+   * cut off a write that is under way beyond the range that it zeroes (test: 'zero to the end beside a large write').
    */
   private size = 0;
-  /** Closed while the file is being opened, truncated, claimed or removed; operations park meanwhile. Their number is the caller's to bound. */
+  /**
+   * Closed while the file is being opened, truncated, claimed or removed; operations park meanwhile. Their number is
+   * the caller's to bound.
+   */
   private gated = false;
   /** Reads and changes under way on the pool. */
   private transfers = 0;
@@ -142,7 +148,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     const descriptor = this.descriptor;
-    if (descriptor === null || this.gated || this.owner.failure !== null) return this.park('read', offset, into.byteLength, into, waiter);
+    if (descriptor === null || this.gated || this.owner.failure !== null)
+      return this.park('read', offset, into.byteLength, into, waiter);
     this.recentlyUsed = true;
     const length = into.byteLength;
     const present = Math.min(length, this.size - offset);
@@ -150,7 +157,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       into.fill(0);
       return true;
     }
-    if (present > this.parts.smallBytes || !this.residency.covers(offset, present)) return this.readLater(descriptor, offset, into, present, waiter);
+    if (present > this.parts.smallBytes || !this.residency.covers(offset, present))
+      return this.readLater(descriptor, offset, into, present, waiter);
     const beganMs = this.parts.clock.nowMs();
     let count: number;
     try {
@@ -173,16 +181,24 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
     const descriptor = this.descriptor;
-    if (descriptor === null || this.gated || this.owner.failure !== null || this.hasNoRoom) return this.park('zero', offset, length, ZEROS, waiter);
+    if (descriptor === null || this.gated || this.owner.failure !== null || this.hasNoRoom)
+      return this.park('zero', offset, length, ZEROS, waiter);
     this.recentlyUsed = true;
     if (offset >= this.size || length === 0) return true;
     if (offset + length >= this.size) return this.truncate(descriptor, offset, waiter);
-    zeroData(this.parts.files, descriptor.fd, offset, offset + length, this.later(descriptor, 'zeroing', offset, length, waiter));
+    zeroData(
+      this.parts.files,
+      descriptor.fd,
+      offset,
+      offset + length,
+      this.later(descriptor, 'zeroing', offset, length, waiter),
+    );
     return false;
   }
 
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
-    if (this.gated || this.owner.failure !== null || this.hasNoRoom) return this.park('create', offset, data.byteLength, data, waiter);
+    if (this.gated || this.owner.failure !== null || this.hasNoRoom)
+      return this.park('create', offset, data.byteLength, data, waiter);
     if (this.descriptor !== null) return refuse(waiter, objectExists(this.generation, this.index));
     if (this.parts.reserve?.lacksInodes) return refuse(waiter, storeFull());
     let fd: number;
@@ -190,7 +206,10 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       fd = this.openNew();
     } catch (error) {
       const code = (error as NodeJS.ErrnoException).code;
-      return refuse(waiter, code === 'EEXIST' ? objectExists(this.generation, this.index) : this.failed('creating', error));
+      return refuse(
+        waiter,
+        code === 'EEXIST' ? objectExists(this.generation, this.index) : this.failed('creating', error),
+      );
     }
     const descriptor = new Descriptor(fd, this.parts);
     this.size = 0;
@@ -250,8 +269,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   /**
-   * What was written to the file and not synced, the page cache may have forgotten before it was copied. The kernel tells that only to who syncs this very
-   * file, and nobody does once the copy has its name.
+   * What was written to the file and not synced, the page cache may have forgotten before it was copied. The kernel
+   * tells that only to who syncs this very file, and nobody does once the copy has its name.
    */
   private async mayBeReplaced(): Promise<void> {
     await this.owner.logSettled();
@@ -266,7 +285,9 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   private claimFailed(error: unknown): ArchipelagoError {
     const { code, path } = error as NodeJS.ErrnoException;
-    return code === 'ENOENT' && path === this.path ? objectMissing(this.generation, this.index) : this.failed('claiming', error);
+    return code === 'ENOENT' && path === this.path
+      ? objectMissing(this.generation, this.index)
+      : this.failed('claiming', error);
   }
 
   private get hasNoRoom(): boolean {
@@ -359,7 +380,13 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     if (!this.dirty) this.owner.changed(this);
   }
 
-  private readLater(descriptor: Descriptor, offset: number, into: Uint8Array, present: number, waiter: StoreWaiter): boolean {
+  private readLater(
+    descriptor: Descriptor,
+    offset: number,
+    into: Uint8Array,
+    present: number,
+    waiter: StoreWaiter,
+  ): boolean {
     this.begin(descriptor);
     readWhole(this.parts.files, descriptor.fd, into, present, offset, (error) => {
       this.end(descriptor);
@@ -372,7 +399,13 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   /** Starts a change on the pool; the result is what ends it. */
-  private later(descriptor: Descriptor, what: string, offset: number, length: number, waiter: StoreWaiter): TransferDone {
+  private later(
+    descriptor: Descriptor,
+    what: string,
+    offset: number,
+    length: number,
+    waiter: StoreWaiter,
+  ): TransferDone {
     this.begin(descriptor);
     return (error) => {
       this.end(descriptor);
@@ -383,7 +416,10 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     };
   }
 
-  /** Zeroes all from `offset` on and gives its space back. Nothing else may extend the file meanwhile, so the gate is closed. */
+  /**
+   * Zeroes all from `offset` on and gives its space back. Nothing else may extend the file meanwhile, so the gate is
+   * closed.
+   */
   private truncate(descriptor: Descriptor, offset: number, waiter: StoreWaiter): boolean {
     this.gated = true;
     this.begin(descriptor);
@@ -438,7 +474,13 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   /** Keeps an operation until the gate opens, and opens the file if that is what it waits for. */
-  private park(kind: ParkedOperation['kind'], offset: number, length: number, bytes: Uint8Array, waiter: StoreWaiter): boolean {
+  private park(
+    kind: ParkedOperation['kind'],
+    offset: number,
+    length: number,
+    bytes: Uint8Array,
+    waiter: StoreWaiter,
+  ): boolean {
     if (this.owner.failure !== null) return refuse(waiter, this.owner.failure);
     this.owner.operationStarted();
     this.parked.push({ kind, offset, length, bytes, waiter });
@@ -460,7 +502,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       if (openError !== null) return this.openFailed(openError);
       const descriptor = new Descriptor(fd, this.parts);
       try {
-        // What is open is in memory. A guest may wait behind a takeover for this, and the pool is busy with what that has to sync.
+        // What is open is in memory. A guest may wait behind a takeover for this, and the pool is busy with what that
+        // has to sync.
         this.size = this.parts.files.fstatSync(fd).size;
       } catch (statError) {
         descriptor.retire();

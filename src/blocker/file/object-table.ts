@@ -1,4 +1,7 @@
-/** The object files of one owner by name. One stays as long as it has a handle, an open descriptor, or something to sync. */
+/**
+ * The object files of one owner by name. One stays as long as it has a handle, an open descriptor, or something to
+ * sync.
+ */
 import { type Generation, nextTurn } from '../../base/index.ts';
 import { ObjectFile, type ObjectOwner } from './object-file.ts';
 
@@ -46,7 +49,10 @@ export class ObjectTable {
     if (files.size === 0) this.generations.delete(file.generation);
   }
 
-  /** Closes all descriptors, some in each turn. The owner has failed or ended, so none is opened any more, and handles that are left answer with that. */
+  /**
+   * Closes all descriptors, some in each turn. The owner has failed or ended, so none is opened any more, and handles
+   * that are left answer with that.
+   */
   async close(): Promise<void> {
     let looked = 0;
     for (const files of this.generations.values()) {

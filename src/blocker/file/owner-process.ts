@@ -1,7 +1,7 @@
 /**
- * Which process has a volume's log, and the proof that it is dead. A process that is merely paused must never pass for dead, so what cannot
- * be proved counts as alive: a process of another pid namespace, one that may not be looked at, and one that is a zombie, because another
- * of its threads may still be inside a write.
+ * Which process has a volume's log, and the proof that it is dead. A process that is merely paused must never pass for
+ * dead, so what cannot be proved counts as alive: a process of another pid namespace, one that may not be looked at,
+ * and one that is a zombie, because another of its threads may still be inside a write.
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync, readlinkSync } from 'node:fs';
@@ -28,8 +28,16 @@ export function parseOwner(text: string | null): OwnerProcess | null {
   if (text === null) return null;
   try {
     const { bootId, pidNamespace, pid, startTime, store } = JSON.parse(text) as Record<string, unknown>;
-    if (typeof bootId !== 'string' || typeof pidNamespace !== 'string' || typeof startTime !== 'string' || typeof store !== 'string') return null;
-    return typeof pid === 'number' && Number.isSafeInteger(pid) && pid > 0 ? { bootId, pidNamespace, pid, startTime, store } : null;
+    if (
+      typeof bootId !== 'string' ||
+      typeof pidNamespace !== 'string' ||
+      typeof startTime !== 'string' ||
+      typeof store !== 'string'
+    )
+      return null;
+    return typeof pid === 'number' && Number.isSafeInteger(pid) && pid > 0
+      ? { bootId, pidNamespace, pid, startTime, store }
+      : null;
   } catch {
     // Torn by a full disk, say. Then nothing is known of the owner.
     return null;

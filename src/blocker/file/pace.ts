@@ -1,8 +1,11 @@
-/** Synchronous calls are much cheaper than those through libuv's pool, and hold up everything else when they have to wait for the disk. */
+/**
+ * Synchronous calls are much cheaper than those through libuv's pool, and hold up everything else when they have to
+ * wait for the disk.
+ */
 
 /**
- * Tells operations that wait for the disk from one that was merely interrupted: two slow ones among `window` are a verdict. Costs a
- * counter each, and forgets by itself.
+ * Tells operations that wait for the disk from one that was merely interrupted: two slow ones among `window` are a
+ * verdict. Costs a counter each, and forgets by itself.
  */
 export class Slowness {
   private readonly limitMs: number;

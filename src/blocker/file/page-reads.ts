@@ -1,6 +1,6 @@
 /**
- * Reads of pages. Most are in the page cache, from where one takes an eighth of what its way through libuv's pool costs. So they are read at once, a few a turn
- * of the event loop, as long as none has to wait for the disk.
+ * Reads of pages. Most are in the page cache, from where one takes an eighth of what its way through libuv's pool
+ * costs. So they are read at once, a few a turn of the event loop, as long as none has to wait for the disk.
  */
 import { nextTurn } from '../../base/index.ts';
 import { Pace } from './pace.ts';

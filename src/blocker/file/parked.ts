@@ -11,7 +11,10 @@ export interface ParkedOperation {
 }
 
 /** Submits it anew; returns true when it was done at once. */
-export function performParked(object: WritableBlockObject, { kind, offset, length, bytes, waiter }: ParkedOperation): boolean {
+export function performParked(
+  object: WritableBlockObject,
+  { kind, offset, length, bytes, waiter }: ParkedOperation,
+): boolean {
   switch (kind) {
     case 'read':
       return object.read(offset, bytes, waiter);

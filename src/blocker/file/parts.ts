@@ -19,8 +19,8 @@ export interface LogParts {
   readonly isDead: (owner: OwnerProcess) => boolean;
   readonly files: FileSystem;
   /**
-   * Several hosts use the directory (`shared-files.ts`). What anybody was answered is on the server then, whoever comes next, and a log of another boot
-   * may be that of a host which is alive.
+   * Several hosts use the directory (`shared-files.ts`). What anybody was answered is on the server then, whoever comes
+   * next, and a log of another boot may be that of a host which is alive.
    */
   readonly isShared: boolean;
   /** No other host uses the directory, so that an owner of another boot is dead. */

@@ -9,7 +9,10 @@ import type { FileStoreParts } from './parts.ts';
 
 export class PendingSync {
   readonly objects = new Set<ObjectFile>();
-  /** Left by the owner before, and not written to here since. Names alone, taken as they come: there may be many, and a guest waits for a handover. */
+  /**
+   * Left by the owner before, and not written to here since. Names alone, taken as they come: there may be many, and a
+   * guest waits for a handover.
+   */
   adopted = new ObjectNames();
   /** Descriptors of pages. */
   readonly pages: number[] = [];
@@ -33,12 +36,14 @@ export class PendingSync {
 }
 
 /**
- * Data first, then the entries that name it: a claim may give a name to another file while its data is being synced. An object that was handed
- * over as unsynced may be gone with its whole generation.
+ * Data first, then the entries that name it: a claim may give a name to another file while its data is being synced. An
+ * object that was handed over as unsynced may be gone with its whole generation.
  */
 export async function syncPending(parts: FileStoreParts, batch: PendingSync): Promise<void> {
   await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => sync());
-  await forEachBounded(batch.directories, parts.syncParallelism, (path) => unlessGone(syncDirectory(parts.files, path)));
+  await forEachBounded(batch.directories, parts.syncParallelism, (path) =>
+    unlessGone(syncDirectory(parts.files, path)),
+  );
 }
 
 /** Of what was synced, or is not synced here any more. */
@@ -55,7 +60,8 @@ export function closeAll(files: FileSystem, descriptors: number[]): void {
 /** Objects that are removed meanwhile are left out. */
 function* filesOf(parts: FileStoreParts, batch: PendingSync): Iterable<() => Promise<void>> {
   for (const file of batch.objects) yield () => file.makeDurable();
-  for (const { generation, index } of batch.adopted) yield () => unlessGone(syncFile(parts.files, objectPath(parts.directory, generation, index)));
+  for (const { generation, index } of batch.adopted)
+    yield () => unlessGone(syncFile(parts.files, objectPath(parts.directory, generation, index)));
   for (const fd of takeAll(batch.pages)) yield () => syncAndClose(parts.files, fd);
 }
 

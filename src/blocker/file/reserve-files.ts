@@ -51,7 +51,8 @@ export function usingReserve(files: FileSystem, release: () => boolean): FileSys
     writeFileSync: retrySync(files.writeFileSync),
     renameSync: retrySync(files.renameSync),
     open: (path, flags, mode, done) => retryCallback((ended) => files.open(path, flags, mode, ended), done),
-    write: (fd, data, offset, length, position, done) => retryCallback((ended) => files.write(fd, data, offset, length, position, ended), done),
+    write: (fd, data, offset, length, position, done) =>
+      retryCallback((ended) => files.write(fd, data, offset, length, position, ended), done),
     promises: {
       ...promises,
       copyFile: retry(promises.copyFile),

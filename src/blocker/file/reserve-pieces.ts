@@ -1,6 +1,7 @@
 /**
- * The files of the reserve, `reserve/<number>`. They hold random bytes, which no file system can compress. The number determines the size, so a listing
- * tells how much there is. The first ones are small and many, because each also reserves an inode.
+ * The files of the reserve, `reserve/<number>`. They hold random bytes, which no file system can compress. The number
+ * determines the size, so a listing tells how much there is. The first ones are small and many, because each also
+ * reserves an inode.
  */
 import { readdirSync, unlinkSync } from 'node:fs';
 import { RESERVE } from './layout.ts';
@@ -25,7 +26,10 @@ export function piecesAmong(names: readonly string[]): number[] {
   return names.filter((name) => /^(0|[1-9]\d*)$/.test(name)).map(Number);
 }
 
-/** Deletes the last piece, unless its number is below `keep`. Returns false if there is none. Synchronous, because takeovers are. */
+/**
+ * Deletes the last piece, unless its number is below `keep`. Returns false if there is none. Synchronous, because
+ * takeovers are.
+ */
 export function releasePiece(directory: string, keep: number): boolean {
   try {
     const last = Math.max(-1, ...piecesAmong(readdirSync(`${directory}/${RESERVE}`)));

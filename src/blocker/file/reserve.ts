@@ -1,8 +1,10 @@
 /**
- * Space that the store occupies in advance, so that takeover, deletion and garbage collection work on a full file system, whatever has filled it.
+ * Space that the store occupies in advance, so that takeover, deletion and garbage collection work on a full file
+ * system, whatever has filled it.
  *
- * Metadata writes release pieces as they need them (`reserve-files.ts`). What is missing then is the deficit. It counts as used: guests and uploads do not
- * get free space until it covers the deficit, and the data processes write the pieces again. The directory is the only shared state.
+ * Metadata writes release pieces as they need them (`reserve-files.ts`). What is missing then is the deficit. It counts
+ * as used: guests and uploads do not get free space until it covers the deficit, and the data processes write the
+ * pieces again. The directory is the only shared state.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, rm, stat, statfs, writeFile } from 'node:fs/promises';
@@ -19,7 +21,10 @@ const GIB = 2 ** 30;
 const MAX_INDEX_BYTES = 4 * GIB;
 /** `index.<bytes>`, an empty file: what a checkpoint or a takeover of the object index may write. */
 const INDEX = /^index\.(\d+)$/;
-/** An empty file, there once any journal has been longer than `SHORT_JOURNAL_BYTES`. Until then a large store keeps only a small reserve. */
+/**
+ * An empty file, there once any journal has been longer than `SHORT_JOURNAL_BYTES`. Until then a large store keeps only
+ * a small reserve.
+ */
 const LONG_JOURNALS = 'long-journals';
 const SHORT_JOURNAL_BYTES = 64 << 10;
 /** Restoring leaves this much free, so that it does not take back what a metadata write has just released. */
@@ -32,7 +37,9 @@ const CHECK_WHILE_TIGHT_MS = 250;
 /** How long the start of a node waits for the reserve. */
 const START_WAIT_MS = 2000;
 
-/** What releases a piece. Data gets none. Claims and pages leave some for logs, without which no volume could be opened. */
+/**
+ * What releases a piece. Data gets none. Claims and pages leave some for logs, without which no volume could be opened.
+ */
 export type ReserveUse = 'log' | 'claim' | 'page' | 'data';
 
 export interface FileSpace extends SpaceMeasurement {
@@ -112,7 +119,9 @@ export class Reserve implements IndexReserve {
     return freeBytes + bytesOf(pieces) >= bytes && freeInodes + pieces.length >= SLACK_INODES;
   }
 
-  /** Whether a guest may allocate so many bytes. Without a deficit the file system decides, because it counts exactly. */
+  /**
+   * Whether a guest may allocate so many bytes. Without a deficit the file system decides, because it counts exactly.
+   */
   async admitsGrowth(bytes: number): Promise<boolean> {
     const { missing, availableBytes } = await this.measure();
     return missing.length === 0 || availableBytes >= bytes;
@@ -128,7 +137,10 @@ export class Reserve implements IndexReserve {
     return this.isTight ? this.claims.run(claim) : claim();
   }
 
-  /** Writes missing pieces, as far as there is space. `freedBytes` were just deleted: they may be among the blocks that only root can use. Never rejects. */
+  /**
+   * Writes missing pieces, as far as there is space. `freedBytes` were just deleted: they may be among the blocks that
+   * only root can use. Never rejects.
+   */
   async restore(freedBytes = 0): Promise<void> {
     this.freedBytes += freedBytes;
     if (this.isMaintained) await this.restores.run();
@@ -148,7 +160,8 @@ export class Reserve implements IndexReserve {
 
   private async check(): Promise<void> {
     await this.restore();
-    if (this.isMaintained) this.timer = this.clock.setTimer(this.isTight ? CHECK_WHILE_TIGHT_MS : CHECK_MS, () => void this.check());
+    if (this.isMaintained)
+      this.timer = this.clock.setTimer(this.isTight ? CHECK_WHILE_TIGHT_MS : CHECK_MS, () => void this.check());
   }
 
   private async measure(): Promise<ReserveState> {
@@ -157,7 +170,8 @@ export class Reserve implements IndexReserve {
   }
 
   private async measureNow(): Promise<void> {
-    // In this order a piece that is released in between counts as free space and as present, only until the next measurement.
+    // In this order a piece that is released in between counts as free space and as present, only until the next
+    // measurement.
     const names = await this.names();
     this.hasLongJournals ||= names.includes(LONG_JOURNALS);
     this.state = reserveState(await statfs(this.directory), names, this.hasLongJournals);
@@ -192,7 +206,8 @@ export class Reserve implements IndexReserve {
         await writeFile(`${this.directory}/${RESERVE}/${LONG_JOURNALS}`, '', { mode: 0o600 });
       if (missing.length > 0) await this.measure();
     } catch (error) {
-      if (!isOutOfSpace(error)) this.log.debug({ error: String(error) }, 'restoring the reserve failed; the next check tries again');
+      if (!isOutOfSpace(error))
+        this.log.debug({ error: String(error) }, 'restoring the reserve failed; the next check tries again');
     }
   }
 
@@ -201,7 +216,9 @@ export class Reserve implements IndexReserve {
     try {
       // Not recursive: a store that has been unmounted must not be created again.
       if (number === 0) await mkdir(`${this.directory}/${RESERVE}`, { mode: 0o700 }).catch(ignoreExisting);
-      await writeFile(path, await promisify(randomBytes)(pieceBytes(number)), { mode: 0o600, flag: 'wx' }).catch(ignoreExisting);
+      await writeFile(path, await promisify(randomBytes)(pieceBytes(number)), { mode: 0o600, flag: 'wx' }).catch(
+        ignoreExisting,
+      );
     } catch (error) {
       await rm(path, { force: true });
       throw error;
@@ -244,7 +261,10 @@ function reserveState(
   const missing = Array.from({ length: count }, (_, number) => number).filter((number) => !present.has(number));
   const availableBytes = freeInodes > missing.length ? Math.max(0, freeBytes - bytesOf(missing)) : 0;
   // A checkpoint of the index must not use the headroom of guests either.
-  const spareBytes = freeInodes - missing.length < headroomObjects(files) ? -1 : availableBytes - headroomBytes(capacityBytes) - indexBytes;
+  const spareBytes =
+    freeInodes - missing.length < headroomObjects(files)
+      ? -1
+      : availableBytes - headroomBytes(capacityBytes) - indexBytes;
   // One piece more is tolerated, so that the size does not oscillate.
   const surplus = [...present].filter((number) => number > count);
   return { capacityBytes, usedBytes, freeBytes, freeInodes, availableBytes, spareBytes, names, missing, surplus };

@@ -13,7 +13,10 @@ import type { FileStoreParts } from './parts.ts';
 import { syncAndClose } from './pending-sync.ts';
 import { findLogs, isIntact, READ_ATTEMPTS, readLog, readLost } from './stored-logs.ts';
 
-/** How many files of a log are synced at a time: half of libuv's pool, by default. In the other half guests' first I/O opens its objects. */
+/**
+ * How many files of a log are synced at a time: half of libuv's pool, by default. In the other half guests' first I/O
+ * opens its objects.
+ */
 const SETTLED_AT_ONCE = 2;
 
 export interface UnsettledLog {
@@ -24,7 +27,10 @@ export interface UnsettledLog {
   readonly copies: ReadonlyMap<string, number> | null;
 }
 
-/** First the content, then the word that it is complete, then the way to it, and only then the removal of what it replaces. Closes the copies. */
+/**
+ * First the content, then the word that it is complete, then the way to it, and only then the removal of what it
+ * replaces. Closes the copies.
+ */
 export async function settle(parts: FileStoreParts, { logDirectory, leftovers, copies }: UnsettledLog): Promise<void> {
   const { files } = parts;
   const atOnce = Math.min(parts.syncParallelism, SETTLED_AT_ONCE);
@@ -35,7 +41,9 @@ export async function settle(parts: FileStoreParts, { logDirectory, leftovers, c
     for (const fd of open) await closeFile(files, fd);
   }
   if (!files.readdirSync(logDirectory).includes(SETTLED)) {
-    const names = files.readdirSync(logDirectory).filter((name) => (name === HEADER || segmentOf(name) !== null) && !copies?.has(name));
+    const names = files
+      .readdirSync(logDirectory)
+      .filter((name) => (name === HEADER || segmentOf(name) !== null) && !copies?.has(name));
     // Our own journal may have been dropped meanwhile.
     await forEachBounded(names, atOnce, (name) => unlessGone(syncFile(files, `${logDirectory}/${name}`)));
     await syncDirectory(files, logDirectory);
@@ -52,7 +60,9 @@ export async function settle(parts: FileStoreParts, { logDirectory, leftovers, c
   }
 }
 
-/** Removes a copy whose source still exists. The rename comes first, so that no crash leaves a part of it that counts. */
+/**
+ * Removes a copy whose source still exists. The rename comes first, so that no crash leaves a part of it that counts.
+ */
 export async function discardCopy({ files }: FileStoreParts, logDirectory: string): Promise<void> {
   const temporary = `${logDirectory}${TEMPORARY}`;
   // A later owner may have removed it.
@@ -71,8 +81,9 @@ function expectIntact(files: FileSystem, path: string): void {
 }
 
 /**
- * The log that the next owner would go on from, at one moment and for good: its header is durable, and so is the word that no log before it
- * counts any more. Else a power failure could bring back an older header, whose map names objects that this one has dropped.
+ * The log that the next owner would go on from, at one moment and for good: its header is durable, and so is the word
+ * that no log before it counts any more. Else a power failure could bring back an older header, whose map names objects
+ * that this one has dropped.
  */
 export async function readLogDurably(parts: FileStoreParts, volume: VolumeId): Promise<VolumeLog | null> {
   const directory = volumePath(parts.directory, volume);
@@ -89,7 +100,13 @@ export async function readLogDurably(parts: FileStoreParts, volume: VolumeId): P
       await syncDirectory(parts.files, source.path);
       // A new owner may have copied the log before we read it: then its own is the one that counts.
       if (findLogs(parts, directory, parts.files.readdirSync(directory)).source?.path === source.path)
-        return { epoch: source.epoch, header, segments, ...(!source.isCached && { isCacheLost: true }), ...(lost && { lost }) };
+        return {
+          epoch: source.epoch,
+          header,
+          segments,
+          ...(!source.isCached && { isCacheLost: true }),
+          ...(lost && { lost }),
+        };
     } catch (error) {
       const { code, path } = error as NodeJS.ErrnoException;
       if (code !== 'ENOENT') throw ArchipelagoError.from(error, `reading the log of ${volumeText(volume)}`);

@@ -1,9 +1,11 @@
 /**
- * The file calls for a directory that several hosts share: NFS, GlusterFS, a NAS. What a call has written is on the server's disk when it is answered,
- * so it counts whichever host goes on with it, and nothing is left in this host's memory that its death could take along.
+ * The file calls for a directory that several hosts share: NFS, GlusterFS, a NAS. What a call has written is on the
+ * server's disk when it is answered, so it counts whichever host goes on with it, and nothing is left in this host's
+ * memory that its death could take along.
  *
- * Writes are synchronous by the way in which files are opened. The server's file system has to make a new file's name durable with the first such write,
- * as ext4 and XFS do. Renames and truncations are followed by a sync, since a later write in place would not cover them.
+ * Writes are synchronous by the way in which files are opened. The server's file system has to make a new file's name
+ * durable with the first such write, as ext4 and XFS do. Renames and truncations are followed by a sync, since a later
+ * write in place would not cover them.
  *
  * That all hosts see the same at the same time is the mount's business (`shared-probe.ts` looks whether it does that).
  */

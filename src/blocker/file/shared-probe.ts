@@ -1,6 +1,7 @@
 /**
- * Looks whether this host sees at once what another one does in the directory that they share. A mount that keeps data, names or listings in memory would
- * show an owner the state before its predecessor's last writes. So one host looks at a few files, another one changes them, and the first looks again.
+ * Looks whether this host sees at once what another one does in the directory that they share. A mount that keeps data,
+ * names or listings in memory would show an owner the state before its predecessor's last writes. So one host looks at
+ * a few files, another one changes them, and the first looks again.
  */
 import {
   closeSync,

@@ -1,6 +1,7 @@
 /**
- * The store in a directory. For the daemons of one host writes go to the page cache, so they outlive a daemon, and `sync` makes them outlive a power
- * failure. Where several hosts share the directory, they go to the disk of its server (`shared-files.ts`).
+ * The store in a directory. For the daemons of one host writes go to the page cache, so they outlive a daemon, and
+ * `sync` makes them outlive a power failure. Where several hosts share the directory, they go to the disk of its server
+ * (`shared-files.ts`).
  */
 import { constants } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -17,7 +18,17 @@ import {
   type VolumeId,
 } from '../../base/index.ts';
 import { pageMissing, storeClosed } from '../answers.ts';
-import type { BlockObject, BlockStore, CollectedKind, IndexReserve, ObjectName, Removed, StoreStatus, Takeover, VolumeLog } from '../store.ts';
+import type {
+  BlockObject,
+  BlockStore,
+  CollectedKind,
+  IndexReserve,
+  ObjectName,
+  Removed,
+  StoreStatus,
+  Takeover,
+  VolumeLog,
+} from '../store.ts';
 import { UploadGate } from '../upload-gate.ts';
 import { DescriptorCache, defaultDescriptorLimit } from './descriptors.ts';
 import { syncDirectory } from './durability.ts';
@@ -59,18 +70,28 @@ export interface FileStoreOptions {
   readonly clusterId: string;
   readonly clock: Clock;
   readonly log?: Log;
-  /** How many objects are kept open at most while idle; half of what the process may open, and no more than 4096, by default. */
+  /**
+   * How many objects are kept open at most while idle; half of what the process may open, and no more than 4096, by
+   * default.
+   */
   readonly maxDescriptors?: number;
-  /** In which the process takes volumes over. With them, and the system's own `files`, logs are read by a thread of their own. */
+  /**
+   * In which the process takes volumes over. With them, and the system's own `files`, logs are read by a thread of
+   * their own.
+   */
   readonly takeovers?: Turns;
   /** How many files a volume syncs at a time; 4 by default, which is the size of libuv's pool by default. */
   readonly syncParallelism?: number;
   /**
-   * True where several hosts use the directory, see `shared-files.ts`; false where all who do are processes of this host. Left out, they are taken to share
-   * its page cache, but one of another boot is not taken for dead, which makes the first writes after a restart of the host slow.
+   * True where several hosts use the directory, see `shared-files.ts`; false where all who do are processes of this
+   * host. Left out, they are taken to share its page cache, but one of another boot is not taken for dead, which makes
+   * the first writes after a restart of the host slow.
    */
   readonly sharedDirectory?: boolean;
-  /** Nodes set it. `maintain` creates and restores the reserve (`reserve.ts`); `use` leaves that to other processes. Both refuse uploads early. */
+  /**
+   * Nodes set it. `maintain` creates and restores the reserve (`reserve.ts`); `use` leaves that to other processes.
+   * Both refuse uploads early.
+   */
   readonly reserve?: 'maintain' | 'use';
   /** For tests: in place of the system's. */
   readonly bootId?: string;
@@ -111,7 +132,11 @@ export async function openFileStore(options: FileStoreOptions, reserve: Reserve 
  * The store in a directory that is prepared.
  * @public Simulated processes open theirs by it.
  */
-export function storeIn(options: Omit<FileStoreOptions, 'bootId' | 'files'>, host: StoreHost, thread: LogThread | null = null): BlockStore {
+export function storeIn(
+  options: Omit<FileStoreOptions, 'bootId' | 'files'>,
+  host: StoreHost,
+  thread: LogThread | null = null,
+): BlockStore {
   const { directory, clock, sharedDirectory, syncParallelism = 4 } = options;
   const isShared = sharedDirectory === true;
   const descriptors = new DescriptorCache(options.maxDescriptors ?? defaultDescriptorLimit());
@@ -148,7 +173,9 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   private readonly takingOver = new Set<Promise<Takeover>>();
   /** What goes on behind a takeover, after the volume store was closed as well. */
   private readonly settling = new Set<Promise<unknown>>();
-  private readonly removalSyncs = new SharedRounds(() => syncDirectory(this.parts.files, `${this.parts.directory}/${VOLUMES}`));
+  private readonly removalSyncs = new SharedRounds(() =>
+    syncDirectory(this.parts.files, `${this.parts.directory}/${VOLUMES}`),
+  );
   private isClosing = false;
 
   constructor(thread: LogThread | null, parts: FileStoreParts) {
@@ -175,7 +202,9 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     // One that ends while the thread reads may have appended behind what was read.
     const wasOpen = !clean && this.isOpen(volume);
     const taken =
-      thread === null ? takeLogOver(parts, volume, epoch, clean) : await parts.takeovers.beside(thread.takeLogOver(parts, volume, epoch, clean));
+      thread === null
+        ? takeLogOver(parts, volume, epoch, clean)
+        : await parts.takeovers.beside(thread.takeLogOver(parts, volume, epoch, clean));
     const quiet = clean || this.isQuiet(taken.predecessor, wasOpen || this.isOpen(volume));
     const store = new FileVolumeStore(this.parts, volume, epoch, taken, this);
     this.volumes.add(store);
@@ -195,7 +224,9 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     if (!(await reserve.fitsTakeover(neededBytes))) throw noSpaceForTakeover(neededBytes);
   }
 
-  /** Of our own owners we know when the last operation has ended; of those of another store in this process, nothing. */
+  /**
+   * Of our own owners we know when the last operation has ended; of those of another store in this process, nothing.
+   */
   private isQuiet(predecessor: TakenLog['predecessor'], isOpenHere: boolean): boolean {
     if (predecessor === null || predecessor.isDead) return true;
     return predecessor.process?.store === this.parts.process.store && !isOpenHere;
@@ -212,7 +243,8 @@ class FileStore implements BlockStore, VolumeStoreObserver {
 
   writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {
     const write = () => this.wholeBlocks.write(generation, index, bytes);
-    const undo = () => this.parts.files.promises.rm(objectPath(this.parts.directory, generation, index), { force: true });
+    const undo = () =>
+      this.parts.files.promises.rm(objectPath(this.parts.directory, generation, index), { force: true });
     return this.uploads?.write(bytes.byteLength, write, undo) ?? write();
   }
 
@@ -272,7 +304,8 @@ class FileStore implements BlockStore, VolumeStoreObserver {
 
   async removeLog(volume: VolumeId): Promise<void> {
     const path = volumePath(this.parts.directory, volume);
-    // A takeover that has not settled would put a file into the directory that is being emptied, and that cannot be removed then.
+    // A takeover that has not settled would put a file into the directory that is being emptied, and that cannot be
+    // removed then.
     await Promise.allSettled(this.takingOver);
     await Promise.all(this.settling);
     try {
@@ -302,7 +335,12 @@ class FileStore implements BlockStore, VolumeStoreObserver {
         return { kind: this.kind, location: directory, usedBytes, availableBytes };
       }
       const { bsize, blocks, bfree, bavail } = await files.promises.statfs(directory);
-      return { kind: this.kind, location: directory, usedBytes: (blocks - bfree) * bsize, availableBytes: bavail * bsize };
+      return {
+        kind: this.kind,
+        location: directory,
+        usedBytes: (blocks - bfree) * bsize,
+        availableBytes: bavail * bsize,
+      };
     } catch (error) {
       throw ArchipelagoError.from(error, `asking for the space in ${directory}`);
     }

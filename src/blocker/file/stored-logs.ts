@@ -70,7 +70,9 @@ export interface Copied {
 }
 
 export function readCopied(files: FileSystem, path: string): Copied | null {
-  const { copied = null } = JSON.parse(readOrNull(files, `${path}/${OWNER}`)?.toString() ?? '{}') as { copied?: Copied };
+  const { copied = null } = JSON.parse(readOrNull(files, `${path}/${OWNER}`)?.toString() ?? '{}') as {
+    copied?: Copied;
+  };
   return copied;
 }
 
@@ -94,8 +96,8 @@ export function sumOf({ header, segments }: Pick<LogContent, 'header' | 'segment
 }
 
 /**
- * The words `boot` and `mount` once more, as a name: what is in files may be just what the disk did not take, and the kernel has forgotten. One that is there
- * and is not these words' says that the page cache is another one.
+ * The words `boot` and `mount` once more, as a name: what is in files may be just what the disk did not take, and the
+ * kernel has forgotten. One that is there and is not these words' says that the page cache is another one.
  */
 export function cacheName(bootId: string, mount: string): string {
   return `${cacheNameOfBoot(bootId)}${cacheNameOfMount(mount)}`;
@@ -105,7 +107,11 @@ const CACHE = 'cache.';
 const cacheNameOfBoot = (bootId: string) => `${CACHE}${hex8(crc32(bootId))}`;
 const cacheNameOfMount = (mount: string) => `.${hex8(crc32(mount))}`;
 
-function cacheOfLog({ bootId, files, isShared }: LogParts, path: string, now: string): Pick<TrustedLog, 'isCached' | 'isOfThisBoot' | 'mount'> {
+function cacheOfLog(
+  { bootId, files, isShared }: LogParts,
+  path: string,
+  now: string,
+): Pick<TrustedLog, 'isCached' | 'isOfThisBoot' | 'mount'> {
   const names = files.readdirSync(path).filter((name) => name.startsWith(CACHE));
   const mount = mountOfLog(files, path, now);
   if (names.length === 0) {
@@ -113,14 +119,18 @@ function cacheOfLog({ bootId, files, isShared }: LogParts, path: string, now: st
     return { isOfThisBoot, isCached: !isShared && isOfThisBoot && mount === now, mount };
   }
   const isOfThisBoot = names.some((name) => name.startsWith(cacheNameOfBoot(bootId)));
-  // What is on the server counts for every host, and what one of them had in memory before the directory was shared for none.
-  const isCached = isShared ? names.some((name) => name.endsWith(cacheNameOfMount(now))) : names.includes(cacheName(bootId, now));
+  // What is on the server counts for every host, and what one of them had in memory before the directory was shared for
+  // none.
+  const isCached = isShared
+    ? names.some((name) => name.endsWith(cacheNameOfMount(now)))
+    : names.includes(cacheName(bootId, now));
   return { isOfThisBoot, isCached, mount: mount === now ? 'unknown' : mount };
 }
 
 /**
- * Under which mount a log was written. Earlier versions did not say: theirs count as written under the present one, as they always did. Whoever does say
- * notes that in `owner` too, so that a log which has lost the one file is not taken for an earlier version's.
+ * Under which mount a log was written. Earlier versions did not say: theirs count as written under the present one, as
+ * they always did. Whoever does say notes that in `owner` too, so that a log which has lost the one file is not taken
+ * for an earlier version's.
  */
 function mountOfLog(files: FileSystem, path: string, now: string): string {
   const word = readOrNull(files, `${path}/${MOUNT}`)?.toString();
@@ -130,8 +140,8 @@ function mountOfLog(files: FileSystem, path: string, now: string): string {
 }
 
 /**
- * Reads a log that nobody should be writing; but an owner that is only slow may. Its header must not be older than the segments that are
- * there, or records would be missing, so the header has to be the same before and after.
+ * Reads a log that nobody should be writing; but an owner that is only slow may. Its header must not be older than the
+ * segments that are there, or records would be missing, so the header has to be the same before and after.
  */
 export function readLog(files: FileSystem, directory: string): LogContent {
   let header = readOrNull(files, `${directory}/${HEADER}`);
@@ -141,7 +151,10 @@ export function readLog(files: FileSystem, directory: string): LogContent {
     if (content !== null && equal(header, again)) return { header, ...content };
     header = again;
   }
-  throw new ArchipelagoError('unavailable', `${directory} does not come to rest: its former owner still replaces the header`);
+  throw new ArchipelagoError(
+    'unavailable',
+    `${directory} does not come to rest: its former owner still replaces the header`,
+  );
 }
 
 /** Null when one was removed meanwhile. */

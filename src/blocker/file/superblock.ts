@@ -12,7 +12,10 @@ const MAKING = 'making-';
 const MAKING_ATTEMPTS = 10;
 const NOTHING = new Uint8Array();
 
-/** Makes the directory a store of `clusterId` if it is empty, and checks that it is one. Several processes may do so at once. */
+/**
+ * Makes the directory a store of `clusterId` if it is empty, and checks that it is one. Several processes may do so at
+ * once.
+ */
 export async function prepareDirectory(files: FileSystem, directory: string, clusterId: string): Promise<void> {
   try {
     const made = await files.promises.mkdir(directory, { recursive: true, mode: 0o700 });
@@ -54,7 +57,10 @@ async function syncParents(files: FileSystem, directory: string, first: string):
   if (directory !== first) await syncParents(files, dirname(directory), first);
 }
 
-/** Checks that the directory is the store of `clusterId` already, and makes nothing. Rejects with `not-found` where there is no store. */
+/**
+ * Checks that the directory is the store of `clusterId` already, and makes nothing. Rejects with `not-found` where
+ * there is no store.
+ */
 export async function checkFileStore(directory: string, clusterId: string): Promise<void> {
   const path = `${directory}/${SUPERBLOCK}`;
   let bytes: Uint8Array | null;
@@ -64,7 +70,9 @@ export async function checkFileStore(directory: string, clusterId: string): Prom
     throw ArchipelagoError.from(error, `reading ${path}`);
   }
   if (bytes === null)
-    throw new ArchipelagoError('not-found', `there is no store in ${directory}`, { hint: 'mount it there first, or name where it is' });
+    throw new ArchipelagoError('not-found', `there is no store in ${directory}`, {
+      hint: 'mount it there first, or name where it is',
+    });
   decodeSuperblock(bytes, FORMAT, path, clusterId);
 }
 
@@ -77,7 +85,12 @@ export async function readIncarnation(files: FileSystem, directory: string, clus
   }
 }
 
-export async function writeIncarnation(files: FileSystem, directory: string, clusterId: string, incarnation: number): Promise<void> {
+export async function writeIncarnation(
+  files: FileSystem,
+  directory: string,
+  clusterId: string,
+  incarnation: number,
+): Promise<void> {
   const path = `${directory}/${SUPERBLOCK}`;
   try {
     await inWorkshop(files, directory, { clusterId, incarnation }, (made) => files.promises.rename(made, path));
@@ -98,7 +111,12 @@ async function makeSuperblock(files: FileSystem, directory: string, clusterId: s
   });
 }
 
-async function inWorkshop(files: FileSystem, directory: string, superblock: Superblock, place: (made: string) => Promise<void>): Promise<void> {
+async function inWorkshop(
+  files: FileSystem,
+  directory: string,
+  superblock: Superblock,
+  place: (made: string) => Promise<void>,
+): Promise<void> {
   const workshop = await files.promises.mkdtemp(`${directory}/${MAKING}`);
   try {
     const made = `${workshop}/${SUPERBLOCK}`;
@@ -125,7 +143,11 @@ async function refuseForeign(files: FileSystem, directory: string): Promise<void
   );
   // Read again: another process may have laid the store out since.
   if (foreign.length === 0 || (await readSuperblock(files, directory)) !== null) return;
-  throw new ArchipelagoError('conflict', `${directory} has no superblock, but is not empty: ${foreign.slice(0, 3).join(', ')}`, {
-    hint: 'give the store a directory of its own',
-  });
+  throw new ArchipelagoError(
+    'conflict',
+    `${directory} has no superblock, but is not empty: ${foreign.slice(0, 3).join(', ')}`,
+    {
+      hint: 'give the store a directory of its own',
+    },
+  );
 }

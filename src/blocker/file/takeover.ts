@@ -1,21 +1,26 @@
 /**
- * Taking a volume's log over. Nothing in a file system can be guarded against an owner that is paused and wakes up, so the log of each
- * epoch lies under names of its own: the new owner copies what it finds and never reads the old names again. What the old owner still
- * writes there is read by nobody. Nor can it put copies of objects in their place any more once this has returned (`claim.ts`).
+ * Taking a volume's log over. Nothing in a file system can be guarded against an owner that is paused and wakes up, so
+ * the log of each epoch lies under names of its own: the new owner copies what it finds and never reads the old names
+ * again. What the old owner still writes there is read by nobody. Nor can it put copies of objects in their place any
+ * more once this has returned (`claim.ts`).
  *
- * A guest waits for this, so nothing is synced in it. The copy is made durable in the background ('settled'), and whatever promises
- * durability waits for that. Until then the copy counts only under the boot in which it was made: after a power failure the next owner
- * goes back to the newest log that did settle, which is why the former ones are removed only then. No flush was answered in between.
+ * A guest waits for this, so nothing is synced in it. The copy is made durable in the background ('settled'), and
+ * whatever promises durability waits for that. Until then the copy counts only under the boot in which it was made:
+ * after a power failure the next owner goes back to the newest log that did settle, which is why the former ones are
+ * removed only then. No flush was answered in between.
  *
- * The page cache may also go without the host, with the mount of the file system. So there are two words in a log: `boot` tells whether its owner
- * may be alive, both together whether what was not synced may still be there. A copy keeps the word `mount` of its source until its owner has
- * appended a record of its own, which says how much of the copied journal counts: an owner that comes before that has to find out again.
+ * The page cache may also go without the host, with the mount of the file system. So there are two words in a log:
+ * `boot` tells whether its owner may be alive, both together whether what was not synced may still be there. A copy
+ * keeps the word `mount` of its source until its owner has appended a record of its own, which says how much of the
+ * copied journal counts: an owner that comes before that has to find out again.
  *
- * While a copy has not settled, the kernel may fail to write it back and forget it, and tell only who has it open. So its files stay open until then, and
- * `owner` has a sum of them: a copy that is not what was copied counts as little as after a power failure, and what was written since is lost.
+ * While a copy has not settled, the kernel may fail to write it back and forget it, and tell only who has it open. So
+ * its files stay open until then, and `owner` has a sum of them: a copy that is not what was copied counts as little as
+ * after a power failure, and what was written since is lost.
  *
- * The calls are synchronous: about twenty short ones, which would each wait behind the flushes in libuv's pool. A node makes them in a
- * thread of their own (`log-thread.ts`). A log is small, because its owner bounds what has to be replayed.
+ * The calls are synchronous: about twenty short ones, which would each wait behind the flushes in libuv's pool. A node
+ * makes them in a thread of their own (`log-thread.ts`). A log is small, because its owner bounds what has to be
+ * replayed.
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, type Epoch, hex16, type VolumeId } from '../../base/index.ts';
@@ -54,12 +59,19 @@ interface NewLog extends LogContent {
 /** Plain data, which passes from one thread to another. It is to be settled, once. */
 export interface TakenLog extends Omit<NewLog, 'mount'>, UnsettledLog {
   /** Whose log it was; null when there is none. The process is null when the log does not say. */
-  readonly predecessor: { readonly epoch: Epoch; readonly process: OwnerProcess | null; readonly isDead: boolean } | null;
+  readonly predecessor: {
+    readonly epoch: Epoch;
+    readonly process: OwnerProcess | null;
+    readonly isDead: boolean;
+  } | null;
   /** False if the log was already under this epoch. */
   readonly isCopy: boolean;
   /** The host was restarted or the file system mounted anew since: what was not synced may be missing. */
   readonly isCacheLost: boolean;
-  /** For `noteCache`, when the owner has appended its first record; null when the log has the word of this mount already. */
+  /**
+   * For `noteCache`, when the owner has appended its first record; null when the log has the word of this mount
+   * already.
+   */
   readonly newMount: string | null;
 }
 
@@ -92,7 +104,8 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     const predecessor = between ?? found;
     // From here on the owners before find our log. One that is about to place its own finds it as well, and gives up.
     for (const name of namesNow) {
-      if ((epochOf(name) ?? epoch) < epoch) endClaims(files, `${directory}/${name}/${CLAIMS}`, clean && between === null);
+      if ((epochOf(name) ?? epoch) < epoch)
+        endClaims(files, `${directory}/${name}/${CLAIMS}`, clean && between === null);
     }
     const leftovers = names.filter((name) => isLeftover(name, epoch)).map((name) => `${directory}/${name}`);
     const newMount = source?.isCached === false ? mount : null;
@@ -113,10 +126,17 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
 }
 
 /** What the log of a new owner holds, from that of an owner before. */
-function newLog(parts: LogParts, source: TrustedLog | null, damaged: TrustedLog | null, clean: boolean, mount: string): NewLog {
+function newLog(
+  parts: LogParts,
+  source: TrustedLog | null,
+  damaged: TrustedLog | null,
+  clean: boolean,
+  mount: string,
+): NewLog {
   const failures = failedSyncs(parts);
   const lostLog = damaged && { epoch: damaged.epoch, objects: null };
-  if (source === null) return { header: null, segments: [], unsynced: false, mount, knownFailures: failures, lost: lostLog };
+  if (source === null)
+    return { header: null, segments: [], unsynced: false, mount, knownFailures: failures, lost: lostLog };
   const { files, isShared } = parts;
   const content = readLog(files, source.path);
   const lost = lostLog ?? readLost(files, source);
@@ -124,9 +144,11 @@ function newLog(parts: LogParts, source: TrustedLog | null, damaged: TrustedLog 
   const isNews = lost !== null && lost.epoch >= source.epoch;
   // What is not in the page cache any more is durable or gone.
   const isCached = source.isCached || damaged !== null;
-  const unsynced = !isShared && isCached && (isNews ? lost.objects === null : content.unsynced || (lost === null && !clean));
+  const unsynced =
+    !isShared && isCached && (isNews ? lost.objects === null : content.unsynced || (lost === null && !clean));
   // Who was told of a loss need not be told of it again.
-  const knownFailures = unsynced && !isNews ? Number(readOrNull(files, `${source.path}/${FAILURES}`)?.toString()) || 0 : failures;
+  const knownFailures =
+    unsynced && !isNews ? Number(readOrNull(files, `${source.path}/${FAILURES}`)?.toString()) || 0 : failures;
   return { ...content, unsynced, mount: source.isCached ? mount : source.mount, knownFailures, lost };
 }
 
@@ -135,10 +157,16 @@ export function noteFailures(files: FileSystem, logDirectory: string, count: num
 }
 
 /**
- * An owner whose log came into its place after we had looked and before ours was there. It goes on for a moment, so something of it may be
- * under way; but nothing of it was ever answered, since its ownership had ended before ours began, and so there is nothing in its log for us.
+ * An owner whose log came into its place after we had looked and before ours was there. It goes on for a moment, so
+ * something of it may be under way; but nothing of it was ever answered, since its ownership had ended before ours
+ * began, and so there is nothing in its log for us.
  */
-function ownerBetween(before: readonly string[], now: readonly string[], after: number, epoch: Epoch): TakenLog['predecessor'] {
+function ownerBetween(
+  before: readonly string[],
+  now: readonly string[],
+  after: number,
+  epoch: Epoch,
+): TakenLog['predecessor'] {
   const newest = Math.max(
     after,
     ...now
@@ -151,13 +179,18 @@ function ownerBetween(before: readonly string[], now: readonly string[], after: 
 
 function predecessorOf(parts: LogParts, source: TrustedLog): TakenLog['predecessor'] {
   const owner = parseOwner(readOrNull(parts.files, `${source.path}/${OWNER}`)?.toString() ?? null);
-  return { epoch: source.epoch, process: owner, isDead: source.isOfThisBoot ? owner !== null && parts.isDead(owner) : parts.isAlone };
+  return {
+    epoch: source.epoch,
+    process: owner,
+    isDead: source.isOfThisBoot ? owner !== null && parts.isDead(owner) : parts.isAlone,
+  };
 }
 
 /**
- * Removes the copies that a former owner was about to put in the place of objects, and their directory, so that there can be no more. Each
- * step is one of the file system's own, so a rename by that owner comes before or fails. One that is `drained` claims nothing any more, and
- * has ended the claims of those before it: its directory goes with its log. Removing one takes milliseconds while a disk is syncing.
+ * Removes the copies that a former owner was about to put in the place of objects, and their directory, so that there
+ * can be no more. Each step is one of the file system's own, so a rename by that owner comes before or fails. One that
+ * is `drained` claims nothing any more, and has ended the claims of those before it: its directory goes with its log.
+ * Removing one takes milliseconds while a disk is syncing.
  */
 function endClaims(files: FileSystem, directory: string, drained: boolean): void {
   for (let attempt = 0; attempt < EMPTYING_ATTEMPTS; attempt++) {
@@ -202,7 +235,8 @@ function placeLog(parts: LogParts, place: string, content: NewLog, copies: Map<s
   if (content.header !== null) copy(HEADER, content.header);
   for (const { number, bytes } of content.segments) copy(segmentName(number), bytes);
   if (content.unsynced) files.writeFileSync(`${temporary}/${UNSYNCED}`, '', { mode: 0o600 });
-  if (content.lost !== null) files.writeFileSync(`${temporary}/${LOST}`, encodeLostWrites(content.lost), { mode: 0o600 });
+  if (content.lost !== null)
+    files.writeFileSync(`${temporary}/${LOST}`, encodeLostWrites(content.lost), { mode: 0o600 });
   if (content.knownFailures > 0) noteFailures(files, temporary, content.knownFailures);
   setUp(parts, temporary, { upTo: content.segments.at(-1)?.number ?? -1, sum: sumOf(content) });
   files.renameSync(temporary, place);
@@ -221,10 +255,15 @@ export function noteCache({ bootId, files }: LogParts, logDirectory: string, mou
 
 /** `copied` is null once the owner changes that. */
 export function noteOwner({ files, process }: LogParts, logDirectory: string, copied: Copied | null): void {
-  files.writeFileSync(`${logDirectory}/${OWNER}`, JSON.stringify({ ...process, [MOUNT]: true, copied }), { mode: 0o600 });
+  files.writeFileSync(`${logDirectory}/${OWNER}`, JSON.stringify({ ...process, [MOUNT]: true, copied }), {
+    mode: 0o600,
+  });
 }
 
-/** Says whether an owner with a later epoch than ours has taken over; null when none has. A volume that was removed has no owner at all. */
+/**
+ * Says whether an owner with a later epoch than ours has taken over; null when none has. A volume that was removed has
+ * no owner at all.
+ */
 export function successor(names: readonly string[], volume: VolumeId, epoch: Epoch): ArchipelagoError | null {
   const newest = names.reduce((highest, name) => Math.max(highest, epochOf(name) ?? 0), 0);
   return newest > epoch ? superseded(volume, epoch, newest) : null;

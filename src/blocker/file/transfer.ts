@@ -6,7 +6,14 @@ import { PAGE_MASK } from './residency.ts';
 export type TransferDone = (error: NodeJS.ErrnoException | null) => void;
 
 /** Fills the first `length` bytes of `into`; what lies beyond the end of the file becomes zeros. */
-export function readWhole(files: FileSystem, fd: number, into: Uint8Array, length: number, position: number, done: TransferDone): void {
+export function readWhole(
+  files: FileSystem,
+  fd: number,
+  into: Uint8Array,
+  length: number,
+  position: number,
+  done: TransferDone,
+): void {
   let at = 0;
   const step = () => {
     files.read(fd, into, at, length - at, position + at, (error, count) => {
@@ -20,7 +27,13 @@ export function readWhole(files: FileSystem, fd: number, into: Uint8Array, lengt
   step();
 }
 
-export function writeWhole(files: FileSystem, fd: number, data: Uint8Array, position: number, done: TransferDone): void {
+export function writeWhole(
+  files: FileSystem,
+  fd: number,
+  data: Uint8Array,
+  position: number,
+  done: TransferDone,
+): void {
   let at = 0;
   const step = () => {
     files.write(fd, data, at, data.byteLength - at, position + at, (error, count) => {
@@ -35,25 +48,44 @@ export function writeWhole(files: FileSystem, fd: number, data: Uint8Array, posi
 
 /** As a promise, where one more does not count. */
 export function writeAll(files: FileSystem, fd: number, data: Uint8Array, position: number): Promise<void> {
-  return new Promise((resolve, reject) => writeWhole(files, fd, data, position, (error) => (error === null ? resolve() : reject(error))));
+  return new Promise((resolve, reject) =>
+    writeWhole(files, fd, data, position, (error) => (error === null ? resolve() : reject(error))),
+  );
 }
 
 /** Throws what the system says. */
-export function writeWholeSync(files: FileSystem, fd: number, data: Uint8Array, length: number, position: number): void {
+export function writeWholeSync(
+  files: FileSystem,
+  fd: number,
+  data: Uint8Array,
+  length: number,
+  position: number,
+): void {
   let at = files.writeSync(fd, data, 0, length, position);
   while (at < length) at += files.writeSync(fd, data, at, length - at, position + at);
 }
 
-/** True if the range certainly has no hole. Node cannot query holes, so in a sparse file a page of zeros counts as one. */
-export async function isAllocated(files: FileSystem, path: string, fd: number, position: number, length: number): Promise<boolean> {
+/**
+ * True if the range certainly has no hole. Node cannot query holes, so in a sparse file a page of zeros counts as one.
+ */
+export async function isAllocated(
+  files: FileSystem,
+  path: string,
+  fd: number,
+  position: number,
+  length: number,
+): Promise<boolean> {
   const { size } = files.fstatSync(fd);
   if (position + length <= size && (await files.promises.stat(path)).blocks * 512 >= size) return true;
   const skipped = position & PAGE_MASK;
   const pages = new Uint8Array((skipped + length + PAGE_MASK) & ~PAGE_MASK);
   await new Promise<void>((resolve, reject) => {
-    readWhole(files, fd, pages, pages.byteLength, position - skipped, (error) => (error === null ? resolve() : reject(error)));
+    readWhole(files, fd, pages, pages.byteLength, position - skipped, (error) =>
+      error === null ? resolve() : reject(error),
+    );
   });
-  for (let at = 0; at < pages.byteLength; at += PAGE_MASK + 1) if (isZero(pages.subarray(at, at + PAGE_MASK + 1))) return false;
+  for (let at = 0; at < pages.byteLength; at += PAGE_MASK + 1)
+    if (isZero(pages.subarray(at, at + PAGE_MASK + 1))) return false;
   return true;
 }
 
@@ -61,8 +93,8 @@ export async function isAllocated(files: FileSystem, path: string, fd: number, p
 export const ZEROS = new Uint8Array(262_144);
 
 /**
- * Overwrites with zeros what is not zeros in a range, by pages. Node has no fallocate, so pages that hold data keep their room; but a hole is
- * not filled, as zeros written over it all would do.
+ * Overwrites with zeros what is not zeros in a range, by pages. Node has no fallocate, so pages that hold data keep
+ * their room; but a hole is not filled, as zeros written over it all would do.
  */
 export function zeroData(files: FileSystem, fd: number, position: number, end: number, done: TransferDone): void {
   const piece = new Uint8Array(Math.min(ZEROS.byteLength, end - position + (position & PAGE_MASK)));

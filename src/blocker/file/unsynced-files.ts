@@ -1,7 +1,8 @@
 /**
- * The objects of a process that hold what may not be on the disk yet. The kernel tells a write-back that has failed once to each who had the file open
- * then, and to nobody once nobody uses it, so each of these keeps its descriptor until it was synced by that. Therefore they are bounded: at the
- * bound the oldest are synced by themselves, and a write that would add one waits.
+ * The objects of a process that hold what may not be on the disk yet. The kernel tells a write-back that has failed
+ * once to each who had the file open then, and to nobody once nobody uses it, so each of these keeps its descriptor
+ * until it was synced by that. Therefore they are bounded: at the bound the oldest are synced by themselves, and a
+ * write that would add one waits.
  */
 
 export interface UnsyncedFile {

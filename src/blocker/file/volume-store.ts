@@ -33,8 +33,8 @@ import { writeAll, writeWholeSync } from './transfer.ts';
 import { failedSyncs } from './whole-syncs.ts';
 
 /**
- * A log is made durable as soon as somebody waits for that. Else it is so long after the takeover, and behind those of other volumes: guests' first
- * I/O comes right after it, and a file system that syncs holds up those who write.
+ * A log is made durable as soon as somebody waits for that. Else it is so long after the takeover, and behind those of
+ * other volumes: guests' first I/O comes right after it, and a file system that syncs holds up those who write.
  */
 const SETTLE_AFTER_MS = 50;
 /** Pages since the last sync that are written synchronously. */
@@ -90,7 +90,10 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private closing: Promise<void> | null = null;
   private underWay = 0;
   private whenIdle: (() => void) | null = null;
-  /** The objects that were unsynced at any failure. A later failure rewrites the note, by when the batch of the failed sync is gone. */
+  /**
+   * The objects that were unsynced at any failure. A later failure rewrites the note, by when the batch of the failed
+   * sync is gone.
+   */
   private readonly lostObjects = new ObjectNames();
 
   constructor(parts: FileStoreParts, volume: VolumeId, epoch: Epoch, log: TakenLog, observer: VolumeStoreObserver) {
@@ -134,8 +137,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
         return failure;
       },
     );
-    // Begun soon, so that the first flush waits less, but not while a guest waits for us: starting a program takes milliseconds.
-    // An error is kept for that flush.
+    // Begun soon, so that the first flush waits less, but not while a guest waits for us: starting a program takes
+    // milliseconds. An error is kept for that flush.
     const syncAll = () => parts.wholeSyncs.cover(this.knownFailures).catch((error: unknown) => error);
     this.inherited = log.unsynced ? this.settled.then(syncAll) : null;
   }
@@ -186,7 +189,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       try {
         this.leaveWord();
         const path = pagePath(this.parts.directory, generation, sequence);
-        const fd = this.writePageNow(generation, path, bytes) ?? (await writePageFile(this.parts.pageFiles, path, bytes));
+        const fd =
+          this.writePageNow(generation, path, bytes) ?? (await writePageFile(this.parts.pageFiles, path, bytes));
         this.pending.addGeneration(`${this.parts.directory}/${PAGES}`, generation);
         if (this.pending.pages.length < PAGES_OPEN) this.pending.pages.push(fd);
         else await this.orFail(syncAndClose(this.parts.files, fd), `syncing ${path}`);
@@ -196,7 +200,10 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     });
   }
 
-  /** A cut has few pages, and a guest's next write may wait for it: they do not queue for libuv's pool. A large fold is nobody's hurry. */
+  /**
+   * A cut has few pages, and a guest's next write may wait for it: they do not queue for libuv's pool. A large fold is
+   * nobody's hurry.
+   */
   private writePageNow(generation: Generation, path: string, bytes: Uint8Array): number | null {
     const { clock, pageFiles: files, isShared, pace } = this.parts;
     const beganMs = clock.nowMs();
@@ -217,8 +224,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   /**
-   * Costs one fdatasync for each object and page written since the last, one fsync for each directory with new entries and one for the
-   * journal, `syncParallelism` at a time. Calls during a sync share the next one.
+   * Costs one fdatasync for each object and page written since the last, one fsync for each directory with new entries
+   * and one for the journal, `syncParallelism` at a time. Calls during a sync share the next one.
    */
   sync(): Promise<void> {
     return this.during(() => this.rounds.run());
@@ -318,10 +325,18 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     return Array.from(names, ({ generation, index }) => ({ generation, index }));
   }
 
-  /** Some of them twice. A generation that has new entries and nothing else is named by its first object, which may not exist: what counts is its directory. */
+  /**
+   * Some of them twice. A generation that has new entries and nothing else is named by its first object, which may not
+   * exist: what counts is its directory.
+   */
   private namesOfUnsynced(): ObjectName[] {
     const { syncing, pending } = this;
-    const names: ObjectName[] = [...(syncing?.adopted ?? []), ...(syncing?.objects ?? []), ...pending.adopted, ...pending.objects];
+    const names: ObjectName[] = [
+      ...(syncing?.adopted ?? []),
+      ...(syncing?.objects ?? []),
+      ...pending.adopted,
+      ...pending.objects,
+    ];
     const named = new Set(names.map(({ generation }) => generation));
     for (const generation of new Set([...(syncing?.generations ?? []), ...pending.generations])) {
       if (!named.has(generation)) names.push({ generation, index: 0 });
@@ -391,18 +406,25 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   // What the objects and the journal need of their owner.
 
   prepareGeneration(generation: Generation): void {
-    this.parts.dataFiles.mkdirSync(`${this.parts.directory}/${BLOCKS}/${hex16(generation)}`, { recursive: true, mode: 0o700 });
+    this.parts.dataFiles.mkdirSync(`${this.parts.directory}/${BLOCKS}/${hex16(generation)}`, {
+      recursive: true,
+      mode: 0o700,
+    });
   }
 
   /**
-   * Looks for a later owner's log. Asked after each opening by name: one that a later owner has claimed is not ours to change, and that
-   * owner's log was there before. Only opening costs this, not each operation.
+   * Looks for a later owner's log. Asked after each opening by name: one that a later owner has claimed is not ours to
+   * change, and that owner's log was there before. Only opening costs this, not each operation.
    */
   supersededNow(): ArchipelagoError | null {
     let refusal: ArchipelagoError | null;
     try {
       if (this.parts.isShared) askServer(this.parts.files, this.logDirectory);
-      refusal = successor(this.parts.files.readdirSync(volumePath(this.parts.directory, this.volume)), this.volume, this.epoch);
+      refusal = successor(
+        this.parts.files.readdirSync(volumePath(this.parts.directory, this.volume)),
+        this.volume,
+        this.epoch,
+      );
     } catch (error) {
       refusal = this.logError(error, 'looking for a later owner');
     }
@@ -413,7 +435,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   /** The name leads to another file, which is durable; the entry is not. */
   claimed(file: ObjectFile): void {
     this.created(file);
-    // A sync under way may make the new file durable in place of the one that it was asked for: then it has to cover the entry too.
+    // A sync under way may make the new file durable in place of the one that it was asked for: then it has to cover
+    // the entry too.
     if (this.syncing !== null) this.addEntry(this.syncing, file.generation);
     // So that a handover tells of it: until the entry is durable, a power failure may bring the former file back.
     if (!file.dirty) this.changed(file);
@@ -495,8 +518,12 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
 
   /** A log that is not there any more was taken over and removed. */
   logError(error: unknown, what: string): ArchipelagoError {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') return ArchipelagoError.from(error, `${what} in ${this.logDirectory}`);
-    return new ArchipelagoError('stale-epoch', `${volumeText(this.volume)} was taken over from epoch ${this.epoch}: ${this.logDirectory} is gone`);
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+      return ArchipelagoError.from(error, `${what} in ${this.logDirectory}`);
+    return new ArchipelagoError(
+      'stale-epoch',
+      `${volumeText(this.volume)} was taken over from epoch ${this.epoch}: ${this.logDirectory} is gone`,
+    );
   }
 
   /** A sync that fails leaves unknown what is durable, and the page cache cannot be asked again. */
@@ -507,16 +534,21 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   private fail(error: unknown, what: string): ArchipelagoError {
-    // All others who sync expect that names may be gone. Nothing is lost by that, and who flushes is served by the next owner.
+    // All others who sync expect that names may be gone. Nothing is lost by that, and who flushes is served by the next
+    // owner.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') this.failure ??= this.logError(error, what);
     if (this.failure?.code === 'stale-epoch') return this.failure;
     this.leaveLost();
     if (this.failure === null) {
       const reason = error instanceof Error ? error.message : String(error);
-      this.failure = new ArchipelagoError('io-error', `${volumeText(this.volume)}: ${what} failed, durability is unknown: ${reason}`, {
-        cause: error,
-        hint: 'the volume has to be taken over under a new epoch; check the disk of the store',
-      });
+      this.failure = new ArchipelagoError(
+        'io-error',
+        `${volumeText(this.volume)}: ${what} failed, durability is unknown: ${reason}`,
+        {
+          cause: error,
+          hint: 'the volume has to be taken over under a new epoch; check the disk of the store',
+        },
+      );
       this.syncFailure = this.failure;
       this.parts.log.error({ error: this.failure, volume: this.volume, epoch: this.epoch }, 'a volume store failed');
       this.giveUpUnsynced();
@@ -531,7 +563,9 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     for (const name of this.unsynced()) this.lostObjects.add(name);
     const objects = isKnown ? [...(this.lost?.objects ?? []), ...this.lostObjects] : null;
     try {
-      this.parts.files.writeFileSync(`${this.logDirectory}/${LOST}`, encodeLostWrites({ epoch: this.epoch, objects }), { mode: 0o600 });
+      this.parts.files.writeFileSync(`${this.logDirectory}/${LOST}`, encodeLostWrites({ epoch: this.epoch, objects }), {
+        mode: 0o600,
+      });
     } catch (error) {
       // It has the log already, or finds out as we did.
       this.parts.log.warn({ error, volume: this.volume, epoch: this.epoch }, 'noting lost writes failed');
@@ -540,7 +574,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
 
   /** Others may have their places. */
   private giveUpUnsynced(): void {
-    for (const batch of [this.syncing, this.pending]) for (const file of batch?.objects ?? []) this.parts.unsynced.delete(file);
+    for (const batch of [this.syncing, this.pending])
+      for (const file of batch?.objects ?? []) this.parts.unsynced.delete(file);
   }
 
   private async during(work: () => Promise<void>): Promise<void> {

@@ -73,7 +73,10 @@ export class WholeBlocks {
     }
   }
 
-  /** Past the page cache, where a large upload would push out what guests read, and cost a copy. False where memory or file system do not allow it. */
+  /**
+   * Past the page cache, where a large upload would push out what guests read, and cost a copy. False where memory or
+   * file system do not allow it.
+   */
   private async fillDirectly(path: string, bytes: Uint8Array): Promise<boolean> {
     const { dataFiles: files, isShared } = this.parts;
     if (isShared || !isPageAligned(bytes)) return false;

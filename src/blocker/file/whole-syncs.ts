@@ -1,12 +1,13 @@
 /**
- * Syncs of the whole file system, which make durable what dead owners have left in the page cache. The kernel tells of a write-back that has failed only
- * whoever asks first; the next such sync succeeds, though the data is gone. So the processes that use a store leave word in its directory:
+ * Syncs of the whole file system, which make durable what dead owners have left in the page cache. The kernel tells of
+ * a write-back that has failed only whoever asks first; the next such sync succeeds, though the data is gone. So the
+ * processes that use a store leave word in its directory:
  *
  *     syncs/running.<process>.<number>     there before a sync begins, until it has gone well or is counted as failed
  *     syncs/failed.<count>                 how many have failed, or have ended without an outcome
  *
- * All is in names, since the content of files is what is being lost. Whoever relies on a sync of its own waits for the outcome of those that ran beside
- * it: any of them may have been told in its place.
+ * All is in names, since the content of files is what is being lost. Whoever relies on a sync of its own waits for the
+ * outcome of those that ran beside it: any of them may have been told in its place.
  */
 import { ArchipelagoError, type Clock, hex16, pause, SharedRounds } from '../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
@@ -16,7 +17,10 @@ import type { OwnerProcess } from './owner-process.ts';
 export const SYNCS = 'syncs';
 /** How often somebody else's sync is looked at. */
 const LOOK_EVERY_MS = 20;
-/** How much longer than our own a sync may take that had the same to write: one whose process is dead goes on without it. */
+/**
+ * How much longer than our own a sync may take that had the same to write: one whose process is dead goes on without
+ * it.
+ */
 const ORPHAN_WAIT_MS = 5000;
 const LONGEST_WAIT_MS = 60_000;
 
@@ -52,12 +56,17 @@ export class WholeSyncs {
     this.directory = `${options.directory}/${SYNCS}`;
   }
 
-  /** Makes durable all that was written before the call. Rejects when any of it may be lost: it was written when `known` syncs had failed, or later. */
+  /**
+   * Makes durable all that was written before the call. Rejects when any of it may be lost: it was written when `known`
+   * syncs had failed, or later.
+   */
   async cover(known: number): Promise<void> {
     await this.rounds.run();
     if (failedSyncs(this.options) <= known) return;
     const reason = this.reason instanceof Error ? this.reason.message : 'another process was told so';
-    throw new ArchipelagoError('io-error', `writes in the page cache could not be written back: ${reason.trim()}`, { cause: this.reason });
+    throw new ArchipelagoError('io-error', `writes in the page cache could not be written back: ${reason.trim()}`, {
+      cause: this.reason,
+    });
   }
 
   private async round(): Promise<void> {
@@ -138,6 +147,13 @@ function noteName({ bootId, pidNamespace, pid, startTime, store }: OwnerProcess,
 
 function runnerOf(name: string): OwnerProcess | null {
   const [kind, bootId, pidNamespace, pid, startTime, store] = name.split('.');
-  if (kind !== 'running' || bootId === undefined || pidNamespace === undefined || startTime === undefined || store === undefined) return null;
+  if (
+    kind !== 'running' ||
+    bootId === undefined ||
+    pidNamespace === undefined ||
+    startTime === undefined ||
+    store === undefined
+  )
+    return null;
   return { bootId, pidNamespace, pid: Number(pid), startTime, store };
 }

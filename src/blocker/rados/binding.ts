@@ -13,7 +13,10 @@ export type NativeCluster = { readonly brand: 'NativeCluster' };
 export const CREATE_EXCLUSIVE = 1;
 /** The stored epoch must be the one that is given as the length. */
 export const SUCCEED = 2;
-/** The stored epoch must not be above the given one. A missing object fails with ENOENT, whatever else the mutation would do. */
+/**
+ * The stored epoch must not be above the given one. A missing object fails with ENOENT, whatever else the mutation
+ * would do.
+ */
 export const GUARD = 4;
 /** Stores the epoch. */
 export const STAMP = 8;
@@ -51,7 +54,15 @@ export interface NativeBinding {
   /** `completed` is called on the main thread after pairs of slot and result were put into `results`. */
   open(results: Int32Array, completed: (count: number) => void): NativeCluster;
   /** The slot's text names the step that failed: `configuration`, `connection` or a pool. */
-  connect(cluster: NativeCluster, slot: number, user: string, conf: string, mapsPool: string, blocksPool: string, namespace: string): void;
+  connect(
+    cluster: NativeCluster,
+    slot: number,
+    user: string,
+    conf: string,
+    mapsPool: string,
+    blocksPool: string,
+    namespace: string,
+  ): void;
   mutate(
     cluster: NativeCluster,
     slot: number,
@@ -66,14 +77,22 @@ export interface NativeBinding {
     expectedBytes: number,
   ): void;
   /** Completes with the number of bytes that are in `into`. */
-  read(cluster: NativeCluster, slot: number, kind: number, first: number, second: number, offset: number, into: Uint8Array): void;
+  read(
+    cluster: NativeCluster,
+    slot: number,
+    kind: number,
+    first: number,
+    second: number,
+    offset: number,
+    into: Uint8Array,
+  ): void;
   /** Completes with the length of an attribute of the volume's header, which is in `into`. */
   readAttribute(cluster: NativeCluster, slot: number, volume: number, attribute: number, into: Uint8Array): void;
   /** Completes with the size in bytes. */
   stat(cluster: NativeCluster, slot: number, kind: number, first: number, second: number): void;
   /**
-   * Completes with the number of names in the slot's text, one a line. A listing is a number of the caller's choice; it begins with its first
-   * call, and ends with a batch that is not full, or when `limit` is 0.
+   * Completes with the number of names in the slot's text, one a line. A listing is a number of the caller's choice; it
+   * begins with its first call, and ends with a batch that is not full, or when `limit` is 0.
    */
   list(cluster: NativeCluster, slot: number, pool: number, listing: number, limit: number): void;
   /** Sends a command in JSON to the monitors. The slot's text is the reply. */
@@ -87,7 +106,10 @@ export interface NativeBinding {
 
 let loaded: NativeBinding | null = null;
 
-/** Loads on first use, so that other stores need no librados. A missing or stale binding is built first: npm runs no build when it upgrades the package. */
+/**
+ * Loads on first use, so that other stores need no librados. A missing or stale binding is built first: npm runs no
+ * build when it upgrades the package.
+ */
 export function loadBinding(): NativeBinding {
   loaded ??= loadOrBuild(installation());
   return loaded;
@@ -97,7 +119,8 @@ function loadOrBuild({ kind, directory }: Installation): NativeBinding {
   try {
     return load(directory);
   } catch (error) {
-    if (kind === 'deb') throw unusable(error, 'run `apt-get install --reinstall librados2`, and install the archipelago package again');
+    if (kind === 'deb')
+      throw unusable(error, 'run `apt-get install --reinstall librados2`, and install the archipelago package again');
   }
   // If the build fails, so does the second attempt, and the command in the hint prints the reason.
   spawnSync('sh', [join(directory, 'scripts/build-rados.sh'), '--if-possible'], { stdio: 'ignore' });
@@ -119,15 +142,20 @@ function load(directory: string): NativeBinding {
 /** scripts/build-rados.sh compiles the same string into the binding. */
 function sourceStamp(directory: string): string {
   const hash = createHash('sha256');
-  for (const name of ['addon.cc', 'node_api_subset.h']) hash.update(readFileSync(join(directory, 'src/blocker/rados/native', name)));
+  for (const name of ['addon.cc', 'node_api_subset.h'])
+    hash.update(readFileSync(join(directory, 'src/blocker/rados/native', name)));
   return `sources-${hash.digest('hex')}`;
 }
 
 /** The code stops the node: another data process would fail in the same way. */
 function unusable(cause: unknown, hint: string): ArchipelagoError {
   const [reason] = (cause as Error).message.split('\n');
-  return new ArchipelagoError('not-found', `the store 'rados' cannot be used, because its binding to librados does not load: ${reason}`, {
-    cause,
-    hint,
-  });
+  return new ArchipelagoError(
+    'not-found',
+    `the store 'rados' cannot be used, because its binding to librados does not load: ${reason}`,
+    {
+      cause,
+      hint,
+    },
+  );
 }

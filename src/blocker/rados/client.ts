@@ -1,9 +1,10 @@
 /**
  * Operations on a Ceph cluster: numbered slots, and a bounded number of operations in librados' hands.
  *
- * An operation is an object that goes back to a pool when it has completed, so that one costs no promise and no closure. It holds what it
- * reads into and writes from until then: librados fills that memory on threads of its own, and no time-out takes it back before. What comes
- * while all slots are taken waits its turn; how much that may be is bounded by who submits.
+ * An operation is an object that goes back to a pool when it has completed, so that one costs no promise and no
+ * closure. It holds what it reads into and writes from until then: librados fills that memory on threads of its own,
+ * and no time-out takes it back before. What comes while all slots are taken waits its turn; how much that may be is
+ * bounded by who submits.
  */
 import { assert, type Clock, type Log, type Timer } from '../../base/index.ts';
 import { loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
@@ -53,8 +54,8 @@ export interface RadosConnection {
   readonly blocksPool: string;
   readonly namespace: string;
   /**
-   * Called when the cluster has shut this client out, before anyone hears of it: it can do nothing any more, and what it had under way may
-   * have been done or not. To be answered by ending the process.
+   * Called when the cluster has shut this client out, before anyone hears of it: it can do nothing any more, and what
+   * it had under way may have been done or not. To be answered by ending the process.
    */
   readonly shutOut: () => void;
 }
@@ -65,7 +66,10 @@ export class RadosClient {
   private readonly results = new Int32Array(2 * (SLOTS + MAINTENANCE_SLOTS));
   private readonly slots: (Operation | null)[] = new Array<Operation | null>(SLOTS + MAINTENANCE_SLOTS).fill(null);
   private readonly free: number[] = Array.from({ length: SLOTS }, (_, slot) => slot);
-  private readonly freeForMaintenance: number[] = Array.from({ length: MAINTENANCE_SLOTS }, (_, place) => SLOTS + place);
+  private readonly freeForMaintenance: number[] = Array.from(
+    { length: MAINTENANCE_SLOTS },
+    (_, place) => SLOTS + place,
+  );
   private readonly waitingCalls: ((slot: number) => void)[] = [];
   private readonly idle: Operation[] = [];
   /** In the order in which they came, which is kept: nothing overtakes what waits. */
@@ -181,10 +185,15 @@ export class RadosClient {
   }
 
   /** For what is not on the data path: resolves to librados' result and the text that the call has left. */
-  async call(start: (cluster: NativeCluster, slot: number, binding: NativeBinding) => void): Promise<{ result: number; text: string }> {
-    const slot = this.freeForMaintenance.pop() ?? (await new Promise<number>((resolve) => this.waitingCalls.push(resolve)));
+  async call(
+    start: (cluster: NativeCluster, slot: number, binding: NativeBinding) => void,
+  ): Promise<{ result: number; text: string }> {
+    const slot =
+      this.freeForMaintenance.pop() ?? (await new Promise<number>((resolve) => this.waitingCalls.push(resolve)));
     return new Promise((resolve) => {
-      const operation = this.take({ completed: (_, result) => resolve({ result, text: this.binding.takeText(this.cluster, slot) }) });
+      const operation = this.take({
+        completed: (_, result) => resolve({ result, text: this.binding.takeText(this.cluster, slot) }),
+      });
       operation.begunMs = this.clock.nowMs();
       this.slots[slot] = operation;
       start(this.cluster, slot, this.binding);
@@ -203,8 +212,12 @@ export class RadosClient {
   private watch(): void {
     this.timer = this.clock.setTimer(SLOW_CHECK_MS, () => {
       const nowMs = this.clock.nowMs();
-      const slow = this.slots.reduce((count, operation) => count + (operation !== null && nowMs - operation.begunMs > SLOW_MS ? 1 : 0), 0);
-      if (slow > 0 && !this.slowReported) this.log.warn({ slow, waiting: this.waiting }, 'Ceph has not answered for some time; I/O waits');
+      const slow = this.slots.reduce(
+        (count, operation) => count + (operation !== null && nowMs - operation.begunMs > SLOW_MS ? 1 : 0),
+        0,
+      );
+      if (slow > 0 && !this.slowReported)
+        this.log.warn({ slow, waiting: this.waiting }, 'Ceph has not answered for some time; I/O waits');
       if (slow === 0 && this.slowReported) this.log.info({}, 'Ceph answers again');
       this.slowReported = slow > 0;
       this.watch();

@@ -28,7 +28,8 @@ export function copyPartsIn(client: RadosClient): CopyParts {
       for await (const lines of batchesOf(client, MAPS_POOL)) {
         for (const line of lines) {
           const [, set, part] = NAME.exec(line) ?? [];
-          if (set !== undefined && part !== undefined) found.push({ set: Number.parseInt(set, 16), part: Number.parseInt(part, 16) });
+          if (set !== undefined && part !== undefined)
+            found.push({ set: Number.parseInt(set, 16), part: Number.parseInt(part, 16) });
         }
       }
       return found;

@@ -17,7 +17,11 @@ export interface PoolReport {
   readonly isErasureCoded: boolean;
   readonly lacksOverwrites: boolean;
   readonly isFull: boolean;
-  readonly quotas: readonly { readonly setting: 'max_bytes' | 'max_objects'; readonly limit: number; readonly used: number }[];
+  readonly quotas: readonly {
+    readonly setting: 'max_bytes' | 'max_objects';
+    readonly limit: number;
+    readonly used: number;
+  }[];
 }
 
 export class RadosInspector {
@@ -70,7 +74,10 @@ export class RadosInspector {
     }
   }
 
-  /** Rejects unless the user may read and write both pools, and they hold this cluster's store. Waits as long as the OSDs take. */
+  /**
+   * Rejects unless the user may read and write both pools, and they hold this cluster's store. Waits as long as the
+   * OSDs take.
+   */
   async checkAccess(): Promise<void> {
     const { mapsPool, blocksPool, namespace } = this.place;
     for (const [pool, kind] of [
@@ -84,7 +91,8 @@ export class RadosInspector {
         operation.second = 0;
         operation.steps = GUARD | STAMP;
       });
-      if (result < 0 && result !== MISSING) throw radosError(result, `reading and writing in pool '${pool}', namespace '${namespace}',`);
+      if (result < 0 && result !== MISSING)
+        throw radosError(result, `reading and writing in pool '${pool}', namespace '${namespace}',`);
     }
     await new Superblocks(this.client, this.place).check(true);
   }

@@ -1,14 +1,23 @@
 /** Which keyring file librados uses for a user. */
 import { readFileSync, statSync } from 'node:fs';
 
-const DEFAULT_KEYRINGS = '/etc/ceph/$cluster.$name.keyring,/etc/ceph/$cluster.keyring,/etc/ceph/keyring,/etc/ceph/keyring.bin';
+const DEFAULT_KEYRINGS =
+  '/etc/ceph/$cluster.$name.keyring,/etc/ceph/$cluster.keyring,/etc/ceph/keyring,/etc/ceph/keyring.bin';
 
 /** The first candidate that exists, or null. `user` is without `client.`. Throws if `confFile` is unreadable. */
 export function findKeyring(confFile: string, user: string): string | null {
   const bySection = keyringSettings(readFileSync(confFile, 'utf8'));
-  const setting = bySection.get(`client.${user}`) ?? bySection.get('client') ?? bySection.get('global') ?? DEFAULT_KEYRINGS;
-  const variables: Readonly<Record<string, string>> = { cluster: 'ceph', type: 'client', id: user, name: `client.${user}` };
-  const candidates = setting.replace(/\$\{?(cluster|type|id|name)\}?/g, (_, name: string) => variables[name]!).split(/[,;\s]+/);
+  const setting =
+    bySection.get(`client.${user}`) ?? bySection.get('client') ?? bySection.get('global') ?? DEFAULT_KEYRINGS;
+  const variables: Readonly<Record<string, string>> = {
+    cluster: 'ceph',
+    type: 'client',
+    id: user,
+    name: `client.${user}`,
+  };
+  const candidates = setting
+    .replace(/\$\{?(cluster|type|id|name)\}?/g, (_, name: string) => variables[name]!)
+    .split(/[,;\s]+/);
   return candidates.find((path) => path !== '' && statSync(path, { throwIfNoEntry: false })?.isFile()) ?? null;
 }
 

@@ -1,4 +1,7 @@
-/** Names in the pools, for collection. librados lists a pool in the order of its hashes, so names come in no order of ours. */
+/**
+ * Names in the pools, for collection. librados lists a pool in the order of its hashes, so names come in no order of
+ * ours.
+ */
 import type { Generation, VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
 import type { CollectedKind, ObjectName, Removed } from '../store.ts';
@@ -50,7 +53,9 @@ export async function* batchesOf(client: RadosClient, pool: number): AsyncGenera
   let ended = false;
   try {
     while (!ended) {
-      const { result, text } = await client.call((cluster, slot, binding) => binding.list(cluster, slot, pool, listing, LIST_BATCH));
+      const { result, text } = await client.call((cluster, slot, binding) =>
+        binding.list(cluster, slot, pool, listing, LIST_BATCH),
+      );
       if (result < 0) throw radosError(result, 'listing a pool');
       ended = result < LIST_BATCH;
       yield text.split('\n').filter(Boolean);
@@ -61,12 +66,18 @@ export async function* batchesOf(client: RadosClient, pool: number): AsyncGenera
 }
 
 /** The room that an object took up is told by its size: RADOS does not say how much of it is there. */
-export async function removeNames(client: RadosClient, kind: CollectedKind, names: readonly ObjectName[]): Promise<Removed> {
+export async function removeNames(
+  client: RadosClient,
+  kind: CollectedKind,
+  names: readonly ObjectName[],
+): Promise<Removed> {
   const type = kind === 'object' ? BLOCK : PAGE;
   let count = 0;
   let bytes = 0;
   const removeOne = async ({ generation, index }: ObjectName): Promise<void> => {
-    const { result } = await client.call((cluster, slot, binding) => binding.stat(cluster, slot, type, generation, index));
+    const { result } = await client.call((cluster, slot, binding) =>
+      binding.stat(cluster, slot, type, generation, index),
+    );
     if (result === MISSING) return;
     if (result < 0) throw radosError(result, `looking for ${kind} ${generation}/${index}`);
     if (!(await removeObject(client, type, generation, index))) return;

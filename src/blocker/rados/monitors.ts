@@ -2,7 +2,10 @@
 import type { RadosClient } from './client.ts';
 import { radosError } from './errors.ts';
 
-export async function monitorCommand<Reply>(client: RadosClient, request: Readonly<Record<string, string>>): Promise<Reply> {
+export async function monitorCommand<Reply>(
+  client: RadosClient,
+  request: Readonly<Record<string, string>>,
+): Promise<Reply> {
   const json = JSON.stringify({ ...request, format: 'json' });
   const { result, text } = await client.call((cluster, slot, binding) => binding.monitorCommand(cluster, slot, json));
   if (result < 0) throw radosError(result, `the command '${request['prefix']}' to Ceph's monitors`);

@@ -52,7 +52,8 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
   }
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
-    // An OSD that is asked to zero nothing stops answering anyone (Ceph 16). Writing nothing asks the same questions of the object.
+    // An OSD that is asked to zero nothing stops answering anyone (Ceph 16). Writing nothing asks the same questions of
+    // the object.
     if (length === 0) return this.write(offset, EMPTY, waiter);
     return this.change(CHANGING, GUARD | ZERO, offset, length, null, waiter);
   }
@@ -65,7 +66,14 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
     return this.change(CHANGING, GUARD | STAMP, 0, 0, null, waiter);
   }
 
-  private change(tag: number, steps: number, offset: number, length: number, data: Uint8Array | null, waiter: StoreWaiter): false {
+  private change(
+    tag: number,
+    steps: number,
+    offset: number,
+    length: number,
+    data: Uint8Array | null,
+    waiter: StoreWaiter,
+  ): false {
     const { volume } = this;
     assert(volume !== null, 'an object is changed through its owner');
     if (volume.failure !== null) return refuse(waiter, volume.failure);
@@ -95,7 +103,8 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
     const waiter = operation.waiter as StoreWaiter;
     let error: ArchipelagoError | null = null;
     if (result < 0) error = this.errorOf(operation.tag, result);
-    else if (operation.tag === READING && operation.bytes !== null && result < operation.bytes.byteLength) operation.bytes.fill(0, result);
+    else if (operation.tag === READING && operation.bytes !== null && result < operation.bytes.byteLength)
+      operation.bytes.fill(0, result);
     this.volume?.operationEnded();
     waiter.storeDone(error);
   }
@@ -114,7 +123,12 @@ export function immutableObject(client: RadosClient, generation: Generation, ind
 }
 
 /** Without an epoch: no owner changes it. */
-export async function writeBlock(client: RadosClient, generation: Generation, index: number, bytes: Uint8Array): Promise<void> {
+export async function writeBlock(
+  client: RadosClient,
+  generation: Generation,
+  index: number,
+  bytes: Uint8Array,
+): Promise<void> {
   const result = await client.run((operation) => {
     operation.kind = BLOCK;
     operation.first = generation;

@@ -1,14 +1,18 @@
 /**
- * Free space of the two pools, from Ceph's monitors. Statistics reach them through the manager, some seconds late. The `full` flag needs no manager.
+ * Free space of the two pools, from Ceph's monitors. Statistics reach them through the manager, some seconds late. The
+ * `full` flag needs no manager.
  *
- * A quota applies to the logical size of objects, holes included. Only `osd pool get-quota` reports that size; `df` reports what is stored.
+ * A quota applies to the logical size of objects, holes included. Only `osd pool get-quota` reports that size; `df`
+ * reports what is stored.
  */
 import { headroomBytes, headroomObjects, type SpaceMeasurement } from '../upload-gate.ts';
 import type { RadosClient } from './client.ts';
 import { monitorCommand } from './monitors.ts';
 import { hasFlag, type PoolDetail, poolDetails } from './pools.ts';
 
-/** OSDs report to the manager every 5 seconds by default, and the manager to the monitors every 2. This leaves a margin. */
+/**
+ * OSDs report to the manager every 5 seconds by default, and the manager to the monitors every 2. This leaves a margin.
+ */
 export const STATISTICS_LAG_MS = 20_000;
 
 export interface PoolSpace extends SpaceMeasurement {
@@ -38,7 +42,12 @@ export async function poolSpace(client: RadosClient, mapsPool: string, blocksPoo
   };
 }
 
-async function spaceOf(client: RadosClient, pool: string, details: readonly PoolDetail[], usage: Usage): Promise<PoolSpace> {
+async function spaceOf(
+  client: RadosClient,
+  pool: string,
+  details: readonly PoolDetail[],
+  usage: Usage,
+): Promise<PoolSpace> {
   const detail = details.find(({ pool_name }) => pool_name === pool);
   const stats = usage.stats.total_bytes > 0 ? usage.pools.find(({ name }) => name === pool)?.stats : undefined;
   const isFull = detail !== undefined && hasFlag(detail, 'full');
@@ -50,10 +59,17 @@ async function spaceOf(client: RadosClient, pool: string, details: readonly Pool
   if (isFull || freeObjects <= 0) return full;
   let [usedBytes, availableBytes] = [stats.stored, stats.max_avail];
   if (maxBytes > 0) {
-    const quota = await monitorCommand<{ readonly current_num_bytes?: number }>(client, { prefix: 'osd pool get-quota', pool });
+    const quota = await monitorCommand<{ readonly current_num_bytes?: number }>(client, {
+      prefix: 'osd pool get-quota',
+      pool,
+    });
     usedBytes = quota.current_num_bytes ?? usedBytes;
     availableBytes = Math.max(0, Math.min(availableBytes, maxBytes - usedBytes));
   }
   const isShort = availableBytes === 0 || freeObjects < headroomObjects(maxObjects);
-  return { usedBytes, availableBytes, spareBytes: isShort ? -1 : availableBytes - headroomBytes(usedBytes + availableBytes) };
+  return {
+    usedBytes,
+    availableBytes,
+    spareBytes: isShort ? -1 : availableBytes - headroomBytes(usedBytes + availableBytes),
+  };
 }

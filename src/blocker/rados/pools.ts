@@ -45,7 +45,11 @@ export async function requireOverwrites(client: RadosClient, names: readonly str
   }
   const pool = details.find((each) => names.includes(each.pool_name) && lacksOverwrites(each))?.pool_name;
   if (pool === undefined) return;
-  throw new ArchipelagoError('conflict', `Ceph's pool '${pool}' is erasure-coded and lacks allow_ec_overwrites, so small writes would fail`, {
-    hint: `run \`ceph osd pool set ${pool} allow_ec_overwrites true\``,
-  });
+  throw new ArchipelagoError(
+    'conflict',
+    `Ceph's pool '${pool}' is erasure-coded and lacks allow_ec_overwrites, so small writes would fail`,
+    {
+      hint: `run \`ceph osd pool set ${pool} allow_ec_overwrites true\``,
+    },
+  );
 }

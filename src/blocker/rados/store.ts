@@ -1,13 +1,22 @@
 /**
- * The store on a Ceph cluster: block objects in one pool, maps and logs in another, both within a namespace so that clusters can share
- * pools. Every object that may change carries the epoch of its owner as an attribute, and every change asks, in the same operation, that
- * the stored epoch is not above its own.
+ * The store on a Ceph cluster: block objects in one pool, maps and logs in another, both within a namespace so that
+ * clusters can share pools. Every object that may change carries the epoch of its owner as an attribute, and every
+ * change asks, in the same operation, that the stored epoch is not above its own.
  */
 import type { Clock, Epoch, Generation, Log, VolumeId } from '../../base/index.ts';
 import { pageMissing } from '../answers.ts';
 import type { CopyParts } from '../copy-parts.ts';
 import { ObjectCache } from '../object-cache.ts';
-import type { BlockObject, CollectedKind, NodeStore, ObjectName, Removed, StoreStatus, Takeover, VolumeLog } from '../store.ts';
+import type {
+  BlockObject,
+  CollectedKind,
+  NodeStore,
+  ObjectName,
+  Removed,
+  StoreStatus,
+  Takeover,
+  VolumeLog,
+} from '../store.ts';
 import { UploadGate } from '../upload-gate.ts';
 import { BLOCK, PAGE } from './binding.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
@@ -60,14 +69,21 @@ class RadosStore implements NodeStore {
   /** The epoch under which this store owned a volume last and has no operation under way any more. */
   private readonly lastClosed = new Map<VolumeId, Epoch>();
 
-  constructor(client: RadosClient, superblocks: Superblocks, { mapsPool, blocksPool, namespace, cacheBytes, clock }: RadosStoreOptions) {
+  constructor(
+    client: RadosClient,
+    superblocks: Superblocks,
+    { mapsPool, blocksPool, namespace, cacheBytes, clock }: RadosStoreOptions,
+  ) {
     this.client = client;
     this.superblocks = superblocks;
     this.copies = copyPartsIn(client);
     this.location = `${mapsPool} and ${blocksPool}, namespace '${namespace}'`;
     this.space = () => poolSpace(client, mapsPool, blocksPool);
     this.uploads = new UploadGate({ measure: this.space, lagMs: STATISTICS_LAG_MS, clock });
-    this.cache = cacheBytes > 0 ? new ObjectCache(cacheBytes, (generation, index) => immutableObject(client, generation, index)) : null;
+    this.cache =
+      cacheBytes > 0
+        ? new ObjectCache(cacheBytes, (generation, index) => immutableObject(client, generation, index))
+        : null;
   }
 
   readNote(node: string): Promise<Uint8Array | null> {
@@ -147,7 +163,9 @@ class RadosStore implements NodeStore {
   }
 
   async objectExists({ generation, index }: ObjectName): Promise<boolean> {
-    const { result } = await this.client.call((cluster, slot, binding) => binding.stat(cluster, slot, BLOCK, generation, index));
+    const { result } = await this.client.call((cluster, slot, binding) =>
+      binding.stat(cluster, slot, BLOCK, generation, index),
+    );
     if (result < 0 && result !== MISSING) throw radosError(result, `looking for object ${generation}/${index}`);
     return result >= 0;
   }

@@ -39,7 +39,8 @@ export class Superblocks {
 
   async beginIncarnation(incarnation: number): Promise<void> {
     const { clusterId } = this.place;
-    for (const pool of [MAPS_POOL, BLOCKS_POOL]) await this.write(pool, { clusterId, incarnation }, WRITE_FULL | EVEN_WHEN_FULL);
+    for (const pool of [MAPS_POOL, BLOCKS_POOL])
+      await this.write(pool, { clusterId, incarnation }, WRITE_FULL | EVEN_WHEN_FULL);
   }
 
   private async read(pool: number): Promise<Superblock> {

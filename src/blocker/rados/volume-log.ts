@@ -1,16 +1,28 @@
 /**
- * A volume's log in the pool of maps: the object `header.<volume>` with the header as its content, and an object `journal.<volume>.<segment>`
- * for each segment. The attribute `epoch` of each is the epoch of the owner that sealed or made it. The attribute `segments` of the header
- * lists the segments that may exist, each as a big-endian u32: a segment is put on the list before its object is made, and its object is
- * removed before it is taken off.
+ * A volume's log in the pool of maps: the object `header.<volume>` with the header as its content, and an object
+ * `journal.<volume>.<segment>` for each segment. The attribute `epoch` of each is the epoch of the owner that sealed or
+ * made it. The attribute `segments` of the header lists the segments that may exist, each as a big-endian u32: a
+ * segment is put on the list before its object is made, and its object is removed before it is taken off.
  *
- * So a new owner that has sealed the header knows every segment that the owner before can still write: that one cannot put another on the
- * list. A listed segment whose object is missing is made empty, which keeps a creation that is still under way from succeeding.
+ * So a new owner that has sealed the header knows every segment that the owner before can still write: that one cannot
+ * put another on the list. A listed segment whose object is missing is made empty, which keeps a creation that is still
+ * under way from succeeding.
  */
 import { ArchipelagoError, type Epoch, type VolumeId, viewOf } from '../../base/index.ts';
 import { volumeText } from '../answers.ts';
 import type { JournalSegment } from '../store.ts';
-import { CREATE_EXCLUSIVE, EPOCH_ATTRIBUTE, EVEN_WHEN_FULL, GUARD, HEADER, JOURNAL, REMOVE, SEGMENTS_ATTRIBUTE, STAMP, SUCCEED } from './binding.ts';
+import {
+  CREATE_EXCLUSIVE,
+  EPOCH_ATTRIBUTE,
+  EVEN_WHEN_FULL,
+  GUARD,
+  HEADER,
+  JOURNAL,
+  REMOVE,
+  SEGMENTS_ATTRIBUTE,
+  STAMP,
+  SUCCEED,
+} from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { EXISTS, MISSING, NO_DATA, radosError, STALE, staleEpoch } from './errors.ts';
 
@@ -55,10 +67,14 @@ export async function readLog(client: RadosClient, volume: VolumeId): Promise<St
     const listed = await readList(client, volume);
     const segments = await readSegments(client, volume, listed);
     const again = await readObject(client, HEADER, volume, 0);
-    if (again !== null && Buffer.compare(header, again) === 0) return { epoch, header: contentOf(header), segments, listed };
+    if (again !== null && Buffer.compare(header, again) === 0)
+      return { epoch, header: contentOf(header), segments, listed };
     header = again;
   }
-  throw new ArchipelagoError('unavailable', `the log of ${volumeText(volume)} does not come to rest: its owner replaces the header all the time`);
+  throw new ArchipelagoError(
+    'unavailable',
+    `the log of ${volumeText(volume)} does not come to rest: its owner replaces the header all the time`,
+  );
 }
 
 /** Removes header and segments, whoever owns them. */
@@ -79,16 +95,26 @@ export async function removeObject(client: RadosClient, kind: number, first: num
 }
 
 /**
- * Resolves to the epoch of the owner before, null when there was none. That has to be exact: an owner which sealed the header after we had
- * looked, and went on to write, would not be known to anyone. So the seal holds only if nothing has changed since.
+ * Resolves to the epoch of the owner before, null when there was none. That has to be exact: an owner which sealed the
+ * header after we had looked, and went on to write, would not be known to anyone. So the seal holds only if nothing has
+ * changed since.
  */
 async function sealHeader(client: RadosClient, volume: VolumeId, epoch: Epoch): Promise<Epoch | null> {
   for (;;) {
     const before = await readEpoch(client, volume);
     if (before !== null && before > epoch) throw staleEpoch(volume, epoch);
-    const sealed = await mutateLog(client, HEADER, volume, 0, epoch, before === null ? CREATE_EXCLUSIVE | STAMP : SUCCEED | STAMP, before ?? 0);
+    const sealed = await mutateLog(
+      client,
+      HEADER,
+      volume,
+      0,
+      epoch,
+      before === null ? CREATE_EXCLUSIVE | STAMP : SUCCEED | STAMP,
+      before ?? 0,
+    );
     if (sealed >= 0) return before;
-    if (sealed !== STALE && sealed !== EXISTS && sealed !== MISSING) throw radosError(sealed, `sealing the header of ${volumeText(volume)}`);
+    if (sealed !== STALE && sealed !== EXISTS && sealed !== MISSING)
+      throw radosError(sealed, `sealing the header of ${volumeText(volume)}`);
   }
 }
 
@@ -105,8 +131,18 @@ async function sealSegment(client: RadosClient, volume: VolumeId, segment: numbe
   }
 }
 
-/** Also in a full cluster: a takeover makes a few empty objects at most, and nobody could read the volume without it. */
-function mutateLog(client: RadosClient, kind: number, volume: VolumeId, segment: number, epoch: Epoch, steps: number, expected = 0): Promise<number> {
+/**
+ * Also in a full cluster: a takeover makes a few empty objects at most, and nobody could read the volume without it.
+ */
+function mutateLog(
+  client: RadosClient,
+  kind: number,
+  volume: VolumeId,
+  segment: number,
+  epoch: Epoch,
+  steps: number,
+  expected = 0,
+): Promise<number> {
   return client.run((operation) => {
     operation.kind = kind;
     operation.first = volume;
@@ -131,16 +167,27 @@ async function readEpoch(client: RadosClient, volume: VolumeId): Promise<Epoch |
   const length = await readAttribute(client, volume, EPOCH_ATTRIBUTE, bytes);
   if (length === null) return null;
   if (length !== bytes.byteLength) {
-    throw new ArchipelagoError('corrupt', `the header of ${volumeText(volume)} has lost the attribute of its owner's epoch`, {
-      hint: 'somebody has changed the objects of this pool behind our back; restore the volume from a copy',
-    });
+    throw new ArchipelagoError(
+      'corrupt',
+      `the header of ${volumeText(volume)} has lost the attribute of its owner's epoch`,
+      {
+        hint: 'somebody has changed the objects of this pool behind our back; restore the volume from a copy',
+      },
+    );
   }
   return Number(viewOf(bytes).getBigUint64(0)) as Epoch;
 }
 
 /** Resolves to its length, which is 0 when the header has no such attribute; null when there is no header. */
-async function readAttribute(client: RadosClient, volume: VolumeId, attribute: number, into: Uint8Array): Promise<number | null> {
-  const { result } = await client.call((cluster, slot, binding) => binding.readAttribute(cluster, slot, volume, attribute, into));
+async function readAttribute(
+  client: RadosClient,
+  volume: VolumeId,
+  attribute: number,
+  into: Uint8Array,
+): Promise<number | null> {
+  const { result } = await client.call((cluster, slot, binding) =>
+    binding.readAttribute(cluster, slot, volume, attribute, into),
+  );
   if (result === MISSING) return null;
   if (result === NO_DATA) return 0;
   if (result < 0) throw radosError(result, `reading an attribute of the header of ${volumeText(volume)}`);
@@ -162,10 +209,14 @@ export function encodeList(segments: readonly number[]): Uint8Array {
 }
 
 /**
- * From the last to the first, one after the other: an owner that goes on meanwhile ends a segment before it begins the next. So what is read
- * is the journal as it was at one moment, never one with a gap.
+ * From the last to the first, one after the other: an owner that goes on meanwhile ends a segment before it begins the
+ * next. So what is read is the journal as it was at one moment, never one with a gap.
  */
-async function readSegments(client: RadosClient, volume: VolumeId, listed: readonly number[]): Promise<JournalSegment[]> {
+async function readSegments(
+  client: RadosClient,
+  volume: VolumeId,
+  listed: readonly number[],
+): Promise<JournalSegment[]> {
   const segments: JournalSegment[] = [];
   for (const number of listed.toReversed()) {
     const bytes = await readObject(client, JOURNAL, volume, number);
@@ -175,7 +226,12 @@ async function readSegments(client: RadosClient, volume: VolumeId, listed: reado
 }
 
 /** The whole of an object, or null when it does not exist. */
-export async function readObject(client: RadosClient, kind: number, first: number, second: number): Promise<Uint8Array | null> {
+export async function readObject(
+  client: RadosClient,
+  kind: number,
+  first: number,
+  second: number,
+): Promise<Uint8Array | null> {
   const pieces: Uint8Array[] = [];
   for (let offset = 0; ; offset += PIECE_BYTES) {
     const piece = new Uint8Array(PIECE_BYTES);

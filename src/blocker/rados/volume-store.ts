@@ -1,8 +1,9 @@
 /**
  * What the owner of a volume may do in RADOS. Whatever has been answered is durable, on every OSD that keeps it.
  *
- * In a full cluster Ceph refuses what takes more room, unless it is told that an operation has to go on all the same. So are headers, lists of
- * segments, pages, and records that need no room: they follow from what was let in before, or give room back. New data is not.
+ * In a full cluster Ceph refuses what takes more room, unless it is told that an operation has to go on all the same.
+ * So are headers, lists of segments, pages, and records that need no room: they follow from what was let in before, or
+ * give room back. New data is not.
  */
 import { type ArchipelagoError, assert, type Epoch, type Generation, type VolumeId } from '../../base/index.ts';
 import { refuse, storeClosed, volumeText } from '../answers.ts';
@@ -48,7 +49,13 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   private closing: Promise<void> | null = null;
   private readonly ended: (store: RadosVolumeStore) => void;
 
-  constructor(client: RadosClient, volume: VolumeId, epoch: Epoch, log: StoredLog, ended: (store: RadosVolumeStore) => void) {
+  constructor(
+    client: RadosClient,
+    volume: VolumeId,
+    epoch: Epoch,
+    log: StoredLog,
+    ended: (store: RadosVolumeStore) => void,
+  ) {
     this.client = client;
     this.volume = volume;
     this.epoch = epoch;
@@ -61,7 +68,13 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     return new RadosObject(this.client, this, generation, index);
   }
 
-  appendJournal(segment: number, position: number, bytes: Uint8Array, waiter: StoreWaiter, evenWhenFull = false): boolean {
+  appendJournal(
+    segment: number,
+    position: number,
+    bytes: Uint8Array,
+    waiter: StoreWaiter,
+    evenWhenFull = false,
+  ): boolean {
     if (this.failure !== null) return refuse(waiter, this.failure);
     if (!this.made.has(segment)) {
       this.makeSegment(segment).then(
@@ -74,7 +87,13 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     return false;
   }
 
-  private append(segment: number, position: number, bytes: Uint8Array, waiter: StoreWaiter, evenWhenFull: boolean): void {
+  private append(
+    segment: number,
+    position: number,
+    bytes: Uint8Array,
+    waiter: StoreWaiter,
+    evenWhenFull: boolean,
+  ): void {
     this.operationStarted();
     const operation = this.client.take(this);
     operation.waiter = waiter;
@@ -98,15 +117,17 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   /** First the list, then the object. */
   private makeSegment(segment: number): Promise<void> {
     return this.during(async () => {
-      await this.changeList((listed) => (listed.includes(segment) ? listed : [...listed, segment].sort((a, b) => a - b)));
+      await this.changeList((listed) =>
+        listed.includes(segment) ? listed : [...listed, segment].sort((a, b) => a - b),
+      );
       await this.mutate(JOURNAL, segment, CREATE_EXCLUSIVE | STAMP, null, 'making a journal segment', EXISTS);
       this.made.add(segment);
     });
   }
 
   /**
-   * One after the other: a segment is made while others are dropped, and a list that was thought of before the new one was on it would take
-   * it off again. The next owner would not read that segment, and what is in it was answered.
+   * One after the other: a segment is made while others are dropped, and a list that was thought of before the new one
+   * was on it would take it off again. The next owner would not read that segment, and what is in it was answered.
    */
   private changeList(change: (listed: readonly number[]) => readonly number[]): Promise<void> {
     const next = async (): Promise<void> => {
@@ -123,7 +144,9 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     return this.during(async () => {
       const gone = this.listed.filter((number) => number < segment);
       if (gone.length === 0) return;
-      await Promise.all(gone.map((number) => this.mutate(JOURNAL, number, GUARD | REMOVE, null, 'removing a journal segment', MISSING)));
+      await Promise.all(
+        gone.map((number) => this.mutate(JOURNAL, number, GUARD | REMOVE, null, 'removing a journal segment', MISSING)),
+      );
       await this.changeList((listed) => listed.filter((number) => !gone.includes(number)));
       for (const number of gone) this.made.delete(number);
     });
@@ -217,7 +240,14 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   }
 
   /** `tolerated` is an error that leaves things as they should be. */
-  private async mutate(kind: number, segment: number, steps: number, bytes: Uint8Array | null, what: string, tolerated = 0): Promise<void> {
+  private async mutate(
+    kind: number,
+    segment: number,
+    steps: number,
+    bytes: Uint8Array | null,
+    what: string,
+    tolerated = 0,
+  ): Promise<void> {
     const result = await this.client.run((operation) => {
       operation.kind = kind;
       operation.first = this.volume;

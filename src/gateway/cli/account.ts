@@ -14,7 +14,8 @@ const FIRST_USER = 'admin';
 const NAMING = 'A user is ACCOUNT:USER, or either of both where that leaves no doubt.';
 
 const userOption = () => new Option('--user <name>', 'the user, where the argument is an account');
-const keyOption = () => new Option('--key-file <file>', 'take the key from a file, or from standard input with -, and make none');
+const keyOption = () =>
+  new Option('--key-file <file>', 'take the key from a file, or from standard input with -, and make none');
 
 export function addAccountCommands(account: Command, session: CliSession): void {
   addLeaf<{ user: string; operator?: true; member?: true; reuse?: true; keyFile?: string }>(account, session, {
@@ -25,7 +26,10 @@ export function addAccountCommands(account: Command, session: CliSession): void 
       new Option('--user <name>', 'the user').default(FIRST_USER),
       new Option('--operator', 'of the cluster: may use every account, and sees all snapshots'),
       new Option('--member', 'may do only what the ACLs of containers allow').conflicts('operator'),
-      new Option('--reuse', 'take over the objects, metadata and volumes of an account that has no user; its temporary URL keys are deleted'),
+      new Option(
+        '--reuse',
+        'take over the objects, metadata and volumes of an account that has no user; its temporary URL keys are deleted',
+      ),
       keyOption(),
     ],
     examples: ['account create demo', 'account create demo --user anna --json'],
@@ -46,7 +50,8 @@ export function addAccountCommands(account: Command, session: CliSession): void 
   addLeaf<{ all?: true }>(account, session, {
     usage: 'ls',
     summary: 'List accounts, their users, and the space that they use',
-    details: 'UNPACKED is the space of images that were unpacked for clones. A count is shown as ? while the object index is unavailable.',
+    details:
+      'UNPACKED is the space of images that were unpacked for clones. A count is shown as ? while the object index is unavailable.',
     options: [new Option('--all', 'with --json, include accounts without users, as the table does')],
     examples: ['account ls', 'account ls --json --all'],
     async run({ options, ask }) {
@@ -72,7 +77,10 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     details: `${NAMING} An account without users keeps its objects and volumes, and serves only operators. --purge takes only an account name; it can be interrupted and repeated.`,
     options: [
       userOption(),
-      new Option('--purge', "delete the account's users, keys, objects and metadata; its volumes stay, and lose its label").conflicts('user'),
+      new Option(
+        '--purge',
+        "delete the account's users, keys, objects and metadata; its volumes stay, and lose its label",
+      ).conflicts('user'),
     ],
     examples: ['account rm demo:anna', 'account rm demo --purge'],
     async run(call) {
@@ -84,10 +92,15 @@ export function addAccountCommands(account: Command, session: CliSession): void 
   });
 }
 
-async function purge(account: string, { ask, clock, asJson }: Pick<Call<unknown>, 'ask' | 'clock' | 'asJson'>): Promise<Result> {
+async function purge(
+  account: string,
+  { ask, clock, asJson }: Pick<Call<unknown>, 'ask' | 'clock' | 'asJson'>,
+): Promise<Result> {
   if (account.includes(':')) {
     const hint = `to remove only this user, leave --purge out`;
-    throw new ArchipelagoError('invalid-argument', `--purge takes an account name, and '${account}' names a user`, { hint });
+    throw new ArchipelagoError('invalid-argument', `--purge takes an account name, and '${account}' names a user`, {
+      hint,
+    });
   }
   const total = { users: 0, volumes: 0, containers: 0, objects: 0, bytes: 0 };
   const progress = progressOf(`Purging ${account}`, clock, asJson ? 'none' : 'bar');
@@ -110,18 +123,32 @@ async function purge(account: string, { ask, clock, asJson }: Pick<Call<unknown>
   return { json: { account, ...total }, text: `Purged account ${account}.\n${counts}` };
 }
 
-/** A single word is an account where there is one of that name, else a user. `usual` is who is meant of an account with several. */
-async function userPath(ask: Call<unknown>['ask'], named: string, option: string | undefined, usual: string | null): Promise<string> {
-  const pathOf = (account: string, user: string) => `/v1/users/${encodeURIComponent(account)}/${encodeURIComponent(user)}`;
+/**
+ * A single word is an account where there is one of that name, else a user. `usual` is who is meant of an account with
+ * several.
+ */
+async function userPath(
+  ask: Call<unknown>['ask'],
+  named: string,
+  option: string | undefined,
+  usual: string | null,
+): Promise<string> {
+  const pathOf = (account: string, user: string) =>
+    `/v1/users/${encodeURIComponent(account)}/${encodeURIComponent(user)}`;
   if (option !== undefined) return pathOf(named, option);
   const users = await ask<UserView[]>('GET', '/v1/users');
   const ofAccount = users.filter(({ account }) => account === named);
-  const fitting = ofAccount.length > 0 ? ofAccount : users.filter((each) => each.user === named || fullName(each) === named);
+  const fitting =
+    ofAccount.length > 0 ? ofAccount : users.filter((each) => each.user === named || fullName(each) === named);
   const meant = fitting.length === 1 ? fitting[0] : ofAccount.find(({ user }) => user === usual);
   if (meant !== undefined) return pathOf(meant.account, meant.user);
   if (fitting.length === 0)
-    throw new ArchipelagoError('not-found', `there is no account or user '${named}'`, { hint: 'list them with `archipelago account ls`' });
-  throw new ArchipelagoError('conflict', `'${named}' may be ${fitting.length} users`, { hint: `name one, as ${fullName(fitting[0]!)}` });
+    throw new ArchipelagoError('not-found', `there is no account or user '${named}'`, {
+      hint: 'list them with `archipelago account ls`',
+    });
+  throw new ArchipelagoError('conflict', `'${named}' may be ${fitting.length} users`, {
+    hint: `name one, as ${fullName(fitting[0]!)}`,
+  });
 }
 
 const fullName = ({ account, user }: UserView) => `${account}:${user}`;
@@ -134,11 +161,15 @@ function keyFrom(file: string | undefined): string | null {
   try {
     bytes = readFileSync(file === '-' ? 0 : file);
   } catch (error) {
-    throw new ArchipelagoError('invalid-argument', `cannot read the key from ${source}: ${(error as Error).message}`, { cause: error });
+    throw new ArchipelagoError('invalid-argument', `cannot read the key from ${source}: ${(error as Error).message}`, {
+      cause: error,
+    });
   }
   // UTF-16 without a byte order mark is valid UTF-8 with NUL bytes.
   if (!isUtf8(bytes) || bytes.includes(0)) {
-    throw new ArchipelagoError('invalid-argument', `the key in ${source} is not UTF-8 text`, { hint: 'save it as one line in UTF-8' });
+    throw new ArchipelagoError('invalid-argument', `the key in ${source} is not UTF-8 text`, {
+      hint: 'save it as one line in UTF-8',
+    });
   }
   const key = bytes.toString('utf8').trim();
   if (key !== '') return key;
@@ -168,16 +199,28 @@ async function accountRows(ask: Call<unknown>['ask']): Promise<AccountRow[]> {
   if (accounts === null) return users;
   const usersByAccount = Map.groupBy(users, ({ account }) => account);
   return accounts.flatMap(({ users: _, ...usage }) =>
-    (usersByAccount.get(usage.account) ?? [{ account: usage.account, user: null }]).map((user) => ({ ...user, ...usage })),
+    (usersByAccount.get(usage.account) ?? [{ account: usage.account, user: null }]).map((user) => ({
+      ...user,
+      ...usage,
+    })),
   );
 }
 
 function accountTable(rows: readonly AccountRow[]): string {
   if (rows.length === 0) return 'No accounts. Make one with `archipelago account create NAME`.';
-  const shown = (value: number | null | undefined, format: (value: number) => string) => (typeof value === 'number' ? format(value) : '?');
+  const shown = (value: number | null | undefined, format: (value: number) => string) =>
+    typeof value === 'number' ? format(value) : '?';
   const cells = rows.map((row, place) => {
-    const user = row.user === null ? ['-', '-', '-'] : [row.user, row.operator ? 'operator' : row.member ? 'member' : 'owner', row.keyChangedAt];
-    const usage = [shown(row.objects, String), shown(row.bytes, formatSize), shown(row.unpackedBytes, formatSize), shown(row.volumes, String)];
+    const user =
+      row.user === null
+        ? ['-', '-', '-']
+        : [row.user, row.operator ? 'operator' : row.member ? 'member' : 'owner', row.keyChangedAt];
+    const usage = [
+      shown(row.objects, String),
+      shown(row.bytes, formatSize),
+      shown(row.unpackedBytes, formatSize),
+      shown(row.volumes, String),
+    ];
     return [row.account, ...user, ...(rows[place - 1]?.account === row.account ? usage.map(() => '') : usage)];
   });
   const usageColumns = ['OBJECTS', 'SIZE', 'UNPACKED', 'VOLUMES'];

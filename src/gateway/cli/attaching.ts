@@ -12,7 +12,9 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
   const target = parseNbdUri(uri);
   const isLocal = 'socket' in target;
   if (format === 'libvirt') {
-    const host = isLocal ? `transport='unix' socket='${xml(target.socket)}'` : `name='${xml(target.host)}' port='${target.port}'`;
+    const host = isLocal
+      ? `transport='unix' socket='${xml(target.socket)}'`
+      : `name='${xml(target.host)}' port='${target.port}'`;
     return [
       "<disk type='network' device='disk'>",
       "  <driver name='qemu' type='raw'/>",
@@ -24,7 +26,9 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
       '</disk>',
     ].join('\n');
   }
-  const server = isLocal ? { type: 'unix', path: target.socket } : { type: 'inet', host: target.host, port: String(target.port) };
+  const server = isLocal
+    ? { type: 'unix', path: target.socket }
+    : { type: 'inet', host: target.host, port: String(target.port) };
   const node = { driver: 'nbd', server, export: target.exportName, 'reconnect-delay': reconnectSeconds };
   // QEMU wants a name of at most 31 plain characters for each, and no name twice.
   if (format === 'qemu') {
@@ -40,7 +44,9 @@ function xml(text: string): string {
   if (forbidden !== undefined) {
     const code = `U+${forbidden.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
     const hint = 'for a volume, give its id instead of its name, as id:42; `archipelago volume info` shows the id';
-    throw new ArchipelagoError('invalid-argument', `'${text}' contains ${code}, which libvirt's XML cannot represent`, { hint });
+    throw new ArchipelagoError('invalid-argument', `'${text}' contains ${code}, which libvirt's XML cannot represent`, {
+      hint,
+    });
   }
   return text.replace(/[&<>"'\p{Cc}]/gu, (character) => `&#${character.charCodeAt(0)};`);
 }

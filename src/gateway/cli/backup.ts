@@ -15,7 +15,10 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
     details:
       'Names, sizes, snapshots and nodes, not the data, which is in the store. The file is replaced when all has been written beside it; - is for ' +
       'standard output. The store has a copy too, which is newer: a file is for the day on which that is damaged.',
-    examples: ['cluster backup /mnt/backup/archipelago.gz', 'archipelago cluster backup - | ssh backup "cat > archipelago.gz"'],
+    examples: [
+      'cluster backup /mnt/backup/archipelago.gz',
+      'archipelago cluster backup - | ssh backup "cat > archipelago.gz"',
+    ],
     async run({ args, ask }) {
       const file = args[0]!;
       const { content, ...view } = await ask<BackupView>('GET', '/v1/cluster/backup');

@@ -1,10 +1,22 @@
-/** `archipelago cluster …`, `node …`, `up` and `down`. What starts and stops daemons is handed in: this folder knows nothing of them. */
+/**
+ * `archipelago cluster …`, `node …`, `up` and `down`. What starts and stops daemons is handed in: this folder knows
+ * nothing of them.
+ */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ClusterView } from '../admin.ts';
 import type { Doctor } from './doctor.ts';
 import { parseTimeout } from './durations.ts';
 import { type CliOutput, outputFor } from './handler-output.ts';
-import { addEnable, addInit, type CephFlags, cephOf, cephOptions, type GatewayOptions, type InitOptions, type ServiceOptions } from './host-setup.ts';
+import {
+  addEnable,
+  addInit,
+  type CephFlags,
+  cephOf,
+  cephOptions,
+  type GatewayOptions,
+  type InitOptions,
+  type ServiceOptions,
+} from './host-setup.ts';
 import { addPrepareShutdown } from './host-shutdown.ts';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { addRecover, type Recover } from './recover.ts';
@@ -108,7 +120,10 @@ export function addClusterCommands(program: Command, session: CliSession, handle
     options: [
       configOption(),
       new Option('--front', "wait for the node's `node front`, so that no restart closes a connection"),
-      new Option('--keep-level', 'on all first members of a new cluster: stay at feature level 1, so that older versions can join'),
+      new Option(
+        '--keep-level',
+        'on all first members of a new cluster: stay at feature level 1, so that older versions can join',
+      ),
     ],
     examples: ['node start --config /etc/archipelago/node.toml'],
     local: true,
@@ -135,7 +150,8 @@ export function addClusterCommands(program: Command, session: CliSession, handle
   addLeaf(node, session, {
     usage: 'drain <node>',
     summary: 'Hand all volumes of a node over to the others',
-    details: 'The object index moves too. Until it is restarted, the node takes the index back only if all other nodes are drained or unreachable.',
+    details:
+      'The object index moves too. Until it is restarted, the node takes the index back only if all other nodes are drained or unreachable.',
     examples: ['node drain n2'],
     async run({ args, ask }) {
       const view = await ask<{ node: string; moved: number }>('POST', '/v1/node/drain', { node: args[0]! });
@@ -145,7 +161,8 @@ export function addClusterCommands(program: Command, session: CliSession, handle
   return cluster;
 }
 
-const configOption = () => new Option('--config <file>', 'its node.toml; see docs/configuration.md').makeOptionMandatory();
+const configOption = () =>
+  new Option('--config <file>', 'its node.toml; see docs/configuration.md').makeOptionMandatory();
 
 const dataOption = () => new Option('--data <dir>', 'the directory of the cluster').default(DEFAULT_DIRECTORY);
 
@@ -159,16 +176,26 @@ function addStarting(program: Command, session: CliSession, handlers: CliHandler
     options: [
       new Option('--nodes <count>', '1, 3, 5 or 7 (default: 3)').argParser(wholeNumber),
       dataOption(),
-      new Option('--store <kind>', 'file, memory (one node only) or rados (default: file)').choices(['file', 'memory', 'rados']),
+      new Option('--store <kind>', 'file, memory (one node only) or rados (default: file)').choices([
+        'file',
+        'memory',
+        'rados',
+      ]),
       new Option('--store-directory <dir>', 'where the store `file` is (default: in the data directory)'),
-      new Option('--listen <multiaddr>', 'for a first node that others of other hosts join: where they reach it, as /ip4/10.0.0.1/tcp/7001'),
+      new Option(
+        '--listen <multiaddr>',
+        'for a first node that others of other hosts join: where they reach it, as /ip4/10.0.0.1/tcp/7001',
+      ),
       ...cephOptions("Ceph's configuration, for --store rados"),
       new Option('--detach', 'return as soon as the cluster has a leader and every node answers'),
       new Option(
         '--timeout <time>',
         'give up if the cluster is not ready by then: seconds, or a number with s, m, h or d (default: wait while the nodes make progress)',
       ),
-      new Option('--keep-level', 'after an upgrade: use nothing new yet, so that the older version can go on with the cluster'),
+      new Option(
+        '--keep-level',
+        'after an upgrade: use nothing new yet, so that the older version can go on with the cluster',
+      ),
     ],
     examples: [
       'up',
@@ -180,10 +207,21 @@ function addStarting(program: Command, session: CliSession, handlers: CliHandler
     ],
     local: true,
     async run({ options, asJson }) {
-      const { nodes = null, store = null, listen = null, storeDirectory = null, detach = false, keepLevel = false, data } = options;
+      const {
+        nodes = null,
+        store = null,
+        listen = null,
+        storeDirectory = null,
+        detach = false,
+        keepLevel = false,
+        data,
+      } = options;
       const ceph = cephOf(options);
       const timeoutMs = options.timeout === undefined ? null : parseTimeout(options.timeout);
-      await handlers.up({ directory: data, nodes, store, ceph, listen, storeDirectory, detach, keepLevel, timeoutMs }, outputFor(asJson));
+      await handlers.up(
+        { directory: data, nodes, store, ceph, listen, storeDirectory, detach, keepLevel, timeoutMs },
+        outputFor(asJson),
+      );
       return null;
     },
   });

@@ -10,7 +10,8 @@ import { formatSize } from './sizes.ts';
 import { visible } from './text.ts';
 
 const POLL_MS = 200;
-const DOUBTFUL_ADVICE = 'Decide about what is not served: `volume check`, then `volume accept` or `volume rm`. For /files: `objects check`.';
+const DOUBTFUL_ADVICE =
+  'Decide about what is not served: `volume check`, then `volume accept` or `volume rm`. For /files: `objects check`.';
 
 export function addCollectionCommands(program: Command, session: CliSession): void {
   const gc = addGroup(program, 'gc', 'Collection of what nothing refers to any more');
@@ -24,7 +25,9 @@ export function addCollectionCommands(program: Command, session: CliSession): vo
     examples: ['gc run', 'gc run --now --json'],
     async run({ options, ask, clock, asJson }) {
       const path = `/v1/gc${condition('now', options.now)}`;
-      const done = await interruptible('waiting for the collection', (signal) => waitForCycle(ask, path, clock, asJson, signal));
+      const done = await interruptible('waiting for the collection', (signal) =>
+        waitForCycle(ask, path, clock, asJson, signal),
+      );
       return { json: done, text: `Freed ${freedText(done)}.` };
     },
   });
@@ -62,7 +65,17 @@ function addAdopt(gc: Command, session: CliSession): void {
   });
 }
 
-function adoptionReport({ copy, problems, adopted, changed, gone, doubtful = [], users = [], secretRotated, collects }: AdoptionView): string {
+function adoptionReport({
+  copy,
+  problems,
+  adopted,
+  changed,
+  gone,
+  doubtful = [],
+  users = [],
+  secretRotated,
+  collects,
+}: AdoptionView): string {
   const taken = (name: string, was: string) => (name === was ? 'taken in' : `taken in; it was '${was}'`);
   const rows = [
     ...adopted.map(({ name, was, kind, size, from }) => [
@@ -79,13 +92,20 @@ function adoptionReport({ copy, problems, adopted, changed, gone, doubtful = [],
     ]),
     ...gone.map(({ name, kind, reason }) => [name, kind, '-', `given up: ${reason}`]),
     ...doubtful.map(({ name, kind, reason }) => [name, kind, '-', `kept, not served: ${reason}`]),
-    ...users.map(({ account, name, change }) => [`${account}:${name}`, 'user', '-', change === 'key' ? 'has its newer key' : change]),
+    ...users.map(({ account, name, change }) => [
+      `${account}:${name}`,
+      'user',
+      '-',
+      change === 'key' ? 'has its newer key' : change,
+    ]),
     ...(secretRotated ? [['token signing secret', 'secret', '-', 'has its newer value']] : []),
   ];
   return [
     ...problems.map((problem) => `Not used: ${visible(problem)}`),
     ...(copy === null ? [] : [`The store's copy of the registry is of ${copy.savedAt}.`]),
-    rows.length === 0 ? 'There is nothing to take in.' : table(['NAME', 'KIND', 'SIZE', 'WHAT BECOMES OF IT'], rows, ['SIZE']),
+    rows.length === 0
+      ? 'There is nothing to take in.'
+      : table(['NAME', 'KIND', 'SIZE', 'WHAT BECOMES OF IT'], rows, ['SIZE']),
     ...(doubtful.length === 0 ? [] : [DOUBTFUL_ADVICE]),
     collects ? 'Collection runs.' : 'Nothing was changed yet, and nothing is collected.',
   ].join('\n');
@@ -126,7 +146,9 @@ function collectionReport({ running, last, cycles, freedBytes, freedObjects }: C
       ? 'nothing'
       : `cycle ${running.cycle} at ${running.node}, ${running.phase}: ${running.volumesRead} of ${running.volumes} maps read, ${freedText(running)} freed`;
   const before =
-    last === null ? 'none yet' : `cycle ${last.cycle} at ${last.node}, ${last.finishedAt}: ${last.error?.message ?? `${freedText(last)} freed`}`;
+    last === null
+      ? 'none yet'
+      : `cycle ${last.cycle} at ${last.node}, ${last.finishedAt}: ${last.error?.message ?? `${freedText(last)} freed`}`;
   return sheet([
     ['running', now],
     ['last', before],

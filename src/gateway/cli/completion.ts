@@ -1,6 +1,7 @@
 /**
- * Shell completion. The scripts ask the program itself for candidates, so they know every command and the names of volumes, and need no
- * update. Names are handed to the shell as data, never expanded by it: a volume may be called `$(reboot)`.
+ * Shell completion. The scripts ask the program itself for candidates, so they know every command and the names of
+ * volumes, and need no update. Names are handed to the shell as data, never expanded by it: a volume may be called
+ * `$(reboot)`.
  */
 import type { Argument, Command } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -52,7 +53,9 @@ export function addCompletion(program: Command, session: CliSession): void {
     async run({ args }) {
       const script = SCRIPTS[args[0]!];
       if (script === undefined)
-        throw new ArchipelagoError('invalid-argument', `no completion for '${args[0]}'`, { hint: `there is one for ${shells.join(', ')}` });
+        throw new ArchipelagoError('invalid-argument', `no completion for '${args[0]}'`, {
+          hint: `there is one for ${shells.join(', ')}`,
+        });
       return { json: { shell: args[0], script }, text: script.trimEnd() };
     },
   });
@@ -73,16 +76,27 @@ async function candidatesFor(program: Command, words: readonly string[], session
   const options: LocateOptions = command.opts();
   if (pending !== null) {
     const option = optionOf(command, pending);
-    return fitting(option?.argChoices ?? (option?.long === '--node' || option?.long === '--to' ? await nodeNames(options, session) : []));
+    return fitting(
+      option?.argChoices ??
+        (option?.long === '--node' || option?.long === '--to' ? await nodeNames(options, session) : []),
+    );
   }
   if (current.startsWith('-')) return fitting(visibleOptions(command));
-  if (command.commands.length > 0) return fitting(command.commands.map((each) => each.name()).filter((name) => name !== ASK));
+  if (command.commands.length > 0)
+    return fitting(command.commands.map((each) => each.name()).filter((name) => name !== ASK));
   const argument = command.registeredArguments[Math.min(values, command.registeredArguments.length - 1)];
-  return fitting(argument === undefined || values >= command.registeredArguments.length ? [] : await namesFor(argument, options, session));
+  return fitting(
+    argument === undefined || values >= command.registeredArguments.length
+      ? []
+      : await namesFor(argument, options, session),
+  );
 }
 
 /** Follows the words before the current one: into commands, over options and their values. */
-function walk(program: Command, words: readonly string[]): { command: Command; values: number; pending: string | null } {
+function walk(
+  program: Command,
+  words: readonly string[],
+): { command: Command; values: number; pending: string | null } {
   let command = program;
   let values = 0;
   let pending: string | null = null;

@@ -20,7 +20,8 @@ export function addCsiCommand(program: Command, session: CliSession, version: st
     async run({ options: { endpoint, mode }, client, clock }) {
       // Other commands have no use for gRPC.
       const { startDriver } = await import('../csi/server.ts');
-      const note = (line: string) => void process.stderr.write(`${new Date(clock.wallMs()).toISOString()} ${visible(line)}\n`);
+      const note = (line: string) =>
+        void process.stderr.write(`${new Date(clock.wallMs()).toISOString()} ${visible(line)}\n`);
       const ended = Promise.withResolvers<unknown>();
       const stop = await startDriver({ endpoint, mode, version, clock, client, note, onNodeLost: ended.reject });
       note(`serving ${mode === 'both' ? 'controller and node' : mode} at ${endpoint}`);

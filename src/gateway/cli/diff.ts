@@ -34,7 +34,10 @@ async function* extentsOf(from: string, to: string, ask: Call<object>['ask']): A
   let cursor: string | null = null;
   do {
     const more: string = cursor === null ? '' : `&cursor=${encodeURIComponent(cursor)}`;
-    const page: DiffView = await ask<DiffView>('GET', `${volumePath(from, 'diff')}?to=${encodeURIComponent(to)}${more}`);
+    const page: DiffView = await ask<DiffView>(
+      'GET',
+      `${volumePath(from, 'diff')}?to=${encodeURIComponent(to)}${more}`,
+    );
     for (const extent of page.extents) {
       if (open !== null && open.zero === extent.zero && open.offset + open.length === extent.offset) {
         open = { ...open, length: open.length + extent.length };

@@ -51,15 +51,25 @@ export function addDoctorCommand(program: Command, session: CliSession, doctor: 
     options: [new Option('--config <file>', 'the node.toml of a node that is down and is not in a default directory')],
     examples: ['doctor', 'doctor --json', 'doctor --config /etc/archipelago/node.toml'],
     async run({ options }) {
-      const findings = (await doctor(options)).toSorted((a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity));
-      return { json: { findings }, text: report(findings), exitStatus: findings.every(({ severity }) => severity === 'note') ? 0 : 1 };
+      const findings = (await doctor(options)).toSorted(
+        (a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity),
+      );
+      return {
+        json: { findings },
+        text: report(findings),
+        exitStatus: findings.every(({ severity }) => severity === 'note') ? 0 : 1,
+      };
     },
   });
 }
 
 function report(findings: readonly Finding[]): string {
   const entries = findings.map(({ check, severity, finding, reason, remedy }) =>
-    [wrap(`${severity.toUpperCase()} [${check}] `, finding), wrap('  Reason: ', reason), wrap('  Remedy: ', remedy)].join('\n'),
+    [
+      wrap(`${severity.toUpperCase()} [${check}] `, finding),
+      wrap('  Reason: ', reason),
+      wrap('  Remedy: ', remedy),
+    ].join('\n'),
   );
   const count = (wanted: Finding['severity'], one: string, many: string) => {
     const { length } = findings.filter(({ severity }) => severity === wanted);
@@ -70,9 +80,10 @@ function report(findings: readonly Finding[]): string {
     ...count('warning', 'warning', 'warnings'),
     ...count('unchecked', 'check not run', 'checks not run'),
   ];
-  return [...entries, `${[...(problems.length === 0 ? ['No problems found'] : problems), ...count('note', 'note', 'notes')].join(', ')}.`].join(
-    '\n\n',
-  );
+  return [
+    ...entries,
+    `${[...(problems.length === 0 ? ['No problems found'] : problems), ...count('note', 'note', 'notes')].join(', ')}.`,
+  ].join('\n\n');
 }
 
 /** A command in backquotes stays on one line, so that it can be copied. */

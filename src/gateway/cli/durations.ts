@@ -7,7 +7,9 @@ const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600
 export function parseDuration(text: string, option: string): number {
   const [, number, unit] = /^(\d{1,9})([smhd])$/.exec(text) ?? [];
   if (number === undefined || unit === undefined) {
-    throw new ArchipelagoError('invalid-argument', `${option} ${text} is not a time`, { hint: 'a number with s, m, h or d, as 30m' });
+    throw new ArchipelagoError('invalid-argument', `${option} ${text} is not a time`, {
+      hint: 'a number with s, m, h or d, as 30m',
+    });
   }
   return Number(number) * UNIT_MS[unit]!;
 }

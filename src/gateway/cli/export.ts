@@ -25,7 +25,12 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
   const { name, destination } = request;
   return interruptible('the export', async (signal) => {
     // What only a look at the volume tells is no part of what was exported.
-    const { attached: _, hold: __, lostWritesAt: ___, ...volume } = await client.call<VolumeInfoView>('GET', volumePath(name));
+    const {
+      attached: _,
+      hold: __,
+      lostWritesAt: ___,
+      ...volume
+    } = await client.call<VolumeInfoView>('GET', volumePath(name));
     if (volume.kind !== 'volume') {
       await copyOut(volume, volume.allocatedBytes, request, context, signal);
       return { ...volume, destination };
@@ -45,7 +50,9 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
   });
 }
 
-/** A node of 0.1.0 keeps no snapshot by a connection, and so knows nothing of this path: there it is an ordinary one. */
+/**
+ * A node of 0.1.0 keeps no snapshot by a connection, and so knows nothing of this path: there it is an ordinary one.
+ */
 async function openSnapshot(volume: string, client: AdminClient): Promise<KeptSession<VolumeView>> {
   const name = snapshotName(volume);
   try {
@@ -126,7 +133,10 @@ async function removeSnapshot(name: string, client: AdminClient, clock: Clock): 
       if (code === 'not-found') return;
       if (code !== 'in-use' || clock.nowMs() >= deadline) {
         const hint = `remove it with \`archipelago volume rm '${name}'\``;
-        throw new ArchipelagoError(code, `the snapshot ${name} of this export is left: ${message}`, { cause: error, hint });
+        throw new ArchipelagoError(code, `the snapshot ${name} of this export is left: ${message}`, {
+          cause: error,
+          hint,
+        });
       }
     }
     await new Promise<void>((resolve) => {

@@ -11,15 +11,21 @@ export function addGanetiCommands(program: Command, session: CliSession): void {
   addLeaf<{ dir: string }>(ganeti, session, {
     usage: 'install',
     summary: 'Install the ExtStorage provider `archipelago` on this host',
-    details: 'Ganeti wants it on every node. It asks the node of this host, and has to be installed again when the socket of that has moved.',
-    options: [new Option('--dir <folder>', 'one of those that Ganeti looks for providers in').default(DEFAULT_DIRECTORY)],
+    details:
+      'Ganeti wants it on every node. It asks the node of this host, and has to be installed again when the socket of that has moved.',
+    options: [
+      new Option('--dir <folder>', 'one of those that Ganeti looks for providers in').default(DEFAULT_DIRECTORY),
+    ],
     examples: ['ganeti install', 'ganeti install --dir /srv/ganeti/extstorage --socket /run/archipelago/n1/admin.sock'],
     async run({ options, client }) {
       const { socketPath } = await client();
       const { installProvider } = await import('../ganeti/install.ts');
       const directory = installProvider(resolve(options.dir), socketPath);
       const next = `gnt-instance add -t ext --disk 0:size=10g,provider=archipelago …`;
-      return { json: { directory, socket: socketPath }, text: `Installed in ${directory}, for the node at ${socketPath}. A first disk:\n  ${next}` };
+      return {
+        json: { directory, socket: socketPath },
+        text: `Installed in ${directory}, for the node at ${socketPath}. A first disk:\n  ${next}`,
+      };
     },
   });
 }

@@ -15,10 +15,19 @@ export function healthLines(view: ClusterView, isService = serviceNodes(hostPath
       '  If this lasts, check that the other nodes can reach its address, and that it can reach the store.',
     ];
   }
-  const lines = [...quorumLines(view, isService), ...nodeLines(view), ...clientLines(view), ...storeLines(view), ...upgradeLines(view)];
+  const lines = [
+    ...quorumLines(view, isService),
+    ...nodeLines(view),
+    ...clientLines(view),
+    ...storeLines(view),
+    ...upgradeLines(view),
+  ];
   if (lines.length > 0) return lines;
   const { up, spare } = votersOf(view);
-  const next = spare === 0 ? 'It is the only one that votes, so the cluster stops with it.' : `${spare} of the ${up} that vote may fail.`;
+  const next =
+    spare === 0
+      ? 'It is the only one that votes, so the cluster stops with it.'
+      : `${spare} of the ${up} that vote may fail.`;
   return [`All is well: ${count(view.nodes.length, 'node')} up. ${next}`];
 }
 
@@ -33,7 +42,9 @@ function quorumLines(view: ClusterView, isService: boolean): string[] {
   if (view.quorum) return [];
   const { all, up, needed } = votersOf(view);
   if (up >= needed)
-    return ['NO LEADER: clients wait, and so does every change. One is elected within seconds; if not, look at the links between the nodes.'];
+    return [
+      'NO LEADER: clients wait, and so does every change. One is elected within seconds; if not, look at the links between the nodes.',
+    ];
   const down = view.nodes.filter((node) => node.role !== 'learner' && !node.up).map(({ name }) => name);
   return [
     `NO QUORUM: ${up} of ${count(all, 'voter')} up, and ${needed} are needed. Clients wait, and no volume can be made, changed or moved.`,
@@ -48,7 +59,9 @@ function nodeLines(view: ClusterView): string[] {
   const down = view.nodes.filter(({ up }) => !up);
   const { spare, all } = votersOf(view);
   const isLast = spare === 0 && all > 1;
-  const lines = view.nodes.filter(({ up, lease }) => up && !lease).map(({ name }) => `${name} SERVES NOBODY: it has no lease. Its log says why.`);
+  const lines = view.nodes
+    .filter(({ up, lease }) => up && !lease)
+    .map(({ name }) => `${name} SERVES NOBODY: it has no lease. Its log says why.`);
   if (down.length === 0) return lines;
   const names = down.map(({ name }) => name).join(' and ');
   return [
@@ -62,16 +75,23 @@ function nodeLines(view: ClusterView): string[] {
 function clientLines({ nodes }: ClusterView): string[] {
   const full = nodes.filter(({ clients }) => clients !== undefined && clients.attached >= clients.limit);
   return full.map(
-    ({ name }) => `${name} TAKES NO MORE CLIENTS. Attach some elsewhere, or raise its limit of open files: LimitNOFILE, or ulimit -Hn.`,
+    ({ name }) =>
+      `${name} TAKES NO MORE CLIENTS. Attach some elsewhere, or raise its limit of open files: LimitNOFILE, or ulimit -Hn.`,
   );
 }
 
-export function isStoreScarce({ usedBytes, availableBytes }: Pick<ClusterView['store'], 'usedBytes' | 'availableBytes'>): boolean {
-  return availableBytes !== null && (availableBytes === 0 || availableBytes < SCARCE_PART * (usedBytes + availableBytes));
+export function isStoreScarce({
+  usedBytes,
+  availableBytes,
+}: Pick<ClusterView['store'], 'usedBytes' | 'availableBytes'>): boolean {
+  return (
+    availableBytes !== null && (availableBytes === 0 || availableBytes < SCARCE_PART * (usedBytes + availableBytes))
+  );
 }
 
 function storeLines({ store }: ClusterView): string[] {
-  if (store.silent) return ['THE STORE DOES NOT ANSWER: clients wait. Nodes that run go on voting, and none can be started.'];
+  if (store.silent)
+    return ['THE STORE DOES NOT ANSWER: clients wait. Nodes that run go on voting, and none can be started.'];
   const { availableBytes } = store;
   if (availableBytes === null || !isStoreScarce(store)) return [];
   return [

@@ -67,7 +67,10 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
       'Needs root and systemd. It checks access to the store, creates the node in /srv/archipelago-data, enables and starts its units, and returns when ' +
       'the node serves. It is safe to repeat, also after an interruption. See docs/systemd.md.',
     options: [
-      new Option('--listen <address>', 'where other nodes reach this one: IP, IP:PORT or a multiaddr (default port: 7001)').makeOptionMandatory(),
+      new Option(
+        '--listen <address>',
+        'where other nodes reach this one: IP, IP:PORT or a multiaddr (default port: 7001)',
+      ).makeOptionMandatory(),
       new Option('--data-listen <address>', 'the same for its data process (default: the next port)'),
       new Option('--name <name>', 'the name of the node').default('n1'),
       new Option('--store <kind>', 'the kind of store').choices(['file', 'rados']).default('file'),
@@ -84,7 +87,15 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
     local: true,
     async run({ options, asJson }) {
       const { name, listen, dataListen = null, store, storeDirectory = null } = options;
-      const node = { name, listen, dataListen, store, storeDirectory, ceph: cephOf(options), objects: gatewayOf(options) };
+      const node = {
+        name,
+        listen,
+        dataListen,
+        store,
+        storeDirectory,
+        ceph: cephOf(options),
+        objects: gatewayOf(options),
+      };
       await handlers.init({ ...node, ...serviceOf(options) }, outputFor(asJson));
       return null;
     },
@@ -109,10 +120,19 @@ export function addEnable(node: Command, session: CliSession, handlers: CliHandl
 }
 
 export const userOption = () =>
-  new Option('--user <user>', 'the system user of a new node; root is unconfined (default: archipelago with the Debian package, else root)');
+  new Option(
+    '--user <user>',
+    'the system user of a new node; root is unconfined (default: archipelago with the Debian package, else root)',
+  );
 
 export function serviceOptions(): Option[] {
-  return [userOption(), new Option('--timeout <time>', 'how long to wait for the node: seconds, or a number with s, m, h or d (default: 5m)')];
+  return [
+    userOption(),
+    new Option(
+      '--timeout <time>',
+      'how long to wait for the node: seconds, or a number with s, m, h or d (default: 5m)',
+    ),
+  ];
 }
 
 export function serviceOf({ user, timeout }: ServiceFlags): ServiceOptions {
@@ -129,9 +149,13 @@ export function gatewayOptions(): Option[] {
 }
 
 export function gatewayOf({ objects, objectsCert, objectsKey, objectsInsecure }: GatewayFlags): GatewayOptions | null {
-  if (objects !== undefined) return { listen: objects, cert: objectsCert ?? null, key: objectsKey ?? null, insecure: objectsInsecure === true };
+  if (objects !== undefined)
+    return { listen: objects, cert: objectsCert ?? null, key: objectsKey ?? null, insecure: objectsInsecure === true };
   if ((objectsCert ?? objectsKey ?? objectsInsecure) === undefined) return null;
-  throw new ArchipelagoError('invalid-argument', '--objects-cert, --objects-key and --objects-insecure need --objects HOST:PORT');
+  throw new ArchipelagoError(
+    'invalid-argument',
+    '--objects-cert, --objects-key and --objects-insecure need --objects HOST:PORT',
+  );
 }
 
 export function cephOptions(confDescription: string): Option[] {

@@ -15,13 +15,16 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
     examples: ['node prepare-shutdown'],
     local: true,
     async run({ ask, clock }) {
-      const [{ isShuttingDown, waitForStopJobs }, { releaseDevices }, { openHostDevices }, { run }] = await Promise.all([
-        import('../host-shutdown/stop-jobs.ts'),
-        import('../host-shutdown/release.ts'),
-        import('../host-device/host-devices.ts'),
-        import('../host-device/programs.ts'),
-      ]);
-      if (!(await isShuttingDown())) return { json: { shuttingDown: false, failed: [] }, text: 'The host is not shutting down: nothing to do.' };
+      const [{ isShuttingDown, waitForStopJobs }, { releaseDevices }, { openHostDevices }, { run }] = await Promise.all(
+        [
+          import('../host-shutdown/stop-jobs.ts'),
+          import('../host-shutdown/release.ts'),
+          import('../host-device/host-devices.ts'),
+          import('../host-device/programs.ts'),
+        ],
+      );
+      if (!(await isShuttingDown()))
+        return { json: { shuttingDown: false, failed: [] }, text: 'The host is not shutting down: nothing to do.' };
       await waitForStopJobs(clock, (line) => printDiagnostic(visible(line), 'info'));
       const report = (line: string) => printDiagnostic(visible(line), 'warn');
       const devices = await openHostDevices({ admin: { call: ask }, clock }).list();

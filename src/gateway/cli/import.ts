@@ -1,6 +1,6 @@
 /**
- * `volume import`. The connection of the import itself is what keeps the new volume until it is complete: when this process dies, however
- * it dies, the node removes the volume.
+ * `volume import`. The connection of the import itself is what keeps the new volume until it is complete: when this
+ * process dies, however it dies, the node removes the volume.
  */
 import { ArchipelagoError, type Clock, SECTOR_BYTES } from '../../base/index.ts';
 import type { VolumeView } from '../admin.ts';
@@ -14,8 +14,8 @@ import { interruptible, type ProgressForm, progressOf } from './progress.ts';
 import { formatSize } from './sizes.ts';
 
 /**
- * A pipe tells its size at its end only. Volumes are thin, so it is read into one of this size, which then shrinks to what came: no copy on
- * the way and no growing while data arrives.
+ * A pipe tells its size at its end only. Volumes are thin, so it is read into one of this size, which then shrinks to
+ * what came: no copy on the way and no growing while data arrives.
  */
 const PIPE_BYTES = 16 * 1024 ** 4;
 
@@ -51,7 +51,11 @@ async function importFrom(
 ): Promise<VolumeView> {
   const { name, blockSize } = request;
   const size = sizeOf(source, request);
-  const session = await client.openImport({ name, size: size ?? PIPE_BYTES, ...(blockSize === undefined ? {} : { blockSize }) });
+  const session = await client.openImport({
+    name,
+    size: size ?? PIPE_BYTES,
+    ...(blockSize === undefined ? {} : { blockSize }),
+  });
   try {
     const copied = await copyInto(
       session.volume.uri,
@@ -111,7 +115,10 @@ function sizeOf(source: ImageSource | Disk, request: ImportRequest): number | nu
   const needed = padded(source.sizeBytes);
   if (request.size === undefined) return needed;
   if (request.size >= needed) return request.size;
-  throw new ArchipelagoError('invalid-argument', `--size ${formatSize(request.size)} is less than the source has: ${source.sizeBytes} bytes`);
+  throw new ArchipelagoError(
+    'invalid-argument',
+    `--size ${formatSize(request.size)} is less than the source has: ${source.sizeBytes} bytes`,
+  );
 }
 
 const padded = (bytes: number) => Math.ceil(bytes / SECTOR_BYTES) * SECTOR_BYTES;

@@ -55,8 +55,13 @@ export function jsonOption(): Option {
 
 export function nodeOptions(): Option[] {
   return [
-    new Option('--socket <path>', "the node's admin socket; else $ARCHIPELAGO_SOCKET, ./archipelago-data, the node of this host").helpGroup(COMMON),
-    new Option('--node <name>', 'the node to use, where there are several; else the first that answers').helpGroup(COMMON),
+    new Option(
+      '--socket <path>',
+      "the node's admin socket; else $ARCHIPELAGO_SOCKET, ./archipelago-data, the node of this host",
+    ).helpGroup(COMMON),
+    new Option('--node <name>', 'the node to use, where there are several; else the first that answers').helpGroup(
+      COMMON,
+    ),
   ];
 }
 
@@ -71,14 +76,17 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
   }
   command.addHelpOption(new Option('-h, --help', 'show this help').helpGroup(COMMON));
   command.helpCommand(false);
-  const examples = leaf.examples.map((example) => `  ${/(^|\| |\$\()archipelago /.test(example) ? '' : 'archipelago '}${example}`).join('\n');
+  const examples = leaf.examples
+    .map((example) => `  ${/(^|\| |\$\()archipelago /.test(example) ? '' : 'archipelago '}${example}`)
+    .join('\n');
   command.addHelpText('after', `\nExamples:\n${examples}`);
   command.action(async () => {
     const options = command.optsWithGlobals() as O & GlobalOptions;
     const given: readonly unknown[] = command.processedArgs;
     const last = given.at(-1);
     const { node, ...anyNode } = options;
-    const client = () => connect(leaf.nodeIsAsked === true ? anyNode : { ...anyNode, node }, session.clock, surroundings());
+    const client = () =>
+      connect(leaf.nodeIsAsked === true ? anyNode : { ...anyNode, node }, session.clock, surroundings());
     const result = await leaf.run({
       args: given.filter((arg): arg is string => typeof arg === 'string'),
       rest: Array.isArray(last) ? (last as string[]) : [],
@@ -97,5 +105,10 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
 
 /** A command that only holds others. */
 export function addGroup(parent: Command, name: string, summary: string): Command {
-  return parent.command(name).summary(summary).description(summary).helpOption('-h, --help', 'show this help').helpCommand(false);
+  return parent
+    .command(name)
+    .summary(summary)
+    .description(summary)
+    .helpOption('-h, --help', 'show this help')
+    .helpCommand(false);
 }

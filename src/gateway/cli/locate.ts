@@ -44,7 +44,9 @@ export async function connect(options: LocateOptions, clock: Clock, around: Surr
   if (clients.length === 1) return clients[0]!;
   for (const client of clients) if (await client.answers(PROBE_TIMEOUT_MS)) return client;
   const tried = candidates.map(({ socketPath }) => socketPath).join(', ');
-  throw new ArchipelagoError('unavailable', `no node answers; tried ${tried}`, { hint: startHint(around.host ?? null) });
+  throw new ArchipelagoError('unavailable', `no node answers; tried ${tried}`, {
+    hint: startHint(around.host ?? null),
+  });
 }
 
 /** The nodes in question, at least one. */
@@ -91,7 +93,10 @@ function named(node: string, directory: string, host: HostPaths | null): Candida
 function nodesIn(directory: string, host: HostPaths | null): Candidate[] {
   const services = directory === host?.data ? serviceNodes(host) : [];
   const configured = services.map((name) => ({ name, socketPath: configuredSocket(join(directory, name)) }));
-  return [...configured, ...runningNodesIn(directory, host).filter(({ name }) => name === null || !services.includes(name))];
+  return [
+    ...configured,
+    ...runningNodesIn(directory, host).filter(({ name }) => name === null || !services.includes(name)),
+  ];
 }
 
 /** Whether or not the node runs: the CSI driver and Ganeti may start before it. */
@@ -145,8 +150,13 @@ function socketsIn(directory: string): Candidate[] {
     }
   };
   const entries = listing(directory);
-  if (entries.some((entry) => entry.name === 'admin.sock')) return [{ name: null, socketPath: join(directory, 'admin.sock') }];
+  if (entries.some((entry) => entry.name === 'admin.sock'))
+    return [{ name: null, socketPath: join(directory, 'admin.sock') }];
   return entries
-    .filter((entry) => entry.isDirectory() && listing(join(directory, entry.name)).some((inner) => inner.isSocket() && inner.name === 'admin.sock'))
+    .filter(
+      (entry) =>
+        entry.isDirectory() &&
+        listing(join(directory, entry.name)).some((inner) => inner.isSocket() && inner.name === 'admin.sock'),
+    )
     .map(({ name }) => ({ name, socketPath: join(directory, name, 'admin.sock') }));
 }

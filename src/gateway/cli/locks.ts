@@ -17,7 +17,11 @@ export function addLockCommands(volume: Command, session: CliSession): void {
       new Option('--sticky', 'until it is closed, also when the node restarts or dies'),
       new Option('--force', 'break what other nodes hold, and answer when they can change nothing any more'),
     ],
-    examples: ['volume open disk1 --node n1', 'volume open disk1 --shared --node n1', 'volume open disk1 --sticky --force --node n2'],
+    examples: [
+      'volume open disk1 --node n1',
+      'volume open disk1 --shared --node n1',
+      'volume open disk1 --sticky --force --node n2',
+    ],
     async run({ args, options, ask }) {
       const { shared = false, sticky, force } = options;
       // An older node knows only the first.
@@ -32,7 +36,10 @@ export function addLockCommands(volume: Command, session: CliSession): void {
     options: [new Option('--if-open', 'succeed also where the node has not opened it')],
     examples: ['volume close disk1 --node n1'],
     async run({ args, options, ask }) {
-      const view = await ask<LockView>('POST', volumePath(checkedName(args[0]!), 'close') + condition('ifOpen', options.ifOpen));
+      const view = await ask<LockView>(
+        'POST',
+        volumePath(checkedName(args[0]!), 'close') + condition('ifOpen', options.ifOpen),
+      );
       return { json: view, text: lockLine(view) };
     },
   });
@@ -49,10 +56,17 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   addLeaf<{ force?: true }>(volume, session, {
     usage: 'unlock <volume>',
     summary: 'Give a lock up',
-    options: [new Option('--force', "break another node's lock: that node changes the volume no longer, until it opens it again")],
+    options: [
+      new Option(
+        '--force',
+        "break another node's lock: that node changes the volume no longer, until it opens it again",
+      ),
+    ],
     examples: ['volume unlock disk1 --node n1', 'volume unlock disk1 --force'],
     async run({ args, options, ask }) {
-      const view = await ask<LockView>('POST', volumePath(checkedName(args[0]!), 'unlock'), { force: options.force === true });
+      const view = await ask<LockView>('POST', volumePath(checkedName(args[0]!), 'unlock'), {
+        force: options.force === true,
+      });
       return { json: view, text: lockLine(view) };
     },
   });

@@ -35,9 +35,15 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
       new Option('--mount <directory>', 'mount it there; an empty directory, or a new one'),
       new Option('--fs <type>', 'its file system; by default the one that it has, else ext4').choices(FILE_SYSTEMS),
       new Option('--read-only', 'let nobody write to it'),
-      new Option('--driver <name>', "the kernel's own client, or FUSE and a loop device").choices(['auto', 'nbd', 'fuse']).default('auto'),
+      new Option('--driver <name>', "the kernel's own client, or FUSE and a loop device")
+        .choices(['auto', 'nbd', 'fuse'])
+        .default('auto'),
     ],
-    examples: ['volume map disk1', 'volume map disk1 --mount /srv/disk1', 'mkfs.btrfs "$(archipelago volume map disk2)"'],
+    examples: [
+      'volume map disk1',
+      'volume map disk1 --mount /srv/disk1',
+      'mkfs.btrfs "$(archipelago volume map disk2)"',
+    ],
     async run({ args, options, ...call }) {
       const { mount: path, fs: fileSystem = null, driver: wanted } = options;
       if (path === undefined && fileSystem !== null)
@@ -53,7 +59,12 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
         return { json: { name, id, device, driver }, text: device };
       }
       const { mountMapped } = await import('../host-device/mounted-volumes.ts');
-      const { device, driver } = await mountMapped(await call.client(), devices, { volume, path: resolve(path), fileSystem, readOnly });
+      const { device, driver } = await mountMapped(await call.client(), devices, {
+        volume,
+        path: resolve(path),
+        fileSystem,
+        readOnly,
+      });
       return { json: { name, id, device, driver, mount: resolve(path) }, text: device };
     },
   });
@@ -96,11 +107,16 @@ async function unmap(call: Call<object>): Promise<Result> {
   }
   const name = target?.name ?? wanted;
   if (target !== undefined) {
-    await releaseMapped(devices, target.id, call.clock, found === undefined ? briefly(call) : null).catch((error: unknown) => {
-      const { message } = ArchipelagoError.from(error, 'releasing the volume');
-      const remedy = `run \`archipelago volume unmap id:${target.id}\` again when the node is up`;
-      printDiagnostic(`warning: other hosts may still be unable to mount '${visible(name)}': ${message}; ${remedy}`, 'warn');
-    });
+    await releaseMapped(devices, target.id, call.clock, found === undefined ? briefly(call) : null).catch(
+      (error: unknown) => {
+        const { message } = ArchipelagoError.from(error, 'releasing the volume');
+        const remedy = `run \`archipelago volume unmap id:${target.id}\` again when the node is up`;
+        printDiagnostic(
+          `warning: other hosts may still be unable to mount '${visible(name)}': ${message}; ${remedy}`,
+          'warn',
+        );
+      },
+    );
   }
   return {
     json: { name, id: found?.id ?? null, device: found?.device ?? null },
@@ -108,8 +124,15 @@ async function unmap(call: Call<object>): Promise<Result> {
   };
 }
 
-/** A record has the name at the time of mapping. That name counts only if no node responds, or if the volume was removed. */
-async function identify(ask: Ask, wanted: string, mapped: readonly MappedDevice[]): Promise<{ id: string; name: string } | undefined> {
+/**
+ * A record has the name at the time of mapping. That name counts only if no node responds, or if the volume was
+ * removed.
+ */
+async function identify(
+  ask: Ask,
+  wanted: string,
+  mapped: readonly MappedDevice[],
+): Promise<{ id: string; name: string } | undefined> {
   const exact = mapped.find(({ id, device }) => device === wanted || id === String(volumeIdIn(wanted)));
   if (exact !== undefined || wanted.includes('/')) return exact;
   const { findVolume } = await import('../host-device/temporary-volumes.ts');
@@ -131,7 +154,10 @@ function briefly({ client }: Pick<Call<object>, 'client'>): Ask {
 }
 
 /** What works on devices is loaded for that alone: all other commands begin sooner. */
-async function hostDevices({ ask, clock }: Pick<Call<object>, 'ask' | 'clock'>, options: Partial<HostDevicesOptions> = {}): Promise<HostDevices> {
+async function hostDevices(
+  { ask, clock }: Pick<Call<object>, 'ask' | 'clock'>,
+  options: Partial<HostDevicesOptions> = {},
+): Promise<HostDevices> {
   const { openHostDevices } = await import('../host-device/host-devices.ts');
   return openHostDevices({ admin: { call: ask }, clock, ...options });
 }

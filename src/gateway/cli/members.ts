@@ -5,7 +5,14 @@ import type { ClusterView, InvitationView, MembersView, OpenInvitation, Transfer
 import type { CliHandlers } from './cluster.ts';
 import { parseDuration } from './durations.ts';
 import { outputFor } from './handler-output.ts';
-import { type GatewayFlags, gatewayOf, gatewayOptions, type ServiceFlags, serviceOf, serviceOptions } from './host-setup.ts';
+import {
+  type GatewayFlags,
+  gatewayOf,
+  gatewayOptions,
+  type ServiceFlags,
+  serviceOf,
+  serviceOptions,
+} from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { table } from './output.ts';
 import { upgradeReport } from './views.ts';
@@ -22,7 +29,10 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
     options: [new Option('--force', 'for a dead node: give up what it owns, which is recovered as after a crash')],
     examples: ['cluster remove n4', 'cluster remove n2 --force'],
     async run({ args, options, ask }) {
-      const view = await ask<MembersView>('DELETE', `/v1/nodes/${encodeURIComponent(args[0]!)}${options.force === true ? '?force=true' : ''}`);
+      const view = await ask<MembersView>(
+        'DELETE',
+        `/v1/nodes/${encodeURIComponent(args[0]!)}${options.force === true ? '?force=true' : ''}`,
+      );
       return { json: view, text: removalText(view) };
     },
   });
@@ -34,7 +44,10 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
     examples: ['cluster transfer-leader n2'],
     async run({ args, ask }) {
       const view = await ask<TransferView>('POST', '/v1/cluster/leader', { to: args[0]! });
-      const text = view.from === view.to ? `${view.to} led already, term ${view.term}.` : `${view.to} leads now, term ${view.term}.`;
+      const text =
+        view.from === view.to
+          ? `${view.to} led already, term ${view.term}.`
+          : `${view.to} leads now, term ${view.term}.`;
       return { json: view, text };
     },
   });
@@ -55,7 +68,10 @@ function addUpgrade(cluster: Command, session: CliSession): void {
           // The path itself is not known there.
           throw error instanceof ArchipelagoError && error.code === 'not-found' ? olderNode() : error;
         });
-        return { json: view, text: `The cluster is at feature level ${view.level}. There is no way back to an older version.` };
+        return {
+          json: view,
+          text: `The cluster is at feature level ${view.level}. There is no way back to an older version.`,
+        };
       }
       const view = await ask<ClusterView>('GET', '/v1/cluster');
       if (view.level === undefined) throw olderNode();
@@ -66,7 +82,9 @@ function addUpgrade(cluster: Command, session: CliSession): void {
 }
 
 function olderNode(): ArchipelagoError {
-  return new ArchipelagoError('conflict', 'the node that answers has an older version', { hint: 'upgrade it, or ask another one with --node NAME' });
+  return new ArchipelagoError('conflict', 'the node that answers has an older version', {
+    hint: 'upgrade it, or ask another one with --node NAME',
+  });
 }
 
 function addInvitations(cluster: Command, session: CliSession): void {
@@ -75,14 +93,19 @@ function addInvitations(cluster: Command, session: CliSession): void {
     summary: 'Print a token with which one more node may join',
     details: 'It is good once, and holds a secret: treat it as a password.',
     options: [new Option('--expires <time>', 'a number with s, m, h or d, up to 7d (default: 1h)')],
-    examples: ['archipelago cluster invite | archipelago cluster join - --name n4', 'cluster invite --expires 10m --json'],
+    examples: [
+      'archipelago cluster invite | archipelago cluster join - --name n4',
+      'cluster invite --expires 10m --json',
+    ],
     async run({ options, ask, asJson }) {
       const expiresMs = options.expires === undefined ? null : parseDuration(options.expires, '--expires');
       const view = await ask<InvitationView>('POST', '/v1/invitations', { expiresMs });
       // Not on standard output, which holds the token alone: it is made to be handed on.
       if (!asJson) {
         const join = `archipelago cluster join - --name NAME ${joinOptionsHint()}`;
-        process.stderr.write(`Good once, until ${view.expiresAt}. On the new node, with the token on standard input:\n  ${join}\n\n`);
+        process.stderr.write(
+          `Good once, until ${view.expiresAt}. On the new node, with the token on standard input:\n  ${join}\n\n`,
+        );
       }
       return { json: view, text: view.token };
     },
@@ -100,7 +123,8 @@ function addInvitations(cluster: Command, session: CliSession): void {
   addLeaf(cluster, session, {
     usage: 'revoke <id>',
     summary: 'Take an invitation back',
-    details: 'Its token is worth nothing from then on. A node that has joined with it stays; `cluster remove` removes one.',
+    details:
+      'Its token is worth nothing from then on. A node that has joined with it stays; `cluster remove` removes one.',
     examples: ['cluster revoke 3q2-7wYx01Zk'],
     async run({ args, ask }) {
       const view = await ask<OpenInvitation>('DELETE', `/v1/invitations/${encodeURIComponent(args[0]!)}`);
@@ -132,13 +156,19 @@ function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): 
       'With - the token is read from standard input; as an argument, every user of this host can see it.',
     options: [
       new Option('--name <name>', "the new node's name; one that was never used in the cluster").makeOptionMandatory(),
-      new Option('--data <dir>', 'the directory of the cluster (default: /srv/archipelago-data with the Debian package, else ./archipelago-data)'),
+      new Option(
+        '--data <dir>',
+        'the directory of the cluster (default: /srv/archipelago-data with the Debian package, else ./archipelago-data)',
+      ),
       new Option(
         '--listen <address>',
         'where other nodes reach it: IP, IP:PORT or a multiaddr (default port: 7001); needed when they are on other hosts',
       ),
       new Option('--data-listen <address>', 'the same for its data process (default: the next port)'),
-      new Option('--store-directory <dir>', 'where the store of the cluster is on this host (default: as on the node that invited)'),
+      new Option(
+        '--store-directory <dir>',
+        'where the store of the cluster is on this host (default: as on the node that invited)',
+      ),
       ...gatewayOptions(),
       ...serviceOptions(),
     ],

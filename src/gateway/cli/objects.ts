@@ -39,13 +39,21 @@ export function addObjectCommands(program: Command, session: CliSession): void {
     examples: ['objects repair', 'objects repair --i-accept-loss'],
     async run(call) {
       const acceptLoss = call.options.iAcceptLoss === true;
-      const view = await withProgress('Repairing', call, call.ask<IndexCheckView>('POST', '/v1/objects/repair', { acceptLoss }));
+      const view = await withProgress(
+        'Repairing',
+        call,
+        call.ask<IndexCheckView>('POST', '/v1/objects/repair', { acceptLoss }),
+      );
       return { json: view, text: report(view, acceptLoss), exitStatus: view.ok || view.repaired ? 0 : 1 };
     },
   });
 }
 
-async function withProgress<View>(title: string, { ask, clock, asJson }: Call<object>, work: Promise<View>): Promise<View> {
+async function withProgress<View>(
+  title: string,
+  { ask, clock, asJson }: Call<object>,
+  work: Promise<View>,
+): Promise<View> {
   const progress = progressOf(title, clock, asJson ? 'none' : 'bar', (records) => `${records} records`);
   let isRunning = !asJson && process.stderr.isTTY;
   const poll = async () => {
@@ -82,13 +90,23 @@ function report(view: IndexCheckView, hasAccepted: boolean): string {
 function losses({ repaired, lost, lostRecords, journalLost, ownerOnly, ownerOnlyCount }: IndexCheckView): string[] {
   const parts: string[] = [];
   if (lost.length > 0) {
-    const rows = lost.map(({ kind, from, to }) => [kind, from ?? '(first)', to === null ? '(end)' : to === from ? '(only this one)' : to]);
+    const rows = lost.map(({ kind, from, to }) => [
+      kind,
+      from ?? '(first)',
+      to === null ? '(end)' : to === from ? '(only this one)' : to,
+    ]);
     const count = lostRecords === 0 ? '' : ` (up to ${counted(lostRecords, 'record')})`;
-    parts.push(`Lost key ranges${count}; changes in the journal survive:\n${table(['RECORDS', 'FROM', 'UP TO, NOT INCLUDING'], rows)}`);
+    parts.push(
+      `Lost key ranges${count}; changes in the journal survive:\n${table(['RECORDS', 'FROM', 'UP TO, NOT INCLUDING'], rows)}`,
+    );
   }
   if (journalLost) {
-    const memory = repaired ? '' : '\nAn owner that has run since before the damage still has them, and a repair keeps them: do not restart it.';
-    parts.push(`Changes since the last checkpoint may be lost, for any name: uploads, deletions and changes of access rules.${memory}`);
+    const memory = repaired
+      ? ''
+      : '\nAn owner that has run since before the damage still has them, and a repair keeps them: do not restart it.';
+    parts.push(
+      `Changes since the last checkpoint may be lost, for any name: uploads, deletions and changes of access rules.${memory}`,
+    );
   }
   if (ownerOnlyCount > 0) {
     parts.push(

@@ -15,7 +15,10 @@ export function printResult({ json, text }: Result, asJson: boolean): void {
   if (line !== '') process.stdout.write(`${line}\n`);
 }
 
-/** From now on a full disk is no crash. What it returns resolves when all that was printed has been taken, and rejects when it was not. */
+/**
+ * From now on a full disk is no crash. What it returns resolves when all that was printed has been taken, and rejects
+ * when it was not.
+ */
 export function watchOutput(): () => Promise<void> {
   let failure: NodeJS.ErrnoException | null = null;
   process.stdout.on('error', (error) => {
@@ -29,7 +32,10 @@ export function watchOutput(): () => Promise<void> {
     if (failure === null || failure.code === 'EPIPE') return;
     const isFull = failure.code === 'ENOSPC' || failure.code === 'EDQUOT';
     const message = `the answer cannot be written to standard output: ${isFull ? 'no space left' : failure.message}`;
-    throw new ArchipelagoError(isFull ? 'no-space' : 'io-error', message, { cause: failure, hint: 'what was asked for has been done' });
+    throw new ArchipelagoError(isFull ? 'no-space' : 'io-error', message, {
+      cause: failure,
+      hint: 'what was asked for has been done',
+    });
   };
 }
 
@@ -51,7 +57,11 @@ export function printDiagnostic(text: string, level: keyof typeof JOURNAL_PREFIX
 }
 
 /** Columns padded to their widest cell. Numbers of any kind are to be given with `right`. */
-export function table(header: readonly string[], cells: readonly (readonly string[])[], right: readonly string[] = []): string {
+export function table(
+  header: readonly string[],
+  cells: readonly (readonly string[])[],
+  right: readonly string[] = [],
+): string {
   const rows = cells.map((row) => row.map(visible));
   const widths = header.map((title, column) => Math.max(width(title), ...rows.map((row) => width(row[column]!))));
   const line = (row: readonly string[]) =>

@@ -47,8 +47,12 @@ export async function runCli(args: readonly string[], { handlers, clock, version
 }
 
 function codedError(error: unknown): ArchipelagoError {
-  if ((error as NodeJS.ErrnoException | null)?.syscall !== 'uv_cwd') return ArchipelagoError.from(error, 'internal error');
-  return new ArchipelagoError('not-found', 'the current directory is not there any more', { cause: error, hint: 'go to another one' });
+  if ((error as NodeJS.ErrnoException | null)?.syscall !== 'uv_cwd')
+    return ArchipelagoError.from(error, 'internal error');
+  return new ArchipelagoError('not-found', 'the current directory is not there any more', {
+    cause: error,
+    hint: 'go to another one',
+  });
 }
 
 export function makeProgram(session: CliSession, handlers: CliHandlers, version: string): Command {
@@ -95,12 +99,16 @@ Exit status: 0 done, 1 failed, 2 usage, 3 not found, 4 conflict, 5 unavailable.`
   return program;
 }
 
-/** A group without a command is a usage error, as an unknown one is; commander would print help and fail without a word. */
+/**
+ * A group without a command is a usage error, as an unknown one is; commander would print help and fail without a word.
+ */
 function refuseToDoNothing(command: Command): void {
   if (command.commands.length === 0) return;
   command.action(() => {
     const [unknown] = command.args;
-    command.error(unknown === undefined ? 'missing command' : `unknown command '${unknown}'`, { code: 'archipelago.command' });
+    command.error(unknown === undefined ? 'missing command' : `unknown command '${unknown}'`, {
+      code: 'archipelago.command',
+    });
   });
   command.allowExcessArguments();
 }
@@ -109,7 +117,10 @@ function usageError(error: CommanderError, program: Command, args: readonly stri
   const [first = 'the arguments are wrong', ...more] = error.message.replace(/^error: /, '').split('\n');
   const command = commandOf(program, args);
   const names = command.commands.map((each) => each.name()).filter((name) => !name.startsWith('_'));
-  const advice = names.length > 0 ? `one of ${names.join(', ')}; see \`${pathOf(command)} --help\`` : `see \`${pathOf(command)} --help\``;
+  const advice =
+    names.length > 0
+      ? `one of ${names.join(', ')}; see \`${pathOf(command)} --help\``
+      : `see \`${pathOf(command)} --help\``;
   return new ArchipelagoError('invalid-argument', first, { cause: error, hint: [...more, advice].join(' ').trim() });
 }
 

@@ -1,6 +1,6 @@
 /**
- * How far long work has come, on standard error: a bar after a second, where a person looks at a terminal, or a line of JSON a second for
- * programs, and one at the end.
+ * How far long work has come, on standard error: a bar after a second, where a person looks at a terminal, or a line of
+ * JSON a second for programs, and one at the end.
  */
 import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
 import { formatSize } from './sizes.ts';
@@ -33,7 +33,12 @@ interface Display {
 }
 
 /** `formatAmount` is for work that is not measured in bytes. */
-export function progressOf(title: string, clock: Clock, form: ProgressForm, formatAmount: (amount: number) => string = formatSize): Progress {
+export function progressOf(
+  title: string,
+  clock: Clock,
+  form: ProgressForm,
+  formatAmount: (amount: number) => string = formatSize,
+): Progress {
   if (form === 'none' || (form === 'bar' && !process.stderr.isTTY)) return { update() {}, stop() {} };
   const display = form === 'json' ? lines() : bar(visible(title), formatAmount);
   const samples = [{ atMs: clock.nowMs(), doneBytes: 0 }];
@@ -43,7 +48,8 @@ export function progressOf(title: string, clock: Clock, form: ProgressForm, form
     const first = samples[0]!;
     const bytesPerSecond = Math.round(((doneBytes - first.doneBytes) * 1000) / Math.max(1, clock.nowMs() - first.atMs));
     const leftBytes = totalBytes === null ? null : Math.max(0, totalBytes - doneBytes);
-    const secondsLeft = leftBytes === 0 ? 0 : leftBytes === null || bytesPerSecond === 0 ? null : Math.ceil(leftBytes / bytesPerSecond);
+    const secondsLeft =
+      leftBytes === 0 ? 0 : leftBytes === null || bytesPerSecond === 0 ? null : Math.ceil(leftBytes / bytesPerSecond);
     return { doneBytes, totalBytes, bytesPerSecond, secondsLeft };
   };
   const tick = () => {
@@ -70,7 +76,8 @@ function lines(): Display {
 }
 
 function bar(title: string, formatAmount: (amount: number) => string): Display {
-  let shown: { update(value: number, payload: object): void; setTotal(total: number): void; stop(): void } | null = null;
+  let shown: { update(value: number, payload: object): void; setTotal(total: number): void; stop(): void } | null =
+    null;
   let began = false;
   let stopped = false;
   const begin = async () => {
@@ -117,7 +124,8 @@ function duration(seconds: number): string {
 /** Runs work that Ctrl-C, or SIGTERM, stops: it gets a signal, cleans up, and its failure says what happened. */
 export async function interruptible<T>(what: string, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController();
-  const stop = (signal: NodeJS.Signals) => controller.abort(new ArchipelagoError('io-error', `${what} was stopped by ${signal}`));
+  const stop = (signal: NodeJS.Signals) =>
+    controller.abort(new ArchipelagoError('io-error', `${what} was stopped by ${signal}`));
   process.on('SIGINT', stop).on('SIGTERM', stop).on('SIGHUP', stop);
   try {
     return await work(controller.signal);

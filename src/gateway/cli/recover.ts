@@ -13,7 +13,10 @@ export interface Recovery {
   readonly incarnation: number | null;
   /** Whose state the cluster continues from: the node's own, or the store's registry backup where that is newer. */
   readonly source: 'node' | 'store';
-  /** All that were members, this one first: how many entries each has known that are not here. Null for one that has left no word. */
+  /**
+   * All that were members, this one first: how many entries each has known that are not here. Null for one that has
+   * left no word.
+   */
   readonly members: readonly { readonly name: string; readonly missing: number | null }[];
 }
 
@@ -38,17 +41,23 @@ export function addRecover(node: Command, session: CliSession, recover: Recover)
     local: true,
     async run({ options, asJson }) {
       const found = await recover(options.config, options.iAcceptLoss === true);
-      if (found.incarnation !== null) return { json: found, text: `${lackTable(found)}\n\n${nextSteps(found, options.config)}` };
+      if (found.incarnation !== null)
+        return { json: found, text: `${lackTable(found)}\n\n${nextSteps(found, options.config)}` };
       if (!asJson) process.stderr.write(`${lackTable(found)}\n\n`);
-      throw new ArchipelagoError('conflict', `nothing was changed: ${found.node} would be the whole cluster, and ${lackOf(found)}`, {
-        hint: 'where no node is left that lacks less, add --i-accept-loss',
-      });
+      throw new ArchipelagoError(
+        'conflict',
+        `nothing was changed: ${found.node} would be the whole cluster, and ${lackOf(found)}`,
+        {
+          hint: 'where no node is left that lacks less, add --i-accept-loss',
+        },
+      );
     },
   });
 }
 
 function lackTable({ node, members }: Recovery): string {
-  const words = (missing: number | null) => (missing === null ? 'unknown' : missing === 0 ? 'nothing' : `${missing} changes`);
+  const words = (missing: number | null) =>
+    missing === null ? 'unknown' : missing === 0 ? 'nothing' : `${missing} changes`;
   return table(
     ['NODE', `KNEW, AND ${node} DOES NOT`],
     members.map(({ name, missing }) => [name, words(missing)]),

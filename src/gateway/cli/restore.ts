@@ -49,7 +49,10 @@ export function addRestoreCommand(cluster: Command, session: CliSession, restore
   });
 }
 
-function report({ node, savedAt, newerAt, source, problems, volumes, snapshots, sizeBytes, removed }: Restoration, configFile: string): string {
+function report(
+  { node, savedAt, newerAt, source, problems, volumes, snapshots, sizeBytes, removed }: Restoration,
+  configFile: string,
+): string {
   const facts = sheet([
     ['node', `${node}, the whole cluster for now`],
     ['as of', savedAt],
@@ -60,7 +63,9 @@ function report({ node, savedAt, newerAt, source, problems, volumes, snapshots, 
   const outcome = source === 'store' ? 'it was restored instead' : '`gc adopt` adopts its volumes';
   return [
     facts,
-    ...(newerAt === null ? [] : ['', `The store has a newer registry backup than the file, as of ${newerAt}: ${outcome}.`]),
+    ...(newerAt === null
+      ? []
+      : ['', `The store has a newer registry backup than the file, as of ${newerAt}: ${outcome}.`]),
     ...problems.flatMap((problem) => ['', `Not used, and possibly newer than the restored state: ${visible(problem)}`]),
     '',
     'What to type next:',

@@ -3,10 +3,15 @@ import { createRequire } from 'node:module';
 
 const require = createRequire(import.meta.url);
 
-/** What a terminal acts upon or does not show: control characters, marks of direction, and characters without a width. */
+/**
+ * What a terminal acts upon or does not show: control characters, marks of direction, and characters without a width.
+ */
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Noncharacter_Code_Point}\u115f\u1160\u3164\uffa0]/gu;
 /** Letters of Greek and Cyrillic that fonts draw as Latin ones, and these. */
-const LOOKALIKES = ['αаοоеесрухіјѕԁһΑАΒВЕЕΗНΙІΚКΜМΝΟОΡРΤТΧХΥСЅЈ', 'aaooeecpyxijsdhAABBEEHHIIKKMMNOOPPTTXXYCSJ'] as const;
+const LOOKALIKES = [
+  'αаοоеесрухіјѕԁһΑАΒВЕЕΗНΙІΚКΜМΝΟОΡРΤТΧХΥСЅЈ',
+  'aaooeecpyxijsdhAABBEEHHIIKKMMNOOPPTTXXYCSJ',
+] as const;
 const LATIN = new Map([...LOOKALIKES[0]].map((letter, place) => [letter, LOOKALIKES[1][place]!]));
 
 /** As a terminal may get it. */

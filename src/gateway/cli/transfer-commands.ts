@@ -10,14 +10,26 @@ import { allocatedText } from './views.ts';
 import { blockSizeOption, sizeField } from './volume.ts';
 import { checkedName } from './volume-names.ts';
 
-const progressOption = () => new Option('--progress <form>', 'json: a line a second on standard error, with the bytes of data').choices(['json']);
+const progressOption = () =>
+  new Option('--progress <form>', 'json: a line a second on standard error, with the bytes of data').choices(['json']);
 
 function progressForm({ progress }: { progress?: 'json' }, asJson: boolean): ProgressForm {
   return progress ?? (asJson ? 'none' : 'bar');
 }
 
 export function addTransferCommands(volume: Command, session: CliSession): void {
-  addLeaf<{ format?: ImageFormat | 'auto'; allowBacking?: string; progress?: 'json'; blockSize?: string; size?: string }>(volume, session, {
+  addImportCommand(volume, session);
+  addExportCommand(volume, session);
+}
+
+function addImportCommand(volume: Command, session: CliSession): void {
+  addLeaf<{
+    format?: ImageFormat | 'auto';
+    allowBacking?: string;
+    progress?: 'json';
+    blockSize?: string;
+    size?: string;
+  }>(volume, session, {
     usage: 'import <source> <name>',
     summary: 'Make a volume of a disk image',
     details:
@@ -28,7 +40,10 @@ export function addTransferCommands(volume: Command, session: CliSession): void 
       'qemu-utils (Debian); RBD also qemu-block-extra.',
     options: [
       new Option('--format <format>', 'what the source is').choices([...IMAGE_FORMATS, 'auto']),
-      new Option('--allow-backing <dir>', 'also read files in this folder that the image names; else an image that needs others is refused'),
+      new Option(
+        '--allow-backing <dir>',
+        'also read files in this folder that the image names; else an image that needs others is refused',
+      ),
       blockSizeOption(),
       new Option('--size <size>', 'a size larger than the source; the rest is zeros'),
       progressOption(),
@@ -53,11 +68,18 @@ export function addTransferCommands(volume: Command, session: CliSession): void 
         ...sizeField('size', options.size, (text) => parseSize(text, '--size')),
       };
       const { importVolume } = await import('./import.ts');
-      const made = await importVolume(request, { client: await client(), clock, progress: progressForm(options, asJson) });
+      const made = await importVolume(request, {
+        client: await client(),
+        clock,
+        progress: progressForm(options, asJson),
+      });
       const allocated = made.allocatedBytes === null ? '' : `, ${allocatedText(made, formatSize)} allocated`;
       return { json: made, text: `Imported '${visible(made.name)}', ${formatSize(made.size)}${allocated}.` };
     },
   });
+}
+
+function addExportCommand(volume: Command, session: CliSession): void {
   addLeaf<{ format?: 'raw' | 'qcow2'; inPlace?: true; progress?: 'json' }>(volume, session, {
     usage: 'export <volume> <destination>',
     summary: 'Write a volume or snapshot to a disk image',
@@ -68,7 +90,10 @@ export function addTransferCommands(volume: Command, session: CliSession): void 
       '(Debian); RBD also qemu-block-extra.',
     options: [
       new Option('--format <format>', 'format of a file (default: raw)').choices(['raw', 'qcow2']),
-      new Option('--in-place', 'write over an old file at once, where there is no room for two; a failure leaves half an image'),
+      new Option(
+        '--in-place',
+        'write over an old file at once, where there is no room for two; a failure leaves half an image',
+      ),
       progressOption(),
     ],
     examples: [
@@ -86,10 +111,17 @@ export function addTransferCommands(volume: Command, session: CliSession): void 
         format: options.format ?? 'raw',
         inPlace: options.inPlace === true,
       };
-      const done = await exportVolume(request, { client: await client(), clock, progress: progressForm(options, asJson) });
+      const done = await exportVolume(request, {
+        client: await client(),
+        clock,
+        progress: progressForm(options, asJson),
+      });
       // Standard output is the image itself.
       if (descriptorOf(done.destination, 1) === 1) return null;
-      return { json: done, text: `Exported '${visible(done.name)}' to ${visible(done.destination)}, ${formatSize(done.size)}.` };
+      return {
+        json: done,
+        text: `Exported '${visible(done.name)}' to ${visible(done.destination)}, ${formatSize(done.size)}.`,
+      };
     },
   });
 }

@@ -1,5 +1,15 @@
 /** What the admin API answers, for eyes. */
-import type { CheckView, ClientView, CloneView, ClusterView, DisconnectView, HoldView, MigrationView, VolumeInfoView, VolumeView } from '../admin.ts';
+import type {
+  CheckView,
+  ClientView,
+  CloneView,
+  ClusterView,
+  DisconnectView,
+  HoldView,
+  MigrationView,
+  VolumeInfoView,
+  VolumeView,
+} from '../admin.ts';
 import { healthLines } from './health.ts';
 import { sheet, table } from './output.ts';
 import { formatSize } from './sizes.ts';
@@ -24,7 +34,11 @@ export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): st
     volume.origin ?? NOTHING,
     labelsText(volume) || NOTHING,
   ]);
-  return table(['NAME', 'KIND', 'SIZE', 'ALLOCATED', 'OWNER', 'CLIENTS', 'ORIGIN', 'LABELS'], rows, ['SIZE', 'ALLOCATED', 'CLIENTS']);
+  return table(['NAME', 'KIND', 'SIZE', 'ALLOCATED', 'OWNER', 'CLIENTS', 'ORIGIN', 'LABELS'], rows, [
+    'SIZE',
+    'ALLOCATED',
+    'CLIENTS',
+  ]);
 }
 
 /** `attached` is there in the answer to a look at one volume, from level 3 on. */
@@ -39,10 +53,14 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['origin', volume.origin ?? (volume.originId ? `id:${volume.originId}, which was removed` : NOTHING)],
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
     ['clients', [volume.clients, ...(volume.attached ?? []).map(clientText)].join(', ')],
-    ...(volume.hold && (volume.hold.mode !== null || volume.hold.fenced.length > 0) ? [['open', holdText(volume.hold)] as const] : []),
+    ...(volume.hold && (volume.hold.mode !== null || volume.hold.fenced.length > 0)
+      ? [['open', holdText(volume.hold)] as const]
+      : []),
     ['created', volume.createdAt],
     ['labels', labelsText(volume) || NOTHING],
-    ...(volume.lostWritesAt ? [['lost writes', `noticed ${volume.lostWritesAt}: the disk of the store did not take all`] as const] : []),
+    ...(volume.lostWritesAt
+      ? [['lost writes', `noticed ${volume.lostWritesAt}: the disk of the store did not take all`] as const]
+      : []),
   ]);
 }
 
@@ -75,7 +93,10 @@ export function cloneLine(verb: string, clone: CloneView): string {
 
 export function resizeLine(volume: VolumeView): string {
   const { clients } = volume;
-  const seen = clients === 0 ? '' : ` ${clients === 1 ? 'The attached client sees' : `The ${clients} attached clients see`} that when attached anew.`;
+  const seen =
+    clients === 0
+      ? ''
+      : ` ${clients === 1 ? 'The attached client sees' : `The ${clients} attached clients see`} that when attached anew.`;
   return volumeLine('Resized', volume) + seen;
 }
 

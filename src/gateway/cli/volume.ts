@@ -1,7 +1,15 @@
 /** `archipelago volume …`, without import and export. */
 import { type Command, Option } from 'commander';
 import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
-import type { CheckView, CloneView, DisconnectView, MigrationView, UriView, VolumeInfoView, VolumeView } from '../admin.ts';
+import type {
+  CheckView,
+  CloneView,
+  DisconnectView,
+  MigrationView,
+  UriView,
+  VolumeInfoView,
+  VolumeView,
+} from '../admin.ts';
 import { type AdminClient, condition, volumePath } from '../http/client.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText } from './attaching.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
@@ -9,7 +17,16 @@ import { addLockCommands } from './locks.ts';
 import { printDiagnostic } from './output.ts';
 import { parseBlockSize, parseSize } from './sizes.ts';
 import { appearance, visible } from './text.ts';
-import { checkReport, cloneLine, disconnectLine, migrationLine, resizeLine, volumeLine, volumeSheet, volumeTable } from './views.ts';
+import {
+  checkReport,
+  cloneLine,
+  disconnectLine,
+  migrationLine,
+  resizeLine,
+  volumeLine,
+  volumeSheet,
+  volumeTable,
+} from './views.ts';
 import { checkedName } from './volume-names.ts';
 
 /** For what is nice to know. */
@@ -19,11 +36,16 @@ const sizeOption = () => new Option('--size <size>', 'bytes, or a number with K,
 export const blockSizeOption = () => new Option('--block-size <size>', 'a power of two from 64K to 64M (default: 4M)');
 
 /** `{ [key]: parsed }`, or nothing where the option was not given. */
-export function sizeField<K extends string>(key: K, text: string | undefined, parse: (text: string) => number): { [P in K]?: number } {
+export function sizeField<K extends string>(
+  key: K,
+  text: string | undefined,
+  parse: (text: string) => number,
+): { [P in K]?: number } {
   return (text === undefined ? {} : { [key]: parse(text) }) as { [P in K]?: number };
 }
 
-const ifMissingOption = () => new Option('--if-missing', 'succeed also where it is there already, made of the same and as large');
+const ifMissingOption = () =>
+  new Option('--if-missing', 'succeed also where it is there already, made of the same and as large');
 
 const accountOption = () => new Option('--account <name>', "the account that may download the volume's snapshots");
 
@@ -65,10 +87,10 @@ function addMaking(volume: Command, session: CliSession): void {
       'Without --account, the clone inherits the account of its source, unless that is an object which other accounts may read.',
     options: [
       sizeOption(),
-      new Option('--format <format>', 'for a file; raw takes its bytes as they are, auto, the default, believes the content').choices([
-        'auto',
-        'raw',
-      ]),
+      new Option(
+        '--format <format>',
+        'for a file; raw takes its bytes as they are, auto, the default, believes the content',
+      ).choices(['auto', 'raw']),
       accountOption(),
       ifMissingOption(),
     ],
@@ -80,11 +102,23 @@ function addMaking(volume: Command, session: CliSession): void {
     ],
     async run({ args, options, ask, asJson }) {
       const file = /^object:(.*)$/s.exec(args[0]!)?.[1];
-      const body = { name: checkedName(args[1]!), ...sizeField('size', options.size, parseSizeOption), account: options.account };
+      const body = {
+        name: checkedName(args[1]!),
+        ...sizeField('size', options.size, parseSizeOption),
+        account: options.account,
+      };
       const made =
         file === undefined
-          ? await ask<CloneView>('POST', `${snapshotPath(args[0]!, options)}${condition('ifMissing', options.ifMissing)}`, body)
-          : await ask<CloneView>('POST', `/v1/files/clone${condition('ifMissing', options.ifMissing)}`, { ...body, file, format: options.format });
+          ? await ask<CloneView>(
+              'POST',
+              `${snapshotPath(args[0]!, options)}${condition('ifMissing', options.ifMissing)}`,
+              body,
+            )
+          : await ask<CloneView>('POST', `/v1/files/clone${condition('ifMissing', options.ifMissing)}`, {
+              ...body,
+              file,
+              format: options.format,
+            });
       // A node of an older version sends no warnings.
       if (!asJson) for (const warning of made.warnings ?? []) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
       return { json: made, text: cloneLine(madeVerb(options), made) };
@@ -98,14 +132,17 @@ function addMaking(volume: Command, session: CliSession): void {
     examples: ['volume snapshot disk1 disk1@clean'],
     async run({ args, options, ask }) {
       const path = volumePath(checkedName(args[0]!, 'volume'), 'snapshot');
-      const made = await ask<VolumeView>('POST', path + condition('ifMissing', options.ifMissing), { name: checkedName(args[1]!) });
+      const made = await ask<VolumeView>('POST', path + condition('ifMissing', options.ifMissing), {
+        name: checkedName(args[1]!),
+      });
       return { json: made, text: volumeLine(madeVerb(options), made) };
     },
   });
 }
 
 function snapshotPath(snapshot: string, { format }: { format?: string }): string {
-  if (format !== undefined) throw new ArchipelagoError('invalid-argument', '--format is for files, and a snapshot is a disk already');
+  if (format !== undefined)
+    throw new ArchipelagoError('invalid-argument', '--format is for files, and a snapshot is a disk already');
   return `/v1/snapshots/${encodeURIComponent(checkedName(snapshot, 'snapshot'))}/clone`;
 }
 
@@ -116,13 +153,19 @@ function madeVerb({ ifMissing }: { ifMissing?: true }): string {
 
 /** Names are compared byte by byte, and people do not do that. */
 async function warnOfLookalike(name: string, client: AdminClient): Promise<void> {
-  const volumes = await client.call<VolumeView[]>('GET', '/v1/volumes', undefined, { timeoutMs: LOOK_TIMEOUT_MS }).catch((error) => {
-    // The volume is made; a warning is worth no failure, and no wait.
-    if (error instanceof ArchipelagoError) return [];
-    throw error;
-  });
+  const volumes = await client
+    .call<VolumeView[]>('GET', '/v1/volumes', undefined, { timeoutMs: LOOK_TIMEOUT_MS })
+    .catch((error) => {
+      // The volume is made; a warning is worth no failure, and no wait.
+      if (error instanceof ArchipelagoError) return [];
+      throw error;
+    });
   const like = volumes.find((volume) => volume.name !== name && appearance(volume.name) === appearance(name));
-  if (like !== undefined) printDiagnostic(`warning: '${visible(name)}' looks like '${visible(like.name)}', which is another ${like.kind}`, 'warn');
+  if (like !== undefined)
+    printDiagnostic(
+      `warning: '${visible(name)}' looks like '${visible(like.name)}', which is another ${like.kind}`,
+      'warn',
+    );
 }
 
 function addShowing(volume: Command, session: CliSession): void {
@@ -135,11 +178,18 @@ function addShowing(volume: Command, session: CliSession): void {
       new Option('--limit <count>', 'at most so many, up to 1000'),
       new Option('--after <name>', 'only names after this one, for the next page'),
     ],
-    examples: ['volume ls', 'volume ls --label owner=web --json', 'volume ls --origin disk1', 'volume ls --limit 100 --after disk1'],
+    examples: [
+      'volume ls',
+      'volume ls --label owner=web --json',
+      'volume ls --origin disk1',
+      'volume ls --limit 100 --after disk1',
+    ],
     async run({ options, ask }) {
       if (options.label !== undefined) splitLabel(options.label);
       const { label, origin, limit, after } = options;
-      const given = Object.entries({ label, origin, limit, after }).filter((entry): entry is [string, string] => entry[1] !== undefined);
+      const given = Object.entries({ label, origin, limit, after }).filter(
+        (entry): entry is [string, string] => entry[1] !== undefined,
+      );
       const query = given.length === 0 ? '' : `?${new URLSearchParams(given)}`;
       const volumes = await ask<VolumeView[]>('GET', `/v1/volumes${query}`);
       return { json: volumes, text: volumeTable(volumes, given.length > 0) };
@@ -170,11 +220,16 @@ function addShowing(volume: Command, session: CliSession): void {
     details:
       'A recovery marks what it cannot vouch for with the label archipelago/doubtful, and nothing with that label is served. Run `volume check` first.',
     options: [
-      new Option('--i-accept-loss', 'also if its log is missing or too short; garbage collection then deletes the blocks of the lost writes'),
+      new Option(
+        '--i-accept-loss',
+        'also if its log is missing or too short; garbage collection then deletes the blocks of the lost writes',
+      ),
     ],
     examples: ['volume accept found-42', 'volume accept disk1 --i-accept-loss'],
     async run({ args, options, ask }) {
-      const view = await ask<VolumeView>('POST', volumePath(checkedName(args[0]!), 'accept'), { acceptLoss: options.iAcceptLoss === true });
+      const view = await ask<VolumeView>('POST', volumePath(checkedName(args[0]!), 'accept'), {
+        acceptLoss: options.iAcceptLoss === true,
+      });
       return { json: view, text: volumeLine('Accepted', view) };
     },
   });
@@ -193,7 +248,11 @@ function addChanging(volume: Command, session: CliSession): void {
     examples: ['volume resize disk1 --size 20G', 'volume resize disk1 --size 5G --shrink'],
     async run({ args, options, ask }) {
       // An older node does not know the last, and shrinks in any case.
-      const body = { size: parseSizeOption(options.size), shrink: options.shrink === true, ...(options.force ? { force: true } : {}) };
+      const body = {
+        size: parseSizeOption(options.size),
+        shrink: options.shrink === true,
+        ...(options.force ? { force: true } : {}),
+      };
       const view = await ask<VolumeView>('POST', volumePath(checkedName(args[0]!), 'resize'), body);
       return { json: view, text: resizeLine(view) };
     },
@@ -239,7 +298,10 @@ function addChanging(volume: Command, session: CliSession): void {
     async run({ args, options, ask }) {
       const name = checkedName(args[0]!);
       const view = await ask<VolumeView | null>('DELETE', volumePath(name) + condition('ifExists', options.ifExists));
-      return { json: view, text: view === null ? `There is no volume or snapshot '${visible(name)}'.` : volumeLine('Removed', view) };
+      return {
+        json: view,
+        text: view === null ? `There is no volume or snapshot '${visible(name)}'.` : volumeLine('Removed', view),
+      };
     },
   });
 }
@@ -260,7 +322,10 @@ function addServing(volume: Command, session: CliSession): void {
     async run({ args, options, ask }) {
       const query = options.node === undefined ? '' : `?node=${encodeURIComponent(options.node)}`;
       // A node of an older version does not say how long.
-      const { uri: plain, reconnectSeconds = 300 } = await ask<UriView>('GET', `${volumePath(checkedName(args[0]!), 'uri')}${query}`);
+      const { uri: plain, reconnectSeconds = 300 } = await ask<UriView>(
+        'GET',
+        `${volumePath(checkedName(args[0]!), 'uri')}${query}`,
+      );
       const uri = attachText(options.format, plain, reconnectSeconds);
       return { json: { uri }, text: uri };
     },

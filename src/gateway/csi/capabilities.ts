@@ -5,7 +5,11 @@ import { ACCESS_MODE, type VolumeCapability } from './messages.ts';
 import { Refusal } from './refusal.ts';
 
 const READERS: readonly number[] = [ACCESS_MODE.singleNodeReaderOnly, ACCESS_MODE.multiNodeReaderOnly];
-const SEVERAL_NODES: readonly number[] = [ACCESS_MODE.multiNodeReaderOnly, ACCESS_MODE.multiNodeSingleWriter, ACCESS_MODE.multiNodeMultiWriter];
+const SEVERAL_NODES: readonly number[] = [
+  ACCESS_MODE.multiNodeReaderOnly,
+  ACCESS_MODE.multiNodeSingleWriter,
+  ACCESS_MODE.multiNodeMultiWriter,
+];
 
 export function isForReading({ accessMode }: VolumeCapability): boolean {
   return READERS.includes(accessMode?.mode ?? 0);

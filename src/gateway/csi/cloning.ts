@@ -1,6 +1,6 @@
 /**
- * A volume out of another one: by a snapshot that is gone afterwards. The clone's label says what it was made of, so that a repeated request finds it; the
- * snapshot goes only once the label is there, and until then tells the same.
+ * A volume out of another one: by a snapshot that is gone afterwards. The clone's label says what it was made of, so
+ * that a repeated request finds it; the snapshot goes only once the label is there, and until then tells the same.
  */
 import { status } from '@grpc/grpc-js';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -28,7 +28,10 @@ export async function cloneVolume(ask: Ask, source: Pick<VolumeView, 'id'>, want
   if (before?.labels[SOURCE_LABEL] === source.id) {
     await removeSnapshot();
     if (account !== undefined && before.labels[ACCOUNT_LABEL] !== account)
-      throw new Refusal(status.ALREADY_EXISTS, `there is a volume '${name}', which does not belong to account '${account}'`);
+      throw new Refusal(
+        status.ALREADY_EXISTS,
+        `there is a volume '${name}', which does not belong to account '${account}'`,
+      );
     if (before.size === size) return before;
     throw new Refusal(status.ALREADY_EXISTS, `there is a volume '${name}', with ${before.size} bytes`);
   }
@@ -49,7 +52,14 @@ export function cloneSnapshot(ask: Ask, snapshot: Pick<VolumeView, 'id'>, wanted
 }
 
 /** The clone that an earlier call made of a source which has been deleted since. Null if there is none. */
-export async function cloneOfDeleted(ask: Ask, name: string, sourceId: string | null, kind: 'volume' | 'snapshot'): Promise<VolumeView | null> {
+export async function cloneOfDeleted(
+  ask: Ask,
+  name: string,
+  sourceId: string | null,
+  kind: 'volume' | 'snapshot',
+): Promise<VolumeView | null> {
   const clone = sourceId === null ? null : await findVolume(ask, name);
-  return clone?.kind === 'volume' && (kind === 'snapshot' ? clone.originId : clone.labels[SOURCE_LABEL]) === sourceId ? clone : null;
+  return clone?.kind === 'volume' && (kind === 'snapshot' ? clone.originId : clone.labels[SOURCE_LABEL]) === sourceId
+    ? clone
+    : null;
 }

@@ -1,9 +1,10 @@
 /**
  * What Kubernetes asks once for all nodes: volumes and snapshots, and who may use them.
  *
- * A volume is opened for a node when it is published to it, and not when the node stages it: these calls are made one after the other for all nodes, and a
- * volume is unpublished from one node before it is published to the next, also when the first is dead. What a node that was given up sends late, and a late
- * call to stage the volume there, then finds it closed.
+ * A volume is opened for a node when it is published to it, and not when the node stages it: these calls are made one
+ * after the other for all nodes, and a volume is unpublished from one node before it is published to the next, also
+ * when the first is dead. What a node that was given up sends late, and a late call to stage the volume there, then
+ * finds it closed.
  */
 import { status } from '@grpc/grpc-js';
 import type { ClusterView, VolumeView } from '../admin.ts';
@@ -13,7 +14,14 @@ import { condition, volumePath } from '../http/client.ts';
 import { capabilityProblem, checked, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
 import { ACCOUNT_LABEL, cloneOfDeleted, cloneSnapshot, cloneVolume, type NewClone } from './cloning.ts';
 import { list } from './lists.ts';
-import { type CapacityRange, CONTROLLER_CAPABILITY, type ContentSource, type Methods, type Snapshot, type Volume } from './messages.ts';
+import {
+  type CapacityRange,
+  CONTROLLER_CAPABILITY,
+  type ContentSource,
+  type Methods,
+  type Snapshot,
+  type Volume,
+} from './messages.ts';
 import { isForReaders, prepareForReaders } from './readers.ts';
 import { isFinal, need, Refusal } from './refusal.ts';
 import { sizeIn } from './sizes.ts';
@@ -65,7 +73,11 @@ function volumeMethods(
       const volume = await find(ask, volumeId, 'volume');
       if (volume === null) return {};
       const { nodes } = volume.hold;
-      if (nodes.length > 0) throw new Refusal(status.FAILED_PRECONDITION, `volume '${volume.name}' is still published to ${nodes.join(', ')}`);
+      if (nodes.length > 0)
+        throw new Refusal(
+          status.FAILED_PRECONDITION,
+          `volume '${volume.name}' is still published to ${nodes.join(', ')}`,
+        );
       await ask('DELETE', `${volume.path()}${condition('ifExists', true)}`);
       return {};
     },
@@ -82,7 +94,9 @@ function volumeMethods(
       need({ volumeId, 'a volume capability': volumeCapabilities.length > 0 });
       await get(ask, volumeId, 'volume');
       const problem = volumeCapabilities.map(capabilityProblem).find((each) => each !== null);
-      return problem === undefined ? { confirmed: { volumeContext, volumeCapabilities, parameters } } : { message: problem };
+      return problem === undefined
+        ? { confirmed: { volumeContext, volumeCapabilities, parameters } }
+        : { message: problem };
     },
   };
 }
@@ -113,12 +127,18 @@ async function make(
 ): Promise<VolumeView> {
   const sourceId = source?.snapshot?.snapshotId ?? source?.volume?.volumeId;
   if (sourceId === undefined) {
-    return ask<VolumeView>('POST', `/v1/volumes${condition('ifMissing', true)}`, { ...wanted, size: sizeIn(range, USUAL_BYTES, leastBytes) });
+    return ask<VolumeView>('POST', `/v1/volumes${condition('ifMissing', true)}`, {
+      ...wanted,
+      size: sizeIn(range, USUAL_BYTES, leastBytes),
+    });
   }
   const kind = source?.snapshot ? 'snapshot' : 'volume';
   const original = await find(ask, sourceId, kind);
   if (original !== null) {
-    return (kind === 'snapshot' ? cloneSnapshot : cloneVolume)(ask, original, { ...wanted, size: sizeIn(range, original.size, original.size) });
+    return (kind === 'snapshot' ? cloneSnapshot : cloneVolume)(ask, original, {
+      ...wanted,
+      size: sizeIn(range, original.size, original.size),
+    });
   }
   const clone = await cloneOfDeleted(ask, wanted.name, await numberOf(ask, sourceId), kind);
   if (clone === null) throw new Refusal(status.NOT_FOUND, `there is no ${kind} ${sourceId}`);
@@ -176,7 +196,12 @@ function snapshotMethods(ask: Ask): Pick<Controller, 'CreateSnapshot' | 'DeleteS
       // The volume may have been removed.
       const source = sourceVolumeId === '' ? null : await numberOf(ask, sourceVolumeId);
       if (sourceVolumeId !== '' && source === null) return {};
-      const { found, nextToken } = await list(ask, 'snapshot', listing, source === null ? {} : { origin: `id:${source}` });
+      const { found, nextToken } = await list(
+        ask,
+        'snapshot',
+        listing,
+        source === null ? {} : { origin: `id:${source}` },
+      );
       return { entries: found.map((each) => ({ snapshot: shown(each) })), nextToken };
     },
   };
@@ -195,7 +220,9 @@ function listMethods(ask: Ask): Pick<Controller, 'ListVolumes' | 'GetCapacity' |
       return { availableCapacity: store.availableBytes ?? Number.MAX_SAFE_INTEGER };
     },
 
-    ControllerGetCapabilities: async () => ({ capabilities: Object.values(CONTROLLER_CAPABILITY).map((type) => ({ rpc: { type } })) }),
+    ControllerGetCapabilities: async () => ({
+      capabilities: Object.values(CONTROLLER_CAPABILITY).map((type) => ({ rpc: { type } })),
+    }),
   };
 }
 

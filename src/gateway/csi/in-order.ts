@@ -1,4 +1,7 @@
-/** Work on one thing, one piece after the other: a call that comes while the same one is still under way then finds it done. */
+/**
+ * Work on one thing, one piece after the other: a call that comes while the same one is still under way then finds it
+ * done.
+ */
 import { status } from '@grpc/grpc-js';
 import { OneAtATime } from '../../base/index.ts';
 import { Refusal } from './refusal.ts';
@@ -11,7 +14,8 @@ export class InOrder {
 
   async run<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
     const turn = this.last.get(key) ?? { waiting: 0, line: new OneAtATime() };
-    if (turn.waiting >= MAX_WAITING) throw new Refusal(status.ABORTED, `${MAX_WAITING} calls for ${key} wait for the end of another`);
+    if (turn.waiting >= MAX_WAITING)
+      throw new Refusal(status.ABORTED, `${MAX_WAITING} calls for ${key} wait for the end of another`);
     turn.waiting++;
     this.last.set(key, turn);
     try {

@@ -1,4 +1,7 @@
-/** What Kubernetes and the driver send each other: version 1 of the Container Storage Interface, as far as the driver takes part in it. */
+/**
+ * What Kubernetes and the driver send each other: version 1 of the Container Storage Interface, as far as the driver
+ * takes part in it.
+ */
 import { FLAG, INT32, INT64, list, type Message, message, TEXT, TEXTS } from './protobuf.ts';
 
 export const PLUGIN_CAPABILITY = { controllerService: 1, accessibilityConstraints: 2, onlineExpansion: 1 } as const;
@@ -13,7 +16,13 @@ export const CONTROLLER_CAPABILITY = {
   expandVolume: 9,
   singleNodeMultiWriter: 13,
 } as const;
-export const NODE_CAPABILITY = { stageUnstageVolume: 1, getVolumeStats: 2, expandVolume: 3, volumeCondition: 4, singleNodeMultiWriter: 5 } as const;
+export const NODE_CAPABILITY = {
+  stageUnstageVolume: 1,
+  getVolumeStats: 2,
+  expandVolume: 3,
+  volumeCondition: 4,
+  singleNodeMultiWriter: 5,
+} as const;
 export const ACCESS_MODE = {
   singleNodeWriter: 1,
   singleNodeReaderOnly: 2,
@@ -30,14 +39,21 @@ const nothing = (name: string) => message(name, {});
 const capabilityType = message('CapabilityType', { type: [1, INT32] });
 /** `rpc` or, of the plugin, `service`. */
 const capability = message('Capability', { rpc: [1, capabilityType] });
-const pluginCapability = message('PluginCapability', { service: [1, capabilityType], volumeExpansion: [2, capabilityType] });
+const pluginCapability = message('PluginCapability', {
+  service: [1, capabilityType],
+  volumeExpansion: [2, capabilityType],
+});
 const booleanValue = message('BoolValue', { value: [1, FLAG] });
 const timestamp = message('Timestamp', { seconds: [1, INT64], nanos: [2, INT32] });
 
 const capacityRange = message('CapacityRange', { requiredBytes: [1, INT64], limitBytes: [2, INT64] });
 const mountVolume = message('MountVolume', { fsType: [1, TEXT], mountFlags: [2, list(TEXT)] });
 const accessMode = message('AccessMode', { mode: [1, INT32] });
-const volumeCapability = message('VolumeCapability', { block: [1, nothing('BlockVolume')], mount: [2, mountVolume], accessMode: [3, accessMode] });
+const volumeCapability = message('VolumeCapability', {
+  block: [1, nothing('BlockVolume')],
+  mount: [2, mountVolume],
+  accessMode: [3, accessMode],
+});
 const snapshotSource = message('SnapshotSource', { snapshotId: [1, TEXT] });
 const volumeSource = message('VolumeSource', { volumeId: [1, TEXT] });
 const contentSource = message('VolumeContentSource', { snapshot: [1, snapshotSource], volume: [2, volumeSource] });
@@ -57,7 +73,12 @@ const snapshot = message('Snapshot', {
   creationTime: [4, timestamp],
   readyToUse: [5, FLAG],
 });
-const volumeUsage = message('VolumeUsage', { available: [1, INT64], total: [2, INT64], used: [3, INT64], unit: [4, INT32] });
+const volumeUsage = message('VolumeUsage', {
+  available: [1, INT64],
+  total: [2, INT64],
+  used: [3, INT64],
+  unit: [4, INT32],
+});
 const volumeCondition = message('VolumeCondition', { abnormal: [1, FLAG], message: [2, TEXT] });
 
 export type CapacityRange = Sent<typeof capacityRange>;
@@ -77,7 +98,10 @@ const target = { volumeId: [1, TEXT], nodeId: [2, TEXT] } as const;
 /** By service and method. */
 export const SERVICES = {
   Identity: {
-    GetPluginInfo: call(nothing('GetPluginInfoRequest'), message('GetPluginInfoResponse', { name: [1, TEXT], vendorVersion: [2, TEXT] })),
+    GetPluginInfo: call(
+      nothing('GetPluginInfoRequest'),
+      message('GetPluginInfoResponse', { name: [1, TEXT], vendorVersion: [2, TEXT] }),
+    ),
     GetPluginCapabilities: call(
       nothing('GetPluginCapabilitiesRequest'),
       message('GetPluginCapabilitiesResponse', { capabilities: [1, list(pluginCapability)] }),
@@ -97,10 +121,17 @@ export const SERVICES = {
     ),
     DeleteVolume: call(message('DeleteVolumeRequest', { volumeId: [1, TEXT] }), nothing('DeleteVolumeResponse')),
     ControllerPublishVolume: call(
-      message('ControllerPublishVolumeRequest', { ...target, volumeCapability: [3, volumeCapability], readonly: [4, FLAG] }),
+      message('ControllerPublishVolumeRequest', {
+        ...target,
+        volumeCapability: [3, volumeCapability],
+        readonly: [4, FLAG],
+      }),
       nothing('ControllerPublishVolumeResponse'),
     ),
-    ControllerUnpublishVolume: call(message('ControllerUnpublishVolumeRequest', target), nothing('ControllerUnpublishVolumeResponse')),
+    ControllerUnpublishVolume: call(
+      message('ControllerUnpublishVolumeRequest', target),
+      nothing('ControllerUnpublishVolumeResponse'),
+    ),
     ValidateVolumeCapabilities: call(
       message('ValidateVolumeCapabilitiesRequest', {
         volumeId: [1, TEXT],
@@ -109,13 +140,23 @@ export const SERVICES = {
         parameters: [4, TEXTS],
       }),
       message('ValidateVolumeCapabilitiesResponse', {
-        confirmed: [1, message('Confirmed', { volumeContext: [1, TEXTS], volumeCapabilities: [2, list(volumeCapability)], parameters: [3, TEXTS] })],
+        confirmed: [
+          1,
+          message('Confirmed', {
+            volumeContext: [1, TEXTS],
+            volumeCapabilities: [2, list(volumeCapability)],
+            parameters: [3, TEXTS],
+          }),
+        ],
         message: [2, TEXT],
       }),
     ),
     ListVolumes: call(
       message('ListVolumesRequest', { maxEntries: [1, INT32], startingToken: [2, TEXT] }),
-      message('ListVolumesResponse', { entries: [1, list(message('VolumeEntry', { volume: [1, volume] }))], nextToken: [2, TEXT] }),
+      message('ListVolumesResponse', {
+        entries: [1, list(message('VolumeEntry', { volume: [1, volume] }))],
+        nextToken: [2, TEXT],
+      }),
     ),
     GetCapacity: call(
       message('GetCapacityRequest', { volumeCapabilities: [1, list(volumeCapability)] }),
@@ -129,19 +170,38 @@ export const SERVICES = {
       message('CreateSnapshotRequest', { sourceVolumeId: [1, TEXT], name: [2, TEXT] }),
       message('CreateSnapshotResponse', { snapshot: [1, snapshot] }),
     ),
-    DeleteSnapshot: call(message('DeleteSnapshotRequest', { snapshotId: [1, TEXT] }), nothing('DeleteSnapshotResponse')),
+    DeleteSnapshot: call(
+      message('DeleteSnapshotRequest', { snapshotId: [1, TEXT] }),
+      nothing('DeleteSnapshotResponse'),
+    ),
     ListSnapshots: call(
-      message('ListSnapshotsRequest', { maxEntries: [1, INT32], startingToken: [2, TEXT], sourceVolumeId: [3, TEXT], snapshotId: [4, TEXT] }),
-      message('ListSnapshotsResponse', { entries: [1, list(message('SnapshotEntry', { snapshot: [1, snapshot] }))], nextToken: [2, TEXT] }),
+      message('ListSnapshotsRequest', {
+        maxEntries: [1, INT32],
+        startingToken: [2, TEXT],
+        sourceVolumeId: [3, TEXT],
+        snapshotId: [4, TEXT],
+      }),
+      message('ListSnapshotsResponse', {
+        entries: [1, list(message('SnapshotEntry', { snapshot: [1, snapshot] }))],
+        nextToken: [2, TEXT],
+      }),
     ),
     ControllerExpandVolume: call(
-      message('ControllerExpandVolumeRequest', { volumeId: [1, TEXT], capacityRange: [2, capacityRange], volumeCapability: [4, volumeCapability] }),
+      message('ControllerExpandVolumeRequest', {
+        volumeId: [1, TEXT],
+        capacityRange: [2, capacityRange],
+        volumeCapability: [4, volumeCapability],
+      }),
       message('ControllerExpandVolumeResponse', { capacityBytes: [1, INT64], nodeExpansionRequired: [2, FLAG] }),
     ),
   },
   Node: {
     NodeStageVolume: call(
-      message('NodeStageVolumeRequest', { volumeId: [1, TEXT], stagingTargetPath: [3, TEXT], volumeCapability: [4, volumeCapability] }),
+      message('NodeStageVolumeRequest', {
+        volumeId: [1, TEXT],
+        stagingTargetPath: [3, TEXT],
+        volumeCapability: [4, volumeCapability],
+      }),
       nothing('NodeStageVolumeResponse'),
     ),
     NodeUnstageVolume: call(
@@ -167,11 +227,21 @@ export const SERVICES = {
       message('NodeGetVolumeStatsResponse', { usage: [1, list(volumeUsage)], volumeCondition: [2, volumeCondition] }),
     ),
     NodeExpandVolume: call(
-      message('NodeExpandVolumeRequest', { volumeId: [1, TEXT], volumePath: [2, TEXT], capacityRange: [3, capacityRange] }),
+      message('NodeExpandVolumeRequest', {
+        volumeId: [1, TEXT],
+        volumePath: [2, TEXT],
+        capacityRange: [3, capacityRange],
+      }),
       message('NodeExpandVolumeResponse', { capacityBytes: [1, INT64] }),
     ),
-    NodeGetCapabilities: call(nothing('NodeGetCapabilitiesRequest'), message('NodeGetCapabilitiesResponse', { capabilities: [1, list(capability)] })),
-    NodeGetInfo: call(nothing('NodeGetInfoRequest'), message('NodeGetInfoResponse', { nodeId: [1, TEXT], accessibleTopology: [3, topology] })),
+    NodeGetCapabilities: call(
+      nothing('NodeGetCapabilitiesRequest'),
+      message('NodeGetCapabilitiesResponse', { capabilities: [1, list(capability)] }),
+    ),
+    NodeGetInfo: call(
+      nothing('NodeGetInfoRequest'),
+      message('NodeGetInfoResponse', { nodeId: [1, TEXT], accessibleTopology: [3, topology] }),
+    ),
   },
 } as const;
 
@@ -179,7 +249,10 @@ type Service = keyof typeof SERVICES;
 
 /** What a service has to do. What a method leaves out of its answer is empty. */
 export type Methods<S extends Service> = {
-  readonly [M in keyof (typeof SERVICES)[S]]: (typeof SERVICES)[S][M] extends { request: Message<infer Request>; response: Message<infer Response> }
+  readonly [M in keyof (typeof SERVICES)[S]]: (typeof SERVICES)[S][M] extends {
+    request: Message<infer Request>;
+    response: Message<infer Response>;
+  }
     ? (request: Request) => Promise<Partial<Response>>
     : never;
 };

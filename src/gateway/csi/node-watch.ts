@@ -1,6 +1,7 @@
 /**
- * Whether the driver's node is ready. The controller's sidecars call Probe only when they start, and then hold the leader lease for the whole cluster.
- * They exit when their connection to the driver ends, so a controller whose node is down must end.
+ * Whether the driver's node is ready. The controller's sidecars call Probe only when they start, and then hold the
+ * leader lease for the whole cluster. They exit when their connection to the driver ends, so a controller whose node is
+ * down must end.
  */
 import { type Clock, pause } from '../../base/index.ts';
 
@@ -11,7 +12,10 @@ const CHECK_INTERVAL_MS = 2_000;
 export class NodeWatch {
   private readonly check: () => Promise<unknown>;
   private readonly clock: Clock;
-  /** Null until the node is first ready. No sidecar takes the lease before that, so a restarted controller waits instead of crash-looping. */
+  /**
+   * Null until the node is first ready. No sidecar takes the lease before that, so a restarted controller waits instead
+   * of crash-looping.
+   */
   private lastReadyMs: number | null = null;
 
   /** `check` rejects unless the node is ready, and must have a timeout. */
@@ -35,7 +39,8 @@ export class NodeWatch {
   async waitForLoss(signal: AbortSignal): Promise<boolean> {
     while (!signal.aborted) {
       const isReady = await this.isReady();
-      if (!isReady && this.lastReadyMs !== null && this.clock.nowMs() - this.lastReadyMs >= NODE_DOWN_LIMIT_MS) return !signal.aborted;
+      if (!isReady && this.lastReadyMs !== null && this.clock.nowMs() - this.lastReadyMs >= NODE_DOWN_LIMIT_MS)
+        return !signal.aborted;
       await pause(this.clock, CHECK_INTERVAL_MS, signal);
     }
     return false;

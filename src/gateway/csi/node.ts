@@ -1,6 +1,7 @@
 /**
- * What Kubernetes asks of one host: a volume becomes a block device when it is staged, with a file system unless it is wanted as a device, and pods get
- * that by bind mounts. Nothing is remembered here: the kernel and the keepers of devices know what there is, and both outlive this process.
+ * What Kubernetes asks of one host: a volume becomes a block device when it is staged, with a file system unless it is
+ * wanted as a device, and pods get that by bind mounts. Nothing is remembered here: the kernel and the keepers of
+ * devices know what there is, and both outlive this process.
  */
 import { mkdir, stat, statfs } from 'node:fs/promises';
 import { status } from '@grpc/grpc-js';
@@ -48,7 +49,13 @@ function stagingMethods({ ask, devices }: NodeServiceOptions): Pick<Node, 'NodeS
   };
 }
 
-async function stage(ask: Ask, devices: HostDevices, volumeId: string, path: string, capability: VolumeCapability): Promise<void> {
+async function stage(
+  ask: Ask,
+  devices: HostDevices,
+  volumeId: string,
+  path: string,
+  capability: VolumeCapability,
+): Promise<void> {
   const { volume, device } = await attach(ask, devices, volumeId, capability).catch(async (error: unknown) => {
     // The host may have it staged from before it was given up, and what it knows of the file system is out of date.
     if (ArchipelagoError.from(error, 'staging').code !== 'in-use') throw error;
@@ -59,7 +66,11 @@ async function stage(ask: Ask, devices: HostDevices, volumeId: string, path: str
   await unmountIfBroken(path);
   if ((await mountAt(path)) === null) await mkdir(path, { recursive: true, mode: 0o750 });
   const options = capability.mount.mountFlags;
-  await mountVolume(ask, { volume, device, path, fileSystem: fileSystemOf(capability), readOnly: isForReading(capability), options }, devices);
+  await mountVolume(
+    ask,
+    { volume, device, path, fileSystem: fileSystemOf(capability), readOnly: isForReading(capability), options },
+    devices,
+  );
 }
 
 /** While a pod still has the broken file system, a new mount would be the same broken one. */
@@ -68,17 +79,27 @@ async function unmountIfBroken(path: string): Promise<void> {
   const problem = staged === null ? null : await probeMount(staged);
   if (problem === null) return;
   const pod = await alsoAt(path);
-  if (pod !== null) throw new Refusal(status.FAILED_PRECONDITION, `${problem}, and is still mounted at ${pod}: delete the pods that use it`);
+  if (pod !== null)
+    throw new Refusal(
+      status.FAILED_PRECONDITION,
+      `${problem}, and is still mounted at ${pod}: delete the pods that use it`,
+    );
   await unmount(path);
 }
 
 /** A call that comes late, when the volume was given to another node, makes no device. */
-async function attach(ask: Ask, devices: HostDevices, volumeId: string, capability: VolumeCapability): Promise<{ volume: Found; device: string }> {
+async function attach(
+  ask: Ask,
+  devices: HostDevices,
+  volumeId: string,
+  capability: VolumeCapability,
+): Promise<{ volume: Found; device: string }> {
   const volume = await get(ask, volumeId, 'volume');
   const { id, name, hold } = volume;
   const node = (await thisNode(ask)).name;
   const opening = hold.openings[node];
-  if (opening === undefined) throw new Refusal(status.FAILED_PRECONDITION, `volume '${name}' is not published to node ${node}`);
+  if (opening === undefined)
+    throw new Refusal(status.FAILED_PRECONDITION, `volume '${name}' is not published to node ${node}`);
   const { device } = await devices.attach({ id, name, readOnly: isForReading(capability), opening });
   return { volume, device };
 }
@@ -98,11 +119,15 @@ function publishMethods({ ask, devices }: NodeServiceOptions): Pick<Node, 'NodeP
       need({ 'the staging path': stagingTargetPath });
       const staged = await mountAt(stagingTargetPath);
       if (staged === null) {
-        throw new Refusal(status.FAILED_PRECONDITION, `nothing is staged at ${stagingTargetPath}: stage the volume first`);
+        throw new Refusal(
+          status.FAILED_PRECONDITION,
+          `nothing is staged at ${stagingTargetPath}: stage the volume first`,
+        );
       }
       // When a pod is replaced on the same host, kubelet neither unstages nor stages the volume.
       const { device } = await attach(ask, devices, volumeId, capability);
-      if (staged.source !== device || (await probeMount(staged)) !== null) await stage(ask, devices, volumeId, stagingTargetPath, capability);
+      if (staged.source !== device || (await probeMount(staged)) !== null)
+        await stage(ask, devices, volumeId, stagingTargetPath, capability);
       await publish({ source: stagingTargetPath, kind: 'directory', path, readOnly, alone });
       return {};
     },
@@ -125,7 +150,10 @@ function volumeMethods({
       const problem = await mountProblem(await mountedAt(volumeId, path));
       const volumeCondition = { abnormal: problem !== null, message: problem ?? 'the volume is mounted' };
       // Kubelet ignores a response without usage.
-      const sizeOnly = (total: number) => ({ usage: [{ unit: USAGE_UNIT.bytes, total, used: 0, available: 0 }], volumeCondition });
+      const sizeOnly = (total: number) => ({
+        usage: [{ unit: USAGE_UNIT.bytes, total, used: 0, available: 0 }],
+        volumeCondition,
+      });
       if (problem !== null) return sizeOnly(0);
       if ((await stat(path)).isBlockDevice()) return sizeOnly(await sizeOf(path));
       const { bsize, blocks, bfree, bavail, files, ffree } = await statfs(path);
@@ -145,11 +173,15 @@ function volumeMethods({
       const device = isDevice ? path : source;
       const { name, size } = await get(ask, volumeId, 'volume');
       if ((capacityRange?.requiredBytes ?? 0) > size) {
-        throw new Refusal(status.OUT_OF_RANGE, `volume '${name}' has ${size} bytes: it has to be expanded by the controller first`);
+        throw new Refusal(
+          status.OUT_OF_RANGE,
+          `volume '${name}' has ${size} bytes: it has to be expanded by the controller first`,
+        );
       }
       const deadline = clock.nowMs() + GROWN_TIMEOUT_MS;
       while ((await sizeOf(device)) < size) {
-        if (clock.nowMs() >= deadline) throw new Refusal(status.UNAVAILABLE, `${device} does not have the ${size} bytes of volume '${name}' yet`);
+        if (clock.nowMs() >= deadline)
+          throw new Refusal(status.UNAVAILABLE, `${device} does not have the ${size} bytes of volume '${name}' yet`);
         await pause(clock, POLL_MS);
       }
       // The pod's own mount may be read-only.
@@ -158,7 +190,9 @@ function volumeMethods({
       return { capacityBytes: size };
     },
 
-    NodeGetCapabilities: async () => ({ capabilities: Object.values(NODE_CAPABILITY).map((type) => ({ rpc: { type } })) }),
+    NodeGetCapabilities: async () => ({
+      capabilities: Object.values(NODE_CAPABILITY).map((type) => ({ rpc: { type } })),
+    }),
     async NodeGetInfo() {
       const node = await thisNode(ask);
       return { nodeId: node.name, accessibleTopology: topologyOf(node) };

@@ -22,7 +22,10 @@ export async function publish({ source, kind, path, readOnly, alone }: Publicati
   if (existing !== null) {
     const isReadOnly = existing.options.includes('ro');
     if (isReadOnly === (readOnly || inherited.includes('ro'))) return;
-    throw new Refusal(status.ALREADY_EXISTS, `the volume is already published at ${path}, ${isReadOnly ? 'read-only' : 'for writing'}`);
+    throw new Refusal(
+      status.ALREADY_EXISTS,
+      `the volume is already published at ${path}, ${isReadOnly ? 'read-only' : 'for writing'}`,
+    );
   }
   await mkdir(kind === 'directory' ? path : dirname(path), { recursive: true, mode: 0o750 });
   // A device is shown in the place of a file.

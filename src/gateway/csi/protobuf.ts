@@ -1,4 +1,6 @@
-/** Messages as values: each is declared once, with the numbers that it has on the wire, and its type follows from that. */
+/**
+ * Messages as values: each is declared once, with the numbers that it has on the wire, and its type follows from that.
+ */
 import protobuf from 'protobufjs/light.js';
 
 /** How a field travels. `Value` is what the program sees; what was not sent is empty, 0, false or null. */
@@ -34,7 +36,11 @@ export interface Message<Value> extends Kind<Value | null> {
 export function message<F extends Fields>(name: string, fields: F): Message<ValueOf<F>> {
   const type = new protobuf.Type(name);
   for (const [field, [number, { type: kind, rule }]] of Object.entries(fields)) {
-    type.add(rule === 'map' ? new protobuf.MapField(field, number, 'string', kind) : new protobuf.Field(field, number, kind, rule));
+    type.add(
+      rule === 'map'
+        ? new protobuf.MapField(field, number, 'string', kind)
+        : new protobuf.Field(field, number, kind, rule),
+    );
   }
   root.add(type);
   return {

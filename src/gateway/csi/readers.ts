@@ -1,6 +1,7 @@
 /**
- * File systems that several hosts will mount for reading. None of them may write, so none can replay the journal that a snapshot has of a running pod:
- * that is done here, before anybody has the volume. It is open for this node alone meanwhile, and whatever an attempt has left that died changes nothing more.
+ * File systems that several hosts will mount for reading. None of them may write, so none can replay the journal that a
+ * snapshot has of a running pod: that is done here, before anybody has the volume. It is open for this node alone
+ * meanwhile, and whatever an attempt has left that died changes nothing more.
  */
 
 import { join } from 'node:path';
@@ -20,7 +21,12 @@ export function isForReaders(capability: VolumeCapability): boolean {
   return capability.mount !== null && isForReading(capability) && isForSeveralNodes(capability);
 }
 
-export async function prepareForReaders(ask: Ask, devices: HostDevices, volumeId: string, capability: VolumeCapability): Promise<void> {
+export async function prepareForReaders(
+  ask: Ask,
+  devices: HostDevices,
+  volumeId: string,
+  capability: VolumeCapability,
+): Promise<void> {
   const volume = await get(ask, volumeId, 'volume');
   const { id, name, hold } = volume;
   // They have it already.
@@ -33,7 +39,11 @@ export async function prepareForReaders(ask: Ask, devices: HostDevices, volumeId
     const { device } = await devices.attach({ id, name, readOnly: false, opening: openings[node] as number });
     await makePrivateDirectory(PREPARING);
     await makePrivateDirectory(path);
-    await mountVolume(ask, { volume, device, path, fileSystem: fileSystemOf(capability), readOnly: false, options: [] }, devices);
+    await mountVolume(
+      ask,
+      { volume, device, path, fileSystem: fileSystemOf(capability), readOnly: false, options: [] },
+      devices,
+    );
   } finally {
     await unpublish(path);
     await devices.detach(id);

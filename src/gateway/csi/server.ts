@@ -46,16 +46,22 @@ type Handlers = Readonly<Record<string, (request: never) => Promise<object>>>;
 export async function startDriver(options: DriverOptions): Promise<() => Promise<void>> {
   const { mode, version, clock, client } = options;
   const path = socketPath(options.endpoint);
-  const ask: AdminClient['call'] = async (method, path, body) => (await client()).call(method, path, body, { timeoutMs: ASK_TIMEOUT_MS });
+  const ask: AdminClient['call'] = async (method, path, body) =>
+    (await client()).call(method, path, body, { timeoutMs: ASK_TIMEOUT_MS });
   const devices = openHostDevices({ admin: { call: ask }, clock });
-  const watch = new NodeWatch(async () => (await client()).call('GET', '/readyz', undefined, { timeoutMs: READY_TIMEOUT_MS }), clock);
+  const watch = new NodeWatch(
+    async () => (await client()).call('GET', '/readyz', undefined, { timeoutMs: READY_TIMEOUT_MS }),
+    clock,
+  );
   const grpc = new Server();
   const calls = new InOrder();
-  const add = (service: keyof typeof SERVICES, handlers: Handlers) => grpc.addService(definitionOf(service), implement(handlers, calls, options));
+  const add = (service: keyof typeof SERVICES, handlers: Handlers) =>
+    grpc.addService(definitionOf(service), implement(handlers, calls, options));
   add('Identity', identityService(watch, version));
   if (mode !== 'node') add('Controller', controllerService(ask, devices));
   if (mode !== 'controller') add('Node', nodeService({ ask, clock, devices }));
-  // The library could listen by itself, but neither keep others out from the first moment on nor replace what a killed driver has left.
+  // The library could listen by itself, but neither keep others out from the first moment on nor replace what a killed
+  // driver has left.
   const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
   const server = createServer((socket) => injector.injectConnection(socket));
   await bindUnixSocket(
@@ -72,7 +78,11 @@ export async function startDriver(options: DriverOptions): Promise<() => Promise
     server.close();
     grpc.forceShutdown();
     const hint = "the controller of another host takes over; start this host's node";
-    options.onNodeLost?.(new ArchipelagoError('unavailable', `the node has not been ready for ${NODE_DOWN_LIMIT_MS / 1000} seconds`, { hint }));
+    options.onNodeLost?.(
+      new ArchipelagoError('unavailable', `the node has not been ready for ${NODE_DOWN_LIMIT_MS / 1000} seconds`, {
+        hint,
+      }),
+    );
   };
   if (mode === 'controller') void watch.waitForLoss(stopped.signal).then(endIfLost);
   return async () => {
@@ -85,7 +95,9 @@ export async function startDriver(options: DriverOptions): Promise<() => Promise
 function socketPath(endpoint: string): string {
   const path = /^unix:(?:\/\/)?(\/.+)$/.exec(endpoint)?.[1];
   if (path !== undefined) return path;
-  throw new ArchipelagoError('invalid-argument', `'${endpoint}' is no socket of this host`, { hint: 'as unix:///csi/csi.sock' });
+  throw new ArchipelagoError('invalid-argument', `'${endpoint}' is no socket of this host`, {
+    hint: 'as unix:///csi/csi.sock',
+  });
 }
 
 function definitionOf(service: keyof typeof SERVICES): ServiceDefinition {
@@ -113,7 +125,8 @@ function implement(handlers: Handlers, calls: InOrder, { note, clock }: DriverOp
       ({ request }: { request: unknown }, answer: (error: object | null, response?: object) => void) => {
         const subject = subjectOf(request as Subject);
         const beganMs = clock.nowMs();
-        const tell = (outcome: string) => note(`${name} ${subject}: ${outcome}, after ${Math.round(clock.nowMs() - beganMs)} ms`);
+        const tell = (outcome: string) =>
+          note(`${name} ${subject}: ${outcome}, after ${Math.round(clock.nowMs() - beganMs)} ms`);
         const work = () => handler(request as never);
         const looks = LOOKS.test(name);
         (looks ? work() : calls.run(subject, work)).then(

@@ -1,6 +1,6 @@
 /**
- * How Kubernetes knows a volume or snapshot: `CLUSTER-42`. The number stays when it is renamed, and the cluster is named because another one, or the same
- * made anew, has other volumes of the same numbers.
+ * How Kubernetes knows a volume or snapshot: `CLUSTER-42`. The number stays when it is renamed, and the cluster is
+ * named because another one, or the same made anew, has other volumes of the same numbers.
  */
 import { status } from '@grpc/grpc-js';
 import { ArchipelagoError } from '../../base/index.ts';

@@ -1,4 +1,7 @@
-/** Writes the ExtStorage provider where Ganeti looks for it: one program under the name of each script, and beside it what it has to know. */
+/**
+ * Writes the ExtStorage provider where Ganeti looks for it: one program under the name of each script, and beside it
+ * what it has to know.
+ */
 import { chmodSync, copyFileSync, lstatSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -39,7 +42,9 @@ export function installProvider(directory: string, adminSocket: string): string 
       make(`${path}.new`);
       renameSync(`${path}.new`, path);
     };
-    write('settings', (path) => writeFileSync(path, settings.map(([name, value]) => `${name} ${encodeURIComponent(value)}\n`).join('')));
+    write('settings', (path) =>
+      writeFileSync(path, settings.map(([name, value]) => `${name} ${encodeURIComponent(value)}\n`).join('')),
+    );
     write('parameters.list', (path) => writeFileSync(path, PARAMETERS));
     write('provider.py', (path) => {
       copyFileSync(fileURLToPath(new URL('provider.py', import.meta.url)), path);
@@ -47,8 +52,13 @@ export function installProvider(directory: string, adminSocket: string): string 
     });
     for (const script of SCRIPTS) write(script, (path) => symlinkSync('provider.py', path));
   } catch (error) {
-    const hint = isThere(directory) ? 'Ganeti runs as root, and so does what is installed for it' : 'name another folder with --dir';
-    throw new ArchipelagoError('io-error', `cannot write to ${folder}: ${(error as Error).message}`, { cause: error, hint });
+    const hint = isThere(directory)
+      ? 'Ganeti runs as root, and so does what is installed for it'
+      : 'name another folder with --dir';
+    throw new ArchipelagoError('io-error', `cannot write to ${folder}: ${(error as Error).message}`, {
+      cause: error,
+      hint,
+    });
   }
   return folder;
 }

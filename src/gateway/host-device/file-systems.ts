@@ -1,4 +1,7 @@
-/** Volumes as file systems of this host. A blank volume gets a file system. A volume with data and without a known file system is refused. */
+/**
+ * Volumes as file systems of this host. A blank volume gets a file system. A volume with data and without a known file
+ * system is refused.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystem } from './file-system-names.ts';
 import { cleanUpFormatting, type FormatTarget, format } from './formatting.ts';
@@ -26,7 +29,9 @@ export interface FileSystemMount extends FormatTarget {
   readonly options: readonly string[];
 }
 
-/** Mounts the file system of a volume, unless it is there already, and lets it grow to the size that the volume has now. */
+/**
+ * Mounts the file system of a volume, unless it is there already, and lets it grow to the size that the volume has now.
+ */
 export async function mountVolume(ask: Ask, request: FileSystemMount, devices: HostDevices): Promise<void> {
   const { volume, device, path, readOnly } = request;
   if (!(await devices.isMountedAt(volume.id, path))) {
@@ -37,7 +42,10 @@ export async function mountVolume(ask: Ask, request: FileSystemMount, devices: H
   const mounted = await mountAt(path);
   if (mounted === null) throw new ArchipelagoError('io-error', `${path} was unmounted by another program`);
   const problem = await probeMount(mounted);
-  if (problem !== null) throw new ArchipelagoError('conflict', problem, { hint: 'stop its users, unmount it everywhere, and mount it again' });
+  if (problem !== null)
+    throw new ArchipelagoError('conflict', problem, {
+      hint: 'stop its users, unmount it everywhere, and mount it again',
+    });
   // A clone may be larger than what it was made of, and a volume may have grown while it was nowhere.
   if (!readOnly && !mounted.options.includes('ro')) await growFileSystem(device, path, mounted.fileSystem);
 }
@@ -52,11 +60,14 @@ async function mountAnew(ask: Ask, request: FileSystemMount, devices: HostDevice
     await mount(device, path, all, fileSystem);
   } catch (error) {
     if (!readOnly) throw error;
-    // The usual cause is a journal that needs a replay. Any other cause fails on the clone too, and is reported from there.
-    await mount(await attachReplayClone(ask, devices, volume.id), path, all, fileSystem).catch(async (again: unknown) => {
-      await devices.detachStandIn(volume.id);
-      throw again;
-    });
+    // The usual cause is a journal that needs a replay. Any other cause fails on the clone too, and is reported from
+    // there.
+    await mount(await attachReplayClone(ask, devices, volume.id), path, all, fileSystem).catch(
+      async (again: unknown) => {
+        await devices.detachStandIn(volume.id);
+        throw again;
+      },
+    );
   }
 }
 
@@ -79,16 +90,26 @@ async function ensureFileSystem(ask: Ask, request: FileSystemMount, devices: Hos
     return known;
   }
   if (content !== null) {
-    throw new ArchipelagoError('conflict', `volume '${volume.name}' has ${content} on it, not ${wanted ?? FILE_SYSTEMS.join(' or ')}`, {
-      hint: known === undefined ? 'use it as a block device' : 'ask for that file system',
-    });
+    throw new ArchipelagoError(
+      'conflict',
+      `volume '${volume.name}' has ${content} on it, not ${wanted ?? FILE_SYSTEMS.join(' or ')}`,
+      {
+        hint: known === undefined ? 'use it as a block device' : 'ask for that file system',
+      },
+    );
   }
-  if (readOnly) throw new ArchipelagoError('conflict', `volume '${volume.name}' has no file system yet`, { hint: 'mount it for writing first' });
+  if (readOnly)
+    throw new ArchipelagoError('conflict', `volume '${volume.name}' has no file system yet`, {
+      hint: 'mount it for writing first',
+    });
   await format(ask, devices, request, wanted ?? 'ext4');
   return wanted ?? 'ext4';
 }
 
-/** What lies on a device, also a partition table or a part of something larger; null where nothing is known of, or where it cannot be read. */
+/**
+ * What lies on a device, also a partition table or a part of something larger; null where nothing is known of, or where
+ * it cannot be read.
+ */
 async function contentOf(device: string): Promise<string | null> {
   const { status, output } = await tryRun('blkid', '--probe', '--output', 'export', device);
   if (status === BLKID_NOTHING) return null;

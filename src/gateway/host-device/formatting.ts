@@ -1,7 +1,8 @@
 /**
- * Creates a file system on a blank volume. mkfs never runs on the volume itself: it runs on a template, a temporary volume of the same size, whose data is
- * then copied, the superblock last. So a failed mkfs leaves the volume blank, and a recognisable file system is complete. After a crash during the copy the
- * template shows exactly which sectors the attempt may have written: any other data is not ours, and is never overwritten.
+ * Creates a file system on a blank volume. mkfs never runs on the volume itself: it runs on a template, a temporary
+ * volume of the same size, whose data is then copied, the superblock last. So a failed mkfs leaves the volume blank,
+ * and a recognisable file system is complete. After a crash during the copy the template shows exactly which sectors
+ * the attempt may have written: any other data is not ours, and is never overwritten.
  */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
@@ -34,7 +35,12 @@ interface Page {
 }
 
 /** Fails with `conflict` if the volume has any data other than that of an interrupted attempt. */
-export async function format(ask: Ask, devices: HostDevices, target: FormatTarget, fileSystem: FileSystem): Promise<void> {
+export async function format(
+  ask: Ask,
+  devices: HostDevices,
+  target: FormatTarget,
+  fileSystem: FileSystem,
+): Promise<void> {
   const { volume, device } = target;
   // Exclusive, so that only one process of the host formats the volume.
   const file = await open(device, constants.O_WRONLY | constants.O_EXCL).catch((error: NodeJS.ErrnoException) => {
@@ -48,7 +54,10 @@ export async function format(ask: Ask, devices: HostDevices, target: FormatTarge
     await withClient(ask, volume.id, async (client) => {
       await eraseInterruptedAttempt(ask, target, client, file);
       await cleanUpFormatting(ask, devices, volume);
-      const template = await ask<VolumeView>('POST', '/v1/volumes', { name: templateName(volume), size: client.sizeBytes });
+      const template = await ask<VolumeView>('POST', '/v1/volumes', {
+        name: templateName(volume),
+        size: client.sizeBytes,
+      });
       try {
         await makeFileSystem(devices, template, fileSystem);
         // An NBD client may have written while mkfs ran.
@@ -67,7 +76,8 @@ export async function format(ask: Ask, devices: HostDevices, target: FormatTarge
 
 /** Removes what an attempt has left besides the data on the volume. Afterwards that data counts as the user's. */
 export async function cleanUpFormatting(ask: Ask, devices: HostDevices, volume: FormatTarget['volume']): Promise<void> {
-  if (volume.labels[OLD_ATTEMPT_LABEL] !== undefined) await ask('POST', volumePath(`id:${volume.id}`, 'labels'), { [OLD_ATTEMPT_LABEL]: null });
+  if (volume.labels[OLD_ATTEMPT_LABEL] !== undefined)
+    await ask('POST', volumePath(`id:${volume.id}`, 'labels'), { [OLD_ATTEMPT_LABEL]: null });
   const template = await findVolume(ask, templateName(volume));
   if (template === null) return;
   await devices.detach(template.id);
@@ -78,7 +88,12 @@ function templateName({ id }: Pick<VolumeView, 'id'>): string {
   return `archipelago-format-${id}`;
 }
 
-async function eraseInterruptedAttempt(ask: Ask, { volume }: FormatTarget, client: NbdClient, file: FileHandle): Promise<void> {
+async function eraseInterruptedAttempt(
+  ask: Ask,
+  { volume }: FormatTarget,
+  client: NbdClient,
+  file: FileHandle,
+): Promise<void> {
   // A program that has the device open may have data in the host's page cache.
   await file.sync();
   const attempt = (await findVolume(ask, templateName(volume))) ?? (await snapshotOldAttempt(ask, volume, client));
@@ -86,15 +101,25 @@ async function eraseInterruptedAttempt(ask: Ask, { volume }: FormatTarget, clien
   await withClient(ask, attempt.id, async (source) => {
     await refuseData(volume, client, source);
     // Only the pages of the attempt: data that a client writes elsewhere meanwhile stays, and stops the formatting.
-    for await (const { offsetBytes, data } of pagesWithData(source)) await write(file, { offsetBytes, data: ZEROS.subarray(0, data.length) });
+    for await (const { offsetBytes, data } of pagesWithData(source))
+      await write(file, { offsetBytes, data: ZEROS.subarray(0, data.length) });
   });
   await file.sync();
 }
 
-/** The label of version 0.3.0 does not say which data is from mkfs, so a snapshot keeps all of it. Null if the data cannot be from such an attempt. */
-async function snapshotOldAttempt(ask: Ask, volume: FormatTarget['volume'], client: NbdClient): Promise<VolumeView | null> {
+/**
+ * The label of version 0.3.0 does not say which data is from mkfs, so a snapshot keeps all of it. Null if the data
+ * cannot be from such an attempt.
+ */
+async function snapshotOldAttempt(
+  ask: Ask,
+  volume: FormatTarget['volume'],
+  client: NbdClient,
+): Promise<VolumeView | null> {
   if (!(await mayBeOldAttempt(volume, client))) return null;
-  return ask<VolumeView>('POST', volumePath(`id:${volume.id}`, 'snapshot'), { name: `before-format-${volume.id}-${randomUUID().slice(0, 8)}` });
+  return ask<VolumeView>('POST', volumePath(`id:${volume.id}`, 'snapshot'), {
+    name: `before-format-${volume.id}-${randomUUID().slice(0, 8)}`,
+  });
 }
 
 /** mkfs.ext4 writes the first page last, so data in that page is not from an interrupted run. */
@@ -105,15 +130,26 @@ async function mayBeOldAttempt({ labels }: FormatTarget['volume'], client: NbdCl
 }
 
 /** Each sector of the volume must be zero, or equal to that of the template. */
-async function refuseData({ name }: FormatTarget['volume'], client: NbdClient, template: NbdClient | null): Promise<void> {
+async function refuseData(
+  { name }: FormatTarget['volume'],
+  client: NbdClient,
+  template: NbdClient | null,
+): Promise<void> {
   for await (const { offsetBytes, data } of pagesWithData(client)) {
-    const expected = template !== null && offsetBytes + data.length <= template.sizeBytes ? await template.read(offsetBytes, data.length) : ZEROS;
+    const expected =
+      template !== null && offsetBytes + data.length <= template.sizeBytes
+        ? await template.read(offsetBytes, data.length)
+        : ZEROS;
     for (let at = 0; at < data.length; at += SECTOR_BYTES) {
       const sector = data.subarray(at, at + SECTOR_BYTES);
       if (isZero(sector) || sector.equals(expected.subarray(at, at + SECTOR_BYTES))) continue;
-      throw new ArchipelagoError('conflict', `volume '${name}' has data, but no file system that is known here; it is not written over`, {
-        hint: 'use it as a block device, or make a file system by hand on the device that `archipelago volume map` gives',
-      });
+      throw new ArchipelagoError(
+        'conflict',
+        `volume '${name}' has data, but no file system that is known here; it is not written over`,
+        {
+          hint: 'use it as a block device, or make a file system by hand on the device that `archipelago volume map` gives',
+        },
+      );
     }
   }
 }
@@ -135,7 +171,8 @@ async function copy(template: NbdClient, file: FileHandle): Promise<void> {
 
 async function write(file: FileHandle, { offsetBytes, data }: Page): Promise<void> {
   const { bytesWritten } = await file.write(data, 0, data.length, offsetBytes);
-  if (bytesWritten < data.length) throw new ArchipelagoError('io-error', `the device ends at byte ${offsetBytes + bytesWritten}, before its volume`);
+  if (bytesWritten < data.length)
+    throw new ArchipelagoError('io-error', `the device ends at byte ${offsetBytes + bytesWritten}, before its volume`);
 }
 
 /** In ascending order. Reads only allocated extents. */

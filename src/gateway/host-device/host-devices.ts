@@ -1,4 +1,7 @@
-/** Volumes as block devices of this host. Each has a keeper, a process that outlives all daemons; this here starts and ends those, and reads what they write. */
+/**
+ * Volumes as block devices of this host. Each has a keeper, a process that outlives all daemons; this here starts and
+ * ends those, and reads what they write.
+ */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { UriView } from '../admin.ts';
 import { type AdminClient, volumePath } from '../http/client.ts';
@@ -37,18 +40,24 @@ export interface Attaching {
   readonly name: string;
   readonly readOnly: boolean;
   /**
-   * As `HoldView` has it for this node: when the volume is not open here any more since then, all I/O of the device fails for good. What the host has in
-   * memory may be out of date from then on.
+   * As `HoldView` has it for this node: when the volume is not open here any more since then, all I/O of the device
+   * fails for good. What the host has in memory may be out of date from then on.
    */
   readonly opening?: number;
-  /** This volume is a temporary clone of the attached volume with that id. It is listed, detached and removed as a part of that volume. */
+  /**
+   * This volume is a temporary clone of the attached volume with that id. It is listed, detached and removed as a part
+   * of that volume.
+   */
   readonly standsInFor?: string;
 }
 
 export interface HostDevices {
   /** Where devices are noted. */
   readonly directory: string;
-  /** The same device each time, and for all that ask at once. Fails with `in-use` while somebody uses one of an earlier opening. */
+  /**
+   * The same device each time, and for all that ask at once. Fails with `in-use` while somebody uses one of an earlier
+   * opening.
+   */
   attach(volume: Attaching): Promise<{ device: string; driver: HostDeviceDriver }>;
   /** Does nothing for what is not attached. Fails with `in-use` while somebody uses the device. */
   detach(id: string): Promise<void>;
@@ -102,7 +111,8 @@ class KeptDevices implements HostDevices {
       // What a dead keeper has left is for another one of its kind.
       if (await startKeeper({ ...values, driver: known?.driver ?? this.options.driver ?? 'auto' })) continue;
       // Another process was faster, and its keeper is not ready yet.
-      if (clock.nowMs() >= deadline) throw new ArchipelagoError('timeout', `another process maps '${volume.name}', and that does not end`);
+      if (clock.nowMs() >= deadline)
+        throw new ArchipelagoError('timeout', `another process maps '${volume.name}', and that does not end`);
       await pause(clock, POLL_MS);
     }
   }
@@ -118,7 +128,8 @@ class KeptDevices implements HostDevices {
     else await startKeeper({ directory: this.directory, id, forget: 'yes' });
     const deadline = clock.nowMs() + END_TIMEOUT_MS;
     while ((await readRecord(this.directory, id))?.keeper === record.keeper) {
-      if (clock.nowMs() >= deadline) throw new ArchipelagoError('timeout', `${record.device} is still there`, { hint: 'somebody may use it again' });
+      if (clock.nowMs() >= deadline)
+        throw new ArchipelagoError('timeout', `${record.device} is still there`, { hint: 'somebody may use it again' });
       await pause(clock, POLL_MS);
     }
   }
@@ -138,7 +149,9 @@ class KeptDevices implements HostDevices {
 
   async isMountedAt(id: string, path: string): Promise<boolean> {
     const source = (await mountAt(path))?.source;
-    return (await readRecords(this.directory)).some((record) => record.device === source && (record.id === id || record.standsInFor === id));
+    return (await readRecords(this.directory)).some(
+      (record) => record.device === source && (record.id === id || record.standsInFor === id),
+    );
   }
 
   async list(): Promise<MappedDevice[]> {
@@ -149,14 +162,25 @@ class KeptDevices implements HostDevices {
         const { id, name, device, driver, readOnly } = record;
         const parts = [record, ...records.filter(({ standsInFor }) => standsInFor === id)];
         const mounts = (await Promise.all(parts.map((part) => mountsOf(part.device)))).flat();
-        return { id, name, device, driver, readOnly, mounts, kept: (await Promise.all(parts.map(isKept))).every(Boolean) };
+        return {
+          id,
+          name,
+          device,
+          driver,
+          readOnly,
+          mounts,
+          kept: (await Promise.all(parts.map(isKept))).every(Boolean),
+        };
       }),
     );
   }
 
   private async valuesFor({ id, name, readOnly, opening, standsInFor }: Attaching): Promise<Record<string, string>> {
     // By its id: when the keeper connects again, another volume may have the name.
-    const { uri, reconnectSeconds = 300 } = await this.options.admin.call<UriView>('GET', volumePath(`id:${id}`, 'uri'));
+    const { uri, reconnectSeconds = 300 } = await this.options.admin.call<UriView>(
+      'GET',
+      volumePath(`id:${id}`, 'uri'),
+    );
     const target = parseNbdUri(uri);
     const server = 'socket' in target ? target.socket : `${target.host}:${target.port}`;
     return {
@@ -178,7 +202,8 @@ class KeptDevices implements HostDevices {
     for (;;) {
       const user = await userOf(device);
       if (user === null) return;
-      if (clock.nowMs() >= deadline) throw new ArchipelagoError('in-use', `${device} of volume '${name}' is in use: ${user}`);
+      if (clock.nowMs() >= deadline)
+        throw new ArchipelagoError('in-use', `${device} of volume '${name}' is in use: ${user}`);
       await pause(clock, POLL_MS);
     }
   }
@@ -187,9 +212,13 @@ class KeptDevices implements HostDevices {
 /** Another cluster has volumes of the same numbers. */
 function refuseOtherNode({ id, device, server }: DeviceRecord, values: Readonly<Record<string, string>>): void {
   if (server === values['server']) return;
-  throw new ArchipelagoError('conflict', `volume ${id} of the node at ${server} is mapped to ${device}, and the node that is asked is another one`, {
-    hint: 'ask the same node, or let ARCHIPELAGO_MAPPED name a directory for each cluster',
-  });
+  throw new ArchipelagoError(
+    'conflict',
+    `volume ${id} of the node at ${server} is mapped to ${device}, and the node that is asked is another one`,
+    {
+      hint: 'ask the same node, or let ARCHIPELAGO_MAPPED name a directory for each cluster',
+    },
+  );
 }
 
 function refuseOtherAccess(known: DeviceRecord, wanted: Attaching): void {

@@ -14,7 +14,11 @@ const HAS_ANOTHER = 4;
 
 /** Resolves when the device is there, or with `forget` gone. False: another keeper has this volume, or is about to. */
 export async function startKeeper(values: Readonly<Record<string, string>>): Promise<boolean> {
-  const words = ['perl', PROGRAM, ...Object.entries(values).flatMap(([name, value]) => [name, encodeURIComponent(value)])];
+  const words = [
+    'perl',
+    PROGRAM,
+    ...Object.entries(values).flatMap(([name, value]) => [name, encodeURIComponent(value)]),
+  ];
   const [program, ...args] = [...unitOf(values['id']!), ...words];
   // A session of its own: no Ctrl-C on a terminal is for it. Freed buffers of large requests go back to the kernel.
   const child = spawn(program!, args, {
@@ -38,16 +42,27 @@ export async function startKeeper(values: Readonly<Record<string, string>>): Pro
   }
   if (outcome === 0) return true;
   if (outcome === HAS_ANOTHER) return false;
-  throw new ArchipelagoError(CODES[outcome ?? 1] ?? 'io-error', complaint.trim() || `the device's keeper ended with status ${outcome}`);
+  throw new ArchipelagoError(
+    CODES[outcome ?? 1] ?? 'io-error',
+    complaint.trim() || `the device's keeper ended with status ${outcome}`,
+  );
 }
 
 /**
- * Where systemd runs, a scope of its own: else the keeper would end with the service that asked for the device. It is not ended at a shutdown before
- * what is mounted.
+ * Where systemd runs, a scope of its own: else the keeper would end with the service that asked for the device. It is
+ * not ended at a shutdown before what is mounted.
  */
 function unitOf(id: string): string[] {
   if (!existsSync('/run/systemd/system')) return [];
   // Several processes may start a keeper for one volume at once, and systemd refuses a name that is taken.
   const unit = `archipelago-device-${id}-${randomUUID().slice(0, 8)}`;
-  return ['systemd-run', '--scope', '--quiet', '--collect', `--unit=${unit}`, '--property=DefaultDependencies=no', '--'];
+  return [
+    'systemd-run',
+    '--scope',
+    '--quiet',
+    '--collect',
+    `--unit=${unit}`,
+    '--property=DefaultDependencies=no',
+    '--',
+  ];
 }

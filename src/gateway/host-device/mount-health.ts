@@ -1,4 +1,7 @@
-/** Detects a mounted file system that has stopped working, as ext4 and XFS do after I/O errors. Only a new mount repairs that. */
+/**
+ * Detects a mounted file system that has stopped working, as ext4 and XFS do after I/O errors. Only a new mount repairs
+ * that.
+ */
 import { constants } from 'node:fs';
 import { open, stat } from 'node:fs/promises';
 import type { Mount } from './mounts.ts';
@@ -10,7 +13,9 @@ const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
 
 /** Null if the file system shows no failure; else the reason. Writes nothing. */
 export async function mountProblem({ path, options, superOptions = [] }: Mount): Promise<string | null> {
-  const flag = superOptions.find((option) => FAILED_OPTIONS.includes(option) || (option === 'ro' && options.includes('rw')));
+  const flag = superOptions.find(
+    (option) => FAILED_OPTIONS.includes(option) || (option === 'ro' && options.includes('rw')),
+  );
   if (flag !== undefined) return `the file system at ${path} has stopped after an error (it is marked '${flag}')`;
   return stat(path).then(
     () => null,

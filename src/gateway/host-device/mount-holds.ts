@@ -1,6 +1,7 @@
 /**
- * The sticky exclusive open that keeps a second host from mounting a volume for writing. A label on the volume records that `volume map --mount` took it, so
- * `volume unmap` releases it even after a reboot, and never releases an open that an operator or a platform took.
+ * The sticky exclusive open that keeps a second host from mounting a volume for writing. A label on the volume records
+ * that `volume map --mount` took it, so `volume unmap` releases it even after a reboot, and never releases an open that
+ * an operator or a platform took.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { HoldView, IdentityView, LockView, VolumeInfoView } from '../admin.ts';
@@ -28,31 +29,42 @@ export interface MountHold {
   readonly isNew: boolean;
 }
 
-/** Holds the volume for the node that `ask` reaches. `isMounted`: the host has a file system of the volume mounted already. */
+/**
+ * Holds the volume for the node that `ask` reaches. `isMounted`: the host has a file system of the volume mounted
+ * already.
+ */
 export async function takeHold(ask: Ask, volume: HeldVolume, isMounted: boolean): Promise<MountHold> {
   const { id, name, hold } = volume;
   const node = await nodeName(ask);
   if (isMounted && hold.fenced.includes(node)) {
     const hint = 'run `archipelago volume unmap` first: the mounted file system is out of date';
-    throw new ArchipelagoError('in-use', `volume '${name}' was taken from node ${node} by force while it was mounted`, { hint });
+    throw new ArchipelagoError('in-use', `volume '${name}' was taken from node ${node} by force while it was mounted`, {
+      hint,
+    });
   }
-  if (hold.holder === node && (hold.mode === 'locked' || hold.sticky.includes(node))) return { opening: hold.openings[node], isNew: false };
-  const opened = await ask<LockView>('POST', volumePath(`id:${id}`, 'open'), { shared: false, sticky: true }).catch((error: unknown) => {
-    const { code, message } = ArchipelagoError.from(error, 'opening the volume');
-    // Sticky opens do not exist below feature level 3, and mounts must keep working during an upgrade.
-    if (code === 'conflict' && message.includes('needs feature level')) return null;
-    if (code !== 'in-use') throw error;
-    const hint = `unmap or close it on that host; if the host is down, run \`archipelago volume unlock ${name} --force\` and map it again`;
-    throw new ArchipelagoError('in-use', `${message}; a second writer would destroy its file system`, { cause: error, hint });
-  });
-  if (opened === null) return { opening: undefined, isNew: false };
-  const earlier = earlierOpen(hold, node);
-  await ask('POST', volumePath(`id:${id}`, 'labels'), { [LABEL]: `${id} ${node} ${opened.openings[node]} ${earlier}` }).catch(
-    async (error: unknown) => {
-      await restore(ask, id, earlier);
-      throw error;
+  if (hold.holder === node && (hold.mode === 'locked' || hold.sticky.includes(node)))
+    return { opening: hold.openings[node], isNew: false };
+  const opened = await ask<LockView>('POST', volumePath(`id:${id}`, 'open'), { shared: false, sticky: true }).catch(
+    (error: unknown) => {
+      const { code, message } = ArchipelagoError.from(error, 'opening the volume');
+      // Sticky opens do not exist below feature level 3, and mounts must keep working during an upgrade.
+      if (code === 'conflict' && message.includes('needs feature level')) return null;
+      if (code !== 'in-use') throw error;
+      const hint = `unmap or close it on that host; if the host is down, run \`archipelago volume unlock ${name} --force\` and map it again`;
+      throw new ArchipelagoError('in-use', `${message}; a second writer would destroy its file system`, {
+        cause: error,
+        hint,
+      });
     },
   );
+  if (opened === null) return { opening: undefined, isNew: false };
+  const earlier = earlierOpen(hold, node);
+  await ask('POST', volumePath(`id:${id}`, 'labels'), {
+    [LABEL]: `${id} ${node} ${opened.openings[node]} ${earlier}`,
+  }).catch(async (error: unknown) => {
+    await restore(ask, id, earlier);
+    throw error;
+  });
   return { opening: opened.openings[node], isNew: true };
 }
 

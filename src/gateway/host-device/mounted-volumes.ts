@@ -1,4 +1,7 @@
-/** Volumes as directories of this host. What `volume map --mount` has mounted, `volume unmap` unmounts; what somebody has mounted by hand is theirs. */
+/**
+ * Volumes as directories of this host. What `volume map --mount` has mounted, `volume unmap` unmounts; what somebody
+ * has mounted by hand is theirs.
+ */
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
@@ -25,7 +28,11 @@ export interface MountRequest {
 }
 
 /** The same answer each time. Leaves no device behind when it fails. */
-export async function mountMapped(admin: AdminClient, devices: HostDevices, request: MountRequest): Promise<{ device: string; driver: string }> {
+export async function mountMapped(
+  admin: AdminClient,
+  devices: HostDevices,
+  request: MountRequest,
+): Promise<{ device: string; driver: string }> {
   const ask: Ask = (...call) => admin.call(...call);
   const { volume, readOnly } = request;
   const { id, name } = volume;
@@ -36,7 +43,8 @@ export async function mountMapped(admin: AdminClient, devices: HostDevices, requ
   const hold = readOnly ? null : await takeHold(ask, volume, (before?.mounts.length ?? 0) > 0);
   try {
     await makePrivateDirectory(devices.directory);
-    // A device that belongs to the open fails for good once the open is broken. A device from a plain `map` stays as it is.
+    // A device that belongs to the open fails for good once the open is broken. A device from a plain `map` stays as it
+    // is.
     const opening = (await readRecord(devices.directory, id))?.opening === null ? undefined : hold?.opening;
     const attached = await devices.attach({ id, name, readOnly, ...(opening !== undefined && { opening }) });
     // First, so that whatever is mounted is known.
@@ -56,18 +64,23 @@ export async function mountMapped(admin: AdminClient, devices: HostDevices, requ
 }
 
 /**
- * Releases the hold that `mountMapped` took, once the device is gone. The node that took it is asked. After a reboot no note names that node, and `ask` is
- * used; without `ask` nothing is released then.
+ * Releases the hold that `mountMapped` took, once the device is gone. The node that took it is asked. After a reboot no
+ * note names that node, and `ask` is used; without `ask` nothing is released then.
  */
 export async function releaseMapped(devices: HostDevices, id: string, clock: Clock, ask: Ask | null): Promise<void> {
   const socketPath = await readIfPresent(noteOf(devices, id, 'node'));
   if (socketPath !== null) {
     const admin = new AdminClient(socketPath, clock);
-    await release((method, path, body) => admin.call(method, path, body, { timeoutMs: RELEASE_TIMEOUT_MS }), devices, id);
+    await release(
+      (method, path, body) => admin.call(method, path, body, { timeoutMs: RELEASE_TIMEOUT_MS }),
+      devices,
+      id,
+    );
   } else if (ask !== null) {
     const volume = await findVolume(ask, `id:${id}`);
     // A client at the holder may be a mount that this directory of records does not list.
-    if (volume !== null && !volume.attached.some(({ node }) => node === volume.hold.holder)) await releaseHold(ask, volume);
+    if (volume !== null && !volume.attached.some(({ node }) => node === volume.hold.holder))
+      await releaseHold(ask, volume);
   }
 }
 
@@ -108,9 +121,11 @@ async function refuseUsed(
     if (fileSystem === null || fileSystem === there.fileSystem) return;
     throw new ArchipelagoError('conflict', `volume '${name}' has ${there.fileSystem} on it, not ${fileSystem}`);
   }
-  if (there !== null) throw new ArchipelagoError('in-use', `${there.source} is mounted at ${path}`, { hint: 'name another directory' });
+  if (there !== null)
+    throw new ArchipelagoError('in-use', `${there.source} is mounted at ${path}`, { hint: 'name another directory' });
   const [place] = mapped?.mounts ?? [];
-  if (place !== undefined) throw new ArchipelagoError('in-use', `volume '${name}' is mounted at ${place}`, { hint: 'unmount it there first' });
+  if (place !== undefined)
+    throw new ArchipelagoError('in-use', `volume '${name}' is mounted at ${place}`, { hint: 'unmount it there first' });
   if ((await readdir(path)).length > 0)
     throw new ArchipelagoError('in-use', `${path} is not empty`, { hint: 'name an empty directory, or a new one' });
 }

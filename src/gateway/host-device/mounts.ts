@@ -9,7 +9,9 @@ const MAX_SYMLINKS = 40;
 export interface Mount {
   readonly path: string;
   readonly fileSystem: string;
-  /** MAJOR:MINOR of the file system, and what of it is seen there: the same for all places where one thing is mounted. */
+  /**
+   * MAJOR:MINOR of the file system, and what of it is seen there: the same for all places where one thing is mounted.
+   */
   readonly device: string;
   readonly root: string;
   /** The block device that the file system is on. */
@@ -44,7 +46,10 @@ export async function mountAt(path: string): Promise<Mount | null> {
   return (await mounts()).findLast((mount) => mount.path === real) ?? null;
 }
 
-/** The path as the mount table has it. The last component is never given to stat, which fails on a file system that has shut down. */
+/**
+ * The path as the mount table has it. The last component is never given to stat, which fails on a file system that has
+ * shut down.
+ */
 export async function realPath(path: string, symlinksLeft = MAX_SYMLINKS): Promise<string> {
   const folder = await realpath(dirname(path)).catch((error: NodeJS.ErrnoException) => {
     // Nothing is mounted where nothing is.
@@ -58,7 +63,12 @@ export async function realPath(path: string, symlinksLeft = MAX_SYMLINKS): Promi
 }
 
 /** `options` as `mount -o` takes them. */
-export async function mount(source: string, path: string, options: readonly string[], fileSystem?: string): Promise<void> {
+export async function mount(
+  source: string,
+  path: string,
+  options: readonly string[],
+  fileSystem?: string,
+): Promise<void> {
   const type = fileSystem === undefined ? [] : ['-t', fileSystem];
   await run('mount', ...type, ...(options.length > 0 ? ['-o', options.join(',')] : []), source, path);
 }

@@ -29,6 +29,10 @@ function shortened(output: string): string {
 
 export async function run(program: string, ...args: readonly string[]): Promise<string> {
   const { status, output } = await tryRun(program, ...args);
-  if (status !== 0) throw new ArchipelagoError('io-error', `${program} ${args.join(' ')} failed: ${output.replace(/\nUsage: .*/s, '')}`);
+  if (status !== 0)
+    throw new ArchipelagoError(
+      'io-error',
+      `${program} ${args.join(' ')} failed: ${output.replace(/\nUsage: .*/s, '')}`,
+    );
   return output;
 }

@@ -1,4 +1,7 @@
-/** A read-only loop device on top of a writable device. A read-only bind mount of a device node does not prevent writes; this does. */
+/**
+ * A read-only loop device on top of a writable device. A read-only bind mount of a device node does not prevent writes;
+ * this does.
+ */
 import { rm, writeFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -22,7 +25,8 @@ export async function detachReadOnlyView(directory: string, id: string, device: 
   const view = await viewOf(directory, id, device);
   if (view !== null) {
     const user = await userOf(view);
-    if (user !== null) throw new ArchipelagoError('in-use', `${view}, the read-only view of ${device}, is in use: ${user}`);
+    if (user !== null)
+      throw new ArchipelagoError('in-use', `${view}, the read-only view of ${device}, is in use: ${user}`);
     await run('losetup', '--detach', view);
   }
   await rm(noteOf(directory, id), { force: true });
@@ -31,7 +35,9 @@ export async function detachReadOnlyView(directory: string, id: string, device: 
 /** Null also if the noted loop device has been reused for something else. */
 async function viewOf(directory: string, id: string, device: string): Promise<string | null> {
   const view = await readIfPresent(noteOf(directory, id));
-  return view !== null && (await readIfPresent(`/sys/block/${basename(view)}/loop/backing_file`)) === `${device}\n` ? view : null;
+  return view !== null && (await readIfPresent(`/sys/block/${basename(view)}/loop/backing_file`)) === `${device}\n`
+    ? view
+    : null;
 }
 
 function noteOf(directory: string, id: string): string {

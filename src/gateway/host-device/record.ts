@@ -1,4 +1,7 @@
-/** What a keeper has written of its device: a file for each volume, with a name and a percent-encoded value in each line. */
+/**
+ * What a keeper has written of its device: a file for each volume, with a name and a percent-encoded value in each
+ * line.
+ */
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -47,7 +50,8 @@ function parseRecord(text: string, path: string): DeviceRecord {
   const values = new Map(text.split('\n').map((line) => line.split(' ', 2) as [string, string]));
   const value = (name: string): string => {
     const encoded = values.get(name);
-    if (encoded === undefined) throw new ArchipelagoError('corrupt', `${path} is no record of a device: it has no ${name}`);
+    if (encoded === undefined)
+      throw new ArchipelagoError('corrupt', `${path} is no record of a device: it has no ${name}`);
     return decodeURIComponent(encoded);
   };
   return {

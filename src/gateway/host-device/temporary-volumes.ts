@@ -1,4 +1,7 @@
-/** Volumes that a host creates for its own use while it formats or mounts another volume. Their names are fixed, so a later attempt finds what a crash left. */
+/**
+ * Volumes that a host creates for its own use while it formats or mounts another volume. Their names are fixed, so a
+ * later attempt finds what a crash left.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { VolumeInfoView } from '../admin.ts';
 import { type AdminClient, condition, volumePath } from '../http/client.ts';

@@ -22,7 +22,9 @@ export async function userOf(device: string): Promise<string | null> {
   for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
     if (await hasOpen(pid, number, table)) return `${await nameOf(pid)} (pid ${pid}) has it open`;
   }
-  return (await isClaimed(device)) ? 'the kernel uses it: for a mount that cannot be seen from here, as swap, or for another device' : null;
+  return (await isClaimed(device))
+    ? 'the kernel uses it: for a mount that cannot be seen from here, as swap, or for another device'
+    : null;
 }
 
 /** Whether the kernel uses the device: for a mount in any namespace, as swap, or as part of another device. */

@@ -1,4 +1,7 @@
-/** Processes that outlive their units and use a volume, such as containers. systemd would terminate them only after the node has stopped. */
+/**
+ * Processes that outlive their units and use a volume, such as containers. systemd would terminate them only after the
+ * node has stopped.
+ */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { type Clock, pause } from '../../base/index.ts';
 import type { Mount } from '../host-device/mounts.ts';

@@ -16,7 +16,10 @@ export interface ReleaseOptions {
 }
 
 /** Resolves to the devices that stay mapped. A failure at one device does not affect the others. */
-export async function releaseDevices(devices: readonly MappedDevice[], options: ReleaseOptions): Promise<MappedDevice[]> {
+export async function releaseDevices(
+  devices: readonly MappedDevice[],
+  options: ReleaseOptions,
+): Promise<MappedDevice[]> {
   await unmountAll(devices, options);
   await closeAll(devices, options);
   const failed: MappedDevice[] = [];
@@ -51,7 +54,11 @@ async function unmountAll(devices: readonly MappedDevice[], options: ReleaseOpti
     }
     left = await mountsOn(devices);
   }
-  await terminate(hasMounted(initial.filter(({ device }) => !left.some((mount) => mount.device === device))), clock, report);
+  await terminate(
+    hasMounted(initial.filter(({ device }) => !left.some((mount) => mount.device === device))),
+    clock,
+    report,
+  );
 }
 
 /** Ends the use of volumes as raw devices. kubelet keeps each block volume of a pod open with a loop device. */
@@ -75,7 +82,9 @@ async function loopsOn(paths: readonly string[]): Promise<string[]> {
 
 /** Including those of partitions, such as /dev/nbd0p1. */
 async function mountsOn(devices: readonly MappedDevice[]): Promise<Mount[]> {
-  return (await mounts()).filter(({ source }) => devices.some(({ device }) => source === device || source.startsWith(`${device}p`)));
+  return (await mounts()).filter(({ source }) =>
+    devices.some(({ device }) => source === device || source.startsWith(`${device}p`)),
+  );
 }
 
 async function attempt({ report }: ReleaseOptions, program: string, ...args: readonly string[]): Promise<void> {

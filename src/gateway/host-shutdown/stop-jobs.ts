@@ -1,6 +1,7 @@
 /**
- * The progress of a shutdown under systemd. Units cannot express "stop after every user of a volume": any service may be one, and ordering them all
- * after the node would make them wait for a quorum at boot. So the node waits at run time until no other unit can stop before it.
+ * The progress of a shutdown under systemd. Units cannot express "stop after every user of a volume": any service may
+ * be one, and ordering them all after the node would make them wait for a quorum at boot. So the node waits at run time
+ * until no other unit can stop before it.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -23,7 +24,9 @@ export async function waitForStopJobs(clock: Clock, report: (line: string) => vo
   let reported = '';
   for (let idlePolls = 0; idlePolls < IDLE_POLLS; await pause(clock, POLL_MS)) {
     const { stdout } = await promisify(execFile)('systemctl', ['list-jobs', '--no-legend', '--plain', '--full']);
-    const stopping = [...stdout.matchAll(/^\s*\d+\s+(\S+)\s+stop\s+running\s*$/gm)].map(([, unit]) => unit).filter((unit) => unit !== OWN_UNIT);
+    const stopping = [...stdout.matchAll(/^\s*\d+\s+(\S+)\s+stop\s+running\s*$/gm)]
+      .map(([, unit]) => unit)
+      .filter((unit) => unit !== OWN_UNIT);
     idlePolls = stopping.length === 0 && stdout === previous ? idlePolls + 1 : 0;
     previous = stdout;
     const names = stopping.join(', ');

@@ -29,8 +29,17 @@ interface Pair {
   leaf: X509Certificate;
 }
 
-/** `table` is the table of node.toml that names the files. They are checked before each handshake, and polled so that an idle server logs a bad pair too. */
-export function tlsServer(table: string, files: TlsFiles, limits: HeaderLimits, listener: RequestListener, log: Log): ReloadableServer {
+/**
+ * `table` is the table of node.toml that names the files. They are checked before each handshake, and polled so that an
+ * idle server logs a bad pair too.
+ */
+export function tlsServer(
+  table: string,
+  files: TlsFiles,
+  limits: HeaderLimits,
+  listener: RequestListener,
+  log: Log,
+): ReloadableServer {
   let loadedStamp = stampOf(files);
   let loggedFailure: string | null = null;
   const server = createServer(table, files, limits, listener);
@@ -41,7 +50,10 @@ export function tlsServer(table: string, files: TlsFiles, limits: HeaderLimits, 
       server.setSecureContext(pair);
       loadedStamp = stamp;
       loggedFailure = null;
-      log.info({ ...fields, serialNumber: leaf.serialNumber, validTo: leaf.validToDate }, 'reloaded the TLS certificate');
+      log.info(
+        { ...fields, serialNumber: leaf.serialNumber, validTo: leaf.validToDate },
+        'reloaded the TLS certificate',
+      );
     } catch (error) {
       // Each check tries again, because the cause may be outside the files. Only a new failure is logged.
       const { message } = error as Error;
@@ -76,12 +88,17 @@ function createServer(table: string, files: TlsFiles, limits: HeaderLimits, list
   try {
     const { cert, key } = readPair(files);
     // Commands load this file too, and do not need TLS.
-    return process.getBuiltinModule('node:https').createServer({ ...limits, handshakeTimeout: limits.headersTimeout, cert, key }, listener);
+    return process
+      .getBuiltinModule('node:https')
+      .createServer({ ...limits, handshakeTimeout: limits.headersTimeout, cert, key }, listener);
   } catch (error) {
     const message = `the files of '${table}.cert' and '${table}.key', ${files.certFile} and ${files.keyFile}, cannot be used: ${(error as Error).message}`;
     const hint = permissionHint(error);
     if (hint !== null) throw new ArchipelagoError('forbidden', message, { cause: error, hint });
-    throw new ArchipelagoError('invalid-argument', message, { cause: error, hint: 'both are in PEM, and belong together' });
+    throw new ArchipelagoError('invalid-argument', message, {
+      cause: error,
+      hint: 'both are in PEM, and belong together',
+    });
   }
 }
 

@@ -1,4 +1,6 @@
-/** The other end of the admin socket, for the CLI and for `up`. Imports nothing heavy: each run of the CLI pays for it. */
+/**
+ * The other end of the admin socket, for the CLI and for `up`. Imports nothing heavy: each run of the CLI pays for it.
+ */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { ArchipelagoError, type Clock, type ErrorBody, startHint } from '../../base/index.ts';
 import type { VolumeView } from '../admin.ts';
@@ -34,7 +36,8 @@ export class AdminClient {
   async call<T>(method: Method, path: string, body?: unknown, options: { timeoutMs?: number } = {}): Promise<T> {
     const request = this.#request(method, path, body);
     const asked = { socketPath: this.socketPath, method };
-    const timer = options.timeoutMs === undefined ? null : this.#cutAfter(request, options.timeoutMs, `${method} ${path}`);
+    const timer =
+      options.timeoutMs === undefined ? null : this.#cutAfter(request, options.timeoutMs, `${method} ${path}`);
     try {
       const response = await responseTo(request, asked);
       const text = await readAll(response, asked);
@@ -55,7 +58,11 @@ export class AdminClient {
     }
   }
 
-  openImport(body: { name: string; size: number; blockSize?: number }): Promise<KeptSession<VolumeView & { uri: string }>> {
+  openImport(body: {
+    name: string;
+    size: number;
+    blockSize?: number;
+  }): Promise<KeptSession<VolumeView & { uri: string }>> {
     return this.#keep('/v1/imports', body, 'the import');
   }
 
@@ -70,7 +77,8 @@ export class AdminClient {
     if (response.statusCode !== 201) decode(response, await readAll(response, asked), this.socketPath);
     const line = await firstLine(response, asked);
     const lost = new AbortController();
-    const onEnd = () => lost.abort(new ArchipelagoError('unavailable', `the node ended ${what}`, { hint: 'see its log, and try again' }));
+    const onEnd = () =>
+      lost.abort(new ArchipelagoError('unavailable', `the node ended ${what}`, { hint: 'see its log, and try again' }));
     response.on('error', onEnd).on('close', onEnd).resume();
     const close = () => {
       response.removeListener('close', onEnd);
@@ -81,7 +89,8 @@ export class AdminClient {
 
   #request(method: Method, path: string, body: unknown): ClientRequest {
     const text = body === undefined ? null : JSON.stringify(body);
-    const headers = text === null ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) };
+    const headers =
+      text === null ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) };
     const request = httpRequest({ socketPath: this.socketPath, method, path, headers, agent: false });
     request.end(text ?? undefined);
     return request;
@@ -89,7 +98,9 @@ export class AdminClient {
 
   #cutAfter(request: ClientRequest, timeoutMs: number, what: string) {
     return this.#clock.setTimer(timeoutMs, () => {
-      request.destroy(new ArchipelagoError('timeout', `no answer from ${this.socketPath} to ${what} within ${timeoutMs} ms`));
+      request.destroy(
+        new ArchipelagoError('timeout', `no answer from ${this.socketPath} to ${what} within ${timeoutMs} ms`),
+      );
     });
   }
 }
@@ -137,7 +148,9 @@ function firstLine(response: IncomingMessage, asked: Asked): Promise<string> {
     };
     response.on('data', onData);
     response.once('error', (error) => reject(connectionError(error, asked)));
-    response.once('end', () => reject(new ArchipelagoError('unavailable', `the node at ${asked.socketPath} closed the connection`)));
+    response.once('end', () =>
+      reject(new ArchipelagoError('unavailable', `the node at ${asked.socketPath} closed the connection`)),
+    );
   });
 }
 
@@ -147,7 +160,9 @@ function decode(response: IncomingMessage, text: string, socketPath: string): un
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new ArchipelagoError('internal', `${socketPath} answered with no JSON (HTTP ${response.statusCode})`, { cause: error });
+    throw new ArchipelagoError('internal', `${socketPath} answered with no JSON (HTTP ${response.statusCode})`, {
+      cause: error,
+    });
   }
   if (!failed) return value;
   const body = (value as { error?: ErrorBody }).error;
@@ -169,7 +184,8 @@ function connectionError(error: Error, asked: Asked): ArchipelagoError {
     return new ArchipelagoError('unavailable', `no node answers at ${socketPath}`, { cause: error, hint: startHint() });
   }
   const message = `the node at ${socketPath} ended the connection`;
-  if (method === 'GET') return new ArchipelagoError('unavailable', message, { cause: error, hint: 'it may have been stopped; try again' });
+  if (method === 'GET')
+    return new ArchipelagoError('unavailable', message, { cause: error, hint: 'it may have been stopped; try again' });
   const hint = 'it may have been stopped; look whether it was done';
   return new ArchipelagoError('timeout', `${message} before it answered`, { cause: error, hint });
 }

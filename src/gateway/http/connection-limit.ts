@@ -2,8 +2,9 @@
 import type { Server, Socket } from 'node:net';
 
 /**
- * Beyond `limit`, closes the oldest unprotected connection of the address that has the most of them. Connections count from their TCP accept, so those that
- * never begin a TLS handshake count too. The returned function protects a connection, given its TCP or TLS socket.
+ * Beyond `limit`, closes the oldest unprotected connection of the address that has the most of them. Connections count
+ * from their TCP accept, so those that never begin a TLS handshake count too. The returned function protects a
+ * connection, given its TCP or TLS socket.
  */
 export function limitConnections(server: Server, limit: number): (socket: Socket) => void {
   const open = new Map<string, Socket>();
@@ -15,7 +16,9 @@ export function limitConnections(server: Server, limit: number): (socket: Socket
   };
   const evict = () => {
     // The new connection is unprotected, so there is a candidate.
-    const [address, keys] = [...unprotectedByAddress].reduce((most, next) => (next[1].size > most[1].size ? next : most));
+    const [address, keys] = [...unprotectedByAddress].reduce((most, next) =>
+      next[1].size > most[1].size ? next : most,
+    );
     const key = keys.values().next().value!;
     open.get(key)!.destroy();
     // Not at its `close` event: more connections may be accepted before that.

@@ -1,6 +1,7 @@
 /**
- * Imports and exports, whose answers stay open. The client writes the volume through NBD meanwhile, or reads a snapshot; its connection is what
- * keeps it: when it is cut, the service removes the snapshot, and the volume unless its import is finished.
+ * Imports and exports, whose answers stay open. The client writes the volume through NBD meanwhile, or reads a
+ * snapshot; its connection is what keeps it: when it is cut, the service removes the snapshot, and the volume unless
+ * its import is finished.
  */
 import type { ServerResponse } from 'node:http';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -8,7 +9,10 @@ import type { AdminService, VolumeView } from '../admin.ts';
 
 interface OpenImport {
   response: ServerResponse;
-  /** While the service finishes the import it alone decides whether the volume stays: a connection cut now must not abort it. */
+  /**
+   * While the service finishes the import it alone decides whether the volume stays: a connection cut now must not
+   * abort it.
+   */
   finishing: boolean;
   abort(): void;
 }
@@ -22,11 +26,23 @@ export class Imports {
     this.#service = service;
   }
 
-  /** Begins an import; rejects, with nothing written to `response`, when that fails. `accept` takes the response over for good. */
-  async begin(request: { name: string; size: number; blockSize?: number }, response: ServerResponse, accept: () => void): Promise<void> {
-    if (this.#open.has(request.name)) throw new ArchipelagoError('exists', `an import of '${request.name}' goes on already`);
+  /**
+   * Begins an import; rejects, with nothing written to `response`, when that fails. `accept` takes the response over
+   * for good.
+   */
+  async begin(
+    request: { name: string; size: number; blockSize?: number },
+    response: ServerResponse,
+    accept: () => void,
+  ): Promise<void> {
+    if (this.#open.has(request.name))
+      throw new ArchipelagoError('exists', `an import of '${request.name}' goes on already`);
     const controller = new AbortController();
-    const entry: OpenImport = { response, finishing: false, abort: () => controller.abort(new Error('the import was stopped')) };
+    const entry: OpenImport = {
+      response,
+      finishing: false,
+      abort: () => controller.abort(new Error('the import was stopped')),
+    };
     this.#open.set(request.name, entry);
     response.once('close', () => {
       if (entry.finishing) return;
@@ -45,8 +61,14 @@ export class Imports {
     }
   }
 
-  /** Rejects, with nothing written to `response`, when there is no snapshot. `accept` takes the response over for good. */
-  async beginExport(request: { volume: string; name: string }, response: ServerResponse, accept: () => void): Promise<void> {
+  /**
+   * Rejects, with nothing written to `response`, when there is no snapshot. `accept` takes the response over for good.
+   */
+  async beginExport(
+    request: { volume: string; name: string },
+    response: ServerResponse,
+    accept: () => void,
+  ): Promise<void> {
     const controller = new AbortController();
     response.once('close', () => {
       this.#exports.delete(response);
@@ -63,7 +85,9 @@ export class Imports {
   async finish(name: string): Promise<VolumeView> {
     const entry = this.#open.get(name);
     if (entry === undefined)
-      throw new ArchipelagoError('not-found', `no import of '${name}' goes on here`, { hint: 'finish it at the node that began it' });
+      throw new ArchipelagoError('not-found', `no import of '${name}' goes on here`, {
+        hint: 'finish it at the node that began it',
+      });
     if (entry.finishing) throw new ArchipelagoError('in-use', `the import of '${name}' is being finished already`);
     entry.finishing = true;
     try {

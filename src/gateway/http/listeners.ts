@@ -17,7 +17,10 @@ export interface TcpListen {
   tls?: TlsFiles | null;
 }
 
-/** Strangers may connect, so there is an end to how many do at a time, and to how long one may take to say what it wants. */
+/**
+ * Strangers may connect, so there is an end to how many do at a time, and to how long one may take to say what it
+ * wants.
+ */
 const TCP_LIMITS = { headersTimeout: 10_000, connectionsCheckingInterval: 2_000 };
 const MAX_TCP_CONNECTIONS = 256;
 /** Beyond this, the counts of refused requests start again. */
@@ -49,18 +52,29 @@ export async function listenOnTcp(
     response.writeHead(error.httpStatus, headers).end(JSON.stringify({ error: error.toBody() }));
   };
   const { server, reload } =
-    tls == null ? { server: createServer(TCP_LIMITS, guarded), reload() {} } : tlsServer('http', tls, TCP_LIMITS, guarded, log);
+    tls == null
+      ? { server: createServer(TCP_LIMITS, guarded), reload() {} }
+      : tlsServer('http', tls, TCP_LIMITS, guarded, log);
   const protect = limitConnections(server, MAX_TCP_CONNECTIONS);
   const bound = await listenAt(server, { host, port }, 'http.listen');
-  return { server, reload, url: `${tls == null ? 'http' : 'https'}://${host.includes(':') ? `[${host}]` : host}:${bound}` };
+  return {
+    server,
+    reload,
+    url: `${tls == null ? 'http' : 'https'}://${host.includes(':') ? `[${host}]` : host}:${bound}`,
+  };
 }
 
 /** Resolves to the port. `key` of node.toml is where it was given. */
-export async function listenAt(server: Server, { host, port }: { host: string; port: number }, key: string): Promise<number> {
+export async function listenAt(
+  server: Server,
+  { host, port }: { host: string; port: number },
+  key: string,
+): Promise<number> {
   try {
     await listen(server, { host, port });
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw ArchipelagoError.from(error, `cannot listen on ${host} port ${port}`);
+    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
+      throw ArchipelagoError.from(error, `cannot listen on ${host} port ${port}`);
     const hint = `change ${key} in node.toml, or stop the other program`;
     throw new ArchipelagoError('in-use', `port ${port} on ${host} is in use`, { hint, cause: error });
   }
@@ -73,14 +87,18 @@ function hasToken(header: string | undefined, token: string): boolean {
   return token !== '' && timingSafeEqual(digest(header ?? ''), digest(`Bearer ${token}`));
 }
 
-/** Logs the 1st, 2nd, 4th, 8th… refusal of each address, so that a client cannot fill the log. The URL is left out: it may contain a token. */
+/**
+ * Logs the 1st, 2nd, 4th, 8th… refusal of each address, so that a client cannot fill the log. The URL is left out: it
+ * may contain a token.
+ */
 function refusalLog(log: Log): (request: IncomingMessage) => void {
   const counts = new Map<string, number>();
   return ({ method, socket: { remoteAddress: from = 'unknown' } }) => {
     if (!counts.has(from) && counts.size >= MAX_COUNTED_ADDRESSES) counts.clear();
     const refusals = (counts.get(from) ?? 0) + 1;
     counts.set(from, refusals);
-    if (Number.isInteger(Math.log2(refusals))) log.warn({ from, method, refusals }, 'refused a request with a missing or wrong bearer token');
+    if (Number.isInteger(Math.log2(refusals)))
+      log.warn({ from, method, refusals }, 'refused a request with a missing or wrong bearer token');
   };
 }
 

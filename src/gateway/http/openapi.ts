@@ -16,7 +16,12 @@ function schemaOf(type: z.ZodType, io: 'input' | 'output'): JsonSchema {
 
 function parametersOf(type: z.ZodType, place: 'path' | 'query') {
   const { properties = {}, required = [] } = schemaOf(type, 'input');
-  return Object.entries(properties).map(([name, schema]) => ({ name, in: place, required: required.includes(name), schema }));
+  return Object.entries(properties).map(([name, schema]) => ({
+    name,
+    in: place,
+    required: required.includes(name),
+    schema,
+  }));
 }
 
 function operationOf(route: Route, hasBody: boolean) {
@@ -25,11 +30,21 @@ function operationOf(route: Route, hasBody: boolean) {
     operationId: route.operationId,
     summary: route.summary,
     parameters: [...parametersOf(route.params, 'path'), ...parametersOf(route.query, 'query')],
-    ...(hasBody ? { requestBody: { required: !route.body.safeParse(undefined).success, content: content(schemaOf(route.body, 'input')) } } : {}),
+    ...(hasBody
+      ? {
+          requestBody: {
+            required: !route.body.safeParse(undefined).success,
+            content: content(schemaOf(route.body, 'input')),
+          },
+        }
+      : {}),
     responses: {
       [route.status]: {
         description: 'done',
-        content: content(schemaOf(route.response, 'output'), route.answer === 'stream' ? 'application/x-ndjson' : 'application/json'),
+        content: content(
+          schemaOf(route.response, 'output'),
+          route.answer === 'stream' ? 'application/x-ndjson' : 'application/json',
+        ),
       },
       default: { description: 'failed', content: content({ $ref: '#/components/schemas/Error' }) },
     },
@@ -48,7 +63,9 @@ export function openApiDocument(routes: readonly Route[], version: string): obje
     info: { title: 'Archipelago admin API', version },
     components: {
       schemas: { Error: schemaOf(errorView, 'output') },
-      securitySchemes: { token: { type: 'http', scheme: 'bearer', description: 'on TCP; the Unix socket asks for none' } },
+      securitySchemes: {
+        token: { type: 'http', scheme: 'bearer', description: 'on TCP; the Unix socket asks for none' },
+      },
     },
     security: [{}, { token: [] }],
     paths,

@@ -73,7 +73,10 @@ function labelFilter(text: string | undefined): { label?: { key: string; value: 
   return { label: { key: text.slice(0, at), value: text.slice(at + 1) } };
 }
 
-function makeRequest<T extends object>(body: T, { ifMissing }: { ifMissing: 'true' | 'false' }): Defined<T> & { ifMissing?: true } {
+function makeRequest<T extends object>(
+  body: T,
+  { ifMissing }: { ifMissing: 'true' | 'false' },
+): Defined<T> & { ifMissing?: true } {
   return { ...defined(body), ...(ifMissing === 'true' && { ifMissing: true }) };
 }
 
@@ -85,7 +88,8 @@ const volumeRoutes: readonly Route[] = [
     summary: 'All volumes and snapshots in order of their names, or those that fit',
     query: s.listQuery,
     response: s.volumeList,
-    handle: ({ service, query }) => service.listVolumes({ ...defined({ ...query, label: undefined }), ...labelFilter(query.label) }),
+    handle: ({ service, query }) =>
+      service.listVolumes({ ...defined({ ...query, label: undefined }), ...labelFilter(query.label) }),
   }),
   route({
     method: 'POST',
@@ -220,7 +224,8 @@ const volumeRoutes: readonly Route[] = [
     params: s.nameParams,
     query: s.closeQuery,
     response: s.lockView,
-    handle: ({ service, params, query }) => service.closeVolume(params.name, { ...defined(query), ifOpen: query.ifOpen === 'true' }),
+    handle: ({ service, params, query }) =>
+      service.closeVolume(params.name, { ...defined(query), ifOpen: query.ifOpen === 'true' }),
   }),
   route({
     method: 'POST',
@@ -274,7 +279,8 @@ const volumeRoutes: readonly Route[] = [
     method: 'GET',
     path: '/v1/volumes/:name/diff',
     operationId: 'diffVolume',
-    summary: 'What differs between the snapshot in the path and another one, or a volume; page by page, without reading data',
+    summary:
+      'What differs between the snapshot in the path and another one, or a volume; page by page, without reading data',
     params: s.nameParams,
     query: s.diffQuery,
     response: s.diffView,
@@ -297,7 +303,8 @@ const otherRoutes: readonly Route[] = [
     method: 'POST',
     path: '/v1/imports',
     operationId: 'beginImport',
-    summary: 'Begin an import. The answer is a line of JSON and stays open: when it is cut before the import is finished, the volume is removed',
+    summary:
+      'Begin an import. The answer is a line of JSON and stays open: when it is cut before the import is finished, the volume is removed',
     status: 201,
     body: s.importBody,
     response: s.importView,
@@ -317,7 +324,8 @@ const otherRoutes: readonly Route[] = [
     method: 'POST',
     path: '/v1/exports',
     operationId: 'beginExport',
-    summary: 'Take a snapshot for an export. The answer is a line of JSON and stays open: when it is cut, the snapshot is removed',
+    summary:
+      'Take a snapshot for an export. The answer is a line of JSON and stays open: when it is cut, the snapshot is removed',
     status: 201,
     body: s.exportBody,
     response: s.volumeView,
@@ -492,7 +500,8 @@ const otherRoutes: readonly Route[] = [
     method: 'POST',
     path: '/v1/accounts/:account/purge',
     operationId: 'purgeAccount',
-    summary: "One step of deleting an account's users, objects and metadata, and of unlabelling its volumes; repeat it until `done`",
+    summary:
+      "One step of deleting an account's users, objects and metadata, and of unlabelling its volumes; repeat it until `done`",
     params: s.accountParams,
     body: s.purgeBody,
     response: s.purgeView,

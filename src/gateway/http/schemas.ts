@@ -25,7 +25,8 @@ function ruled<S extends z.ZodType>(schema: S, problemOf: (value: z.output<S>) =
 }
 
 function addProblem(issues: z.core.$ZodRawIssue[], problem: Problem | null, input: unknown, path: string[] = []): void {
-  if (problem !== null) issues.push({ code: 'custom', message: `${problem.text} (${problem.hint})`, input, path, continue: false });
+  if (problem !== null)
+    issues.push({ code: 'custom', message: `${problem.text} (${problem.hint})`, input, path, continue: false });
 }
 
 const nameSchema = ruled(z.string(), volumeNameProblem).meta({
@@ -35,8 +36,12 @@ const sizeSchema = ruled(z.number(), sizeProblem).meta({ description: `bytes, a 
 const blockSizeSchema = ruled(z.number(), blockSizeProblem).meta({
   description: `bytes, a power of two from ${MIN_BLOCK_BYTES} to ${MAX_BLOCK_BYTES}; 4 MiB when absent`,
 });
-const labelKeySchema = z.string().meta({ description: '1 to 63 of A-Z a-z 0-9 . _ - /, of which the first is a letter or digit' });
-const labelValueSchema = ruled(z.string(), labelValueProblem).meta({ description: 'up to 255 bytes of UTF-8 without control characters' });
+const labelKeySchema = z
+  .string()
+  .meta({ description: '1 to 63 of A-Z a-z 0-9 . _ - /, of which the first is a letter or digit' });
+const labelValueSchema = ruled(z.string(), labelValueProblem).meta({
+  description: 'up to 255 bytes of UTF-8 without control characters',
+});
 
 /** Null removes a label, whatever its key: what no label may be called no volume has. */
 function labelsOf<V extends z.ZodType<string | null>>(valueSchema: V) {
@@ -56,7 +61,9 @@ export const listQuery = z.strictObject({
     .string()
     .regex(/^[^=]+=/, 'must have the form KEY=VALUE')
     .optional(),
-  origin: nameSchema.optional().meta({ description: 'only what was made of this volume or snapshot, by name or id:42' }),
+  origin: nameSchema
+    .optional()
+    .meta({ description: 'only what was made of this volume or snapshot, by name or id:42' }),
   limit: z.coerce
     .number()
     .int()
@@ -68,7 +75,9 @@ export const listQuery = z.strictObject({
 });
 const condition = (description: string) => z.enum(['true', 'false']).default('false').meta({ description });
 /** For requests that are sent again because nobody knows what became of the first. */
-export const makeQuery = z.strictObject({ ifMissing: condition('where the name is taken by what is asked for, answer with that') });
+export const makeQuery = z.strictObject({
+  ifMissing: condition('where the name is taken by what is asked for, answer with that'),
+});
 export const removeQuery = z.strictObject({ ifExists: condition('answer null where there is none') });
 export const collectQuery = z.strictObject({
   now: condition('free the room of deleted files too, and cut off those who still read them'),
@@ -80,32 +89,38 @@ export const closeQuery = z.strictObject({
       'close it for this node: nothing that is attached there can change it any more when this is answered; the node that answers, when absent',
   }),
 });
-export const uriQuery = z.strictObject({ node: z.string().min(1).optional().meta({ description: 'the node that answers, when absent' }) });
+export const uriQuery = z.strictObject({
+  node: z.string().min(1).optional().meta({ description: 'the node that answers, when absent' }),
+});
 
 const accountSchema = z
   .string()
-  .regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/, 'an account name is 1 to 64 of A-Z a-z 0-9 . _ - and starts with a letter or digit');
+  .regex(
+    /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/,
+    'an account name is 1 to 64 of A-Z a-z 0-9 . _ - and starts with a letter or digit',
+  );
 
 export const createBody = z.strictObject({
   name: nameSchema,
   size: sizeSchema,
   blockSize: blockSizeSchema.optional(),
   labels: labelsOf(labelValueSchema).optional(),
-  account: accountSchema.optional().meta({ description: "the account that may read the volume's snapshots as objects" }),
+  account: accountSchema
+    .optional()
+    .meta({ description: "the account that may read the volume's snapshots as objects" }),
 });
 export const cloneBody = z.strictObject({
   name: nameSchema,
   size: sizeSchema.optional(),
-  account: accountSchema
-    .optional()
-    .meta({ description: 'by default the account of the source, unless that is an object which other accounts may read' }),
+  account: accountSchema.optional().meta({
+    description: 'by default the account of the source, unless that is an object which other accounts may read',
+  }),
 });
 export const cloneFileBody = cloneBody.extend({
   file: z.string().meta({ description: 'a stored file, as /ACCOUNT/CONTAINER/NAME' }),
-  format: z
-    .enum(['auto', 'raw'])
-    .default('auto')
-    .meta({ description: '`auto`: the disk that the content shows, a qcow2 for example; `raw`: the bytes as they are' }),
+  format: z.enum(['auto', 'raw']).default('auto').meta({
+    description: '`auto`: the disk that the content shows, a qcow2 for example; `raw`: the bytes as they are',
+  }),
 });
 export const nameBody = z.strictObject({ name: nameSchema });
 export const resizeBody = z.strictObject({
@@ -115,15 +130,29 @@ export const resizeBody = z.strictObject({
 });
 export const revertBody = z.strictObject({ snapshot: nameSchema });
 export const acceptBody = z
-  .strictObject({ acceptLoss: z.boolean().default(false).meta({ description: 'also serve a volume whose log is missing or has lost its end' }) })
+  .strictObject({
+    acceptLoss: z
+      .boolean()
+      .default(false)
+      .meta({ description: 'also serve a volume whose log is missing or has lost its end' }),
+  })
   .default({ acceptLoss: false });
-export const labelsBody = labelsOf(labelValueSchema.nullable()).meta({ description: 'labels to set; null removes one; others stay as they are' });
+export const labelsBody = labelsOf(labelValueSchema.nullable()).meta({
+  description: 'labels to set; null removes one; others stay as they are',
+});
 export const openBody = z
   .strictObject({
     shared: z.boolean().default(false),
     sticky: z.boolean().default(false).meta({ description: 'until it is closed, also when the node restarts or dies' }),
-    force: z.boolean().default(false).meta({ description: 'break what other nodes hold; answered when they can change nothing any more' }),
-    node: z.string().min(1).optional().meta({ description: 'open it for this node; the node that answers, when absent' }),
+    force: z
+      .boolean()
+      .default(false)
+      .meta({ description: 'break what other nodes hold; answered when they can change nothing any more' }),
+    node: z
+      .string()
+      .min(1)
+      .optional()
+      .meta({ description: 'open it for this node; the node that answers, when absent' }),
   })
   .default({ shared: false, sticky: false, force: false });
 export const unlockBody = z.strictObject({ force: z.boolean().default(false) }).default({ force: false });
@@ -151,28 +180,44 @@ export const volumeView = z.object({
 });
 export const cloneView = volumeView.extend({
   account: z.string().nullable(),
-  accountInherited: z.boolean().meta({ description: 'the request named no account, and the clone has that of its source' }),
+  accountInherited: z
+    .boolean()
+    .meta({ description: 'the request named no account, and the clone has that of its source' }),
   warnings: z.array(z.string()),
 });
 const clientList = z.array(
-  z.object({ node: z.string(), address: z.string().meta({ description: 'HOST:PORT; on a Unix socket the node and a number' }) }),
+  z.object({
+    node: z.string(),
+    address: z.string().meta({ description: 'HOST:PORT; on a Unix socket the node and a number' }),
+  }),
 );
 const holdView = z.object({
   mode: z.enum(['shared', 'exclusive', 'locked']).nullable(),
   holder: z.string().nullable(),
   nodes: z.array(z.string()),
   sticky: z.array(z.string()).meta({ description: 'those of `nodes` whose open outlives a restart' }),
-  openings: z.record(z.string(), z.number()).meta({ description: 'by node: another number each time that it opens the volume anew' }),
+  openings: z
+    .record(z.string(), z.number())
+    .meta({ description: 'by node: another number each time that it opens the volume anew' }),
   fenced: z.array(z.string()),
 });
 export const volumeInfoView = volumeView.extend({
   attached: clientList,
   hold: holdView.meta({ description: 'who has it open' }),
-  lostWritesAt: z.string().nullable().meta({ description: 'when the disk of the store was found not to have taken all that was written; ISO 8601' }),
+  lostWritesAt: z
+    .string()
+    .nullable()
+    .meta({ description: 'when the disk of the store was found not to have taken all that was written; ISO 8601' }),
 });
 export const disconnectBody = z
   .strictObject({
-    client: z.string().min(1).max(255).nullable().default(null).meta({ description: 'an address as `attached` has it, or a host; all when null' }),
+    client: z
+      .string()
+      .min(1)
+      .max(255)
+      .nullable()
+      .default(null)
+      .meta({ description: 'an address as `attached` has it, or a host; all when null' }),
   })
   .default({ client: null });
 export const disconnectView = z.object({
@@ -189,8 +234,20 @@ export const uriView = z.object({
   labels: z.record(z.string(), z.string()),
 });
 export const lockView = holdView.extend({ name: z.string() });
-export const migrationView = z.object({ name: z.string(), from: z.string(), to: z.string(), epoch: z.string(), pauseMs: z.number() });
-export const checkView = z.object({ name: z.string(), ok: z.boolean(), blocks: z.number(), pages: z.number(), problems: z.array(z.string()) });
+export const migrationView = z.object({
+  name: z.string(),
+  from: z.string(),
+  to: z.string(),
+  epoch: z.string(),
+  pauseMs: z.number(),
+});
+export const checkView = z.object({
+  name: z.string(),
+  ok: z.boolean(),
+  blocks: z.number(),
+  pages: z.number(),
+  problems: z.array(z.string()),
+});
 export const drainView = z.object({ node: z.string(), moved: z.number() });
 export const identityView = z.object({ name: z.string(), clusterId: z.string() });
 export const clusterView = z.object({
@@ -222,19 +279,29 @@ export const clusterView = z.object({
     usedBytes: z.number(),
     availableBytes: z.number().nullable(),
     silent: z.boolean().optional().meta({ description: 'there while the store does not answer the node that does' }),
-    copyBehindMs: z.number().optional().meta({ description: 'how long the copy of the registry in the store has lacked something' }),
+    copyBehindMs: z
+      .number()
+      .optional()
+      .meta({ description: 'how long the copy of the registry in the store has lacked something' }),
   }),
 });
 export const diagnosticsView = z.object({
   configFile: z.string().meta({ description: 'of the responding node' }),
-  gc: z.object({ suspended: z.boolean(), pending: z.boolean().meta({ description: 'something was removed since the last cycle began' }) }),
+  gc: z.object({
+    suspended: z.boolean(),
+    pending: z.boolean().meta({ description: 'something was removed since the last cycle began' }),
+  }),
   nodes: z
     .array(
       z.object({
         name: z.string(),
-        clockOffsetMs: z.number().meta({ description: 'its wall clock minus that of the responding node, accurate to half of `roundTripMs`' }),
+        clockOffsetMs: z
+          .number()
+          .meta({ description: 'its wall clock minus that of the responding node, accurate to half of `roundTripMs`' }),
         roundTripMs: z.number(),
-        logSyncsMs: z.array(z.number()).meta({ description: 'latencies of the latest syncs of the Raft log: at most 20, of the last 15 minutes' }),
+        logSyncsMs: z
+          .array(z.number())
+          .meta({ description: 'latencies of the latest syncs of the Raft log: at most 20, of the last 15 minutes' }),
         openFileLimits: z.array(z.object({ process: z.enum(['control', 'data', 'front']), limit: z.number() })),
         gcIntervalMs: z.number(),
       }),
@@ -245,17 +312,31 @@ const kind = z.enum(['volume', 'snapshot', 'table']);
 export const adoptBody = z
   .strictObject({
     dryRun: z.boolean().default(false),
-    acceptLoss: z.boolean().default(false).meta({ description: 'also without a copy of the lost registry, or with unreadable logs' }),
+    acceptLoss: z
+      .boolean()
+      .default(false)
+      .meta({ description: 'also without a copy of the lost registry, or with unreadable logs' }),
   })
   .prefault({});
 export const adoptionView = z.object({
   copy: z.object({ savedAt: z.string(), index: z.number() }).nullable(),
   problems: z.array(z.string()),
-  adopted: z.array(z.object({ id: z.string(), name: z.string(), kind, size: z.number(), was: z.string(), from: z.enum(['copy', 'log']) })),
+  adopted: z.array(
+    z.object({
+      id: z.string(),
+      name: z.string(),
+      kind,
+      size: z.number(),
+      was: z.string(),
+      from: z.enum(['copy', 'log']),
+    }),
+  ),
   changed: z.array(z.object({ id: z.string(), name: z.string(), kind, was: z.string(), size: z.number() })),
   gone: z.array(z.object({ id: z.string(), name: z.string(), kind, reason: z.string() })),
   doubtful: z.array(z.object({ id: z.string(), name: z.string(), kind, reason: z.string() })).optional(),
-  users: z.array(z.object({ account: z.string(), name: z.string(), change: z.enum(['added', 'key', 'removed']) })).optional(),
+  users: z
+    .array(z.object({ account: z.string(), name: z.string(), change: z.enum(['added', 'key', 'removed']) }))
+    .optional(),
   secretRotated: z.boolean().optional(),
   collects: z.boolean(),
 });
@@ -264,7 +345,9 @@ export const rotationView = z.object({
 });
 export const backupView = z.object({
   clusterId: z.string(),
-  incarnation: z.number().meta({ description: 'how often the cluster has gone on from a registry that lacked something' }),
+  incarnation: z
+    .number()
+    .meta({ description: 'how often the cluster has gone on from a registry that lacked something' }),
   index: z.number().meta({ description: 'the last entry of the log that is in it' }),
   term: z.number(),
   savedAt: z.string().meta({ description: 'ISO 8601' }),
@@ -274,7 +357,15 @@ export const backupView = z.object({
   content: z.string().meta({ description: 'the file that `cluster restore` takes, in base64' }),
 });
 export const inviteBody = z
-  .strictObject({ expiresMs: z.int().min(MIN_EXPIRY_MS).max(MAX_EXPIRY_MS).nullable().default(null).meta({ description: 'an hour when null' }) })
+  .strictObject({
+    expiresMs: z
+      .int()
+      .min(MIN_EXPIRY_MS)
+      .max(MAX_EXPIRY_MS)
+      .nullable()
+      .default(null)
+      .meta({ description: 'an hour when null' }),
+  })
   .default({ expiresMs: null });
 export const nodeParams = z.strictObject({ node: z.string().min(1) });
 export const removeNodeQuery = z.strictObject({
@@ -295,11 +386,20 @@ export const userBody = z.strictObject({
   operator: z.boolean().default(false),
   member: z.boolean().default(false),
   key: userKey,
-  reuse: z.boolean().default(false).meta({ description: 'take over the objects, metadata and volumes of an account that has no user' }),
+  reuse: z
+    .boolean()
+    .default(false)
+    .meta({ description: 'take over the objects, metadata and volumes of an account that has no user' }),
 });
 export const userParams = z.strictObject({ account: z.string(), user: z.string() });
 export const keyBody = z.strictObject({ key: userKey });
-export const userView = z.object({ account: z.string(), user: z.string(), operator: z.boolean(), member: z.boolean(), keyChangedAt: z.string() });
+export const userView = z.object({
+  account: z.string(),
+  user: z.string(),
+  operator: z.boolean(),
+  member: z.boolean(),
+  keyChangedAt: z.string(),
+});
 export const keyView = userView.extend({ key: z.string(), authUrl: z.string().nullable() });
 const indexCount = z.number().nullable().meta({ description: 'null while the object index is unavailable' });
 export const accountView = z.object({
@@ -309,11 +409,19 @@ export const accountView = z.object({
   containers: indexCount,
   objects: indexCount,
   bytes: indexCount,
-  unpackedBytes: z.number().nullable().meta({ description: 'images that were unpacked for clones; also null below feature level 4' }),
+  unpackedBytes: z
+    .number()
+    .nullable()
+    .meta({ description: 'images that were unpacked for clones; also null below feature level 4' }),
 });
 export const accountParams = z.strictObject({ account: accountSchema });
 export const purgeBody = z
-  .strictObject({ resume: z.boolean().default(false).meta({ description: 'set it after the first step: fails if the account has a user again' }) })
+  .strictObject({
+    resume: z
+      .boolean()
+      .default(false)
+      .meta({ description: 'set it after the first step: fails if the account has a user again' }),
+  })
   .prefault({});
 export const purgeView = z.object({
   account: z.string(),
@@ -335,14 +443,20 @@ export const indexCheckView = z.object({
   objects: z.number().meta({ description: 'surviving objects' }),
   problems: z.array(z.string()).meta({ description: 'the first 100' }),
   problemCount: z.number(),
-  lost: z
-    .array(z.object({ kind: z.string(), from: z.string().nullable(), to: z.string().nullable() }))
-    .meta({ description: 'key ranges as ACCOUNT/CONTAINER/NAME; `to` is exclusive unless it equals `from`; null is the start or end of the kind' }),
+  lost: z.array(z.object({ kind: z.string(), from: z.string().nullable(), to: z.string().nullable() })).meta({
+    description:
+      'key ranges as ACCOUNT/CONTAINER/NAME; `to` is exclusive unless it equals `from`; null is the start or end of the kind',
+  }),
   lostRecords: z.number().meta({ description: 'in those ranges, including records that the journal replaces' }),
   journalLost: z.boolean().meta({ description: 'changes since the last checkpoint may be lost, for any key' }),
-  ownerOnly: z.array(z.string()).meta({ description: 'the first 500 accounts and containers whose metadata and access rules are lost' }),
+  ownerOnly: z
+    .array(z.string())
+    .meta({ description: 'the first 500 accounts and containers whose metadata and access rules are lost' }),
   ownerOnlyCount: z.number(),
-  doubt: z.string().nullable().meta({ description: 'why a recovery marked the index as doubtful; a repair removes the mark' }),
+  doubt: z
+    .string()
+    .nullable()
+    .meta({ description: 'why a recovery marked the index as doubtful; a repair removes the mark' }),
 });
 export const indexProgressView = z.object({ done: z.number(), total: z.number() }).nullable();
 export const membersView = z.object({ node: z.string(), voters: z.array(z.string()), learners: z.array(z.string()) });
@@ -359,7 +473,9 @@ export const diffView = z.object({
 const freed = { freedBytes: z.number(), freedObjects: z.number() };
 const cycle = { cycle: z.number(), node: z.string(), startedAt: z.string().meta({ description: 'ISO 8601' }) };
 export const collectView = z.object({
-  cycle: z.number().meta({ description: 'the collection that is under way or follows; done when `last.cycle` of the status is as high' }),
+  cycle: z.number().meta({
+    description: 'the collection that is under way or follows; done when `last.cycle` of the status is as high',
+  }),
 });
 export const collectionView = z.object({
   running: z
@@ -385,4 +501,6 @@ export const collectionView = z.object({
   cycles: z.number(),
   ...freed,
 });
-export const errorView = z.object({ error: z.object({ code: z.string(), message: z.string(), hint: z.string().nullable() }) });
+export const errorView = z.object({
+  error: z.object({ code: z.string(), message: z.string(), hint: z.string().nullable() }),
+});

@@ -41,7 +41,11 @@ export interface HttpServer {
 
 export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
   // Imported here, so that the CLI, which shares the door with this file, does not pay for it.
-  const [{ fastify }, { ROUTES }, { openApiDocument }] = await Promise.all([import('fastify'), import('./routes.ts'), import('./openapi.ts')]);
+  const [{ fastify }, { ROUTES }, { openApiDocument }] = await Promise.all([
+    import('fastify'),
+    import('./routes.ts'),
+    import('./openapi.ts'),
+  ]);
   const imports = new Imports(options.service);
   const app = fastify({
     logger: false,
@@ -52,7 +56,9 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
   });
   app.setErrorHandler((error, request, reply) => answerError(error, request, reply, options.log));
   app.setNotFoundHandler((request) => {
-    throw new ArchipelagoError('not-found', `there is no ${request.method} ${request.url}`, { hint: 'see /v1/openapi.json' });
+    throw new ArchipelagoError('not-found', `there is no ${request.method} ${request.url}`, {
+      hint: 'see /v1/openapi.json',
+    });
   });
   app.addHook('preHandler', async (request, reply) => audit(request, reply, options.log));
   for (const route of ROUTES) addRoute(app, route, options.service, imports);
@@ -93,10 +99,14 @@ function audit({ method, url, body, socket, routeOptions }: FastifyRequest, repl
   });
 }
 
-/** The start of a body, without users' keys. The number of values is limited, so that deep nesting cannot overflow the stack. */
+/**
+ * The start of a body, without users' keys. The number of values is limited, so that deep nesting cannot overflow the
+ * stack.
+ */
 function excerpt(body: unknown): string {
   let values = 0;
-  const replacer = (name: string, value: unknown) => (++values > MAX_NOTED_CHARACTERS || (name === 'key' && value) ? '…' : value);
+  const replacer = (name: string, value: unknown) =>
+    ++values > MAX_NOTED_CHARACTERS || (name === 'key' && value) ? '…' : value;
   return JSON.stringify(body, replacer).slice(0, MAX_NOTED_CHARACTERS);
 }
 
@@ -116,7 +126,9 @@ function addProbes(app: FastifyInstance, options: HttpServerOptions): void {
   app.get('/healthz', () => ({ status: 'alive' }));
   app.get('/readyz', () => {
     if (options.isReady()) return { status: 'ready' };
-    throw new ArchipelagoError('unavailable', 'this node has no lease', { hint: 'it gets one as soon as a quorum of the nodes is up' });
+    throw new ArchipelagoError('unavailable', 'this node has no lease', {
+      hint: 'it gets one as soon as a quorum of the nodes is up',
+    });
   });
   app.get('/metrics', async (_request, reply) => {
     reply.header('content-type', options.metrics.contentType);
@@ -137,7 +149,8 @@ function addRoute(app: FastifyInstance, route: Route, service: AdminService, imp
       if (route.answer === 'stream') {
         const response = reply.raw as ServerResponse;
         const accept = () => void reply.hijack();
-        if (route.operationId === 'beginExport') await imports.beginExport(body as { volume: string; name: string }, response, accept);
+        if (route.operationId === 'beginExport')
+          await imports.beginExport(body as { volume: string; name: string }, response, accept);
         else await imports.begin(definedImport(body), response, accept);
         return reply;
       }
@@ -168,9 +181,14 @@ function answerError(thrown: unknown, request: FastifyRequest, reply: FastifyRep
   // Whoever asked is gone; there is nobody to tell.
   if (reply.raw.destroyed) return;
   const error = asCoded(thrown);
-  if (error.code === 'internal') log.error({ err: thrown, method: request.method, url: request.url }, 'a request failed');
+  if (error.code === 'internal')
+    log.error({ err: thrown, method: request.method, url: request.url }, 'a request failed');
   const { code, message, hint } = error;
-  const body = { code, message: abbreviate(message, MAX_ERROR_CHARACTERS), hint: hint && abbreviate(hint, MAX_ERROR_CHARACTERS) };
+  const body = {
+    code,
+    message: abbreviate(message, MAX_ERROR_CHARACTERS),
+    hint: hint && abbreviate(hint, MAX_ERROR_CHARACTERS),
+  };
   void reply
     .status(error.httpStatus)
     .header('content-type', 'application/json')

@@ -2,7 +2,10 @@
 
 export const isNbd = (name: string): boolean => /^nbds?(\+\w+)?:/.test(name);
 
-/** The number of a descriptor that this process was started with; null for any other name. `import -` reads 0, `export -` writes 1. */
+/**
+ * The number of a descriptor that this process was started with; null for any other name. `import -` reads 0, `export
+ * -` writes 1.
+ */
 export function descriptorOf(name: string, dash = 0): number | null {
   if (name === '-') return dash;
   const standard = ['/dev/stdin', '/dev/stdout', '/dev/stderr'].indexOf(name);

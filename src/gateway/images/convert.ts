@@ -1,4 +1,7 @@
-/** What QEMU reads or writes in a format of its own it copies by itself: another process on the way would take as long again. */
+/**
+ * What QEMU reads or writes in a format of its own it copies by itself: another process on the way would take as long
+ * again.
+ */
 import { spawn } from 'node:child_process';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { CopyOptions } from './copy.ts';
@@ -9,7 +12,12 @@ export interface Following extends Pick<CopyOptions, 'onProgress'> {
 }
 
 /** Runs `qemu-img convert` to its end, when all is synced. `what` names the work in messages. */
-export async function convert(args: readonly string[], what: string, dataBytes: number, { signal, onProgress }: Following): Promise<void> {
+export async function convert(
+  args: readonly string[],
+  what: string,
+  dataBytes: number,
+  { signal, onProgress }: Following,
+): Promise<void> {
   signal.throwIfAborted();
   // A process group of its own: Ctrl-C on the terminal is for us.
   const child = spawn('qemu-img', ['convert', '-p', '-t', 'writeback', ...args], {
@@ -25,7 +33,8 @@ export async function convert(args: readonly string[], what: string, dataBytes: 
   });
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
     const percent = /.*\((\d+\.\d+)\/100%\)/s.exec(text)?.[1];
-    if (percent !== undefined) onProgress?.({ doneBytes: Math.round((dataBytes * Number(percent)) / 100), totalBytes: dataBytes });
+    if (percent !== undefined)
+      onProgress?.({ doneBytes: Math.round((dataBytes * Number(percent)) / 100), totalBytes: dataBytes });
   });
   try {
     const status = await new Promise<number | null>((resolve, reject) => {

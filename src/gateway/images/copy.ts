@@ -1,6 +1,6 @@
 /**
- * Copies a disk image from a source to a sink, sparse both ways: what the source knows to be a hole is not read, what reads as zeros is not
- * written. Bounded in memory, several requests at a time.
+ * Copies a disk image from a source to a sink, sparse both ways: what the source knows to be a hole is not read, what
+ * reads as zeros is not written. Bounded in memory, several requests at a time.
  */
 import { ArchipelagoError, assert } from '../../base/index.ts';
 import type { Extent } from '../../volume/index.ts';
@@ -26,8 +26,8 @@ export interface ImageSource {
   /** Extents from an offset on, covering at least one byte and at most `lengthBytes`. */
   extents?(offsetBytes: number, lengthBytes: number): Promise<Extent[]>;
   /**
-   * Fewer bytes than asked for mean the end. Called with ascending offsets, before earlier calls have ended. `into` has room for all of them,
-   * and spares new memory.
+   * Fewer bytes than asked for mean the end. Called with ascending offsets, before earlier calls have ended. `into` has
+   * room for all of them, and spares new memory.
    */
   read(offsetBytes: number, lengthBytes: number, into?: Uint8Array): Promise<Uint8Array>;
   /** What the next reads will give, of a source that can only be read forward. */
@@ -130,7 +130,8 @@ class Copier {
     let at = 0;
     while (at < end && this.endBytes === null) {
       const window = Math.min(MAP_WINDOW_BYTES, end - at);
-      const extents = source.extents === undefined ? [{ lengthBytes: window, allocated: true }] : await source.extents(at, window);
+      const extents =
+        source.extents === undefined ? [{ lengthBytes: window, allocated: true }] : await source.extents(at, window);
       assert(extents.length > 0, 'a source describes at least one extent');
       for (const { lengthBytes, allocated } of extents) {
         if (!allocated) await this.begin(this.skipHole(at, lengthBytes));
@@ -169,13 +170,17 @@ class Copier {
     return this.inTurn(async (comes) => {
       const buffer = this.spare.pop() ?? Buffer.allocUnsafeSlow(this.pieceBytes);
       const data = await this.options.source.read(offset, length, buffer);
-      if (data.length < length) this.endBytes = Math.min(this.endBytes ?? Number.MAX_SAFE_INTEGER, offset + data.length);
+      if (data.length < length)
+        this.endBytes = Math.min(this.endBytes ?? Number.MAX_SAFE_INTEGER, offset + data.length);
       await comes;
       await this.store(offset, data);
       this.spare.push(buffer);
       this.copiedBytes += data.length;
       const known = this.options.source.dataBytes ?? this.totalBytes;
-      this.options.onProgress?.({ doneBytes: this.copiedBytes, totalBytes: known === null ? null : Math.max(known, this.copiedBytes) });
+      this.options.onProgress?.({
+        doneBytes: this.copiedBytes,
+        totalBytes: known === null ? null : Math.max(known, this.copiedBytes),
+      });
     });
   }
 
@@ -187,8 +192,8 @@ class Copier {
   }
 
   /**
-   * Runs a step, which waits for its turn where the sink is sequential. A failure is noted before the next step has its turn, so that
-   * nothing is written behind a gap.
+   * Runs a step, which waits for its turn where the sink is sequential. A failure is noted before the next step has its
+   * turn, so that nothing is written behind a gap.
    */
   private async inTurn(step: (comes: Promise<void>) => Promise<void>): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -209,7 +214,9 @@ class Copier {
     const steps: Promise<void>[] = [];
     if (this.failure !== null) return;
     for (const { start, end, isZero } of runsOf(offset, data)) {
-      const step = isZero ? this.zero(offset + start, end - start) : this.write(offset + start, data.subarray(start, end));
+      const step = isZero
+        ? this.zero(offset + start, end - start)
+        : this.write(offset + start, data.subarray(start, end));
       if (sink.sequential) await step;
       else steps.push(step);
     }

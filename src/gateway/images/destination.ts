@@ -49,13 +49,19 @@ export async function openDestination(options: DestinationOptions): Promise<Dest
   const isElsewhere = isNbd(destination) || isRbd(destination);
   const path = descriptor === null && !isElsewhere ? await followed(resolve(destination)) : null;
   const there = path === null ? null : await stat(path).catch(nothingThere);
-  if (there?.isDirectory()) throw new ArchipelagoError('invalid-argument', `${destination} is a directory`, { hint: 'name a file in it' });
-  if (path !== null && (there === null || there.isFile())) return openFile(path, there !== null && options.inPlace, options);
-  if (format !== 'raw') throw new ArchipelagoError('invalid-argument', `${destination} is no file, and takes raw images only`);
+  if (there?.isDirectory())
+    throw new ArchipelagoError('invalid-argument', `${destination} is a directory`, { hint: 'name a file in it' });
+  if (path !== null && (there === null || there.isFile()))
+    return openFile(path, there !== null && options.inPlace, options);
+  if (format !== 'raw')
+    throw new ArchipelagoError('invalid-argument', `${destination} is no file, and takes raw images only`);
   if (descriptor !== null) {
     const sink = streamSink(descriptor === 1 ? process.stdout : createWriteStream('', { fd: descriptor }));
     // What was sent cannot be taken back, and whoever reads it sees our exit status.
-    return { ...telling(sink, descriptor === 1 ? 'standard output' : destination, 'free some there'), discard: async () => undefined };
+    return {
+      ...telling(sink, descriptor === 1 ? 'standard output' : destination, 'free some there'),
+      discard: async () => undefined,
+    };
   }
   if (isRbd(destination)) return newRbdImage(destination, sizeBytes, clock);
   if (path === null) {
@@ -78,12 +84,19 @@ function tooSmall({ destination, sizeBytes }: DestinationOptions, foundBytes: nu
   return new ArchipelagoError('invalid-argument', message, { hint: 'export to something at least as large' });
 }
 
-async function openFile(path: string, inPlace: boolean, { destination, format }: DestinationOptions): Promise<Destination> {
+async function openFile(
+  path: string,
+  inPlace: boolean,
+  { destination, format }: DestinationOptions,
+): Promise<Destination> {
   const written = inPlace ? path : await besides(path, destination);
   const discard = () => rm(written, { force: true });
   const hint = inPlace ? 'free some there' : 'free some there, or write over an old file with --in-place';
   try {
-    const file = format === 'raw' ? telling(await fileSink(written, destination), destination, hint) : convertedFile(written, destination, hint);
+    const file =
+      format === 'raw'
+        ? telling(await fileSink(written, destination), destination, hint)
+        : convertedFile(written, destination, hint);
     return inPlace ? file : { ...file, keep: () => replace(written, path), discard };
   } catch (error) {
     if (!inPlace) await discard();
@@ -95,7 +108,10 @@ async function openFile(path: string, inPlace: boolean, { destination, format }:
 async function besides(path: string, destination: string): Promise<string> {
   const name = join(dirname(path), `.archipelago-${randomBytes(8).toString('hex')}`);
   // Its input ends with us. By then the file has its own name, unless we were killed.
-  const guard = spawn('sh', ['-c', 'cat; rm -f "$1"', 'sh', name], { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
+  const guard = spawn('sh', ['-c', 'cat; rm -f "$1"', 'sh', name], {
+    stdio: ['pipe', 'ignore', 'ignore'],
+    detached: true,
+  });
   await once(guard, 'spawn').catch((error) => {
     throw ArchipelagoError.from(error, 'starting sh');
   });
@@ -104,7 +120,8 @@ async function besides(path: string, destination: string): Promise<string> {
   try {
     await (await open(name, 'wx', 0o600)).close();
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, `writing beside ${destination}`);
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
+      throw ArchipelagoError.from(error, `writing beside ${destination}`);
     throw new ArchipelagoError('not-found', `there is no folder for ${destination}`, { cause: error });
   }
   return name;
@@ -123,7 +140,11 @@ async function replace(written: string, path: string): Promise<void> {
 function convertedFile(path: string, destination: string, hint: string): ConvertedFile {
   return {
     copyFrom: (uri, dataBytes, following) =>
-      told(convert(['-f', 'raw', '-O', 'qcow2', uri, path], `writing ${destination}`, dataBytes, following), destination, hint),
+      told(
+        convert(['-f', 'raw', '-O', 'qcow2', uri, path], `writing ${destination}`, dataBytes, following),
+        destination,
+        hint,
+      ),
     async close() {
       const file = await open(path, 'r+');
       await file.sync().finally(() => file.close());

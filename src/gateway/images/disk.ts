@@ -50,7 +50,8 @@ export async function openDisk(image: DiskImage, { allowBacking, signal }: DiskO
 /** `image` is one of `optionsOf`. */
 function contentOf(image: string, what: string, dataBytes: number): Pick<Disk, 'copyTo' | 'read'> {
   return {
-    copyTo: (uri, following) => convert(['-n', '-W', '--target-is-zero', '-O', 'raw', image, uri], `copying ${what}`, dataBytes, following),
+    copyTo: (uri, following) =>
+      convert(['-n', '-W', '--target-is-zero', '-O', 'raw', image, uri], `copying ${what}`, dataBytes, following),
     async read(clock) {
       const { client, close } = await serveImage({ image, what, readOnly: true }, clock);
       return { ...nbdSource(client), close };
@@ -59,8 +60,15 @@ function contentOf(image: string, what: string, dataBytes: number): Pick<Disk, '
 }
 
 /** A raw file with holes, for which Node cannot ask. Null where QEMU is not installed. */
-export async function sparseFile(path: string, what: string, sizeBytes: number, dataBytes: number): Promise<Disk | null> {
-  const isInstalled = await new Promise<boolean>((resolve) => execFile('qemu-img', ['--version'], (error) => resolve(error === null)));
+export async function sparseFile(
+  path: string,
+  what: string,
+  sizeBytes: number,
+  dataBytes: number,
+): Promise<Disk | null> {
+  const isInstalled = await new Promise<boolean>((resolve) =>
+    execFile('qemu-img', ['--version'], (error) => resolve(error === null)),
+  );
   if (!isInstalled) return null;
   // Somebody may have the file open, as with any raw one that is read.
   const image = optionsOf({ driver: 'raw', file: { driver: 'file', filename: path, locking: 'off' } });
@@ -75,14 +83,20 @@ async function checkWhole({ what, tree, dataPath }: Link, signal: AbortSignal): 
   if (unopened !== undefined) throw refused(`cannot open ${what}`, unopened);
   if (!SOUND.includes(status)) {
     const hint = 'fetch it again; `qemu-img check` tells more';
-    throw new ArchipelagoError('corrupt', `${what} is damaged or incomplete: ${complaint.replace(/^(ERROR|qemu-img): /, '')}`, { hint });
+    throw new ArchipelagoError(
+      'corrupt',
+      `${what} is damaged or incomplete: ${complaint.replace(/^(ERROR|qemu-img): /, '')}`,
+      { hint },
+    );
   }
   const content = await extentsOf(image, signal);
   const { end } = content;
   const size = dataPath === null ? end : (await stat(dataPath)).size;
   // The check overlooks what is less than a cluster, and all that a vdi lacks.
   if (end > size)
-    throw new ArchipelagoError('corrupt', `${what} is incomplete: it has ${size} bytes, and its data ends at ${end}`, { hint: 'fetch it again' });
+    throw new ArchipelagoError('corrupt', `${what} is incomplete: it has ${size} bytes, and its data ends at ${end}`, {
+      hint: 'fetch it again',
+    });
   return content;
 }
 
@@ -108,7 +122,11 @@ interface Content {
 }
 
 async function extentsOf(image: string, signal: AbortSignal): Promise<Content> {
-  const child = spawn('qemu-img', ['map', '--output=json', image], { signal, env: ENVIRONMENT, stdio: ['ignore', 'pipe', 'ignore'] });
+  const child = spawn('qemu-img', ['map', '--output=json', image], {
+    signal,
+    env: ENVIRONMENT,
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
   const ended = new Promise<void>((resolve, reject) => {
     child.once('error', reject);
     child.once('close', () => resolve());
@@ -118,7 +136,8 @@ async function extentsOf(image: string, signal: AbortSignal): Promise<Content> {
   let sizeBytes = 0;
   // An extent a line, however many there are.
   for await (const line of createInterface({ input: child.stdout })) {
-    const [, length = '0', isData, offset] = /"length": (\d+),.*"data": (?:(true)|false)(?:.*"offset": (\d+))?/.exec(line) ?? [];
+    const [, length = '0', isData, offset] =
+      /"length": (\d+),.*"data": (?:(true)|false)(?:.*"offset": (\d+))?/.exec(line) ?? [];
     sizeBytes += Number(length);
     if (isData === undefined) continue;
     dataBytes += Number(length);

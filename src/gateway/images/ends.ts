@@ -17,7 +17,8 @@ export async function fileSource(path: string, what = path): Promise<ImageSource
     throw new ArchipelagoError('invalid-argument', `${what} is a directory`);
   }
   // A pipe or terminal has no size and no offsets.
-  if (!stat.isFile() && !stat.isBlockDevice()) return { ...streamSource(file.createReadStream()), close: () => file.close() };
+  if (!stat.isFile() && !stat.isBlockDevice())
+    return { ...streamSource(file.createReadStream()), close: () => file.close() };
   const sizeBytes = stat.isFile() ? stat.size : await endOf(file);
   return {
     sizeBytes,
@@ -30,7 +31,8 @@ export async function fileSource(path: string, what = path): Promise<ImageSource
 export async function fileSink(path: string, what = path): Promise<ImageSink> {
   const file = await openFile(path, constants.O_WRONLY | constants.O_CREAT, 'destination', what);
   const stat = await file.stat();
-  if (!stat.isFile() && !stat.isBlockDevice()) return { ...streamSink(file.createWriteStream()), close: () => file.close() };
+  if (!stat.isFile() && !stat.isBlockDevice())
+    return { ...streamSink(file.createWriteStream()), close: () => file.close() };
   // What is not written of an empty file is a hole already.
   if (stat.isFile()) await file.truncate(0);
   return { ...handleSink(file, what, { isFile: stat.isFile() }), close: () => file.close() };
@@ -123,7 +125,8 @@ export function streamSink(stream: Writable): ImageSink {
     sequential: true,
     write: (_offset, data) => write(data),
     async zero(_offset, length) {
-      for (let at = 0; at < length; at += ZEROS.length) await write(ZEROS.subarray(0, Math.min(ZEROS.length, length - at)));
+      for (let at = 0; at < length; at += ZEROS.length)
+        await write(ZEROS.subarray(0, Math.min(ZEROS.length, length - at)));
     },
     async finish() {
       // Each write has waited for its end.
@@ -152,7 +155,8 @@ export function nbdSink(client: NbdClient): ImageSink {
     write: (offset, data) => client.write(offset, data),
     zero: (offset, length) => client.zero(offset, length),
     async finish(sizeBytes) {
-      if (sizeBytes > client.sizeBytes) throw new ArchipelagoError('invalid-argument', `the image is larger than the export '${client.exportName}'`);
+      if (sizeBytes > client.sizeBytes)
+        throw new ArchipelagoError('invalid-argument', `the image is larger than the export '${client.exportName}'`);
       await client.flush();
     },
     close: () => client.close(),
@@ -184,7 +188,13 @@ async function endOf(file: FileHandle): Promise<number> {
   return (await isInside(low - 1)) ? low : 0;
 }
 
-async function readFully(file: FileHandle, offset: number, length: number, path: string, into?: Uint8Array): Promise<Uint8Array> {
+async function readFully(
+  file: FileHandle,
+  offset: number,
+  length: number,
+  path: string,
+  into?: Uint8Array,
+): Promise<Uint8Array> {
   const data = into?.subarray(0, length) ?? Buffer.allocUnsafe(length);
   let filled = 0;
   try {
@@ -203,7 +213,8 @@ async function readFully(file: FileHandle, offset: number, length: number, path:
 async function writeFully(file: FileHandle, offset: number, data: Uint8Array, path: string): Promise<void> {
   let written = 0;
   try {
-    while (written < data.length) written += (await file.write(data, written, data.length - written, offset + written)).bytesWritten;
+    while (written < data.length)
+      written += (await file.write(data, written, data.length - written, offset + written)).bytesWritten;
   } catch (error) {
     throw ArchipelagoError.from(error, `writing ${path}`);
   }

@@ -1,6 +1,6 @@
 /**
- * What an image is, by the endings of its name and by its content. Neither decides alone: a guest may have written to its raw disk what looks
- * like another format, and a name may be wrong.
+ * What an image is, by the endings of its name and by its content. Neither decides alone: a guest may have written to
+ * its raw disk what looks like another format, and a name may be wrong.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 
@@ -112,7 +112,11 @@ export function chooseFormat({ what, asked, named, found, isInner }: Appearance)
   // `--format` says what the disk is; a wrapping that name and content agree on is taken off first.
   if (asked !== null && isDisk(asked) && named === found && (isPacked(found) || found === 'ova')) return found;
   if (asked !== null)
-    throw new ArchipelagoError('invalid-argument', `${what} is not in ${asked} format`, found === 'raw' ? {} : { hint: `it looks like ${found}` });
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `${what} is not in ${asked} format`,
+      found === 'raw' ? {} : { hint: `it looks like ${found}` },
+    );
   if (found === 'raw') {
     throw new ArchipelagoError('invalid-argument', `${what} is named like ${named}, but its content is not`, {
       hint: 'look whether it is complete; --format raw takes its bytes as they are',

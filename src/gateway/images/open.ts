@@ -8,7 +8,15 @@ import { descriptorOf, isNbd } from './addresses.ts';
 import type { ImageSource } from './copy.ts';
 import { type Disk, openDisk, sparseFile } from './disk.ts';
 import { fileSource, nbdSource, streamSource } from './ends.ts';
-import { chooseFormat, formatByContent, formatByName, type ImageFormat, isDisk, isPacked, MARKED_BYTES } from './formats.ts';
+import {
+  chooseFormat,
+  formatByContent,
+  formatByName,
+  type ImageFormat,
+  isDisk,
+  isPacked,
+  MARKED_BYTES,
+} from './formats.ts';
 import type { UnpackLimit } from './limits.ts';
 import { isRbd, rbdSource } from './rbd-image.ts';
 import { diskInArchive, type Layer, spooled, unpacked } from './unpack.ts';
@@ -27,14 +35,22 @@ export interface ImageRequest {
   readonly allowBacking: string | null;
 }
 
-export async function openImage({ source, ...options }: ImageRequest, clock: Clock, signal: AbortSignal): Promise<ImageSource | Disk> {
+export async function openImage(
+  { source, ...options }: ImageRequest,
+  clock: Clock,
+  signal: AbortSignal,
+): Promise<ImageSource | Disk> {
   return unwrapped(await outerLayer(source, clock), options, signal);
 }
 
 /** The disk that is in `outer`. It is closed with that, or when this fails. */
 export async function unwrapped(
   outer: Layer,
-  { format, allowBacking, temporaryFileLimit }: Omit<ImageRequest, 'source'> & { readonly temporaryFileLimit?: UnpackLimit },
+  {
+    format,
+    allowBacking,
+    temporaryFileLimit,
+  }: Omit<ImageRequest, 'source'> & { readonly temporaryFileLimit?: UnpackLimit },
   signal: AbortSignal,
 ): Promise<ImageSource | Disk> {
   let layer = outer;
@@ -47,13 +63,18 @@ export async function unwrapped(
       const { what, fileName } = layer;
       const named = formatByName(fileName);
       // A fixed vhd shows only at its end.
-      if (layer.path === null && (named === 'vhd' || asked === 'vhd')) layer = await spooled(layer, signal, temporaryFileLimit);
-      const chosen = asked === 'raw' ? 'raw' : chooseFormat({ what, asked, named, found: await contentOf(layer), isInner: depth > 0 });
+      if (layer.path === null && (named === 'vhd' || asked === 'vhd'))
+        layer = await spooled(layer, signal, temporaryFileLimit);
+      const chosen =
+        asked === 'raw'
+          ? 'raw'
+          : chooseFormat({ what, asked, named, found: await contentOf(layer), isInner: depth > 0 });
       if (chosen === 'raw') return layer.path === null ? layer.source : await withoutHoles(layer, layer.path);
       if (isPacked(chosen)) {
         layer = unpacked(layer, chosen);
       } else {
-        const file = layer.path === null ? await spooled(layer, signal, temporaryFileLimit) : { ...layer, path: layer.path };
+        const file =
+          layer.path === null ? await spooled(layer, signal, temporaryFileLimit) : { ...layer, path: layer.path };
         layer = file;
         if (isDisk(chosen)) {
           const disk = await openDisk({ what, path: file.path, format: chosen }, { allowBacking, signal });
@@ -64,7 +85,9 @@ export async function unwrapped(
       // It was said of this wrapping, not of what is in it.
       if (asked === chosen) asked = null;
     }
-    throw new ArchipelagoError('invalid-argument', `${outer.what} is wrapped more than ${MAX_WRAPPINGS} times`, { hint: 'unpack it first' });
+    throw new ArchipelagoError('invalid-argument', `${outer.what} is wrapped more than ${MAX_WRAPPINGS} times`, {
+      hint: 'unpack it first',
+    });
   } catch (error) {
     await layer.source.close();
     throw error;
@@ -75,12 +98,14 @@ export async function unwrapped(
 
 async function outerLayer(source: string, clock: Clock): Promise<Layer> {
   if (isRbd(source)) return { what: source, fileName: null, path: null, source: await rbdSource(source, clock) };
-  if (isNbd(source)) return { what: source, fileName: null, path: null, source: nbdSource(await NbdClient.connect(source)) };
+  if (isNbd(source))
+    return { what: source, fileName: null, path: null, source: nbdSource(await NbdClient.connect(source)) };
   const descriptor = descriptorOf(source);
   if (descriptor === null) return fileLayer(source, resolve(source), basename(source));
   const what = descriptor === 0 ? 'standard input' : source;
   // `import - NAME < image` is a file after all, with a size.
-  if (descriptor === 0 && !fstatSync(0).isFile()) return { what, fileName: null, path: null, source: streamSource(process.stdin) };
+  if (descriptor === 0 && !fstatSync(0).isFile())
+    return { what, fileName: null, path: null, source: streamSource(process.stdin) };
   return fileLayer(what, `/proc/${process.pid}/fd/${descriptor}`, null);
 }
 
@@ -107,7 +132,10 @@ async function withoutHoles({ source, what }: Layer, path: string): Promise<Imag
   return disk === null ? source : closingBoth(disk, source);
 }
 
-function closingBoth<Source extends { close(): Promise<void> }>(source: Source, other: { close(): Promise<void> }): Source {
+function closingBoth<Source extends { close(): Promise<void> }>(
+  source: Source,
+  other: { close(): Promise<void> },
+): Source {
   return {
     ...source,
     async close() {

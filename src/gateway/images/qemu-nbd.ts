@@ -1,4 +1,7 @@
-/** Images in the formats of QEMU, through qemu-nbd: a process of its own that serves the image on a socket that nobody else may use. */
+/**
+ * Images in the formats of QEMU, through qemu-nbd: a process of its own that serves the image on a socket that nobody
+ * else may use.
+ */
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -23,7 +26,10 @@ export function optionsOf(node: object): string {
 }
 
 /** What it resolves to is put to use, and then closed with `close`, which stops qemu-nbd too. */
-export async function serveImage(image: QemuImage, clock: Clock): Promise<{ client: NbdClient; close(): Promise<void> }> {
+export async function serveImage(
+  image: QemuImage,
+  clock: Clock,
+): Promise<{ client: NbdClient; close(): Promise<void> }> {
   // 0700, so that the socket in it is ours alone.
   const directory = await mkdtemp(join(tmpdir(), 'archipelago-'));
   const socket = join(directory, 'nbd.sock');
@@ -34,7 +40,8 @@ export async function serveImage(image: QemuImage, clock: Clock): Promise<{ clie
   };
   try {
     const client = await connectWhenUp(socket, server, clock);
-    // The connection does without it. qemu-nbd ends with its last client, so nothing stays behind, whatever ends this process.
+    // The connection does without it. qemu-nbd ends with its last client, so nothing stays behind, whatever ends this
+    // process.
     await rm(directory, { recursive: true, force: true });
     return {
       client,
@@ -58,11 +65,15 @@ interface ServerProcess {
 function startServer({ image, what, readOnly }: QemuImage, socket: string): ServerProcess {
   const access = readOnly ? ['--read-only'] : ['--discard=unmap'];
   // A process group of its own: Ctrl-C on the terminal is for us, and we stop it when we are done.
-  const child = spawn('qemu-nbd', [...access, '--shared=8', `--socket=${socket}`, ...(image.startsWith('json:') ? [] : ['--format=raw']), image], {
-    env: { ...process.env, LC_ALL: 'C' },
-    stdio: ['ignore', 'ignore', 'pipe'],
-    detached: true,
-  });
+  const child = spawn(
+    'qemu-nbd',
+    [...access, '--shared=8', `--socket=${socket}`, ...(image.startsWith('json:') ? [] : ['--format=raw']), image],
+    {
+      env: { ...process.env, LC_ALL: 'C' },
+      stdio: ['ignore', 'ignore', 'pipe'],
+      detached: true,
+    },
+  );
   let ended: ArchipelagoError | null = null;
   let complaint = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
@@ -95,7 +106,8 @@ async function connectWhenUp(socket: string, server: ServerProcess, clock: Clock
     } catch (error) {
       const ended = server.ended();
       if (ended !== null) throw ended;
-      if (clock.nowMs() >= deadline) throw new ArchipelagoError('timeout', 'qemu-nbd does not answer', { cause: error });
+      if (clock.nowMs() >= deadline)
+        throw new ArchipelagoError('timeout', 'qemu-nbd does not answer', { cause: error });
       await new Promise<void>((resolveLater) => {
         clock.setTimer(POLL_MS, resolveLater);
       });
@@ -104,9 +116,16 @@ async function connectWhenUp(socket: string, server: ServerProcess, clock: Clock
 }
 
 /** Why a program did not start. */
-export function cannotStart(program: string, error: NodeJS.ErrnoException, debianPackage = 'qemu-utils'): ArchipelagoError {
+export function cannotStart(
+  program: string,
+  error: NodeJS.ErrnoException,
+  debianPackage = 'qemu-utils',
+): ArchipelagoError {
   if (error.code !== 'ENOENT') return ArchipelagoError.from(error, `starting ${program}`);
-  return new ArchipelagoError('unavailable', `the program ${program} is not installed`, { cause: error, hint: `apt-get install ${debianPackage}` });
+  return new ArchipelagoError('unavailable', `the program ${program} is not installed`, {
+    cause: error,
+    hint: `apt-get install ${debianPackage}`,
+  });
 }
 
 /** What a program of QEMU said before it ended, as an error. */
@@ -115,7 +134,9 @@ export function refused(what: string, complaint: string): ArchipelagoError {
     .trim()
     .replace(/^qemu-\w+: /, '')
     .replaceAll('\n', '; ')}`;
-  if (/Unknown protocol 'rbd'/.test(complaint)) return new ArchipelagoError('unavailable', said, { hint: 'apt-get install qemu-block-extra' });
-  if (/Failed to get .*lock/.test(complaint)) return new ArchipelagoError('in-use', said, { hint: 'stop what uses it, or take a copy' });
+  if (/Unknown protocol 'rbd'/.test(complaint))
+    return new ArchipelagoError('unavailable', said, { hint: 'apt-get install qemu-block-extra' });
+  if (/Failed to get .*lock/.test(complaint))
+    return new ArchipelagoError('in-use', said, { hint: 'stop what uses it, or take a copy' });
   return new ArchipelagoError(/No such file or directory/.test(complaint) ? 'not-found' : 'invalid-argument', said);
 }

@@ -1,6 +1,7 @@
 /**
- * Images of Ceph's RBD, through QEMU's driver for it. They are named as QEMU names them: `rbd:POOL/IMAGE[@SNAPSHOT][:OPTION=VALUE]...`, where
- * the options `conf` and `id` say which ceph.conf and which user; without them it is $CEPH_CONF or /etc/ceph/ceph.conf, and client.admin.
+ * Images of Ceph's RBD, through QEMU's driver for it. They are named as QEMU names them:
+ * `rbd:POOL/IMAGE[@SNAPSHOT][:OPTION=VALUE]...`, where the options `conf` and `id` say which ceph.conf and which user;
+ * without them it is $CEPH_CONF or /etc/ceph/ceph.conf, and client.admin.
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
@@ -23,9 +24,14 @@ export async function rbdSource(image: string, clock: Clock): Promise<ImageSourc
 }
 
 /** A new image. `discard` removes it again, after `close`. */
-export async function newRbdImage(image: string, sizeBytes: number, clock: Clock): Promise<ImageSink & { discard(): Promise<void> }> {
+export async function newRbdImage(
+  image: string,
+  sizeBytes: number,
+  clock: Clock,
+): Promise<ImageSink & { discard(): Promise<void> }> {
   const { spec, options } = parseRbd(image);
-  if (spec.includes('@')) throw new ArchipelagoError('read-only', `${image} is a snapshot`, { hint: 'export to an image: rbd:POOL/IMAGE' });
+  if (spec.includes('@'))
+    throw new ArchipelagoError('read-only', `${image} is a snapshot`, { hint: 'export to an image: rbd:POOL/IMAGE' });
   await createImage(image, sizeBytes);
   const discard = async () => {
     await runProgram('rbd', [...options, 'rm', '--no-progress', spec], { timeout: PROGRAM_TIMEOUT_MS });
@@ -42,19 +48,31 @@ export async function newRbdImage(image: string, sizeBytes: number, clock: Clock
 
 async function createImage(image: string, sizeBytes: number): Promise<void> {
   try {
-    await runProgram('qemu-img', ['create', '-q', '-f', 'raw', image, String(sizeBytes)], { timeout: PROGRAM_TIMEOUT_MS });
+    await runProgram('qemu-img', ['create', '-q', '-f', 'raw', image, String(sizeBytes)], {
+      timeout: PROGRAM_TIMEOUT_MS,
+    });
   } catch (error) {
     const { code, killed, stderr = '' } = error as NodeJS.ErrnoException & { killed?: boolean; stderr?: string };
     if (killed === true)
-      throw new ArchipelagoError('timeout', `Ceph does not answer: ${image} was not made in ${PROGRAM_TIMEOUT_MS / 1000} s`, { cause: error });
+      throw new ArchipelagoError(
+        'timeout',
+        `Ceph does not answer: ${image} was not made in ${PROGRAM_TIMEOUT_MS / 1000} s`,
+        { cause: error },
+      );
     if (typeof code === 'string') throw cannotStart('qemu-img', error as NodeJS.ErrnoException);
     if (/File exists/.test(stderr))
-      throw new ArchipelagoError('exists', `${image} exists`, { cause: error, hint: 'choose another name, or remove it with `rbd rm`' });
+      throw new ArchipelagoError('exists', `${image} exists`, {
+        cause: error,
+        hint: 'choose another name, or remove it with `rbd rm`',
+      });
     throw refused(`cannot make ${image}`, stderr);
   }
 }
 
-/** The image as the program `rbd` takes it, and the options as it takes them. QEMU writes a backslash before a `:` that separates nothing. */
+/**
+ * The image as the program `rbd` takes it, and the options as it takes them. QEMU writes a backslash before a `:` that
+ * separates nothing.
+ */
 function parseRbd(image: string): { spec: string; options: string[] } {
   const [spec = '', ...pairs] = image
     .slice('rbd:'.length)
@@ -66,7 +84,8 @@ function parseRbd(image: string): { spec: string; options: string[] } {
     });
   }
   const options = pairs.map((pair) => {
-    if (!/^[^=]+=/.test(pair)) throw new ArchipelagoError('invalid-argument', `${image} has an option without a value: ${pair}`);
+    if (!/^[^=]+=/.test(pair))
+      throw new ArchipelagoError('invalid-argument', `${image} has an option without a value: ${pair}`);
     return `--${pair}`;
   });
   return { spec, options };

@@ -1,6 +1,7 @@
 /**
- * The other files that an image names: backing files, parents, and files that hold the data. Whoever made the image chose them, so they are
- * not to be opened just because they are named. Layouts: docs/interop/qcow2.txt of QEMU, and the Virtual Disk Format 5.0 of VMware.
+ * The other files that an image names: backing files, parents, and files that hold the data. Whoever made the image
+ * chose them, so they are not to be opened just because they are named. Layouts: docs/interop/qcow2.txt of QEMU, and
+ * the Virtual Disk Format 5.0 of VMware.
  */
 import type { FileHandle } from 'node:fs/promises';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -43,7 +44,9 @@ export async function referencesOf(file: FileHandle, format: DiskFormat, what: s
     const { size } = await file.stat();
     const footer = await bytesAt(file, Math.max(0, size - SECTOR_BYTES), SECTOR_BYTES);
     if (footer.length === SECTOR_BYTES && footer.readUInt32BE(60) === VHD_DIFFERENCING) {
-      throw new ArchipelagoError('invalid-argument', `${what} has only what differs from another image`, { hint: 'merge it into its parent first' });
+      throw new ArchipelagoError('invalid-argument', `${what} has only what differs from another image`, {
+        hint: 'merge it into its parent first',
+      });
     }
   }
   // QEMU refuses a vdi or vhdx with a parent by itself.
@@ -83,7 +86,8 @@ async function ofVmdk(file: FileHandle, what: string): Promise<References> {
   if (magic === 'COWD') return NONE;
   if (magic !== 'KDMV') return ofDescriptor(await bytesAt(file, 0, MAX_DESCRIPTOR_BYTES), what);
   // QEMU would look for the data elsewhere.
-  if (header.length < SECTOR_BYTES || header.readBigUInt64LE(12) === 0n) throw new ArchipelagoError('corrupt', `${what} has a header without a size`);
+  if (header.length < SECTOR_BYTES || header.readBigUInt64LE(12) === 0n)
+    throw new ArchipelagoError('corrupt', `${what} has a header without a size`);
   const at = Number(header.readBigUInt64LE(28)) * SECTOR_BYTES;
   const length = Math.min(Number(header.readBigUInt64LE(36)) * SECTOR_BYTES, MAX_DESCRIPTOR_BYTES);
   if (at === 0 || length === 0) return NONE;
@@ -101,7 +105,8 @@ function ofDescriptor(bytes: Buffer, what: string): References {
     }
     return { sectors: match[1]!, kind: match[2]!, fileName: match[3] ?? null, offset: match[4] ?? '0' };
   });
-  if (extents.length === 0) throw new ArchipelagoError('corrupt', `${what} is a descriptor of VMware that names no data`);
+  if (extents.length === 0)
+    throw new ArchipelagoError('corrupt', `${what} is a descriptor of VMware that names no data`);
   return { ...NONE, backing: parentOf(text), extents };
 }
 

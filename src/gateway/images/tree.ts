@@ -1,6 +1,6 @@
 /**
- * An image with all the files that belong to it, each told to QEMU by its real path: so QEMU never follows a name that the image itself gives,
- * and no other file than those that the user allowed is opened, whatever is in the image.
+ * An image with all the files that belong to it, each told to QEMU by its real path: so QEMU never follows a name that
+ * the image itself gives, and no other file than those that the user allowed is opened, whatever is in the image.
  */
 import { randomBytes } from 'node:crypto';
 import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises';
@@ -13,7 +13,8 @@ import { type Extent, referencesOf } from './references.ts';
 /** Backing files behind one another; more are taken for a circle. */
 const MAX_DEPTH = 64;
 const SECTOR_BYTES = 512;
-export const ALLOW_BACKING_HINT = 'if you trust the image, allow the folder in which that file lies: --allow-backing DIR';
+export const ALLOW_BACKING_HINT =
+  'if you trust the image, allow the folder in which that file lies: --allow-backing DIR';
 
 export interface DiskImage {
   readonly what: string;
@@ -55,7 +56,10 @@ export class ImageTree {
     this.folder = folder;
   }
 
-  static async of(image: DiskImage, allowBacking: string | null): Promise<{ tree: Tree; links: readonly Link[]; close(): Promise<void> }> {
+  static async of(
+    image: DiskImage,
+    allowBacking: string | null,
+  ): Promise<{ tree: Tree; links: readonly Link[]; close(): Promise<void> }> {
     const folder = allowBacking === null ? null : await realPath(allowBacking, `the folder ${allowBacking}`);
     const whole = new ImageTree(folder);
     const close = async () => {
@@ -71,7 +75,8 @@ export class ImageTree {
 
   private async link(image: DiskImage, depth: number): Promise<Tree> {
     const { path, format, what } = image;
-    if (depth === MAX_DEPTH) throw new ArchipelagoError('invalid-argument', `${what} is behind ${MAX_DEPTH} other images, or behind itself`);
+    if (depth === MAX_DEPTH)
+      throw new ArchipelagoError('invalid-argument', `${what} is behind ${MAX_DEPTH} other images, or behind itself`);
     const { backing, dataFile, extents } = await opened(path, (file) => referencesOf(file, format, what));
     const descriptor = extents === null ? null : await this.descriptor(image, extents);
     const dataPath = dataFile === null ? path : await this.allowed(image, 'a file with its data', dataFile);
@@ -88,10 +93,16 @@ export class ImageTree {
 
   private async backing(path: string, told: string | null, depth: number): Promise<Tree> {
     // Where an image does not tell, QEMU looks at the content too. The file is one of those that the user has allowed.
-    const format = told === null ? await opened(path, formatOf) : (Object.entries(DISK_DRIVERS).find(([, driver]) => driver === told)?.[0] ?? told);
+    const format =
+      told === null
+        ? await opened(path, formatOf)
+        : (Object.entries(DISK_DRIVERS).find(([, driver]) => driver === told)?.[0] ?? told);
     if (isDisk(format)) return this.link({ what: path, path, format }, depth);
     if (format === 'raw') return { driver: 'raw', file: fileNode(path) };
-    throw new ArchipelagoError('invalid-argument', `the backing file ${path} has the format ${format}, which cannot be imported`);
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `the backing file ${path} has the format ${format}, which cannot be imported`,
+    );
   }
 
   /** The real path of a file that an image names, where that is allowed. */
@@ -99,7 +110,9 @@ export class ImageTree {
     const { folder } = this;
     const named = `${what} names ${role}, '${name}'`;
     if (folder === null) {
-      throw new ArchipelagoError('conflict', `${named}, and only the image itself is read`, { hint: ALLOW_BACKING_HINT });
+      throw new ArchipelagoError('conflict', `${named}, and only the image itself is read`, {
+        hint: ALLOW_BACKING_HINT,
+      });
     }
     // QEMU would take it for an address, or for options of its own.
     if (name === '' || /^[^/]*:/.test(name)) throw new ArchipelagoError('conflict', `${named}, which is no file`);
@@ -119,12 +132,18 @@ export class ImageTree {
         continue;
       }
       const path = await this.allowed(image, 'a file with its data', fileName);
-      if (/["\r\n]/.test(path)) throw new ArchipelagoError('invalid-argument', `QEMU cannot open a part of ${image.what} that is named ${path}`);
+      if (/["\r\n]/.test(path))
+        throw new ArchipelagoError(
+          'invalid-argument',
+          `QEMU cannot open a part of ${image.what} that is named ${path}`,
+        );
       if (kind.endsWith('SPARSE')) await checkSparse(path);
       else await checkLength(path, (Number(sectors) + Number(offset)) * SECTOR_BYTES);
       lines.push(`RW ${sectors} ${kind} "${path}"${kind === 'FLAT' ? ` ${offset}` : ''}`);
     }
-    const family = extents.some(({ kind }) => kind.startsWith('VMFS')) ? ['vmfs', 'vmfsSparse'] : ['twoGbMaxExtentFlat', 'twoGbMaxExtentSparse'];
+    const family = extents.some(({ kind }) => kind.startsWith('VMFS'))
+      ? ['vmfs', 'vmfsSparse']
+      : ['twoGbMaxExtentFlat', 'twoGbMaxExtentSparse'];
     const type = family[extents.some(({ kind }) => kind.endsWith('SPARSE')) ? 1 : 0];
     const head = ['# Disk DescriptorFile', 'version=1', 'CID=fffffffe', 'parentCID=ffffffff', `createType="${type}"`];
     const file = await unnamedFile();
@@ -154,12 +173,16 @@ export function pathOf(file: FileHandle): string {
 /** It may not lead further itself. */
 async function checkSparse(path: string): Promise<void> {
   const { extents } = await opened(path, (file) => referencesOf(file, 'vmdk', path));
-  if (extents !== null) throw new ArchipelagoError('invalid-argument', `${path} should be data, and is a description of it`);
+  if (extents !== null)
+    throw new ArchipelagoError('invalid-argument', `${path} should be data, and is a description of it`);
 }
 
 async function checkLength(path: string, needed: number): Promise<void> {
   const { size } = await stat(path);
-  if (size < needed) throw new ArchipelagoError('corrupt', `${path} is incomplete: it has ${size} of ${needed} bytes`, { hint: 'fetch it again' });
+  if (size < needed)
+    throw new ArchipelagoError('corrupt', `${path} is incomplete: it has ${size} of ${needed} bytes`, {
+      hint: 'fetch it again',
+    });
 }
 
 async function opened<T>(path: string, read: (file: FileHandle) => Promise<T>): Promise<T> {

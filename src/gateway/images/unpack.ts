@@ -40,7 +40,8 @@ export function unpacked(layer: Layer, format: PackedFormat): Layer {
   });
   // What the program makes of an end that comes too soon, it tells itself.
   const fed = pipeline(Readable.from(piecesOf(source)), program.child.stdin).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE' && error.code !== 'ERR_STREAM_PREMATURE_CLOSE') failure = ArchipelagoError.from(error, `reading ${what}`);
+    if (error.code !== 'EPIPE' && error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
+      failure = ArchipelagoError.from(error, `reading ${what}`);
   });
   return { what, fileName: withoutEnding(layer.fileName), path: null, source: sourceOf(program, source) };
 }
@@ -55,19 +56,36 @@ export async function diskInArchive({ what, path, source }: Layer & { path: stri
   const [disk] = disks;
   if (disk === undefined || disks.length > 1) {
     const count = disk === undefined ? 'no disk' : `${disks.length} disks: ${disks.slice(0, 8).join(', ')}`;
-    throw new ArchipelagoError('invalid-argument', `${what} holds ${count}`, { hint: 'unpack it with tar, and import each disk by itself' });
+    throw new ArchipelagoError('invalid-argument', `${what} holds ${count}`, {
+      hint: 'unpack it with tar, and import each disk by itself',
+    });
   }
-  const program = start('tar', ['--extract', '--to-stdout', '--occurrence=1', '--no-wildcards', ...archive, '--', disk], complaint);
+  const program = start(
+    'tar',
+    ['--extract', '--to-stdout', '--occurrence=1', '--no-wildcards', ...archive, '--', disk],
+    complaint,
+  );
   return { what: `${disk} in ${what}`, fileName: disk, path: null, source: sourceOf(program, source) };
 }
 
-/** Puts what can only be read forward into a file that has no name, and is gone with this process. `limit` applies to a source of unknown size. */
-export async function spooled(layer: Layer, signal: AbortSignal, limit?: UnpackLimit): Promise<Layer & { path: string }> {
+/**
+ * Puts what can only be read forward into a file that has no name, and is gone with this process. `limit` applies to a
+ * source of unknown size.
+ */
+export async function spooled(
+  layer: Layer,
+  signal: AbortSignal,
+  limit?: UnpackLimit,
+): Promise<Layer & { path: string }> {
   const { what, fileName, source } = layer;
   const file = await unnamedFile();
   try {
     const sink = handleSink(file, `a copy of ${what} in ${tmpdir()}`, { isTemporary: true });
-    await copyImage({ source, sink: limit !== undefined && source.sizeBytes === null ? limitedSink(sink, limit) : sink, signal });
+    await copyImage({
+      source,
+      sink: limit !== undefined && source.sizeBytes === null ? limitedSink(sink, limit) : sink,
+      signal,
+    });
     const copy = await fileSource(pathOf(file));
     await source.close();
     const close = async () => {
@@ -98,7 +116,12 @@ interface Program {
 }
 
 /** `otherFailure` is asked first why the output has ended. */
-function start(name: string, args: readonly string[], complaint: string, otherFailure?: () => Promise<ArchipelagoError | null>): Program {
+function start(
+  name: string,
+  args: readonly string[],
+  complaint: string,
+  otherFailure?: () => Promise<ArchipelagoError | null>,
+): Program {
   // A process group of its own: Ctrl-C on the terminal is for us.
   const child = spawn(name, args, { detached: true, env: { ...process.env, LC_ALL: 'C' } });
   let said = '';
@@ -142,7 +165,8 @@ async function textOf(output: AsyncIterable<Uint8Array>): Promise<string> {
   let length = 0;
   for await (const chunk of output) {
     length += chunk.length;
-    if (length > MAX_LIST_BYTES) throw new ArchipelagoError('invalid-argument', 'the archive has too many entries for an ova');
+    if (length > MAX_LIST_BYTES)
+      throw new ArchipelagoError('invalid-argument', 'the archive has too many entries for an ova');
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString('utf8');

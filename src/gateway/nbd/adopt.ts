@@ -1,6 +1,7 @@
 /**
- * Reading a server's socket into our own buffers. node:net has that for sockets that it makes from a handle (`onread`) but not for those
- * that a server accepts, so the accepted handle is moved to a new socket. It uses a private field; without it, events and a copy do.
+ * Reading a server's socket into our own buffers. node:net has that for sockets that it makes from a handle (`onread`)
+ * but not for those that a server accepts, so the accepted handle is moved to a new socket. It uses a private field;
+ * without it, events and a copy do.
  */
 import { Socket } from 'node:net';
 
@@ -29,7 +30,10 @@ export interface SocketHandle {
   close(): void;
 }
 
-/** Must be called in the `connection` event of a server with `pauseOnConnect`. Only the returned socket may be used from then on. */
+/**
+ * Must be called in the `connection` event of a server with `pauseOnConnect`. Only the returned socket may be used from
+ * then on.
+ */
 export function adopt(accepted: Socket, reader: Reader): Socket {
   const handle = takeHandle(accepted);
   return handle === null ? listen(accepted, reader) : socketOf(handle, reader, false);
@@ -50,7 +54,8 @@ export function adoptHandle(handle: SocketHandle, reader: LateReader): Socket {
     lands = reader.behind;
     return lands ? landing : reader.target();
   };
-  const received = (length: number): boolean => (lands ? reader.receivedMeanwhile(landing.slice(0, length)) : reader.received(length));
+  const received = (length: number): boolean =>
+    lands ? reader.receivedMeanwhile(landing.slice(0, length)) : reader.received(length);
   return socketOf(handle, { target, received }, true);
 }
 

@@ -1,6 +1,6 @@
 /**
- * Memory of the NBD server: reference-counted buffers that requests arrive in and replies leave from, and the pool that all
- * connections of a server draw them from, because fresh megabytes cost more in page faults than copying them would.
+ * Memory of the NBD server: reference-counted buffers that requests arrive in and replies leave from, and the pool that
+ * all connections of a server draw them from, because fresh megabytes cost more in page faults than copying them would.
  */
 import { assert } from '../../base/index.ts';
 
@@ -32,8 +32,8 @@ export class PooledBuffer {
   }
 
   /**
-   * A view of some bytes. Traffic of one request size comes to the same places again and again, so the views of the first places are kept,
-   * and a small request allocates nothing.
+   * A view of some bytes. Traffic of one request size comes to the same places again and again, so the views of the
+   * first places are kept, and a small request allocates nothing.
    */
   slice(start: number, length: number): Uint8Array {
     const slot = start >>> 12;

@@ -27,7 +27,12 @@ interface OptionReply {
 }
 
 /** Everything up to the transmission phase. */
-export async function shakeHands(socket: Socket, reader: SocketReader, exportName: string, where: string): Promise<ExportInfo> {
+export async function shakeHands(
+  socket: Socket,
+  reader: SocketReader,
+  exportName: string,
+  where: string,
+): Promise<ExportInfo> {
   const greeting = await reader.read(18);
   if (greeting.readUInt32BE(0) !== nbd.NBD_MAGIC_HIGH || greeting.readUInt32BE(4) !== nbd.NBD_MAGIC_LOW) {
     throw new ArchipelagoError('unavailable', `${where} is no NBD server`);
@@ -54,8 +59,14 @@ interface Negotiation {
 }
 
 async function chooseAllocation(negotiation: Negotiation, exportName: string): Promise<number | null> {
-  const replies = await ask(negotiation, nbd.OPT_SET_META_CONTEXT, concatBytes([lengthAnd(exportName), uint32(1), lengthAnd(nbd.BASE_ALLOCATION)]));
-  const context = replies.find(({ type, data }) => type === nbd.REP_META_CONTEXT && data.toString('utf8', 4) === nbd.BASE_ALLOCATION);
+  const replies = await ask(
+    negotiation,
+    nbd.OPT_SET_META_CONTEXT,
+    concatBytes([lengthAnd(exportName), uint32(1), lengthAnd(nbd.BASE_ALLOCATION)]),
+  );
+  const context = replies.find(
+    ({ type, data }) => type === nbd.REP_META_CONTEXT && data.toString('utf8', 4) === nbd.BASE_ALLOCATION,
+  );
   return context === undefined ? null : context.data.readUInt32BE(0);
 }
 
@@ -73,26 +84,39 @@ async function go(
   for (const { type, data } of replies) {
     if (type !== nbd.REP_INFO || data.length < 2) continue;
     const info = data.readUInt16BE(0);
-    if (info === nbd.INFO_EXPORT && data.length >= 12) found = { sizeBytes: nbd.getUint64(viewOf(data), 2), flags: data.readUInt16BE(10) };
+    if (info === nbd.INFO_EXPORT && data.length >= 12)
+      found = { sizeBytes: nbd.getUint64(viewOf(data), 2), flags: data.readUInt16BE(10) };
     if (info === nbd.INFO_BLOCK_SIZE && data.length >= 14) {
       minBlockBytes = data.readUInt32BE(2);
       maxPayloadBytes = Math.min(data.readUInt32BE(10), nbd.MAX_PAYLOAD_BYTES);
     }
   }
   if (found === null || !Number.isSafeInteger(found.sizeBytes) || maxPayloadBytes === 0) {
-    throw new ArchipelagoError('io-error', `${negotiation.where} described the export '${exportName}' in a way that makes no sense`);
+    throw new ArchipelagoError(
+      'io-error',
+      `${negotiation.where} described the export '${exportName}' in a way that makes no sense`,
+    );
   }
   return { ...found, minBlockBytes, maxPayloadBytes };
 }
 
 /** Sends an option and collects its replies; the last one is an ACK or an error. */
 async function ask({ socket, reader, where }: Negotiation, option: number, data: Uint8Array): Promise<OptionReply[]> {
-  socket.write(concatBytes([uint32(nbd.OPTION_MAGIC_HIGH), uint32(nbd.OPTION_MAGIC_LOW), uint32(option), uint32(data.length), data]));
+  socket.write(
+    concatBytes([
+      uint32(nbd.OPTION_MAGIC_HIGH),
+      uint32(nbd.OPTION_MAGIC_LOW),
+      uint32(option),
+      uint32(data.length),
+      data,
+    ]),
+  );
   const replies: OptionReply[] = [];
   while (replies.length < MAX_OPTION_REPLIES) {
     const header = await reader.read(nbd.OPTION_REPLY_HEADER_BYTES);
     const length = header.readUInt32BE(16);
-    const magicIsRight = header.readUInt32BE(0) === nbd.OPTION_REPLY_MAGIC_HIGH && header.readUInt32BE(4) === nbd.OPTION_REPLY_MAGIC_LOW;
+    const magicIsRight =
+      header.readUInt32BE(0) === nbd.OPTION_REPLY_MAGIC_HIGH && header.readUInt32BE(4) === nbd.OPTION_REPLY_MAGIC_LOW;
     if (!magicIsRight || header.readUInt32BE(8) !== option || length > MAX_OPTION_REPLY_BYTES) break;
     const type = header.readUInt32BE(12);
     replies.push({ type, data: await reader.read(length) });
@@ -115,7 +139,10 @@ function refusal(reply: OptionReply, exportName: string, where: string): Archipe
     case nbd.REP_ERR_UNSUP:
       return new ArchipelagoError('unsupported-version', `${where} does not know the option GO${said}`);
     default:
-      return new ArchipelagoError('io-error', `${where} refused the export '${exportName}' with ${reply.type.toString(16)}${said}`);
+      return new ArchipelagoError(
+        'io-error',
+        `${where} refused the export '${exportName}' with ${reply.type.toString(16)}${said}`,
+      );
   }
 }
 

@@ -1,4 +1,6 @@
-/** The text of an error as an NBD client gets it. Errors of the store name its files, which only the log should show. */
+/**
+ * The text of an error as an NBD client gets it. Errors of the store name its files, which only the log should show.
+ */
 import type { ArchipelagoError } from '../../base/index.ts';
 
 const HOST_PATH = /(?<=^|[\s'"])\/[^\s'":,]+\/[^\s'":,]+/g;

@@ -1,6 +1,6 @@
 /**
- * An NBD client for import and export: many requests in flight, each a promise. Not for a hot path. Requests that are longer than the
- * server takes are split.
+ * An NBD client for import and export: many requests in flight, each a promise. Not for a hot path. Requests that are
+ * longer than the server takes are split.
  */
 import type { Socket } from 'node:net';
 import { ArchipelagoError, EMPTY } from '../../base/index.ts';
@@ -59,7 +59,8 @@ export class NbdClient {
   static async connect(target: string | NbdTarget, options: NbdClientOptions = {}): Promise<NbdClient> {
     const parsed = typeof target === 'string' ? parseNbdUri(target) : target;
     const { exportName } = parsed;
-    const where = 'socket' in parsed ? `the NBD server at ${parsed.socket}` : `the NBD server at ${parsed.host}:${parsed.port}`;
+    const where =
+      'socket' in parsed ? `the NBD server at ${parsed.socket}` : `the NBD server at ${parsed.host}:${parsed.port}`;
     const reader = await open(parsed, where, options.signal);
     const { socket } = reader;
     try {
@@ -117,7 +118,9 @@ export class NbdClient {
   /** Says that a range is not needed any more. Without support for it nothing happens. */
   async trim(offsetBytes: number, lengthBytes: number): Promise<void> {
     if (!this.offers(nbd.TRANSMIT_SEND_TRIM)) return;
-    await this.inParts(offsetBytes, lengthBytes, MAX_RANGE_BYTES, (offset, length) => this.request(nbd.CMD_TRIM, 0, offset, length, EMPTY));
+    await this.inParts(offsetBytes, lengthBytes, MAX_RANGE_BYTES, (offset, length) =>
+      this.request(nbd.CMD_TRIM, 0, offset, length, EMPTY),
+    );
   }
 
   /** Makes all that was acknowledged durable. */
@@ -153,7 +156,12 @@ export class NbdClient {
     return fua === true && this.offers(nbd.TRANSMIT_SEND_FUA) ? nbd.CMD_FLAG_FUA : 0;
   }
 
-  private async inParts(offset: number, length: number, max: number, each: (offset: number, length: number) => Promise<unknown>): Promise<void> {
+  private async inParts(
+    offset: number,
+    length: number,
+    max: number,
+    each: (offset: number, length: number) => Promise<unknown>,
+  ): Promise<void> {
     if (length <= max) {
       await each(offset, length);
       return;
@@ -165,7 +173,8 @@ export class NbdClient {
 
   private request(command: number, flags: number, offset: number, length: number, data: Uint8Array): Promise<Pending> {
     if (this.broken !== null) return Promise.reject(this.broken);
-    if (length === 0 && command !== nbd.CMD_FLUSH) return Promise.reject(new ArchipelagoError('invalid-argument', 'an NBD request for no bytes'));
+    if (length === 0 && command !== nbd.CMD_FLUSH)
+      return Promise.reject(new ArchipelagoError('invalid-argument', 'an NBD request for no bytes'));
     return new Promise((resolve, reject) => {
       const cookie = this.nextCookie++;
       const pending: Pending = {
@@ -235,25 +244,40 @@ export class NbdClient {
   private async receiveData(pending: Pending, length: number): Promise<void> {
     if (length <= 8) throw this.protocolError('a chunk of data without data');
     const at = Number((await this.reader.read(8)).readBigUInt64BE(0)) - pending.offset;
-    if (pending.command !== nbd.CMD_READ || at < 0 || at + length - 8 > pending.length) throw this.protocolError('data that was not asked for');
+    if (pending.command !== nbd.CMD_READ || at < 0 || at + length - 8 > pending.length)
+      throw this.protocolError('data that was not asked for');
     await this.reader.readInto(pending.data.subarray(at, at + length - 8));
     pending.arrivedBytes += length - 8;
   }
 
   private takeChunk(pending: Pending, type: number, payload: Buffer): void {
     if (type >= nbd.REPLY_ERROR_BIT) {
-      if (payload.length < 6 || payload.readUInt16BE(4) > payload.length - 6) throw this.protocolError('a malformed error');
-      pending.error ??= this.errorOf(pending, payload.readUInt32BE(0), payload.toString('utf8', 6, 6 + payload.readUInt16BE(4)));
+      if (payload.length < 6 || payload.readUInt16BE(4) > payload.length - 6)
+        throw this.protocolError('a malformed error');
+      pending.error ??= this.errorOf(
+        pending,
+        payload.readUInt32BE(0),
+        payload.toString('utf8', 6, 6 + payload.readUInt16BE(4)),
+      );
     } else if (type === nbd.REPLY_OFFSET_HOLE && pending.command === nbd.CMD_READ && payload.length === 12) {
       const at = Number(payload.readBigUInt64BE(0)) - pending.offset;
       const length = payload.readUInt32BE(8);
       if (at < 0 || at + length > pending.length) throw this.protocolError('a hole that was not asked for');
       pending.data.fill(0, at, at + length);
       pending.arrivedBytes += length;
-    } else if (type === nbd.REPLY_BLOCK_STATUS && pending.command === nbd.CMD_BLOCK_STATUS && payload.length >= 12 && payload.length % 8 === 4) {
-      if (payload.readUInt32BE(0) !== this.info.allocationId) throw this.protocolError('extents of a context that was not chosen');
+    } else if (
+      type === nbd.REPLY_BLOCK_STATUS &&
+      pending.command === nbd.CMD_BLOCK_STATUS &&
+      payload.length >= 12 &&
+      payload.length % 8 === 4
+    ) {
+      if (payload.readUInt32BE(0) !== this.info.allocationId)
+        throw this.protocolError('extents of a context that was not chosen');
       for (let at = 4; at < payload.length; at += 8) {
-        pending.extents.push({ lengthBytes: payload.readUInt32BE(at), allocated: (payload.readUInt32BE(at + 4) & nbd.STATE_ZERO) === 0 });
+        pending.extents.push({
+          lengthBytes: payload.readUInt32BE(at),
+          allocated: (payload.readUInt32BE(at + 4) & nbd.STATE_ZERO) === 0,
+        });
       }
     } else if (type !== nbd.REPLY_NONE || payload.length > 0) {
       throw this.protocolError(`a chunk of type ${type}`);
@@ -312,7 +336,10 @@ function open(target: NbdTarget, where: string, signal: AbortSignal | undefined)
       reject(new ArchipelagoError('unavailable', 'stopped'));
       return;
     }
-    const reader = new SocketReader('socket' in target ? { path: target.socket } : { host: target.host, port: target.port }, where);
+    const reader = new SocketReader(
+      'socket' in target ? { path: target.socket } : { host: target.host, port: target.port },
+      where,
+    );
     const { socket } = reader;
     const abort = (): void => {
       socket.destroy(new ArchipelagoError('unavailable', 'stopped'));
@@ -323,7 +350,9 @@ function open(target: NbdTarget, where: string, signal: AbortSignal | undefined)
     socket.once('close', () => signal?.removeEventListener('abort', abort));
     // Stays on: after the connection is made, the reader reports what happens to it.
     socket.on('error', (error) => {
-      const failure = new ArchipelagoError('unavailable', `cannot connect to ${where}: ${error.message}`, { cause: error });
+      const failure = new ArchipelagoError('unavailable', `cannot connect to ${where}: ${error.message}`, {
+        cause: error,
+      });
       reject(error instanceof ArchipelagoError ? error : failure);
     });
   });

@@ -1,6 +1,15 @@
 /** One NBD client: its socket, from the greeting to the last reply. */
 import type { Socket } from 'node:net';
-import { type Clock, concatBytes, EMPTY, type Log, type Timer, type Turns, type VolumeId, volumeIdIn } from '../../base/index.ts';
+import {
+  type Clock,
+  concatBytes,
+  EMPTY,
+  type Log,
+  type Timer,
+  type Turns,
+  type VolumeId,
+  volumeIdIn,
+} from '../../base/index.ts';
 import type { Attachment, Device, DeviceDirectory } from '../../volume/index.ts';
 import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './adopt.ts';
 import type { BufferPool } from './buffers.ts';
@@ -10,7 +19,10 @@ import { Intake } from './intake.ts';
 import { ReplyQueue } from './replies.ts';
 import { type SharedMemory, Transmission, type TransmissionLimits } from './transmission.ts';
 
-/** Silence on TCP before the kernel asks whether the client's host is there; it gives up after ten questions, one a second. */
+/**
+ * Silence on TCP before the kernel asks whether the client's host is there; it gives up after ten questions, one a
+ * second.
+ */
 const KEEP_ALIVE_MS = 5_000;
 
 /** A client that has a volume or snapshot attached, or is about to. */
@@ -24,7 +36,10 @@ export interface NbdClient {
   disconnect(): void;
 }
 
-/** An attached client on its way to another process, beside its socket. Data processes of two versions in a row read it from one another. */
+/**
+ * An attached client on its way to another process, beside its socket. Data processes of two versions in a row read it
+ * from one another.
+ */
 export interface MovingClient {
   readonly address: string;
   readonly exportName: string;
@@ -131,7 +146,14 @@ export class Connection implements LateReader, NbdClient {
     const send = (bytes: Uint8Array): void => {
       if (!socket.destroyed && !socket.write(bytes)) handshake.choked = true;
     };
-    const handshake = new Handshake({ directory, intake: this.intake, log: this.log, turns, send, goOn: () => this.goOn() });
+    const handshake = new Handshake({
+      directory,
+      intake: this.intake,
+      log: this.log,
+      turns,
+      send,
+      goOn: () => this.goOn(),
+    });
     this.handshake = handshake;
     socket.on('drain', () => {
       if (!handshake.choked) return;
@@ -202,18 +224,31 @@ export class Connection implements LateReader, NbdClient {
 
   /** A device of a host learns of a new size by coming back, which it does at once. */
   lookAtSize(): void {
-    if (this.transmission === null || !isHostDevice(this.exportName) || this.transmission.device.sizeBytes === this.sizeBytes) return;
-    this.log.info({ sizeBytes: this.transmission.device.sizeBytes }, 'letting a device come back, as its size has changed');
+    if (
+      this.transmission === null ||
+      !isHostDevice(this.exportName) ||
+      this.transmission.device.sizeBytes === this.sizeBytes
+    )
+      return;
+    this.log.info(
+      { sizeBytes: this.transmission.device.sizeBytes },
+      'letting a device come back, as its size has changed',
+    );
     this.stop();
   }
 
-  /** Begins nothing new. When all is answered, the client goes on elsewhere; one that is shaking hands does that first. */
+  /**
+   * Begins nothing new. When all is answered, the client goes on elsewhere; one that is shaking hands does that first.
+   */
   leave(next: TakeClient): void {
     this.next = next;
     this.closeWhenIdle();
   }
 
-  /** Waits no longer: what has no answer yet goes along, and is begun anew. A client that does not read its answers is sent away. */
+  /**
+   * Waits no longer: what has no answer yet goes along, and is begun anew. A client that does not read its answers is
+   * sent away.
+   */
   leaveNow(): void {
     if (!this.gone && !this.giveAway()) this.destroy();
   }

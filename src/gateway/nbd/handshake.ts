@@ -29,7 +29,10 @@ export interface HandshakeOptions {
   readonly directory: DeviceDirectory;
   readonly intake: Intake;
   readonly log: Log;
-  /** Of all clients of a server. Each may send options without an end, and a list of thousands of volumes takes milliseconds. */
+  /**
+   * Of all clients of a server. Each may send options without an end, and a list of thousands of volumes takes
+   * milliseconds.
+   */
   readonly turns: Turns;
   readonly send: (bytes: Uint8Array) => void;
   /** The client may go on sending options, or requests when there is a result. Called after each option. */
@@ -127,7 +130,8 @@ export class Handshake {
   }
 
   private refuseOversize(option: number, length: number): boolean {
-    if (length > MAX_SKIPPED_OPTION_BYTES) return this.breakOff('an NBD option of an absurd length', { option, length });
+    if (length > MAX_SKIPPED_OPTION_BYTES)
+      return this.breakOff('an NBD option of an absurd length', { option, length });
     this.log.warn({ option, length }, 'refused an NBD option that is too long');
     this.reply(option, nbd.REP_ERR_TOO_BIG, `options end at ${MAX_OPTION_BYTES} bytes`);
     this.intake.start += nbd.OPTION_HEADER_BYTES;
@@ -267,7 +271,11 @@ export class Handshake {
     if (setting) this.allocationFor = null;
     const request = parseContextRequest(data);
     if (request === null || !this.structuredReplies) {
-      this.reply(option, nbd.REP_ERR_INVALID, request === null ? 'malformed option' : 'negotiate structured replies first');
+      this.reply(
+        option,
+        nbd.REP_ERR_INVALID,
+        request === null ? 'malformed option' : 'negotiate structured replies first',
+      );
       return;
     }
     if (request.name === '') {
@@ -313,8 +321,12 @@ function replyTypeOf(error: ArchipelagoError): number {
 }
 
 function checkExportName(name: string): void {
-  if (name === '') throw new ArchipelagoError('not-found', 'unknown export: name the volume', { hint: 'use the URI that `volume uri` prints' });
-  if (Buffer.byteLength(name) > nbd.MAX_STRING_BYTES) throw new ArchipelagoError('invalid-argument', 'the export name is too long');
+  if (name === '')
+    throw new ArchipelagoError('not-found', 'unknown export: name the volume', {
+      hint: 'use the URI that `volume uri` prints',
+    });
+  if (Buffer.byteLength(name) > nbd.MAX_STRING_BYTES)
+    throw new ArchipelagoError('invalid-argument', 'the export name is too long');
 }
 
 function encodeReply(option: number, type: number, payload: Uint8Array | string): Uint8Array {
@@ -341,7 +353,9 @@ function parseInfoRequest(data: Buffer): { name: string; infos: number[] } | nul
   return { name: data.toString('utf8', 4, 4 + nameLength), infos };
 }
 
-/** The data of LIST_META_CONTEXT and SET_META_CONTEXT: name, number of queries, queries, each string with its length. */
+/**
+ * The data of LIST_META_CONTEXT and SET_META_CONTEXT: name, number of queries, queries, each string with its length.
+ */
 function parseContextRequest(data: Buffer): { name: string; queries: string[] } | null {
   let at = 0;
   const readString = (): string | null => {

@@ -1,7 +1,8 @@
 /**
- * Clients that are block devices of hosts (`volume map`). They ask for `device/NAME`, and no volume has a `/` in its name. Such a client comes back
- * whenever its connection ends, and nobody can pause who uses it. One that asks for `device/NAME/7` is served while its node has the volume open since the
- * opening of that number: with the next one, what its host still has in memory is out of date.
+ * Clients that are block devices of hosts (`volume map`). They ask for `device/NAME`, and no volume has a `/` in its
+ * name. Such a client comes back whenever its connection ends, and nobody can pause who uses it. One that asks for
+ * `device/NAME/7` is served while its node has the volume open since the opening of that number: with the next one,
+ * what its host still has in memory is out of date.
  */
 import type { Clock } from '../../base/index.ts';
 import type { NbdRequest } from './request.ts';
@@ -24,7 +25,10 @@ export function openingIn(exportName: string): number | null {
   return opening === null ? null : Number(opening);
 }
 
-/** Changes that found no room in the store. They are asked for again until it has some, for as long as other I/O waits that nobody can serve. */
+/**
+ * Changes that found no room in the store. They are asked for again until it has some, for as long as other I/O waits
+ * that nobody can serve.
+ */
 export class WaitingForRoom {
   private readonly clock: Clock;
   private readonly waitMs: number;

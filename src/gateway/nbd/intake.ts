@@ -1,6 +1,7 @@
 /**
- * Bytes from a client. They are read into a large buffer that the requests in it are served from; buffers that a device still reads from
- * are left alone. The payload of a large write gets a buffer of its own, and the rest of it is read straight into that.
+ * Bytes from a client. They are read into a large buffer that the requests in it are served from; buffers that a device
+ * still reads from are left alone. The payload of a large write gets a buffer of its own, and the rest of it is read
+ * straight into that.
  */
 import { assert, concatBytes } from '../../base/index.ts';
 import { type BufferPool, type PooledBuffer, SMALL_BUFFER_BYTES } from './buffers.ts';
@@ -8,7 +9,10 @@ import { REQUEST_BYTES } from './protocol.ts';
 
 /** Payloads of this size or more are collected apart unless they are there already. */
 export const LARGE_PAYLOAD_BYTES = 64 * 1024;
-/** Less room than this behind what is there, and the buffer is turned over. A small request of which a part is there always fits into it. */
+/**
+ * Less room than this behind what is there, and the buffer is turned over. A small request of which a part is there
+ * always fits into it.
+ */
 const MIN_TARGET_BYTES = LARGE_PAYLOAD_BYTES + REQUEST_BYTES;
 /** Room for a read after a large write: one more is likely, and what is read along with its header must be copied. */
 const SHORT_TARGET_BYTES = 1024;
@@ -57,8 +61,9 @@ export class Intake {
     if (SMALL_BUFFER_BYTES - this.end < MIN_TARGET_BYTES) this.turnOver();
     const { buffer, end } = this;
     if (this.expectLarge && this.start === end) return buffer.bytes.subarray(end, end + SHORT_TARGET_BYTES);
-    // A socket that pauses with the buffer full of requests asks for a target all the same, and keeps it until it goes on. Then all that is
-    // there has been served but for a part of one request, so the few bytes behind the usual end are enough to get on.
+    // A socket that pauses with the buffer full of requests asks for a target all the same, and keeps it until it goes
+    // on. Then all that is there has been served but for a part of one request, so the few bytes behind the usual end
+    // are enough to get on.
     return buffer.bytes.subarray(end, end < SMALL_BUFFER_BYTES ? SMALL_BUFFER_BYTES : buffer.size);
   }
 

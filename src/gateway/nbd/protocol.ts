@@ -1,4 +1,6 @@
-/** Numbers of the NBD protocol (github.com/NetworkBlockDevice/nbd, doc/proto.md), under the names that it gives them. */
+/**
+ * Numbers of the NBD protocol (github.com/NetworkBlockDevice/nbd, doc/proto.md), under the names that it gives them.
+ */
 
 /** 'NBDMAGIC' and 'IHAVEOPT', as two 32-bit halves each. */
 export const NBD_MAGIC_HIGH = 0x4e42444d;
@@ -100,7 +102,10 @@ export const HOLE_CHUNK_BYTES = DATA_CHUNK_BYTES + 4;
 export const MAX_PAYLOAD_BYTES = 32 * 1024 * 1024;
 /** Longest export name and longest message that the protocol allows. */
 export const MAX_STRING_BYTES = 4096;
-/** Longest message of a structured error: QEMU takes chunks without data up to 1000 bytes, and gives the connection up at a longer one. */
+/**
+ * Longest message of a structured error: QEMU takes chunks without data up to 1000 bytes, and gives the connection up
+ * at a longer one.
+ */
 export const MAX_ERROR_MESSAGE_BYTES = 1000 - 6;
 
 const TWO_TO_32 = 0x1_0000_0000;

@@ -1,7 +1,8 @@
 /**
- * Replies on their way out. A reply gets a region of a large buffer before it is known; the device reads straight into it, next to the
- * header. Regions that are committed one after another leave in one write, and what a slow device still owns is stepped over. A device that
- * answers in another order than it was asked in leaves many small pieces; those are copied together, which is cheaper than a write of several.
+ * Replies on their way out. A reply gets a region of a large buffer before it is known; the device reads straight into
+ * it, next to the header. Regions that are committed one after another leave in one write, and what a slow device still
+ * owns is stepped over. A device that answers in another order than it was asked in leaves many small pieces; those are
+ * copied together, which is cheaper than a write of several.
  */
 import type { Socket } from 'node:net';
 import { type BufferPool, type PooledBuffer, SMALL_BUFFER_BYTES } from './buffers.ts';
@@ -50,7 +51,10 @@ export class ReplyQueue {
     this.reservedBuffer = this.current;
   }
 
-  /** Makes a region of `length` bytes at `reservedBuffer`, `reservedStart`; it holds a reference until it is committed or dropped. */
+  /**
+   * Makes a region of `length` bytes at `reservedBuffer`, `reservedStart`; it holds a reference until it is committed
+   * or dropped.
+   */
   reserve(length: number): void {
     if (length >= OWN_BUFFER_BYTES) {
       this.reservedBuffer = this.pool.take(length);

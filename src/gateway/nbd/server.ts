@@ -1,6 +1,15 @@
 /** The NBD server: accepts clients on a Unix socket or TCP port and serves them devices from a directory. */
 import { createServer, type Server, type Socket } from 'node:net';
-import { ArchipelagoError, type Clock, type Log, type Metrics, noMetrics, Turns, tcpAddress, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  type Log,
+  type Metrics,
+  noMetrics,
+  Turns,
+  tcpAddress,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { DeviceDirectory } from '../../volume/index.ts';
 import { bindUnixSocket } from '../unix-socket.ts';
 import { adopt, handleOf, type SocketHandle } from './adopt.ts';
@@ -11,11 +20,17 @@ import type { TransmissionLimits } from './transmission.ts';
 
 const MIB = 1024 * 1024;
 const MAX_FREE_BUFFER_BYTES = 32 * MIB;
-/** All clients of a node that died come at once. The kernel cuts this down to `net.core.somaxconn`, and refuses those beyond. */
+/**
+ * All clients of a node that died come at once. The kernel cuts this down to `net.core.somaxconn`, and refuses those
+ * beyond.
+ */
 const BACKLOG = 65_535;
 
 /** `fd`: a socket that another process has bound, and keeps when this one ends. */
-export type NbdAddress = { readonly path: string } | { readonly host: string; readonly port: number } | { readonly fd: number };
+export type NbdAddress =
+  | { readonly path: string }
+  | { readonly host: string; readonly port: number }
+  | { readonly fd: number };
 
 export interface NbdServerOptions {
   readonly directory: DeviceDirectory;
@@ -28,12 +43,18 @@ export interface NbdServerOptions {
   readonly maxConnections?: number;
   /** What one connection may have under way. */
   readonly limits?: Partial<TransmissionLimits>;
-  /** With a clock, clients that do not finish their handshake in time are sent away, and so are those on TCP whose host has vanished. */
+  /**
+   * With a clock, clients that do not finish their handshake in time are sent away, and so are those on TCP whose host
+   * has vanished.
+   */
   readonly clock?: Clock;
   readonly handshakeTimeoutMs?: number;
   /** How long changes of a host's device wait for room in the store. */
   readonly ioTimeoutMs?: number;
-  /** Runs a callback at the end of the turn; `setImmediate` gathers more replies into one write than the default, `process.nextTick`. */
+  /**
+   * Runs a callback at the end of the turn; `setImmediate` gathers more replies into one write than the default,
+   * `process.nextTick`.
+   */
   readonly defer?: (callback: () => void) => void;
 }
 
@@ -65,7 +86,9 @@ export class NbdServer {
     const server = new NbdServer(options);
     if ('path' in address) await bindUnixSocket(address.path, () => server.bind(address));
     else await server.bind(address).catch((error: unknown) => Promise.reject(refused(error, address)));
-    server.server.on('error', (error) => options.log.error({ reason: error.message }, 'accepting an NBD client failed'));
+    server.server.on('error', (error) =>
+      options.log.error({ reason: error.message }, 'accepting an NBD client failed'),
+    );
     return server;
   }
 
@@ -98,8 +121,8 @@ export class NbdServer {
   }
 
   /**
-   * Stops accepting, lets the requests under way end and their replies leave, closes all sockets and devices. When `signal` aborts, the
-   * sockets are closed at once; what the devices have is still waited for.
+   * Stops accepting, lets the requests under way end and their replies leave, closes all sockets and devices. When
+   * `signal` aborts, the sockets are closed at once; what the devices have is still waited for.
    */
   async close(options: { signal?: AbortSignal } = {}): Promise<void> {
     this.stopAccepting();
@@ -108,8 +131,9 @@ export class NbdServer {
   }
 
   /**
-   * Stops accepting, and gives each client away when it has its answers. When `signal` aborts, all leave at once, and what has no answer goes along.
-   * Resolves when nobody is left; a device may still work for who has gone with something unanswered.
+   * Stops accepting, and gives each client away when it has its answers. When `signal` aborts, all leave at once, and
+   * what has no answer goes along. Resolves when nobody is left; a device may still work for who has gone with
+   * something unanswered.
    */
   async leave(next: TakeClient, signal: AbortSignal): Promise<void> {
     this.stopAccepting();
@@ -156,7 +180,10 @@ export class NbdServer {
     for (const socket of early) this.accept(socket);
   }
 
-  /** Goes on with a client that another process has given away. Its name stays, and no other client gets it. Throws as `reattach`. */
+  /**
+   * Goes on with a client that another process has given away. Its name stays, and no other client gets it. Throws as
+   * `reattach`.
+   */
   take(client: MovingClient, handle: SocketHandle): void {
     const device = this.options.directory.reattach(client.attachment);
     const number = client.address.startsWith(`${this.options.name}/`) ? Number(client.address.split('/').at(-1)) : 0;
@@ -178,7 +205,9 @@ export class NbdServer {
     }
     const { remoteAddress, remotePort } = accepted;
     const address =
-      remoteAddress === undefined ? `${this.options.name ?? 'unix'}/${this.nextConnection++}` : tcpAddress(remoteAddress, remotePort ?? 0);
+      remoteAddress === undefined
+        ? `${this.options.name ?? 'unix'}/${this.nextConnection++}`
+        : tcpAddress(remoteAddress, remotePort ?? 0);
     const connection = this.connect(address, remoteAddress === undefined ? null : handleOf(accepted));
     connection.open(adopt(accepted, connection));
   }
@@ -222,6 +251,7 @@ export class NbdServer {
 
 function refused(error: unknown, address: object): ArchipelagoError {
   const where = Object.values(address).join(':');
-  if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') return ArchipelagoError.from(error, `cannot serve NBD on ${where}`);
+  if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
+    return ArchipelagoError.from(error, `cannot serve NBD on ${where}`);
   return new ArchipelagoError('in-use', `cannot serve NBD on ${where}: the address is in use`, { cause: error });
 }

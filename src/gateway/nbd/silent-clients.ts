@@ -1,6 +1,7 @@
 /**
- * Notices TCP clients whose host has vanished while bytes for it are under way. The kernel sends those again for a quarter of an hour, and does not
- * ask by keep-alive meanwhile. Node has no TCP_USER_TIMEOUT, so this reads the kernel's table of connections (ADR 10).
+ * Notices TCP clients whose host has vanished while bytes for it are under way. The kernel sends those again for a
+ * quarter of an hour, and does not ask by keep-alive meanwhile. Node has no TCP_USER_TIMEOUT, so this reads the
+ * kernel's table of connections (ADR 10).
  */
 import { readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -55,7 +56,9 @@ export class SilentClients {
 
   private async look(): Promise<void> {
     // Without IPv6 there is no second one.
-    const tables = await Promise.all(['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'latin1').catch(() => '')));
+    const tables = await Promise.all(
+      ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'latin1').catch(() => '')),
+    );
     const nowMs = this.clock.nowMs();
     for (const [inode, attempts] of unansweredAttempts(tables.join('\n'))) {
       const client = this.watched.get(inode);
@@ -64,7 +67,10 @@ export class SilentClients {
       if (attempts === 0 || client.attempts === 0 || attempts < client.attempts) client.sinceMs = nowMs;
       client.attempts = attempts;
       if (nowMs - client.sinceMs < SILENCE_MS) continue;
-      this.log.warn({ silentMs: nowMs - client.sinceMs }, 'an NBD client does not acknowledge what it is sent: its host is gone');
+      this.log.warn(
+        { silentMs: nowMs - client.sinceMs },
+        'an NBD client does not acknowledge what it is sent: its host is gone',
+      );
       this.watched.delete(inode);
       client.disconnect();
     }
@@ -75,7 +81,8 @@ export class SilentClients {
 function* unansweredAttempts(table: string): Generator<[string, number]> {
   for (const line of table.split('\n')) {
     const [, , , , , , retransmits, , probes, inode] = line.trim().split(/\s+/);
-    if (inode !== undefined && /^\d+$/.test(inode)) yield [inode, Number.parseInt(retransmits ?? '', 16) + Number(probes)];
+    if (inode !== undefined && /^\d+$/.test(inode))
+      yield [inode, Number.parseInt(retransmits ?? '', 16) + Number(probes)];
   }
 }
 

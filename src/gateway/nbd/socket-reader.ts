@@ -1,6 +1,7 @@
 /**
- * Reads exact numbers of bytes from a socket, one reader at a time. What is not asked for stays in the socket, so a slow reader slows the
- * sender. The socket reads into one buffer, and only from there bytes are copied to where they belong.
+ * Reads exact numbers of bytes from a socket, one reader at a time. What is not asked for stays in the socket, so a
+ * slow reader slows the sender. The socket reads into one buffer, and only from there bytes are copied to where they
+ * belong.
  */
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { ArchipelagoError, EMPTY } from '../../base/index.ts';
@@ -81,6 +82,8 @@ export class SocketReader {
 
   private failure(error: Error): ArchipelagoError {
     if (error instanceof ArchipelagoError) return error;
-    return new ArchipelagoError('unavailable', `the connection to ${this.where} broke: ${error.message}`, { cause: error });
+    return new ArchipelagoError('unavailable', `the connection to ${this.where} broke: ${error.message}`, {
+      cause: error,
+    });
   }
 }

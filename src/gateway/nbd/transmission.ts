@@ -1,6 +1,6 @@
 /**
- * The transmission phase of an NBD connection: requests are cut out of what came in and submitted to the device, replies are queued in the
- * order in which the device answers. A small request costs no promise, closure or allocation.
+ * The transmission phase of an NBD connection: requests are cut out of what came in and submitted to the device,
+ * replies are queued in the order in which the device answers. A small request costs no promise, closure or allocation.
  */
 
 import { ArchipelagoError, assert, concatBytes, EMPTY, type Log } from '../../base/index.ts';
@@ -61,7 +61,10 @@ export class Transmission {
   requestsUnderWay = 0;
   /** The client said goodbye, or broke the protocol: nothing more is read. */
   ended = false;
-  /** Nobody is there to be answered: the connection is gone, or the client has ended its side of it, as a killed one does. */
+  /**
+   * Nobody is there to be answered: the connection is gone, or the client has ended its side of it, as a killed one
+   * does.
+   */
   clientGone = false;
   /** Set by the connection when the server stops: explains failures to the client. */
   stopping = false;
@@ -99,7 +102,10 @@ export class Transmission {
     this.answered = options.answered;
   }
 
-  /** Nothing shall be read: it is over, or too much is under way for one more request. A payload that has begun is read to its end. */
+  /**
+   * Nothing shall be read: it is over, or too much is under way for one more request. A payload that has begun is read
+   * to its end.
+   */
   get mustPause(): boolean {
     return this.ended || (this.isFull && !this.intake.midPayload);
   }
@@ -149,7 +155,10 @@ export class Transmission {
     this.recycle(request);
   }
 
-  /** Every request without an answer, as the client sent them and in that order; of the last one perhaps only a part of its payload has come. */
+  /**
+   * Every request without an answer, as the client sent them and in that order; of the last one perhaps only a part of
+   * its payload has come.
+   */
   unanswered(): Uint8Array {
     const requests = this.all.filter(({ underWay }) => underWay).sort((one, other) => one.order - other.order);
     return concatBytes([...requests.map((request) => request.encode()), this.intake.unserved()]);
@@ -202,7 +211,8 @@ export class Transmission {
     const command = view.getUint16(at + 6);
     const length = view.getUint32(at + 24);
     // Reading the header again when the rest is there is cheaper than remembering it.
-    if (command === nbd.CMD_WRITE && length < LARGE_PAYLOAD_BYTES && intake.available < nbd.REQUEST_BYTES + length) return false;
+    if (command === nbd.CMD_WRITE && length < LARGE_PAYLOAD_BYTES && intake.available < nbd.REQUEST_BYTES + length)
+      return false;
     const cookieHigh = view.getInt32(at + 8);
     const cookieLow = view.getInt32(at + 12);
     const offset = nbd.getUint64(view, at + 16);
@@ -255,7 +265,8 @@ export class Transmission {
 
   /** Answers with an error, and ignores the payload without keeping it. */
   private refuse(command: number, length: number, cookieHigh: number, cookieLow: number, errno: number): boolean {
-    if (this.failuresLogged++ < MAX_LOGGED_FAILURES) this.log.warn({ command, length, errno }, 'refused an NBD request');
+    if (this.failuresLogged++ < MAX_LOGGED_FAILURES)
+      this.log.warn({ command, length, errno }, 'refused an NBD request');
     if (command === nbd.CMD_WRITE && length > 2 * nbd.MAX_PAYLOAD_BYTES) {
       // Nobody sends this on purpose, and reading gigabytes to ignore them serves nobody.
       this.breakOff('an NBD write longer than twice the limit', { length });
@@ -330,7 +341,10 @@ export class Transmission {
   private describe(request: NbdRequest, one: boolean): void {
     this.device.extents(request.offset, request.length, one ? 1 : MAX_EXTENTS).then(
       (shown) => {
-        assert(shown.length > 0 && shown.length <= (one ? 1 : MAX_EXTENTS), 'a device describes at least one extent and no more than asked for');
+        assert(
+          shown.length > 0 && shown.length <= (one ? 1 : MAX_EXTENTS),
+          'a device describes at least one extent and no more than asked for',
+        );
         const length = 4 + 8 * shown.length;
         this.replies.reserve(nbd.CHUNK_HEADER_BYTES + length);
         const { reservedBuffer: buffer, reservedStart: at } = this.replies;
@@ -338,7 +352,10 @@ export class Transmission {
         buffer.view.setUint32(at + nbd.CHUNK_HEADER_BYTES, BASE_ALLOCATION_ID);
         shown.forEach((extent, i) => {
           buffer.view.setUint32(at + nbd.CHUNK_HEADER_BYTES + 4 + 8 * i, extent.lengthBytes);
-          buffer.view.setUint32(at + nbd.CHUNK_HEADER_BYTES + 8 + 8 * i, extent.allocated ? 0 : nbd.STATE_HOLE | nbd.STATE_ZERO);
+          buffer.view.setUint32(
+            at + nbd.CHUNK_HEADER_BYTES + 8 + 8 * i,
+            extent.allocated ? 0 : nbd.STATE_HOLE | nbd.STATE_ZERO,
+          );
         });
         this.replies.commit(buffer, at, nbd.CHUNK_HEADER_BYTES + length);
         this.recycle(request);
@@ -359,7 +376,13 @@ export class Transmission {
     }
     if (request.reply !== null) this.replies.release(request.reply);
     request.reply = null;
-    this.replyWithError(request.command, request.cookieHigh, request.cookieLow, this.errnoOf(error), clientMessage(error));
+    this.replyWithError(
+      request.command,
+      request.cookieHigh,
+      request.cookieLow,
+      this.errnoOf(error),
+      clientMessage(error),
+    );
   }
 
   private errnoOf(error: ArchipelagoError): number {
@@ -383,7 +406,14 @@ export class Transmission {
     assert(reply !== null, 'a read has room for its reply');
     request.reply = null;
     if (request.hole) {
-      this.writeChunkHeader(reply.view, replyStart, nbd.REPLY_OFFSET_HOLE, cookieHigh, cookieLow, nbd.HOLE_CHUNK_BYTES - nbd.CHUNK_HEADER_BYTES);
+      this.writeChunkHeader(
+        reply.view,
+        replyStart,
+        nbd.REPLY_OFFSET_HOLE,
+        cookieHigh,
+        cookieLow,
+        nbd.HOLE_CHUNK_BYTES - nbd.CHUNK_HEADER_BYTES,
+      );
       nbd.setUint64(reply.view, replyStart + nbd.CHUNK_HEADER_BYTES, request.offset);
       reply.view.setUint32(replyStart + nbd.DATA_CHUNK_BYTES, length);
       this.replies.commit(reply, replyStart, nbd.HOLE_CHUNK_BYTES);
@@ -420,7 +450,14 @@ export class Transmission {
     this.replies.commit(buffer, at, nbd.CHUNK_HEADER_BYTES + 6 + text.length);
   }
 
-  private writeChunkHeader(view: DataView, at: number, type: number, cookieHigh: number, cookieLow: number, length: number): void {
+  private writeChunkHeader(
+    view: DataView,
+    at: number,
+    type: number,
+    cookieHigh: number,
+    cookieLow: number,
+    length: number,
+  ): void {
     view.setUint32(at, nbd.STRUCTURED_REPLY_MAGIC);
     view.setUint16(at + 4, nbd.REPLY_FLAG_DONE);
     view.setUint16(at + 6, type);

@@ -1,4 +1,6 @@
-/** NBD URIs (github.com/NetworkBlockDevice/nbd, doc/uri.md): nbd://HOST[:PORT]/NAME and nbd+unix:///NAME?socket=PATH. */
+/**
+ * NBD URIs (github.com/NetworkBlockDevice/nbd, doc/uri.md): nbd://HOST[:PORT]/NAME and nbd+unix:///NAME?socket=PATH.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 
 const DEFAULT_PORT = 10809;

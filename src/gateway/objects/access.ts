@@ -1,4 +1,7 @@
-/** Who may do what. A container says by `X-Container-Read` and `X-Container-Write` who may use it beside the users of its account. */
+/**
+ * Who may do what. A container says by `X-Container-Read` and `X-Container-Write` who may use it beside the users of
+ * its account.
+ */
 import type { Headers } from '../../objects/index.ts';
 import type { Identity, KnownUser } from './authentication.ts';
 import type { Address } from './exchange.ts';
@@ -21,13 +24,19 @@ export interface Asked extends Address {
   readonly referer: string | undefined;
 }
 
-/** `owner` may see and change who else may; `yes` is for this request alone; whoever gets `sign in` has not said who he is. */
+/**
+ * `owner` may see and change who else may; `yes` is for this request alone; whoever gets `sign in` has not said who he
+ * is.
+ */
 export type Verdict = 'owner' | 'yes' | 'no' | 'sign in';
 
 const READING = ['GET', 'HEAD'];
 
 export function mayDo({ method, identity, pass, account, container, object, headers, referer }: Asked): Verdict {
-  if (pass !== null) return object !== null && pass.account === account && (pass.container ?? container) === container ? 'yes' : 'sign in';
+  if (pass !== null)
+    return object !== null && pass.account === account && (pass.container ?? container) === container
+      ? 'yes'
+      : 'sign in';
   if (identity?.isOperator || (identity?.account === account && !identity.isMember)) return 'owner';
   const denied = identity === null ? 'sign in' : 'no';
   const isReading = READING.includes(method);
@@ -38,8 +47,15 @@ export function mayDo({ method, identity, pass, account, container, object, head
   return isPublic ? 'yes' : denied;
 }
 
-/** Whether a container's read ACL admits a client outside `account`, now or after an account is created. Operators may read everything, and do not count. */
-export function isReadableByOthers(headers: Headers, account: string, users: readonly Pick<KnownUser, 'account' | 'name' | 'role'>[]): boolean {
+/**
+ * Whether a container's read ACL admits a client outside `account`, now or after an account is created. Operators may
+ * read everything, and do not count.
+ */
+export function isReadableByOthers(
+  headers: Headers,
+  account: string,
+  users: readonly Pick<KnownUser, 'account' | 'name' | 'role'>[],
+): boolean {
   const entries = (headers['x-container-read'] ?? '').split(',');
   // Any client can send any referrer. `.r:-*` cancels the referrer rules before it.
   if (entries.slice(entries.lastIndexOf('.r:-*') + 1).some((entry) => /^\.r:[^-]/.test(entry))) return true;
@@ -64,7 +80,8 @@ function isReferrer(entries: readonly string[], referer: string | undefined): bo
   let allowed = false;
   for (const entry of entries) {
     const [, not, pattern = ''] = /^\.r:(-?)(.+)$/.exec(entry) ?? [];
-    if (pattern === '*' || (host !== '' && (pattern === host || (pattern.startsWith('.') && host.endsWith(pattern))))) allowed = not === '';
+    if (pattern === '*' || (host !== '' && (pattern === host || (pattern.startsWith('.') && host.endsWith(pattern)))))
+      allowed = not === '';
   }
   return allowed;
 }

@@ -18,7 +18,11 @@ const METHODS = ['GET', 'HEAD', 'POST'];
 const NONE: AccountRecord = { containers: 0, objects: 0, bytes: 0, headers: {}, createdAtMs: 0 };
 
 /** `others` are containers that are not stored; `objects` is null where there are only these. */
-export async function answerAccount(visit: Visit, objects: ObjectCalls | null, others: readonly ListedContainer[]): Promise<Answer> {
+export async function answerAccount(
+  visit: Visit,
+  objects: ObjectCalls | null,
+  others: readonly ListedContainer[],
+): Promise<Answer> {
   const { request, query, address, found, isOwner } = visit;
   const { account } = address;
   if (request.method === 'POST' && objects !== null) {
@@ -39,8 +43,13 @@ export async function answerAccount(visit: Visit, objects: ObjectCalls | null, o
   const [form, asked] = [formOf(query, request.headers), listQueryOf(query)];
   if (form === null) return text(406, 'Lists are text/plain, application/json or application/xml.');
   if (asked === null) return text(412, `The limit is a number up to ${MAX_LISTED}.`);
-  const stored = objects === null ? [] : await inPages(asked, (page) => objects.containers({ account, query: page }).then(containersIn));
-  return listAnswer(merged(stored, others, asked), form, counts, (rows) => formatContainers(`${ACCOUNT_PREFIX}${account}`, rows, form));
+  const stored =
+    objects === null
+      ? []
+      : await inPages(asked, (page) => objects.containers({ account, query: page }).then(containersIn));
+  return listAnswer(merged(stored, others, asked), form, counts, (rows) =>
+    formatContainers(`${ACCOUNT_PREFIX}${account}`, rows, form),
+  );
 }
 
 export async function inPages<Row extends { readonly name: string }>(
@@ -77,5 +86,9 @@ export function listAnswer<Row>(
   format: (rows: readonly Row[]) => string,
 ): Answer {
   // Nothing has no text, but is an empty list in JSON.
-  return { status: rows.length === 0 && form === 'plain' ? 204 : 200, headers: { ...headers, 'content-type': FORMS[form] }, body: format(rows) };
+  return {
+    status: rows.length === 0 && form === 'plain' ? 204 : 200,
+    headers: { ...headers, 'content-type': FORMS[form] },
+    body: format(rows),
+  };
 }

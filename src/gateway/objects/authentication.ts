@@ -9,9 +9,14 @@ const TOKEN_LIFE_MS = 24 * 3_600_000;
 /** Clients show their key before each command; what was right is not worked out again for this long. */
 const REMEMBERED_MS = 60_000;
 const MAX_REMEMBERED = 10_000;
-/** How long a valid token, or the existence of an account, is cached: a registry query costs more than most requests. */
+/**
+ * How long a valid token, or the existence of an account, is cached: a registry query costs more than most requests.
+ */
 export const REVOCATION_MS = 1_000;
-/** The queue of all checks that are known to fail, so that invented account names cannot each get a queue. No account has this name. */
+/**
+ * The queue of all checks that are known to fail, so that invented account names cannot each get a queue. No account
+ * has this name.
+ */
 const FAILING = '';
 
 export interface Identity {
@@ -69,7 +74,13 @@ export class Authentication {
     if (!isRight || found === null) return null;
     const issuedAtMs = this.clock.wallMs();
     const keySign = signOfKey(found.tokenSecret, found.user.keyHash);
-    const token = signToken(found.tokenSecret, { account, user: name, issuedAtMs, expiresAtMs: issuedAtMs + TOKEN_LIFE_MS, keySign });
+    const token = signToken(found.tokenSecret, {
+      account,
+      user: name,
+      issuedAtMs,
+      expiresAtMs: issuedAtMs + TOKEN_LIFE_MS,
+      keySign,
+    });
     return { token, account, expiresInSeconds: TOKEN_LIFE_MS / 1000 };
   }
 
@@ -80,21 +91,27 @@ export class Authentication {
     if ((this.right.get(remembered) ?? 0) > this.clock.nowMs()) return true;
     // Every failure costs one scrypt run, so the response time does not disclose which users exist.
     const slowHash = isGenerated === null ? keyHash : NOBODY;
-    const result = await this.checks.run(slowHash === NOBODY ? FAILING : account, remembered, () => isKey(key, slowHash));
+    const result = await this.checks.run(slowHash === NOBODY ? FAILING : account, remembered, () =>
+      isKey(key, slowHash),
+    );
     if (result !== true) return result;
     if (this.right.size >= MAX_REMEMBERED) this.right.clear();
     this.right.set(remembered, this.clock.nowMs() + REMEMBERED_MS);
     return true;
   }
 
-  /** Null for no token, one that is over, and one of a user who has another key since, or has gone; a second later at most. */
+  /**
+   * Null for no token, one that is over, and one of a user who has another key since, or has gone; a second later at
+   * most.
+   */
   async identify(token: string | undefined): Promise<Identity | null> {
     const nowMs = this.clock.nowMs();
     const known = this.identified.get(token ?? '');
     if (known !== undefined && known.untilMs > nowMs) return known.identity;
     const identity = await this.identifyAt(token, this.clock.wallMs());
     if (this.identified.size >= MAX_REMEMBERED) this.identified.clear();
-    if (identity !== null && token !== undefined) this.identified.set(token, { identity, untilMs: nowMs + REVOCATION_MS });
+    if (identity !== null && token !== undefined)
+      this.identified.set(token, { identity, untilMs: nowMs + REVOCATION_MS });
     return identity;
   }
 

@@ -17,14 +17,20 @@ interface Outcome {
   readonly errors: [line: string, status: string][];
 }
 
-export async function answerBulkDelete(request: SwiftRequest, query: URLSearchParams, account: string, objects: ObjectCalls): Promise<Answer> {
+export async function answerBulkDelete(
+  request: SwiftRequest,
+  query: URLSearchParams,
+  account: string,
+  objects: ObjectCalls,
+): Promise<Answer> {
   const form = formOf(query, request.headers);
   if (form === null) return text(406, 'Answers are text/plain, application/json or application/xml.');
   const outcome: Outcome = { removed: 0, missing: 0, errors: [] };
   let count = 0;
   let batch: string[] = [];
   for await (const line of linesOf(request.body)) {
-    if (++count > MAX_REMOVED) return text(413, `One request removes up to ${MAX_REMOVED} objects; the first of these are gone.`);
+    if (++count > MAX_REMOVED)
+      return text(413, `One request removes up to ${MAX_REMOVED} objects; the first of these are gone.`);
     batch.push(line);
     if (batch.length < REMOVED_AT_ONCE) continue;
     await remove(batch, account, objects, outcome);
@@ -34,7 +40,12 @@ export async function answerBulkDelete(request: SwiftRequest, query: URLSearchPa
   return { status: 200, headers: { 'content-type': FORMS[form] }, body: formatted(outcome, form) };
 }
 
-async function remove(lines: readonly string[], account: string, objects: ObjectCalls, outcome: Outcome): Promise<void> {
+async function remove(
+  lines: readonly string[],
+  account: string,
+  objects: ObjectCalls,
+  outcome: Outcome,
+): Promise<void> {
   const named: { readonly line: string; readonly doomed: Doomed }[] = [];
   for (const line of lines) {
     const doomed = parseTarget(line);
@@ -63,13 +74,17 @@ async function* linesOf(body: SwiftRequest['body']): AsyncGenerator<string> {
   for await (const piece of body ?? []) {
     const lines = (rest + Buffer.from(piece).toString('latin1')).split('\n');
     rest = lines.pop() ?? '';
-    if (rest.length > MAX_LINE_BYTES) throw new ArchipelagoError('invalid-argument', 'a line of the body is longer than any name');
+    if (rest.length > MAX_LINE_BYTES)
+      throw new ArchipelagoError('invalid-argument', 'a line of the body is longer than any name');
     for (const line of lines) if (trimmed(line) !== '') yield trimmed(line);
   }
   if (trimmed(rest) !== '') yield trimmed(rest);
 }
 
-/** Removes a byte order mark and ASCII white space. `String.trim` would also remove the byte 0xa0, which is part of many UTF-8 characters. */
+/**
+ * Removes a byte order mark and ASCII white space. `String.trim` would also remove the byte 0xa0, which is part of many
+ * UTF-8 characters.
+ */
 function trimmed(line: string): string {
   let [start, end] = [line.startsWith(BYTE_ORDER_MARK) ? BYTE_ORDER_MARK.length : 0, line.length];
   while (start < end && WHITE_SPACE.includes(line[start]!)) start++;
@@ -80,13 +95,20 @@ function trimmed(line: string): string {
 /** In the words that clients of Swift look for. */
 function formatted({ removed, missing, errors }: Outcome, form: ListForm): string {
   const status = errors.length > 0 ? '400 Bad Request' : '200 OK';
-  const fields = { 'Number Deleted': removed, 'Number Not Found': missing, 'Response Body': '', 'Response Status': status };
+  const fields = {
+    'Number Deleted': removed,
+    'Number Not Found': missing,
+    'Response Body': '',
+    'Response Status': status,
+  };
   if (form === 'json') return JSON.stringify({ ...fields, Errors: errors });
   if (form === 'plain') {
     const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\n`);
     return `${lines.join('')}Errors:\n${errors.map((error) => `${error.join(', ')}\n`).join('')}`;
   }
-  const inner = Object.entries(fields).map(([name, value]) => [name.toLowerCase().replaceAll(' ', '_'), value] as const);
+  const inner = Object.entries(fields).map(
+    ([name, value]) => [name.toLowerCase().replaceAll(' ', '_'), value] as const,
+  );
   const failures = errors.map(([name, reason]) => element('object', { name, status: reason }));
   return `${element('delete', Object.fromEntries(inner)).replace('</delete>', '')}<errors>${failures.join('')}</errors></delete>`;
 }

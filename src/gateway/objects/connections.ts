@@ -1,8 +1,14 @@
-/** The connections of clients. Where there are too many, who asks for nothing makes room: slow senders keep nobody else out. */
+/**
+ * The connections of clients. Where there are too many, who asks for nothing makes room: slow senders keep nobody else
+ * out.
+ */
 import type { Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 
-/** The requests in flight to one account may take at most this multiple of the connections that remain free: 7/8 of all, for the first account. */
+/**
+ * The requests in flight to one account may take at most this multiple of the connections that remain free: 7/8 of all,
+ * for the first account.
+ */
 const MAX_SHARE_RATIO = 7;
 
 export class Connections {
@@ -34,7 +40,10 @@ export class Connections {
     this.idle.delete(socket);
   }
 
-  /** Counts a request to an account until the returned function is called. Returns null if the account has its share of the connections already. */
+  /**
+   * Counts a request to an account until the returned function is called. Returns null if the account has its share of
+   * the connections already.
+   */
   admit(account: string): (() => void) | null {
     const count = this.requestsByAccount.get(account) ?? 0;
     // The connection of this request is not idle any more, and counts as free.

@@ -16,10 +16,16 @@ export async function answerContainer(visit: Visit, container: string, objects: 
   const { account } = address;
   const { method, headers } = request;
   if (method === 'PUT' || method === 'POST') {
-    if (Buffer.byteLength(container) > MAX_CONTAINER_BYTES) return text(400, `The name of a container has up to ${MAX_CONTAINER_BYTES} bytes.`);
+    if (Buffer.byteLength(container) > MAX_CONTAINER_BYTES)
+      return text(400, `The name of a container has up to ${MAX_CONTAINER_BYTES} bytes.`);
     if (![undefined, '', POLICY].includes(one(headers, 'x-storage-policy')?.toLowerCase()))
       return text(400, `The only storage policy is '${POLICY}'.`);
-    const changed = await objects.changeContainer({ account, container, headers: keptHeaders('container', headers), mayCreate: method === 'PUT' });
+    const changed = await objects.changeContainer({
+      account,
+      container,
+      headers: keptHeaders('container', headers),
+      mayCreate: method === 'PUT',
+    });
     if ('refused' in changed) return refused(changed.refused);
     return nothing(method === 'POST' ? 204 : changed.isNew ? 201 : 202);
   }
@@ -33,7 +39,10 @@ export async function answerContainer(visit: Visit, container: string, objects: 
   return method === 'HEAD' ? nothing(204, known) : list(visit, container, known, objects);
 }
 
-function headersOf({ objects, bytes, headers, createdAtMs, modifiedAtMs }: ContainerRecord, isOwner: boolean): Answer['headers'] {
+function headersOf(
+  { objects, bytes, headers, createdAtMs, modifiedAtMs }: ContainerRecord,
+  isOwner: boolean,
+): Answer['headers'] {
   return {
     ...(isOwner ? headers : withoutSecrets(headers)),
     'x-container-object-count': objects,
@@ -45,12 +54,22 @@ function headersOf({ objects, bytes, headers, createdAtMs, modifiedAtMs }: Conta
   };
 }
 
-async function list({ request, query, address }: Visit, container: string, headers: Answer['headers'], objects: ObjectCalls): Promise<Answer> {
+async function list(
+  { request, query, address }: Visit,
+  container: string,
+  headers: Answer['headers'],
+  objects: ObjectCalls,
+): Promise<Answer> {
   const [form, asked] = [formOf(query, request.headers), listQueryOf(query)];
   if (form === null) return text(406, 'Lists are text/plain, application/json or application/xml.');
   if (asked === null) return text(412, `The limit is a number up to ${MAX_LISTED}.`);
   const folder = query.get('path');
-  const whole = folder === null ? asked : { ...asked, prefix: folder.replace(/\/?$/, folder === '' ? '' : '/'), delimiter: '/', isFolder: true };
-  const rows = await inPages(whole, (page) => objects.objects({ account: address.account, container, query: page }).then(objectsIn));
+  const whole =
+    folder === null
+      ? asked
+      : { ...asked, prefix: folder.replace(/\/?$/, folder === '' ? '' : '/'), delimiter: '/', isFolder: true };
+  const rows = await inPages(whole, (page) =>
+    objects.objects({ account: address.account, container, query: page }).then(objectsIn),
+  );
   return listAnswer(rows, form, headers, (found) => formatObjects(container, found, form));
 }

@@ -1,4 +1,6 @@
-/** An object's bytes as HTTP gives them out: whole, a range, or several, and only where the client's conditions hold. */
+/**
+ * An object's bytes as HTTP gives them out: whole, a range, or several, and only where the client's conditions hold.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 import parseRanges from 'range-parser';
 import type { VolumeId } from '../../base/index.ts';
@@ -9,13 +11,19 @@ import { conditionsOf, one, type SwiftRequest } from './exchange.ts';
 const MAX_RANGES = 50;
 
 export interface StoredObject extends ListedObject {
-  /** Its ETag is the MD5 of its bytes. Clients compare that, unless they are told that the object is a large one, made of segments. */
+  /**
+   * Its ETag is the MD5 of its bytes. Clients compare that, unless they are told that the object is a large one, made
+   * of segments.
+   */
   readonly hasSum: boolean;
   /** Of a snapshot, which a copy need not read. */
   readonly snapshotId?: VolumeId;
   /** Given back as they are. */
   readonly headers?: Headers;
-  /** The bytes from `start` up to `end`, which is not among them, in pieces. One is good until the next is asked for. Rejects where some cannot be had. */
+  /**
+   * The bytes from `start` up to `end`, which is not among them, in pieces. One is good until the next is asked for.
+   * Rejects where some cannot be had.
+   */
   read(start: number, end: number): AsyncIterable<Uint8Array>;
 }
 
@@ -43,7 +51,8 @@ export function contentsOf(stored: StoredObject, asked: SwiftRequest['headers'],
   const verdict = judge(conditionsOf(asked), object);
   if (verdict !== 'met') return { status: verdict === 'unmet' ? 412 : 304, headers };
   const ranges = isUnchanged(object, one(asked, 'if-range')) ? rangesOf(bytes, one(asked, 'range')) : null;
-  if (ranges === null) return { status: 200, headers: { ...headers, 'content-length': bytes }, body: object.read(0, bytes) };
+  if (ranges === null)
+    return { status: 200, headers: { ...headers, 'content-length': bytes }, body: object.read(0, bytes) };
   const [first, ...others] = ranges;
   if (first === undefined) return { status: 416, headers: { ...headers, 'content-range': `bytes */${bytes}` } };
   if (others.length > 0) return { status: 206, ...inParts(object, ranges, headers) };
@@ -56,8 +65,9 @@ export function contentsOf(stored: StoredObject, asked: SwiftRequest['headers'],
 }
 
 /**
- * An object without an MD5 is presented as a static large object, so clients fetch its manifest to find the segments that they must delete with it. It has
- * none. The manifest must carry `X-Static-Large-Object` too, or `swift download --skip-identical` saves it as the object's content.
+ * An object without an MD5 is presented as a static large object, so clients fetch its manifest to find the segments
+ * that they must delete with it. It has none. The manifest must carry `X-Static-Large-Object` too, or `swift download
+ * --skip-identical` saves it as the object's content.
  */
 function manifestOf({ name, modifiedAtMs, headers }: StoredObject): StoredObject {
   const { 'content-encoding': _, ...metadata } = headers ?? {};
@@ -76,11 +86,16 @@ function manifestOf({ name, modifiedAtMs, headers }: StoredObject): StoredObject
 }
 
 /**
- * Evaluates `If-Range` (RFC 9110, section 13.1.5): only the strong ETag or the exact `Last-Modified` date matches. Clients return an ETag with or without
- * quotes, as they received it.
+ * Evaluates `If-Range` (RFC 9110, section 13.1.5): only the strong ETag or the exact `Last-Modified` date matches.
+ * Clients return an ETag with or without quotes, as they received it.
  */
 function isUnchanged({ etag, modifiedAtMs }: StoredObject, validator: string | undefined): boolean {
-  return validator === undefined || validator === etag || validator === `"${etag}"` || validator === new Date(modifiedAtMs).toUTCString();
+  return (
+    validator === undefined ||
+    validator === etag ||
+    validator === `"${etag}"` ||
+    validator === new Date(modifiedAtMs).toUTCString()
+  );
 }
 
 export interface ByteRange {
@@ -96,7 +111,9 @@ export function rangesOf(bytes: number, header: string | undefined): ByteRange[]
   // The last bytes of less than that are all of them, which the parser does not know.
   const found = parseRanges(
     bytes,
-    asked.replace(/([=,])-(\d+)/g, (suffix, before, count) => (Number(count) >= bytes && bytes > 0 ? `${before}0-` : suffix)),
+    asked.replace(/([=,])-(\d+)/g, (suffix, before, count) =>
+      Number(count) >= bytes && bytes > 0 ? `${before}0-` : suffix,
+    ),
   );
   if (found === -2 || (found !== -1 && found.type !== 'bytes')) return null;
   if (found === -1 || found.length > MAX_RANGES) return [];
@@ -107,14 +124,24 @@ function contentRange({ start, end }: ByteRange, bytes: number): string {
   return `bytes ${start}-${end - 1}/${bytes}`;
 }
 
-function inParts(object: StoredObject, ranges: readonly ByteRange[], headers: Contents['headers']): Omit<Contents, 'status'> {
+function inParts(
+  object: StoredObject,
+  ranges: readonly ByteRange[],
+  headers: Contents['headers'],
+): Omit<Contents, 'status'> {
   const boundary = randomBytes(16).toString('hex');
   const heads = ranges.map((range) =>
-    Buffer.from(`--${boundary}\r\ncontent-type: ${object.contentType}\r\ncontent-range: ${contentRange(range, object.bytes)}\r\n\r\n`, 'latin1'),
+    Buffer.from(
+      `--${boundary}\r\ncontent-type: ${object.contentType}\r\ncontent-range: ${contentRange(range, object.bytes)}\r\n\r\n`,
+      'latin1',
+    ),
   );
   const after = Buffer.from('\r\n');
   const last = Buffer.from(`--${boundary}--`);
-  const length = ranges.reduce((sum, { start, end }, place) => sum + heads[place]!.byteLength + end - start + after.byteLength, last.byteLength);
+  const length = ranges.reduce(
+    (sum, { start, end }, place) => sum + heads[place]!.byteLength + end - start + after.byteLength,
+    last.byteLength,
+  );
   async function* body(): AsyncGenerator<Uint8Array> {
     for (const [place, { start, end }] of ranges.entries()) {
       // The head of a part waits for its first piece: a response that has not begun can still report a read error.
@@ -128,5 +155,8 @@ function inParts(object: StoredObject, ranges: readonly ByteRange[], headers: Co
     }
     yield last;
   }
-  return { headers: { ...headers, 'content-length': length, 'content-type': `multipart/byteranges; boundary=${boundary}` }, body: body() };
+  return {
+    headers: { ...headers, 'content-length': length, 'content-type': `multipart/byteranges; boundary=${boundary}` },
+    body: body(),
+  };
 }

@@ -1,4 +1,6 @@
-/** Copies on the server: `COPY` to a `Destination`, and `PUT` with `X-Copy-From`, which say the same from either end. */
+/**
+ * Copies on the server: `COPY` to a `Destination`, and `PUT` with `X-Copy-From`, which say the same from either end.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 import {
   type Commit,
@@ -13,7 +15,18 @@ import {
   type Refused,
 } from '../../objects/index.ts';
 import { type ByteRange, rangesOf, type StoredObject } from './contents.ts';
-import { ACCOUNT_PREFIX, type Answer, conditionsOf, decoded, isTrue, nothing, one, pathOf, refused, text } from './exchange.ts';
+import {
+  ACCOUNT_PREFIX,
+  type Answer,
+  conditionsOf,
+  decoded,
+  isTrue,
+  nothing,
+  one,
+  pathOf,
+  refused,
+  text,
+} from './exchange.ts';
 import { deletionOf, keptHeaders } from './kept-headers.ts';
 import type { Visit } from './swift.ts';
 import { committedHeaders, type ObjectStore, refusalOf } from './uploads.ts';
@@ -34,7 +47,12 @@ export interface Elsewhere {
   target(place: Place): Promise<Answer | Visit>;
 }
 
-export async function answerCopy(visit: Visit, place: Place, store: ObjectStore, elsewhere: Elsewhere): Promise<Answer> {
+export async function answerCopy(
+  visit: Visit,
+  place: Place,
+  store: ObjectStore,
+  elsewhere: Elsewhere,
+): Promise<Answer> {
   const { request } = visit;
   const { headers } = request;
   if (Number(one(headers, 'content-length') ?? 0) > 0) return text(400, 'A copy has no body.');
@@ -50,10 +68,14 @@ export async function answerCopy(visit: Visit, place: Place, store: ObjectStore,
     const answer = 'status' in target ? target : await copy(target, from, to, source, store);
     if (answer !== null) return answer;
   }
-  throw new ArchipelagoError('unavailable', 'the source was replaced during each attempt to copy it', { hint: 'try again' });
+  throw new ArchipelagoError('unavailable', 'the source was replaced during each attempt to copy it', {
+    hint: 'try again',
+  });
 }
 
-/** Returns null if the source changed after it had been read, and the copy must start again. Nothing was changed then. */
+/**
+ * Returns null if the source changed after it had been read, and the copy must start again. Nothing was changed then.
+ */
 async function copy(target: Visit, from: Place, to: Place, source: Source, store: ObjectStore): Promise<Answer | null> {
   const { request, wallMs } = target;
   const { headers } = request;
@@ -78,7 +100,9 @@ async function copy(target: Visit, from: Place, to: Place, source: Source, store
   if (range === undefined || ranges.length > 1) return text(416, 'One range can be copied, of what is there.');
   const isWhole = range.start === 0 && range.end === object.bytes;
   const sharesBlocks = isWhole && source.isStored && object.snapshotId === undefined;
-  const copied = await (sharesBlocks ? copyAtOwner(wanted, store) : copyAtGateway(wanted, source, range, store, target.tenant));
+  const copied = await (sharesBlocks
+    ? copyAtOwner(wanted, store)
+    : copyAtGateway(wanted, source, range, store, target.tenant));
   if (copied === null) return null;
   if ('refused' in copied) return refused(copied.refused);
   return nothing(201, {
@@ -98,7 +122,10 @@ interface CopyRequest extends MetadataChange {
 }
 
 /** The owner reads the source and writes the target in one step. */
-async function copyAtOwner({ to, ...request }: CopyRequest, { objects, data }: ObjectStore): Promise<Refused | Committed | null> {
+async function copyAtOwner(
+  { to, ...request }: CopyRequest,
+  { objects, data }: ObjectStore,
+): Promise<Refused | Committed | null> {
   try {
     return await data.copy((names) => objects.copy({ ...request, ...to, ...names }));
   } catch (error) {
@@ -108,7 +135,10 @@ async function copyAtOwner({ to, ...request }: CopyRequest, { objects, data }: O
   }
 }
 
-/** The owner does not read the source of a range or a snapshot, so the source may have changed by the time of the commit. */
+/**
+ * The owner does not read the source of a range or a snapshot, so the source may have changed by the time of the
+ * commit.
+ */
 async function copyAtGateway(
   { from, to, conditions, fromConditions, ...change }: CopyRequest,
   { object, metadata, isStored }: Source,
@@ -117,12 +147,23 @@ async function copyAtGateway(
   tenant: Visit['tenant'],
 ): Promise<Refused | Committed | null> {
   const isInPlace = from.account === to.account && from.container === to.container && from.name === to.name;
-  if (judge(fromConditions, object) !== 'met' || (isInPlace && judge(conditions, object) !== 'met')) return { refused: 'unmet' };
-  const copy = { ...to, ...copiedMetadata(change, metadata), conditions, ...(isInPlace && inPlaceGuard(object, change, fromConditions)) };
+  if (judge(fromConditions, object) !== 'met' || (isInPlace && judge(conditions, object) !== 'met'))
+    return { refused: 'unmet' };
+  const copy = {
+    ...to,
+    ...copiedMetadata(change, metadata),
+    conditions,
+    ...(isInPlace && inPlaceGuard(object, change, fromConditions)),
+  };
   if (headersProblem(copy.headers) !== null) return { refused: 'too-many-headers' };
   const snapshotId = end - start === object.bytes ? object.snapshotId : undefined;
   const copied = await (snapshotId === undefined
-    ? data.write<Committed>(object.read(start, end), end - start, (written) => objects.commit({ ...copy, ...written }), tenant)
+    ? data.write<Committed>(
+        object.read(start, end),
+        end - start,
+        (written) => objects.commit({ ...copy, ...written }),
+        tenant,
+      )
     : data.copy((names) => objects.copySnapshot({ ...copy, ...names, snapshotId })));
   const refusal = 'refused' in copied ? copied.refused : null;
   // The snapshot of a replaced object is dropped with its tombstone.
@@ -136,7 +177,10 @@ function inPlaceGuard(
   fromConditions: Conditions,
 ): Pick<Commit, 'conditions' | 'inPlace'> {
   // The conditions count below feature level 4. With the fraction, the time is never taken for an HTTP date.
-  return { inPlace: { ...change, etag, fromConditions }, conditions: { match: [etag], unmodifiedSinceMs: modifiedAtMs + 0.5 } };
+  return {
+    inPlace: { ...change, etag, fromConditions },
+    conditions: { match: [etag], unmodifiedSinceMs: modifiedAtMs + 0.5 },
+  };
 }
 
 function otherPlace({ account }: Place, path: string | undefined, other: string | undefined): Place | null {

@@ -68,7 +68,10 @@ type Failure = readonly [status: number, why: string];
 const DAMAGED: Failure = [500, 'Stored data is missing or damaged. The log of the node has the cause.'];
 const INTERNAL: Failure = [500, 'The request failed on the server. The log of the node has the cause.'];
 
-/** An absent object or container is a `Refusal`. A thrown `not-found` is about a page or block that should exist, so it must never become 404. */
+/**
+ * An absent object or container is a `Refusal`. A thrown `not-found` is about a page or block that should exist, so it
+ * must never become 404.
+ */
 const FAILURES: Partial<Record<ErrorCode, Failure>> = {
   unavailable: [503, 'The cluster is unavailable. Send the request again.'],
   timeout: [503, 'The cluster did not respond in time. Send the request again.'],
@@ -85,7 +88,10 @@ export function failed(thrown: unknown): Answer {
   return { ...retried(text(...(FAILURES[error.code] ?? INTERNAL))), error };
 }
 
-/** Reads the first piece of a streamed body, so that a failure there can still change the status. The caller must iterate over the returned body. */
+/**
+ * Reads the first piece of a streamed body, so that a failure there can still change the status. The caller must
+ * iterate over the returned body.
+ */
 export async function prefetched(answer: Answer): Promise<Answer> {
   if (typeof answer.body !== 'object') return answer;
   const pieces = answer.body[Symbol.asyncIterator]();
@@ -112,7 +118,10 @@ export function notAllowed(methods: readonly string[], why = 'This can be read, 
 
 export function unauthorized(realm: string, why: string): Answer {
   const answer = text(401, why);
-  return { ...answer, headers: { ...answer.headers, 'www-authenticate': `Swift realm="${encodeURIComponent(realm)}"` } };
+  return {
+    ...answer,
+    headers: { ...answer.headers, 'www-authenticate': `Swift realm="${encodeURIComponent(realm)}"` },
+  };
 }
 
 export function one(headers: SwiftRequest['headers'], name: string): string | undefined {
@@ -120,7 +129,9 @@ export function one(headers: SwiftRequest['headers'], name: string): string | un
   return Array.isArray(value) ? value[0] : value;
 }
 
-/** Each character of a header value is one byte. Returns the text that these bytes encode in UTF-8, or else in Latin-1. */
+/**
+ * Each character of a header value is one byte. Returns the text that these bytes encode in UTF-8, or else in Latin-1.
+ */
 export function headerText(value: string): string {
   const bytes = Buffer.from(value, 'latin1');
   return isUtf8(bytes) ? bytes.toString() : value;
@@ -137,7 +148,10 @@ export function isTrue(value: string | null | undefined): boolean {
   return /^(true|1|yes|on|t|y)$/i.test(value ?? '');
 }
 
-/** Null for what is no text, or has a zero byte. In headers some clients send the bytes of a name as they are, each of which is a character here. */
+/**
+ * Null for what is no text, or has a zero byte. In headers some clients send the bytes of a name as they are, each of
+ * which is a character here.
+ */
 export function decoded(part: string): string | null {
   if (/^[\w.~/-]*$/.test(part)) return part;
   try {
@@ -154,7 +168,10 @@ export function decodePath(path: string): string | null {
   return decoded(path.replace(/%(?![0-9a-f]{2})/gi, '%25'));
 }
 
-/** `CONTAINER/OBJECT`, with or without a slash before it, as it stands in headers. An encoded slash separates the two as well. */
+/**
+ * `CONTAINER/OBJECT`, with or without a slash before it, as it stands in headers. An encoded slash separates the two as
+ * well.
+ */
 export function pathOf(value: string): { readonly container: string; readonly name: string } | null {
   const [container = '', name = ''] = split(decodePath(value)?.replace(/^\//, '') ?? '', '/');
   return container && name ? { container, name } : null;

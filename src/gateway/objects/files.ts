@@ -4,13 +4,25 @@ import { listAnswer } from './accounts.ts';
 import type { Identity } from './authentication.ts';
 import { contentsOf, type StoredObject } from './contents.ts';
 import type { Source } from './copies.ts';
-import { ACCOUNT_PREFIX, type Address, type Answer, notAllowed, refused, type SwiftRequest, text, unauthorized } from './exchange.ts';
+import {
+  ACCOUNT_PREFIX,
+  type Address,
+  type Answer,
+  notAllowed,
+  refused,
+  type SwiftRequest,
+  text,
+  unauthorized,
+} from './exchange.ts';
 import { formatObjects, formOf, listQueryOf, MAX_LISTED } from './listing.ts';
 import { refuseUnsupported } from './unsupported.ts';
 
 const READING = ['GET', 'HEAD'];
 
-/** What there is to read. Names come in the order of their bytes. Everything fails with `unavailable` when nobody can tell. */
+/**
+ * What there is to read. Names come in the order of their bytes. Everything fails with `unavailable` when nobody can
+ * tell.
+ */
 export interface ObjectReader {
   /** Whether each account has this container here: then nothing is ever stored in it. */
   has(container: string): boolean;
@@ -51,7 +63,11 @@ export async function answerFiles(
 }
 
 /** To be copied. */
-export async function fileAt(reader: ObjectReader, { account, container, name }: Place, identity: Identity | null): Promise<Answer | Source> {
+export async function fileAt(
+  reader: ObjectReader,
+  { account, container, name }: Place,
+  identity: Identity | null,
+): Promise<Answer | Source> {
   const refusal = refusalOf(account, identity);
   if (refusal !== null) return refusal;
   const object = await reader.object(account, container, name, identity!);
@@ -60,6 +76,12 @@ export async function fileAt(reader: ObjectReader, { account, container, name }:
 }
 
 function refusalOf(account: string, identity: Identity | null): Answer | null {
-  if (identity === null) return unauthorized(`${ACCOUNT_PREFIX}${account}`, 'X-Auth-Token is missing, wrong or over. Sign in at /auth/v1.0.');
-  return identity.isOperator || (identity.account === account && !identity.isMember) ? null : text(403, 'This account is not yours.');
+  if (identity === null)
+    return unauthorized(
+      `${ACCOUNT_PREFIX}${account}`,
+      'X-Auth-Token is missing, wrong or over. Sign in at /auth/v1.0.',
+    );
+  return identity.isOperator || (identity.account === account && !identity.isMember)
+    ? null
+    : text(403, 'This account is not yours.');
 }

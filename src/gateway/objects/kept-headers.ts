@@ -7,7 +7,14 @@ import { one, type SwiftRequest } from './exchange.ts';
 /** A header with more is refused; the parser has a limit for all together. */
 export const MAX_HEADER_BYTES = 8192;
 
-const OF_OBJECTS = ['cache-control', 'content-disposition', 'content-encoding', 'content-language', 'expires', 'x-robots-tag'];
+const OF_OBJECTS = [
+  'cache-control',
+  'content-disposition',
+  'content-encoding',
+  'content-language',
+  'expires',
+  'x-robots-tag',
+];
 const OF_CONTAINERS = ['x-container-read', 'x-container-write'];
 /** Whoever has them may do what the owner does. */
 const SECRET = /^x-container-(read|write)$|-meta-temp-url-key(-2)?$/;
@@ -36,7 +43,8 @@ function isKept(level: Level, name: string): boolean {
 
 function access(name: string, value: string): string {
   const list = accessList(value, name === 'x-container-read');
-  if (list === null) throw wrong(`${name} is a list of ACCOUNT or ACCOUNT:USER; for reading also .r:HOST, .r:* and .rlistings.`);
+  if (list === null)
+    throw wrong(`${name} is a list of ACCOUNT or ACCOUNT:USER; for reading also .r:HOST, .r:* and .rlistings.`);
   return list;
 }
 

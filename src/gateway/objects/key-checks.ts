@@ -1,4 +1,7 @@
-/** Schedules scrypt runs: few at a time, and round-robin over the accounts, so that one account's sign-in storm delays another by one run. */
+/**
+ * Schedules scrypt runs: few at a time, and round-robin over the accounts, so that one account's sign-in storm delays
+ * another by one run.
+ */
 
 /** Each run takes 16 MiB and one of libuv's four threads, which the store `file` needs too. */
 const MAX_RUNNING = 2;
@@ -17,7 +20,8 @@ export class KeyChecks {
     const shared = this.pending.get(id);
     if (shared !== undefined) return shared;
     const queued = this.queues.get(account)?.length ?? 0;
-    if (queued >= MAX_QUEUED_PER_ACCOUNT || (queued > 0 && this.pending.size - this.running >= MAX_QUEUED)) return 'busy';
+    if (queued >= MAX_QUEUED_PER_ACCOUNT || (queued > 0 && this.pending.size - this.running >= MAX_QUEUED))
+      return 'busy';
     const result = this.waitForTurn(account)
       .then(check)
       .finally(() => {

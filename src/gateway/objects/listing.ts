@@ -29,7 +29,10 @@ export function formOf(query: URLSearchParams, headers: SwiftRequest['headers'])
   return accept ? negotiate(accept) : 'plain';
 }
 
-/** As in Swift, the highest quality wins, then a type without a wildcard, then the first in the header. Quality 0 excludes a type (RFC 9110, 12.4.2). */
+/**
+ * As in Swift, the highest quality wins, then a type without a wildcard, then the first in the header. Quality 0
+ * excludes a type (RFC 9110, 12.4.2).
+ */
 function negotiate(accept: string): ListForm | null {
   const ranges = accept.split(',').map((entry) => {
     const range = split(entry, ';')[0].trim().toLowerCase();
@@ -38,10 +41,15 @@ function negotiate(accept: string): ListForm | null {
   });
   const candidates = MEDIA_TYPES.flatMap(([type, form]) => {
     // The most specific range decides the quality of a type.
-    const [match] = [type, type.replace(/\/.*/, '/*'), '*/*'].flatMap((name) => ranges.find(({ range }) => range === name) ?? []);
+    const [match] = [type, type.replace(/\/.*/, '/*'), '*/*'].flatMap(
+      (name) => ranges.find(({ range }) => range === name) ?? [],
+    );
     return match === undefined || match.quality === 0 ? [] : [{ ...match, form, position: ranges.indexOf(match) }];
   });
-  return candidates.sort((a, b) => b.quality - a.quality || a.wildcards - b.wildcards || a.position - b.position)[0]?.form ?? null;
+  return (
+    candidates.sort((a, b) => b.quality - a.quality || a.wildcards - b.wildcards || a.position - b.position)[0]?.form ??
+    null
+  );
 }
 
 /** Null for a limit that is too high. What is no number means none, as with Swift. */
@@ -58,16 +66,31 @@ export function listQueryOf(query: URLSearchParams): ListQuery | null {
   return asked.limit > MAX_LISTED ? null : asked;
 }
 
-export function formatContainers(account: string, entries: readonly (ListedContainer | Subdirectory)[], form: ListForm): string {
+export function formatContainers(
+  account: string,
+  entries: readonly (ListedContainer | Subdirectory)[],
+  form: ListForm,
+): string {
   return formatted('account', account, 'container', entries, form, ({ name, objects, bytes, modifiedAtMs }) => {
     return { name, count: objects, bytes, last_modified: time(modifiedAtMs) };
   });
 }
 
-export function formatObjects(container: string, entries: readonly (ListedObject | Subdirectory)[], form: ListForm): string {
-  return formatted('container', container, 'object', entries, form, ({ name, etag, bytes, contentType, modifiedAtMs }) => {
-    return { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
-  });
+export function formatObjects(
+  container: string,
+  entries: readonly (ListedObject | Subdirectory)[],
+  form: ListForm,
+): string {
+  return formatted(
+    'container',
+    container,
+    'object',
+    entries,
+    form,
+    ({ name, etag, bytes, contentType, modifiedAtMs }) => {
+      return { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
+    },
+  );
 }
 
 function formatted<Row extends { readonly name: string }>(
@@ -91,7 +114,8 @@ const DAY_MS = 86_400_000;
 /** The files of a list are mostly of a few days, and a date costs as much as the rest of a row. */
 let lastDay = { day: Number.NaN, date: '' };
 
-const padded = (count: number, digits: number) => Array.from({ length: count }, (_, value) => String(value).padStart(digits, '0'));
+const padded = (count: number, digits: number) =>
+  Array.from({ length: count }, (_, value) => String(value).padStart(digits, '0'));
 const SIXTY = padded(60, 2);
 const FRACTIONS = padded(1000, 3).map((ms) => `.${ms}000`);
 

@@ -8,16 +8,23 @@ import type { Visit } from './swift.ts';
 import { answerUpload, type ObjectStore } from './uploads.ts';
 
 const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY'];
-export async function answerObject(visit: Visit, place: Place, store: ObjectStore, elsewhere: Elsewhere): Promise<Answer> {
+export async function answerObject(
+  visit: Visit,
+  place: Place,
+  store: ObjectStore,
+  elsewhere: Elsewhere,
+): Promise<Answer> {
   const { request, query, found, wallMs } = visit;
   const { method, headers } = request;
-  if (method === 'COPY' || (method === 'PUT' && one(headers, 'x-copy-from') !== undefined)) return answerCopy(visit, place, store, elsewhere);
+  if (method === 'COPY' || (method === 'PUT' && one(headers, 'x-copy-from') !== undefined))
+    return answerCopy(visit, place, store, elsewhere);
   if (method === 'PUT') return answerUpload(visit, place, store);
   if (!METHODS.includes(method)) return notAllowed(METHODS, 'An object does not know this method.');
   const deleteAt = method === 'DELETE' ? one(headers, 'x-if-delete-at') : undefined;
   if (deleteAt !== undefined && !/^\d+$/.test(deleteAt)) return text(400, 'X-If-Delete-At is a number of seconds.');
   if (found.object === null) return refused(found.container === null ? 'no-container' : 'no-object');
-  if (method === 'GET' || method === 'HEAD') return contentsOf(storedObject(found.object, place.name, store.data), headers, query);
+  if (method === 'GET' || method === 'HEAD')
+    return contentsOf(storedObject(found.object, place.name, store.data), headers, query);
   const { upload } = found.object;
   if (method === 'POST') {
     const changes = {
@@ -25,7 +32,12 @@ export async function answerObject(visit: Visit, place: Place, store: ObjectStor
       contentType: one(headers, 'content-type') || null,
       deleteAt: deletionOf(headers, wallMs),
     };
-    const changed = await store.objects.changeObject({ ...place, upload, ...changes, conditions: conditionsOf(headers) });
+    const changed = await store.objects.changeObject({
+      ...place,
+      upload,
+      ...changes,
+      conditions: conditionsOf(headers),
+    });
     return 'refused' in changed ? refused(changed.refused) : nothing(202);
   }
   const conditions = { ...conditionsOf(headers), ...(deleteAt !== undefined && { deleteAt: Number(deleteAt) }) };

@@ -7,8 +7,9 @@ export interface ProxyOptions {
   /** The URL that clients use, without a trailing slash. It takes precedence over all headers. */
   readonly publicUrl?: string | null;
   /**
-   * IP addresses and CIDR ranges whose forwarding headers count. Without the list, a loopback peer may set the scheme and host, which affect only its own
-   * response. No peer may then set the client address: temporary URLs rely on it, and a proxy may pass on what the client wrote.
+   * IP addresses and CIDR ranges whose forwarding headers count. Without the list, a loopback peer may set the scheme
+   * and host, which affect only its own response. No peer may then set the client address: temporary URLs rely on it,
+   * and a proxy may pass on what the client wrote.
    */
   readonly trustedProxies?: readonly string[] | null;
 }
@@ -20,7 +21,10 @@ interface Connection {
   readonly peer: string;
 }
 
-export type ClientResolver = (connection: Connection, headers: SwiftRequest['headers']) => { origin: string; address: string };
+export type ClientResolver = (
+  connection: Connection,
+  headers: SwiftRequest['headers'],
+) => { origin: string; address: string };
 
 const HOST = /^([\w.-]+|\[[0-9a-f:.]+\])(:\d{1,5})?$/i;
 
@@ -31,7 +35,8 @@ export function createClientResolver({ publicUrl = null, trustedProxies = null }
     if (bits === undefined) proxies.addAddress(network, familyOf(network));
     else proxies.addSubnet(network, Number(bits), familyOf(network));
   }
-  const isListed = (address: string) => trustedProxies !== null && isIP(address) !== 0 && proxies.check(address, familyOf(address));
+  const isListed = (address: string) =>
+    trustedProxies !== null && isIP(address) !== 0 && proxies.check(address, familyOf(address));
   return ({ scheme, host, peer }, headers) => {
     const isProxy = isListed(peer);
     const maySetOrigin = isProxy || (trustedProxies === null && isLoopback(peer.replace(/^::ffff:/, '')));
@@ -49,8 +54,15 @@ function forwardedOrigin(scheme: string, host: string, headers: SwiftRequest['he
   return `${forwardedScheme === 'https' || forwardedScheme === 'http' ? forwardedScheme : scheme}://${HOST.test(forwardedHost) ? forwardedHost : host}`;
 }
 
-/** Each proxy appends its peer. The last entry that is not a trusted proxy is the client, which may have forged all entries before it. */
-function forwardedAddress(peer: string, headers: SwiftRequest['headers'], isListed: (address: string) => boolean): string {
+/**
+ * Each proxy appends its peer. The last entry that is not a trusted proxy is the client, which may have forged all
+ * entries before it.
+ */
+function forwardedAddress(
+  peer: string,
+  headers: SwiftRequest['headers'],
+  isListed: (address: string) => boolean,
+): string {
   const chain = valuesOf(headers, 'x-forwarded-for');
   return chain.findLast((address) => !isListed(address)) ?? chain[0] ?? peer;
 }

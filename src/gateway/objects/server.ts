@@ -1,4 +1,6 @@
-/** The sockets behind the Object Storage API: bodies are streams here, so that a file of any size takes a few buffers. */
+/**
+ * The sockets behind the Object Storage API: bodies are streams here, so that a file of any size takes a few buffers.
+ */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
 import type { Log } from '../../base/index.ts';
@@ -62,7 +64,10 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   const paused = new WeakSet<Duplex>();
   const serve = (request: IncomingMessage, response: ServerResponse, waits: boolean) => {
     const { method = '', url = '/', headers, socket } = request;
-    const { origin, address } = resolveClient({ scheme, host: headers.host ?? `${host}:${port}`, peer: socket.remoteAddress ?? '' }, headers);
+    const { origin, address } = resolveClient(
+      { scheme, host: headers.host ?? `${host}:${port}`, peer: socket.remoteAddress ?? '' },
+      headers,
+    );
     unanswered.set(socket, request);
     connections.asked(socket);
     const account = accountOf(url);
@@ -70,14 +75,24 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     // Otherwise the connection would stay busy with a body that is discarded.
     if (release === null) response.shouldKeepAlive = false;
     const body = bodyOf(request, response, waits, paused);
-    const answered = release === null ? Promise.resolve(TOO_MANY_REQUESTS) : swift.answer({ method, url, origin, headers, address, body });
+    const answered =
+      release === null
+        ? Promise.resolve(TOO_MANY_REQUESTS)
+        : swift.answer({ method, url, origin, headers, address, body });
     answered
       .then((answer) => {
         // An upload that the client aborted is not a failure of the server.
         if (answer.error !== undefined && !request.errored) {
           const { code, message, hint } = answer.error;
           log.warn(
-            { method, path: split(url, '?')[0], transaction: answer.headers['x-trans-id'], code, error: message, ...(hint !== null && { hint }) },
+            {
+              method,
+              path: split(url, '?')[0],
+              transaction: answer.headers['x-trans-id'],
+              code,
+              error: message,
+              ...(hint !== null && { hint }),
+            },
             'a request failed',
           );
         }
@@ -85,7 +100,8 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
       })
       .catch((error: NodeJS.ErrnoException) => {
         // A client may go whenever it likes. What is cut for our sake shows as cut: nobody takes a part for the whole.
-        if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE') log.warn({ path: split(url, '?')[0], error: error.message }, 'an answer was cut');
+        if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
+          log.warn({ path: split(url, '?')[0], error: error.message }, 'an answer was cut');
         response.destroy();
       })
       .finally(() => {
@@ -99,7 +115,9 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   };
   const listener = (request: IncomingMessage, response: ServerResponse) => serve(request, response, false);
   const { server, reload } =
-    tls === null ? { server: createServer(LIMITS, listener), reload() {} } : tlsServer('objects', tls, LIMITS, listener, log);
+    tls === null
+      ? { server: createServer(LIMITS, listener), reload() {} }
+      : tlsServer('objects', tls, LIMITS, listener, log);
   const established = tls === null ? 'connection' : 'secureConnection';
   const connections = new Connections(server, established, maxConnections);
   server.on('checkContinue', (request, response) => serve(request, response, true));
@@ -109,7 +127,9 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     else refuseBroken(error, socket);
   });
   if (tls !== null) server.on(established, limitConnections(server, SOCKETS_PER_CONNECTION * maxConnections));
-  server.setTimeout(IDLE_TIMEOUT_MS, (socket) => (paused.has(socket) ? socket.setTimeout(IDLE_TIMEOUT_MS) : socket.destroy()));
+  server.setTimeout(IDLE_TIMEOUT_MS, (socket) =>
+    paused.has(socket) ? socket.setTimeout(IDLE_TIMEOUT_MS) : socket.destroy(),
+  );
   return { port: await listenAt(server, { host, port }, 'objects.listen'), reload, close: () => close(server) };
 }
 
@@ -120,7 +140,12 @@ function accountOf(url: string): string | null {
 }
 
 /** With `waits` the client sends nothing before it is asked to. */
-async function* bodyOf(request: IncomingMessage, response: ServerResponse, waits: boolean, paused: WeakSet<Duplex>): AsyncGenerator<Uint8Array> {
+async function* bodyOf(
+  request: IncomingMessage,
+  response: ServerResponse,
+  waits: boolean,
+  paused: WeakSet<Duplex>,
+): AsyncGenerator<Uint8Array> {
   if (waits) response.writeContinue();
   const { socket } = request;
   // Whoever stops reading still has an answer to send.
@@ -134,7 +159,11 @@ async function* bodyOf(request: IncomingMessage, response: ServerResponse, waits
   }
 }
 
-async function send({ status, headers, body = '' }: Answer, request: IncomingMessage, response: ServerResponse): Promise<void> {
+async function send(
+  { status, headers, body = '' }: Answer,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
   const lines: (string | number)[] = [];
   for (const name in headers) lines.push(titled(name), headers[name]!);
   const hasLength = typeof body !== 'string' || status === 204 || status === 304;
@@ -150,7 +179,10 @@ async function send({ status, headers, body = '' }: Answer, request: IncomingMes
   if (!request.complete) discardRest(request);
 }
 
-/** A piece is given up when the system has taken it, so it is not asked for the next one before. The last one leaves with the end, and a short file with its headers. */
+/**
+ * A piece is given up when the system has taken it, so it is not asked for the next one before. The last one leaves
+ * with the end, and a short file with its headers.
+ */
 async function stream(body: AsyncIterable<Uint8Array>, length: number, response: ServerResponse): Promise<void> {
   let wake: ((error?: Error | null) => void) | null = null;
   response.once('close', () => wake?.(gone()));
@@ -204,7 +236,10 @@ const BROKEN: Readonly<Record<string, string>> = {
 /** What is no request of HTTP. */
 function refuseBroken(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (!socket.writable || error.code === 'ECONNRESET') socket.destroy();
-  else socket.end(`HTTP/1.1 ${BROKEN[error.code ?? ''] ?? '400 Bad Request'}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`);
+  else
+    socket.end(
+      `HTTP/1.1 ${BROKEN[error.code ?? ''] ?? '400 Bad Request'}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`,
+    );
 }
 
 function close(server: Server): Promise<void> {

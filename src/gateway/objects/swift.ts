@@ -1,4 +1,7 @@
-/** The Object Storage API of OpenStack (Swift v1) with TempAuth. It answers without knowing of sockets: `server.ts` has those. */
+/**
+ * The Object Storage API of OpenStack (Swift v1) with TempAuth. It answers without knowing of sockets: `server.ts` has
+ * those.
+ */
 import { randomUUID } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { Found, Place } from '../../objects/index.ts';
@@ -55,7 +58,10 @@ export interface Visit {
   readonly found: Found;
   /** May see and change who else may come. */
   readonly isOwner: boolean;
-  /** The account whose share of the upload memory the request uses: that of the client, or without a token that of the target. */
+  /**
+   * The account whose share of the upload memory the request uses: that of the client, or without a token that of the
+   * target.
+   */
   readonly tenant: string;
   readonly wallMs: number;
 }
@@ -79,7 +85,10 @@ export class Swift {
     const id = `tx${randomUUID().replaceAll('-', '')}`;
     const routed = this.routed(request);
     const { headers, ...answer } = await (request.method === 'GET' ? routed.then(prefetched) : routed).catch(failed);
-    return { ...answer, headers: { 'x-content-type-options': 'nosniff', ...headers, 'x-trans-id': id, 'x-openstack-request-id': id } };
+    return {
+      ...answer,
+      headers: { 'x-content-type-options': 'nosniff', ...headers, 'x-trans-id': id, 'x-openstack-request-id': id },
+    };
   }
 
   private async routed(request: SwiftRequest): Promise<Answer> {
@@ -95,14 +104,20 @@ export class Swift {
     return this.visited(request, new URLSearchParams(query), named);
   }
 
-  /** Swift decodes a path before it splits it, so `%2F` separates like `/`. Returns the address with its prefix, or null for an invalid name. */
+  /**
+   * Swift decodes a path before it splits it, so `%2F` separates like `/`. Returns the address with its prefix, or null
+   * for an invalid name.
+   */
   private async addressOf(segments: readonly string[]): Promise<Address | null> {
     const names = segments.map(decodePath);
     if (!names.every((name) => name !== null)) return null;
-    // Version 0.3.0 could create a container with a slash in its name. Such a container stays reachable for as long as it exists.
+    // Version 0.3.0 could create a container with a slash in its name. Such a container stays reachable for as long as
+    // it exists.
     const [first = '', second = ''] = names;
     const mayBeLegacy = second.includes('/') && first.startsWith(ACCOUNT_PREFIX);
-    const legacy = mayBeLegacy ? await this.look({ account: first.slice(ACCOUNT_PREFIX.length), container: second, object: null }) : NOTHING;
+    const legacy = mayBeLegacy
+      ? await this.look({ account: first.slice(ACCOUNT_PREFIX.length), container: second, object: null })
+      : NOTHING;
     const [account = '', container, ...object] = legacy.container === null ? names.join('/').split('/') : names;
     return { account, container: container || null, object: object.join('/') || null };
   }
@@ -114,7 +129,11 @@ export class Swift {
     const [account = '', name = ''] = split(user, ':');
     const issued = await this.options.authentication.signIn(account, name, key);
     if (issued === 'busy') return { ...text(503, 'Too many are signing in.'), headers: { 'retry-after': 1 } };
-    if (issued === null) return unauthorized(account || 'unknown', 'The user, as ACCOUNT:USER in X-Auth-User, or the key in X-Auth-Key is wrong.');
+    if (issued === null)
+      return unauthorized(
+        account || 'unknown',
+        'The user, as ACCOUNT:USER in X-Auth-User, or the key in X-Auth-Key is wrong.',
+      );
     const { token, expiresInSeconds } = issued;
     return {
       status: 200,
@@ -141,10 +160,15 @@ export class Swift {
       return unauthorized(named.account, 'X-Auth-Token is missing, wrong or over. Sign in at /auth/v1.0.');
     if (!isOurs) return text(403, 'This account is not yours.');
     if (isFile) return answerFiles(reader, request, query, address, identity);
-    const isUnseen = address.object !== null && !isSigned(query) && isShortUpload(request) && mayDo({ ...ALONE, ...address, identity }) === 'owner';
+    const isUnseen =
+      address.object !== null &&
+      !isSigned(query) &&
+      isShortUpload(request) &&
+      mayDo({ ...ALONE, ...address, identity }) === 'owner';
     const found = isUnseen ? UNSEEN : await this.look(address);
     const pass = isSigned(query) ? passOf(request, address, query, found, this.options.clock.wallMs()) : null;
-    if (isSigned(query) && pass === null) return unauthorized(named.account, 'This signed address is over, or was signed for something else.');
+    if (isSigned(query) && pass === null)
+      return unauthorized(named.account, 'This signed address is over, or was signed for something else.');
     const caller = { request, query, identity, pass };
     // Of where it is copied from, a copy only reads.
     const visit = await this.enter(caller, address, found, isCopied ? 'GET' : request.method);
@@ -164,7 +188,8 @@ export class Swift {
     // An account without users serves only operators: its ACLs and temporary URLs have no effect.
     if (verdict === 'yes' && !(await this.options.authentication.isOpen(address.account)))
       verdict = identity === null || pass !== null ? 'sign in' : 'no';
-    if (verdict === 'sign in') return unauthorized(`${ACCOUNT_PREFIX}${address.account}`, 'Sign in at /auth/v1.0, and send X-Auth-Token.');
+    if (verdict === 'sign in')
+      return unauthorized(`${ACCOUNT_PREFIX}${address.account}`, 'Sign in at /auth/v1.0, and send X-Auth-Token.');
     // Alike for what is there and what is not.
     if (verdict === 'no') return text(403, 'You may not do this here.');
     return {
@@ -178,7 +203,10 @@ export class Swift {
     };
   }
 
-  /** A body may take hours to arrive. If the account is removed meanwhile, the request must not change the objects of the name's next holder. */
+  /**
+   * A body may take hours to arrive. If the account is removed meanwhile, the request must not change the objects of
+   * the name's next holder.
+   */
   private async answerWhileAuthorized(visit: Visit, caller: Caller, token: string | undefined): Promise<Answer> {
     const { body, method } = visit.request;
     if (body === undefined || READING.includes(method)) return this.answerVisit(visit, caller);
@@ -192,14 +220,21 @@ export class Swift {
     try {
       return await this.answerVisit({ ...visit, request: { ...visit.request, body: checkedBody } }, caller);
     } catch (error) {
-      if (isRevoked) return unauthorized(`${ACCOUNT_PREFIX}${visit.address.account}`, 'Access was revoked during the request.');
+      if (isRevoked)
+        return unauthorized(`${ACCOUNT_PREFIX}${visit.address.account}`, 'Access was revoked during the request.');
       throw error;
     }
   }
 
   /** A token or temporary URL that has merely expired since the start of the request still counts. */
-  private async isStillAuthorized({ request, query, address, wallMs }: Visit, token: string | undefined): Promise<boolean> {
-    const [identity, found] = await Promise.all([this.options.authentication.identifyAt(token, wallMs - REVOCATION_MS), this.look(address)]);
+  private async isStillAuthorized(
+    { request, query, address, wallMs }: Visit,
+    token: string | undefined,
+  ): Promise<boolean> {
+    const [identity, found] = await Promise.all([
+      this.options.authentication.identifyAt(token, wallMs - REVOCATION_MS),
+      this.look(address),
+    ]);
     const pass = isSigned(query) ? passOf(request, address, query, found, wallMs - REVOCATION_MS) : null;
     return !('status' in (await this.enter({ request, query, identity, pass }, address, found, request.method)));
   }
@@ -237,7 +272,9 @@ export class Swift {
         const visit = await entered(place, 'GET');
         if ('status' in visit) return visit;
         const { object } = visit.found;
-        return object === null ? refused('no-object') : { object: storedObject(object, place.name, store.data), metadata: object, isStored: true };
+        return object === null
+          ? refused('no-object')
+          : { object: storedObject(object, place.name, store.data), metadata: object, isStored: true };
       },
     };
   }

@@ -1,6 +1,6 @@
 /**
- * What a client shows instead of its key, once it has shown that. A token says whose it is and which key was shown, and is signed with a secret that all nodes
- * have, so any of them can check it, and none keeps it.
+ * What a client shows instead of its key, once it has shown that. A token says whose it is and which key was shown, and
+ * is signed with a secret that all nodes have, so any of them can check it, and none keeps it.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 
@@ -13,7 +13,10 @@ export interface TokenClaims {
   /** Wall clock, ms. */
   readonly issuedAtMs: number;
   readonly expiresAtMs: number;
-  /** A sign of the key's hash. Null from earlier versions, where `issuedAtMs` has to tell which key was shown, though it is another host's clock that says when the key changed. */
+  /**
+   * A sign of the key's hash. Null from earlier versions, where `issuedAtMs` has to tell which key was shown, though it
+   * is another host's clock that says when the key changed.
+   */
   readonly keySign: string | null;
 }
 
@@ -28,7 +31,13 @@ export function readToken(secret: string, token: string, nowMs: number): TokenCl
   const [given, expected] = [Buffer.from(signed), Buffer.from(signature(secret, claims))];
   const isOurs = token.startsWith(PREFIX) && rest.length === 0 && given.byteLength === expected.byteLength;
   if (!isOurs || !timingSafeEqual(given, expected)) return null;
-  const told = JSON.parse(Buffer.from(claims, 'base64url').toString()) as [string, string, number, number, (string | null)?];
+  const told = JSON.parse(Buffer.from(claims, 'base64url').toString()) as [
+    string,
+    string,
+    number,
+    number,
+    (string | null)?,
+  ];
   const [account, user, issuedAtMs, expiresAtMs, keySign = null] = told;
   return nowMs < expiresAtMs ? { account, user, issuedAtMs, expiresAtMs, keySign } : null;
 }

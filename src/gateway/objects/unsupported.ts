@@ -1,6 +1,7 @@
 /**
- * Requests for features of Swift and Pithos that this server does not implement. Without its query parameter or header, each is an ordinary request with
- * another effect: a hashmap would replace the object that it describes. They are therefore refused, never ignored.
+ * Requests for features of Swift and Pithos that this server does not implement. Without its query parameter or header,
+ * each is an ordinary request with another effect: a hashmap would replace the object that it describes. They are
+ * therefore refused, never ignored.
  */
 import { type Address, type Answer, isTrue, one, type SwiftRequest, text } from './exchange.ts';
 

@@ -37,7 +37,12 @@ const COMMANDS: Readonly<Record<string, readonly [help: string, ...Argument[]]>>
   ],
   remove: ['delete volume', DEVICE, ...VERSION_0],
   rm: ['delete volume', DEVICE],
-  map: ['map volume', DEVICE, ...VERSION_0, ['-ro', '--readonly', { action: 'store_true', help: 'map target as readonly' }]],
+  map: [
+    'map volume',
+    DEVICE,
+    ...VERSION_0,
+    ['-ro', '--readonly', { action: 'store_true', help: 'map target as readonly' }],
+  ],
   unmap: ['Unmap volume', DEVICE],
   showmapped: ['Show mapped volumes'],
   list: ['List volumes'],
@@ -64,7 +69,10 @@ class Parser extends ArgumentParser {
 /** Ends the process with 2 where they are wrong, and with 0 after `--help`. */
 export function parseArguments(words: readonly string[]): Given {
   const parser = new Parser({ prog: 'vlmc', description: 'vlmc tool', color: false });
-  parser.add_argument('-c', '--config', { nargs: '?', help: 'accepted, and not read: the node is found as `archipelago` finds it' });
+  parser.add_argument('-c', '--config', {
+    nargs: '?',
+    help: 'accepted, and not read: the node is found as `archipelago` finds it',
+  });
   const commands = parser.add_subparsers({ dest: 'command', required: true, parser_class: Parser });
   for (const [name, [help, ...taken]] of Object.entries(COMMANDS)) {
     const command = commands.add_parser(name, { help, color: false });

@@ -1,4 +1,7 @@
-/** What the commands of the original's `vlmc` do here, and print. Their complaints are its own, word for word: scripts look for them. */
+/**
+ * What the commands of the original's `vlmc` do here, and print. Their complaints are its own, word for word: scripts
+ * look for them.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { CloneView, LockView, UriView, VolumeInfoView, VolumeView } from '../admin.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
@@ -77,7 +80,9 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
       const { id, kind } = await ask<VolumeView>('GET', volumePath(name));
       return devices.attach({ id, name, readOnly: readOnly || kind === 'snapshot' });
     };
-    const { device } = await attached().catch((error: unknown) => Promise.reject(failure(`${name}: Cannot map volume '${name}'.`, error)));
+    const { device } = await attached().catch((error: unknown) =>
+      Promise.reject(failure(`${name}: Cannot map volume '${name}'.`, error)),
+    );
     // There it has always been.
     warn(`${device}\n`);
     return '';
@@ -87,7 +92,9 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     const mapped = (await devices.list()).find((each) => each.device === device);
     if (mapped === undefined) throw refusal(`${device}: Device doesn't exist`);
     if (mapped.mounts.length > 0) throw refusal(`${device}: Device is mounted. Cannot unmap device.`);
-    await devices.detach(mapped.id).catch((error: unknown) => Promise.reject(failure(`${device}: Device is busy.`, error)));
+    await devices
+      .detach(mapped.id)
+      .catch((error: unknown) => Promise.reject(failure(`${device}: Device is busy.`, error)));
     return '';
   },
 
@@ -115,7 +122,9 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     const hashed = async () => {
       const { kind } = await ask<VolumeView>('GET', volumePath(name));
       if (kind !== 'snapshot')
-        throw new ArchipelagoError('conflict', `'${name}' is a volume, whose hash may change`, { hint: 'take a snapshot of it' });
+        throw new ArchipelagoError('conflict', `'${name}' is a volume, whose hash may change`, {
+          hint: 'take a snapshot of it',
+        });
       const { uri } = await ask<UriView>('GET', volumePath(name, 'uri'));
       const client = await NbdClient.connect(uri);
       return hashOf(client).finally(() => client.close());

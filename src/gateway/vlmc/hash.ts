@@ -1,6 +1,6 @@
 /**
- * The hash of an image as the original and Pithos have it: SHA-256 of each block without the zeros at its end, and of these a Merkle tree, whose leaves are
- * filled up with zeros to a power of two.
+ * The hash of an image as the original and Pithos have it: SHA-256 of each block without the zeros at its end, and of
+ * these a Merkle tree, whose leaves are filled up with zeros to a power of two.
  */
 import { createHash } from 'node:crypto';
 import type { NbdClient } from '../nbd/client.ts';
@@ -25,7 +25,8 @@ function rootOf(leaves: readonly Buffer[]): Buffer {
   if (leaves.length === 0) return sha256(Buffer.alloc(0));
   let row = [...leaves];
   while (row.length & (row.length - 1)) row.push(Buffer.alloc(HASH_BYTES));
-  while (row.length > 1) row = Array.from({ length: row.length / 2 }, (_, at) => sha256(Buffer.concat(row.slice(2 * at, 2 * at + 2))));
+  while (row.length > 1)
+    row = Array.from({ length: row.length / 2 }, (_, at) => sha256(Buffer.concat(row.slice(2 * at, 2 * at + 2))));
   return row[0]!;
 }
 

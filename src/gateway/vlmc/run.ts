@@ -1,4 +1,7 @@
-/** `vlmc`: the original Archipelago's tool for volumes, for scripts that call it. Prints complaints where it did, and why, which it did not, on standard error. */
+/**
+ * `vlmc`: the original Archipelago's tool for volumes, for scripts that call it. Prints complaints where it did, and
+ * why, which it did not, on standard error.
+ */
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { connect, surroundings } from '../cli/locate.ts';
 import { printError, watchOutput } from '../cli/output.ts';
@@ -15,7 +18,11 @@ export async function runVlmc(words: readonly string[], clock: Clock): Promise<n
   const allPrinted = watchOutput();
   const given = parseArguments(words);
   const ask: AdminClient['call'] = async (...question) => (await connect({}, clock, surroundings())).call(...question);
-  const tools: Tools = { ask, devices: openHostDevices({ admin: { call: ask }, clock }), warn: (text) => void process.stderr.write(text) };
+  const tools: Tools = {
+    ask,
+    devices: openHostDevices({ admin: { call: ask }, clock }),
+    warn: (text) => void process.stderr.write(text),
+  };
   try {
     process.stdout.write(await COMMANDS[given.command]!(given, tools));
     await allPrinted();

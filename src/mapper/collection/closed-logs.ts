@@ -1,4 +1,7 @@
-/** Logs of volumes that nobody has open, so that a cycle of collection reads only those that have changed since the cycle before. */
+/**
+ * Logs of volumes that nobody has open, so that a cycle of collection reads only those that have changed since the
+ * cycle before.
+ */
 import type { Epoch, VolumeId } from '../../base/index.ts';
 import type { VolumeLog } from '../../blocker/index.ts';
 import { logEpochOf, logOf } from '../../registry/generations.ts';
@@ -11,8 +14,8 @@ export class ClosedLogs {
   private readonly logs = new Map<VolumeId, VolumeLog>();
 
   /**
-   * The log of a volume as it still is; null when it has none, and undefined when it has to be read. What an owner has released changes under a later
-   * epoch only, and what `readLog` has shown is durable.
+   * The log of a volume as it still is; null when it has none, and undefined when it has to be read. What an owner has
+   * released changes under a later epoch only, and what `readLog` has shown is durable.
    */
   recall(record: VolumeRecord): VolumeLog | null | undefined {
     if (!isClosed(record)) return undefined;

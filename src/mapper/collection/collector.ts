@@ -1,41 +1,56 @@
 /**
  * One cycle of collection: finds all that can still be reached, and removes the rest while volumes go on being used.
  *
- * Let k be the index of the registry at which the cycle was begun. Candidates are objects and pages of generations that were given out
- * before k and that no record names as open at some index after it; and of an open one, by which a volume may name for months, the pages
- * that its folds have superseded. A cycle reads, in this order:
+ * Let k be the index of the registry at which the cycle was begun. Candidates are objects and pages of generations that
+ * were given out before k and that no record names as open at some index after it; and of an open one, by which a
+ * volume may name for months, the pages that its folds have superseded. A cycle reads, in this order:
  *
- * 1. the registry, then the tree of every snapshot, and the log of every volume: the tree that its header names and everything that its
- *    journal mentions. A log counts once the registry, asked after it was read, still has the epoch whose log it was: then no later owner
- *    can have copied it before;
- * 2. the registry again, until no snapshot is being made whose generation had been reserved by then, and the trees of all snapshots, and of
- *    all volumes that are new since the first look.
+ * 1. the registry, then the tree of every snapshot, and the log of every volume: the tree that its header names and
+ *    everything that its journal mentions. A log counts once the registry, asked after it was read, still has the epoch
+ *    whose log it was: then no later owner can have copied it before;
+ * 2. the registry again, until no snapshot is being made whose generation had been reserved by then, and the trees of
+ *    all snapshots, and of all volumes that are new since the first look.
  *
- * What was not reached then, no root ever reaches again, so it does not matter how late it is removed, by a collector that was paused, that
- * another one has followed, or whose removal a power failure undoes:
+ * What was not reached then, no root ever reaches again, so it does not matter how late it is removed, by a collector
+ * that was paused, that another one has followed, or whose removal a power failure undoes:
  *
- * - A volume's map is changed by records, which name objects of its naming generation, which is open or newer than k, and beside them as
- *   base only what the entry named before. So all later states of a map hold only what its log held when it was read, and such names.
- * - A power failure may take back records, and so bring back entries that they had dropped: that is why every mention counts. It cannot take
- *   back the header: what `readLog` shows is durable.
- * - The map of a snapshot is a state of its volume's map at the cut. A cut before the log was read may hold what the log did not show any
- *   more; such a snapshot's generation was reserved before the second look, which waits for it. Other snapshots hold later states.
- * - A clone starts at the root of a snapshot, and so does a volume that becomes what a snapshot was; a handover or takeover at the log.
- * - A volume that is made of a file starts at pages of a generation that was open until then. The second look sees it; or it comes later, and then the table
- *   still had what the pages lead to when its log was read.
- * - What a stale owner makes by a name of its own counts as long as its generation is open; see `registry/generations.ts`.
- * - A header tells the generation that its owner names pages by, and the first sequence number that was not used when it was written. What
- *   is below that and not in the header's tree was superseded before: a tree is only ever made of pages of the one before and of new ones,
- *   whose numbers are higher, or of another generation. A cut that follows is such a tree too; one that came before has ended the naming by
- *   the generation of its pages. Nor can a new owner begin with an older header: what it copies, it copies after the log was read.
+ * - A volume's map is changed by records, which name objects of its naming generation, which is open or newer than k,
+ *   and beside them as base only what the entry named before. So all later states of a map hold only what its log held
+ *   when it was read, and such names.
+ * - A power failure may take back records, and so bring back entries that they had dropped: that is why every mention
+ *   counts. It cannot take back the header: what `readLog` shows is durable.
+ * - The map of a snapshot is a state of its volume's map at the cut. A cut before the log was read may hold what the
+ *   log did not show any more; such a snapshot's generation was reserved before the second look, which waits for it.
+ *   Other snapshots hold later states.
+ * - A clone starts at the root of a snapshot, and so does a volume that becomes what a snapshot was; a handover or
+ *   takeover at the log.
+ * - A volume that is made of a file starts at pages of a generation that was open until then. The second look sees it;
+ *   or it comes later, and then the table still had what the pages lead to when its log was read.
+ * - What a stale owner makes by a name of its own counts as long as its generation is open; see
+ *   `registry/generations.ts`.
+ * - A header tells the generation that its owner names pages by, and the first sequence number that was not used when
+ *   it was written. What is below that and not in the header's tree was superseded before: a tree is only ever made of
+ *   pages of the one before and of new ones, whose numbers are higher, or of another generation. A cut that follows is
+ *   such a tree too; one that came before has ended the naming by the generation of its pages. Nor can a new owner
+ *   begin with an older header: what it copies, it copies after the log was read.
  *
- * A table is a map of names to blocks, and its log is read as a volume's is. Its blocks are written by others than its owner, under generations that its record
- * lists as open; the owner has them closed once it refuses to name anything of them that the table does not name, and what it had accepted is in the log.
+ * A table is a map of names to blocks, and its log is read as a volume's is. Its blocks are written by others than its
+ * owner, under generations that its record lists as open; the owner has them closed once it refuses to name anything of
+ * them that the table does not name, and what it had accepted is in the log.
  *
- * Whoever still reads a snapshot or volume that was removed, or a tree that its volume has left behind, is told that something is missing;
- * names are never used again, so that nothing else can be found in its place. That may be another collector, whose cycle ends with it.
+ * Whoever still reads a snapshot or volume that was removed, or a tree that its volume has left behind, is told that
+ * something is missing; names are never used again, so that nothing else can be found in its place. That may be another
+ * collector, whose cycle ends with it.
  */
-import { ArchipelagoError, type Clock, EMPTY, type Generation, type PageRef, pause, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  EMPTY,
+  type Generation,
+  type PageRef,
+  pause,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { BlockStore, CollectedKind, ObjectName, VolumeLog } from '../../blocker/index.ts';
 import { logEpochOf, logOf, openGenerationsOf, pendingReservation } from '../../registry/generations.ts';
 import { type BegunCycle, expectedLog, type Freed, type VolumeRecord } from '../../registry/index.ts';
@@ -55,7 +70,10 @@ const WAIT_TIMEOUT_MS = 10 * 60_000;
 const WAIT_STEP_MS = 100;
 /** Each time it has waited this long for an owner, the cycle ends if the store is too full for the takeover. */
 const SPACE_CHECK_MS = 5000;
-/** A log that is read while its owner appends can look damaged. It counts as damaged when it does so this many times in a row. */
+/**
+ * A log that is read while its owner appends can look damaged. It counts as damaged when it does so this many times in
+ * a row.
+ */
 const DAMAGED_READS = 3;
 /** What reading one log costs, in operations. */
 const LOG_OPERATIONS = 4;
@@ -76,7 +94,10 @@ export interface CollectionOptions {
   readonly records: () => Promise<readonly VolumeRecord[]>;
   /** Makes somebody take over a volume whose last owner has died before it could. */
   readonly takeOver: (id: VolumeId) => Promise<void>;
-  /** Resolves when nothing that people would go on from, should the registry be lost, knows more than `records` has said. */
+  /**
+   * Resolves when nothing that people would go on from, should the registry be lost, knows more than `records` has
+   * said.
+   */
   readonly mayRemove: () => Promise<void>;
   readonly clock: Clock;
   readonly maxOperationsPerSecond: number;
@@ -104,7 +125,10 @@ interface Borders {
   readonly page: Name | null;
 }
 
-/** A volume's log, as it was read. Logs are known by their ids: one that has reverted to a snapshot has another than before, as if it were another volume. */
+/**
+ * A volume's log, as it was read. Logs are known by their ids: one that has reverted to a snapshot has another than
+ * before, as if it were another volume.
+ */
 interface ReadLog {
   /** 0 without one; -1 when it could not be read, and has to be. */
   readonly epoch: number;
@@ -143,7 +167,14 @@ export class Collection {
   private readonly options: CollectionOptions;
   private readonly pace: Pace;
   private stopped = false;
-  private counts = { phase: 'marking' as CollectionProgress['phase'], pass: 0, volumesRead: 0, volumes: 0, pagesRead: 0, listed: 0 };
+  private counts = {
+    phase: 'marking' as CollectionProgress['phase'],
+    pass: 0,
+    volumesRead: 0,
+    volumes: 0,
+    pagesRead: 0,
+    listed: 0,
+  };
   private freedObjects = 0;
   private freedBytes = 0;
   /** Objects and pages looked at, in all passes. */
@@ -171,7 +202,9 @@ export class Collection {
       ['page', null],
     ]);
     while (open.size > 0) {
-      const limits = await this.runPass({ object: open.get('object') ?? null, page: open.get('page') ?? null }, [...open.keys()]);
+      const limits = await this.runPass({ object: open.get('object') ?? null, page: open.get('page') ?? null }, [
+        ...open.keys(),
+      ]);
       for (const kind of [...open.keys()]) {
         if (limits[kind] === null) open.delete(kind);
         else open.set(kind, limits[kind]);
@@ -183,7 +216,8 @@ export class Collection {
   private async runPass(from: Borders, kinds: readonly CollectedKind[]): Promise<Borders> {
     this.counts = { phase: 'marking', pass: this.counts.pass + 1, volumesRead: 0, volumes: 0, pagesRead: 0, listed: 0 };
     const first = await this.options.records();
-    // A record that has lost one since the first look has done so after k, and a generation that is not in it was closed before this look.
+    // A record that has lost one since the first look has done so after k, and a generation that is not in it was
+    // closed before this look.
     const open = new Set(first.flatMap(openGenerationsOf));
     const reached = new Reached(this.options.memoryBytes, from);
     this.counts.volumes = first.length;
@@ -222,7 +256,8 @@ export class Collection {
         if (unread === volumes) this.counts.volumesRead++;
       }
       const records = await this.options.records();
-      // Of those that are left: another owner has come, or has yet to copy the log, and may copy a state from before we read it.
+      // Of those that are left: another owner has come, or has yet to copy the log, and may copy a state from before we
+      // read it.
       unread = records.filter((record) => logs.has(logOf(record)) && epochOf(record) !== logEpochOf(record));
       if (unread.length === 0) return { settled: records, superseded: supersededBy(logs.values()) };
       this.counts.phase = 'waiting';
@@ -232,7 +267,9 @@ export class Collection {
         spaceCheckMs = null;
         for (const record of unread) await store.expectTakeoverSpace?.(logOf(record));
       }
-      for (const record of unread) if (record.owner === null && (epochOf(record) ?? 0) < logEpochOf(record)) await this.options.takeOver(record.id);
+      for (const record of unread)
+        if (record.owner === null && (epochOf(record) ?? 0) < logEpochOf(record))
+          await this.options.takeOver(record.id);
       await this.pause(WAIT_STEP_MS);
     }
   }
@@ -266,7 +303,12 @@ export class Collection {
       });
       if (log === 'restless') return log;
       // A record that does not parse may name blocks that its owner still serves from memory.
-      const rules = { volume: logOf(record), bootId, isSelfContained: record.kind === 'table', isExact: store.kind === 'rados' };
+      const rules = {
+        volume: logOf(record),
+        bootId,
+        isSelfContained: record.kind === 'table',
+        isExact: store.kind === 'rados',
+      };
       const damage = damageOf(log, { ...rules, expected: expectedLog(record) });
       if (damage === null) {
         closed.remember(record, log);
@@ -280,7 +322,12 @@ export class Collection {
   }
 
   /** `header` is where the root is from; null where the record has it. */
-  private async markTree(reached: Reached, root: PageRef | null, record: VolumeRecord, header: Uint8Array | null = null): Promise<void> {
+  private async markTree(
+    reached: Reached,
+    root: PageRef | null,
+    record: VolumeRecord,
+    header: Uint8Array | null = null,
+  ): Promise<void> {
     const walk: TreeWalk = record.kind === 'table' ? reached.tables : reached.maps;
     walk.add(root);
     for (let page = walk.next(); page !== null; page = walk.next()) {
@@ -288,7 +335,8 @@ export class Collection {
       try {
         walk.supply(page, await this.options.store.readPage(page.generation, page.sequence));
       } catch (error) {
-        if (error instanceof ArchipelagoError && error.code === 'not-found') await this.expectNotOvertaken(record, header);
+        if (error instanceof ArchipelagoError && error.code === 'not-found')
+          await this.expectNotOvertaken(record, header);
         throw unreadable(record, error);
       }
       this.counts.pagesRead++;
@@ -296,12 +344,13 @@ export class Collection {
   }
 
   /**
-   * A page is gone. Where its volume or snapshot was removed, or the volume has another header by now, another collector has gone by that. This
-   * cycle cannot go on from here, since pages that it has not read count as reached.
+   * A page is gone. Where its volume or snapshot was removed, or the volume has another header by now, another
+   * collector has gone by that. This cycle cannot go on from here, since pages that it has not read count as reached.
    */
   private async expectNotOvertaken({ id, name }: VolumeRecord, header: Uint8Array | null): Promise<void> {
     const record = (await this.options.records()).find((each) => each.id === id);
-    const log = record !== undefined && record.kind !== 'snapshot' ? await this.options.store.readLog(logOf(record)) : null;
+    const log =
+      record !== undefined && record.kind !== 'snapshot' ? await this.options.store.readLog(logOf(record)) : null;
     if (record !== undefined && Buffer.compare(log?.header ?? EMPTY, header ?? EMPTY) === 0) return;
     throw new ArchipelagoError('unavailable', `cycle ${this.begun.cycle} was overtaken by another one in '${name}'`, {
       hint: 'the next cycle tries again',
@@ -332,7 +381,12 @@ export class Collection {
     return latest;
   }
 
-  private async sweep(kind: CollectedKind, reached: NameSet, open: ReadonlySet<Generation>, superseded: Superseded): Promise<void> {
+  private async sweep(
+    kind: CollectedKind,
+    reached: NameSet,
+    open: ReadonlySet<Generation>,
+    superseded: Superseded,
+  ): Promise<void> {
     const { store } = this.options;
     /** Names of a generation below this one are candidates. */
     const limitOf = (generation: Generation): number => {
@@ -384,7 +438,9 @@ export class Collection {
 
   private expectRunning(): void {
     if (!this.stopped) return;
-    throw new ArchipelagoError('unavailable', `cycle ${this.begun.cycle} was stopped`, { hint: 'another node goes on' });
+    throw new ArchipelagoError('unavailable', `cycle ${this.begun.cycle} was stopped`, {
+      hint: 'another node goes on',
+    });
   }
 
   private deadlineMs(): number {
@@ -393,7 +449,9 @@ export class Collection {
 
   private expectBefore(deadlineMs: number, what: string): void {
     if (this.options.clock.nowMs() < deadlineMs) return;
-    throw new ArchipelagoError('timeout', `nothing was collected: ${what}`, { hint: 'see `archipelago cluster status`; the next cycle tries again' });
+    throw new ArchipelagoError('timeout', `nothing was collected: ${what}`, {
+      hint: 'see `archipelago cluster status`; the next cycle tries again',
+    });
   }
 }
 
@@ -408,6 +466,10 @@ function unreadable({ kind, name }: VolumeRecord, error: unknown): ArchipelagoEr
   if (error instanceof ArchipelagoError && error.code !== 'corrupt' && error.code !== 'not-found') return error;
   const { message } = ArchipelagoError.from(error, 'reading a map');
   const what = kind === 'table' ? 'the object index' : `the map of ${kind} '${name}'`;
-  const hint = kind === 'table' ? DAMAGE_HINT : `restore the damaged page, header or journal in the store, or remove '${name}'`;
-  return new ArchipelagoError('corrupt', `nothing can be collected: ${what} cannot be read: ${message}`, { cause: error, hint });
+  const hint =
+    kind === 'table' ? DAMAGE_HINT : `restore the damaged page, header or journal in the store, or remove '${name}'`;
+  return new ArchipelagoError('corrupt', `nothing can be collected: ${what} cannot be read: ${message}`, {
+    cause: error,
+    hint,
+  });
 }

@@ -1,6 +1,7 @@
 /**
- * A volume's map in memory: immutable pages, loaded as they are needed, and over them what has changed since the last fold. All calls are
- * synchronous; where one needs a page that is not loaded it says so, the caller reads that page, installs it and asks again.
+ * A volume's map in memory: immutable pages, loaded as they are needed, and over them what has changed since the last
+ * fold. All calls are synchronous; where one needs a page that is not loaded it says so, the caller reads that page,
+ * installs it and asks again.
  */
 import { assert, type PageRef, unreachable } from '../../base/index.ts';
 import { ABSENT, END, LAYERED, MISSING, type MissingPage } from './answers.ts';
@@ -14,7 +15,10 @@ export { ABSENT, END, LAYERED, MISSING, type MissingPage } from './answers.ts';
 
 export class BlockMap implements PageHolder {
   private readonly cache: LoadedPages;
-  /** The loaded root. When it is null `rootRef` leads to it, which counts only then; when that is null too the map is empty. */
+  /**
+   * The loaded root. When it is null `rootRef` leads to it, which counts only then; when that is null too the map is
+   * empty.
+   */
   private root: CachedPage | null = null;
   private rootRef: PageRef | null;
   /** The root of the last fold, which is what the store has. */
@@ -82,7 +86,9 @@ export class BlockMap implements PageHolder {
     return this.wanted;
   }
 
-  /** The index of the first entry at or after `index` that is not absent; `END`, or `MISSING` (then see `nextMissing`). */
+  /**
+   * The index of the first entry at or after `index` that is not absent; `END`, or `MISSING` (then see `nextMissing`).
+   */
   nextAllocated(index: number): number {
     return this.nextEntry(index, false);
   }
@@ -105,7 +111,10 @@ export class BlockMap implements PageHolder {
     return this.wanted;
   }
 
-  /** Adds a page that was missing. One that the map no longer needs, or has already, is ignored. Throws `corrupt` for wrong bytes. */
+  /**
+   * Adds a page that was missing. One that the map no longer needs, or has already, is ignored. Throws `corrupt` for
+   * wrong bytes.
+   */
   install(missing: MissingPage, bytes: Uint8Array): void {
     const decoded = decodePage(missing, bytes);
     if (missing.level === null) expectRoot(missing, decoded);
@@ -116,7 +125,8 @@ export class BlockMap implements PageHolder {
     }
     let parent = this.root;
     while (parent !== null && parent.level > decoded.level + 1) parent = this.childAt(parent, decoded.first);
-    if (parent === null || parent.level !== decoded.level + 1 || decoded.first >= parent.first + spanOf(parent.level)) return;
+    if (parent === null || parent.level !== decoded.level + 1 || decoded.first >= parent.first + spanOf(parent.level))
+      return;
     const inner = parent.inner as Inner;
     const slot = inner.slotOf(decoded.first);
     const ref = inner.children[slot] as PageRef | null;
@@ -143,9 +153,9 @@ export class BlockMap implements PageHolder {
   }
 
   /**
-   * Turns everything that is dirty into new pages, named (generation, firstSequence and up), and goes on from them as the clean state.
-   * The caller writes the pages, in any order, and then whatever refers to the root, and reports with `written` that the pages can be
-   * read. Until then they stay in memory. On failure it writes the same pages again.
+   * Turns everything that is dirty into new pages, named (generation, firstSequence and up), and goes on from them as
+   * the clean state. The caller writes the pages, in any order, and then whatever refers to the root, and reports with
+   * `written` that the pages can be read. Until then they stay in memory. On failure it writes the same pages again.
    */
   fold(generation: PageRef['generation'], firstSequence: number): Fold {
     const before = this.root;
@@ -173,7 +183,10 @@ export class BlockMap implements PageHolder {
     }
   }
 
-  /** Lets go of the least recently used pages of all maps that share the cache, until they take at most `targetBytes`. Returns what they take. */
+  /**
+   * Lets go of the least recently used pages of all maps that share the cache, until they take at most `targetBytes`.
+   * Returns what they take.
+   */
   evict(targetBytes: number): number {
     return this.cache.evict(targetBytes);
   }
@@ -251,7 +264,14 @@ export class BlockMap implements PageHolder {
   }
 
   private miss(ref: PageRef, level: number | null, first: number): typeof MISSING {
-    this.wanted = { generation: ref.generation, sequence: ref.sequence, checksum: ref.checksum, blocks: ref.blocks, level, first };
+    this.wanted = {
+      generation: ref.generation,
+      sequence: ref.sequence,
+      checksum: ref.checksum,
+      blocks: ref.blocks,
+      level,
+      first,
+    };
     return MISSING;
   }
 
@@ -264,7 +284,8 @@ export class BlockMap implements PageHolder {
     }
     const leaf = page.leaf as Leaf;
     const before = leaf.count;
-    const changed = layered === null ? leaf.set(index - page.first, value) : leaf.setLayered(index - page.first, layered);
+    const changed =
+      layered === null ? leaf.set(index - page.first, value) : leaf.setLayered(index - page.first, layered);
     if (changed) this.noteChange(page, leaf.count - before);
     return null;
   }
@@ -287,7 +308,10 @@ export class BlockMap implements PageHolder {
     }
     while (page.inner !== null) {
       const slot: number = page.inner.slotOf(index);
-      assert(page.loaded[slot] !== null || page.inner.children[slot] === null, 'a leaf is made where nothing is stored');
+      assert(
+        page.loaded[slot] !== null || page.inner.children[slot] === null,
+        'a leaf is made where nothing is stored',
+      );
       page = page.loaded[slot] ?? this.adopt(newPage(page.level - 1, page.inner.firstOf(slot)), null, page);
     }
     return page;

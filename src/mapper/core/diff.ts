@@ -1,6 +1,7 @@
 /**
- * Where two maps differ, found by the identity of pages: what both share is not read. So the cost follows the difference, not the size. A
- * sub-block differs when it is in another object; a background merge also makes such a difference. Positions are counted in sub-blocks.
+ * Where two maps differ, found by the identity of pages: what both share is not read. So the cost follows the
+ * difference, not the size. A sub-block differs when it is in another object; a background merge also makes such a
+ * difference. Positions are counted in sub-blocks.
  */
 import { assert, type PageRef } from '../../base/index.ts';
 import type { MissingPage } from './answers.ts';
@@ -61,7 +62,10 @@ class RangeJoiner {
   }
 }
 
-/** Yields pages to read, answered with their bytes, and the ranges from `start` on that differ between `older` and `newer`, ascending. */
+/**
+ * Yields pages to read, answered with their bytes, and the ranges from `start` on that differ between `older` and
+ * `newer`, ascending.
+ */
 export function* diffMaps(older: PageRef | null, newer: PageRef | null, start = 0): Diff {
   if (samePage(older, newer)) return;
   const ranges = new RangeJoiner(start);
@@ -73,9 +77,20 @@ export function* diffMaps(older: PageRef | null, newer: PageRef | null, start = 
 }
 
 /** Brings roots of different height to the same: the lower tree is where the higher one has its first child. */
-function* diffRoots(fromRef: PageRef | null, from: Page | null, to: Page | null, toRef: PageRef | null, ranges: RangeJoiner): Diff {
+function* diffRoots(
+  fromRef: PageRef | null,
+  from: Page | null,
+  to: Page | null,
+  toRef: PageRef | null,
+  ranges: RangeJoiner,
+): Diff {
   if (samePage(fromRef, toRef)) return;
-  const higher = from instanceof Inner && from.level > (to?.level ?? -1) ? from : to instanceof Inner && to.level > (from?.level ?? -1) ? to : null;
+  const higher =
+    from instanceof Inner && from.level > (to?.level ?? -1)
+      ? from
+      : to instanceof Inner && to.level > (from?.level ?? -1)
+        ? to
+        : null;
   if (from === null || to === null || higher === null) {
     yield* diffPages(from, to, ranges);
     return;
@@ -90,11 +105,23 @@ function* diffRoots(fromRef: PageRef | null, from: Page | null, to: Page | null,
   }
   for (let slot = 1; slot < higher.children.length; slot++) {
     const child = higher.children[slot] ?? null;
-    yield* diffRefs(higher === from ? child : null, higher === to ? child : null, higher.level - 1, higher.firstOf(slot), ranges);
+    yield* diffRefs(
+      higher === from ? child : null,
+      higher === to ? child : null,
+      higher.level - 1,
+      higher.firstOf(slot),
+      ranges,
+    );
   }
 }
 
-function* diffRefs(fromRef: PageRef | null, toRef: PageRef | null, level: number, first: number, ranges: RangeJoiner): Diff {
+function* diffRefs(
+  fromRef: PageRef | null,
+  toRef: PageRef | null,
+  level: number,
+  first: number,
+  ranges: RangeJoiner,
+): Diff {
   if (samePage(fromRef, toRef) || (first + spanOf(level)) * SUB_BLOCKS <= ranges.start) return;
   const from = fromRef === null ? null : yield* load(fromRef, level, first);
   const to = toRef === null ? null : yield* load(toRef, level, first);

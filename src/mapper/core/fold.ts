@@ -1,4 +1,7 @@
-/** Turns the changed part of a map's tree into new immutable pages, bottom up. The cost follows what is dirty, not the size of the map. */
+/**
+ * Turns the changed part of a map's tree into new immutable pages, bottom up. The cost follows what is dirty, not the
+ * size of the map.
+ */
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { CachedPage } from './loaded-pages.ts';
 import { encodeInner, encodeLeaf, type Inner } from './page.ts';
@@ -58,8 +61,14 @@ export function foldTree(
   return { fold, root: top, written: folding.written };
 }
 
-/** Takes off roots that have nothing but a first child, as a shrunk volume leaves them: each is a page more on every path. */
-function lowerRoot(root: CachedPage, drop: (page: CachedPage) => void): { root: CachedPage | null; ref: PageRef | null } {
+/**
+ * Takes off roots that have nothing but a first child, as a shrunk volume leaves them: each is a page more on every
+ * path.
+ */
+function lowerRoot(
+  root: CachedPage,
+  drop: (page: CachedPage) => void,
+): { root: CachedPage | null; ref: PageRef | null } {
   let top = root;
   while (top.inner !== null && top.blocks > 0 && onlyFirstChild(top)) {
     const child: CachedPage | null = top.loaded[0] ?? null;
@@ -82,7 +91,9 @@ function onlyFirstChild(page: CachedPage): boolean {
   return true;
 }
 
-/** Makes a dirty page and all that is dirty below it clean. Returns its new name, or null when nothing is left in it. */
+/**
+ * Makes a dirty page and all that is dirty below it clean. Returns its new name, or null when nothing is left in it.
+ */
 function foldPage(page: CachedPage, folding: Folding): PageRef | null {
   assert(page.dirty, 'only dirty pages are folded');
   if (page.blocks === 0) {
@@ -90,7 +101,12 @@ function foldPage(page: CachedPage, folding: Folding): PageRef | null {
     return null;
   }
   const bytes = page.leaf !== null ? encodeLeaf(page.leaf) : encodeInner(foldChildren(page, folding));
-  const ref: PageRef = { generation: folding.generation, sequence: folding.nextSequence, checksum: crc32(bytes), blocks: page.blocks };
+  const ref: PageRef = {
+    generation: folding.generation,
+    sequence: folding.nextSequence,
+    checksum: crc32(bytes),
+    blocks: page.blocks,
+  };
   folding.nextSequence++;
   folding.pages.push({ generation: ref.generation, sequence: ref.sequence, bytes });
   folding.written.push(page);

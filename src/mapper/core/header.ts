@@ -19,7 +19,17 @@
  *
  * In every version magic, version and length are where they are here, and the checksum is last.
  */
-import { ArchipelagoError, assert, crc32, type Epoch, type Generation, type PageRef, type VolumeId, viewOf, writeCounter } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  crc32,
+  type Epoch,
+  type Generation,
+  type PageRef,
+  type VolumeId,
+  viewOf,
+  writeCounter,
+} from '../../base/index.ts';
 import type { VolumeHeader } from './types.ts';
 
 const HEADER_VERSION = 1;
@@ -78,14 +88,20 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
   if (length < 12 + CHECKSUM_BYTES) throw damaged(volume, `is ${length} bytes long`);
   if (view.getUint32(0) !== MAGIC) throw damaged(volume, 'is not a volume header');
   if (view.getUint32(8) !== length) throw damaged(volume, `is ${length} bytes long and says ${view.getUint32(8)}`);
-  if (crc32(bytes.subarray(0, length - CHECKSUM_BYTES)) !== view.getUint32(length - CHECKSUM_BYTES)) throw damaged(volume, 'fails its checksum');
+  if (crc32(bytes.subarray(0, length - CHECKSUM_BYTES)) !== view.getUint32(length - CHECKSUM_BYTES))
+    throw damaged(volume, 'fails its checksum');
   const version = view.getUint16(4);
   if (version > HEADER_VERSION) {
-    throw new ArchipelagoError('unsupported-version', `the header of volume ${volume} has version ${version}; this program knows ${HEADER_VERSION}`, {
-      hint: 'update this node',
-    });
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `the header of volume ${volume} has version ${version}; this program knows ${HEADER_VERSION}`,
+      {
+        hint: 'update this node',
+      },
+    );
   }
-  if (version === 0 || length < LISTS_AT + CHECKSUM_BYTES) throw damaged(volume, `has version ${version} and ${length} bytes`);
+  if (version === 0 || length < LISTS_AT + CHECKSUM_BYTES)
+    throw damaged(volume, `has version ${version} and ${length} bytes`);
   const counter = (at: number): number => {
     const value = view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
     if (!Number.isSafeInteger(value)) throw damaged(volume, `has an impossible number at byte ${at}`);
@@ -94,7 +110,8 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
   if (counter(16) !== volume) throw damaged(volume, `belongs to volume ${counter(16)}`);
   const liveCount = view.getUint32(88);
   const uncleanCount = view.getUint32(92);
-  if (length !== LISTS_AT + (liveCount + uncleanCount) * 8 + CHECKSUM_BYTES) throw damaged(volume, 'has lists that do not fit');
+  if (length !== LISTS_AT + (liveCount + uncleanCount) * 8 + CHECKSUM_BYTES)
+    throw damaged(volume, 'has lists that do not fit');
   const list = (from: number, count: number): Generation[] => {
     const generations = Array.from({ length: count }, (_, place) => counter(from + place * 8) as Generation);
     if (!isAscending(generations)) throw damaged(volume, 'has generations out of order');
@@ -107,18 +124,34 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
   const root: PageRef | null =
     (view.getUint16(6) & FLAG_ROOT) === 0
       ? null
-      : { generation: counter(32) as Generation, sequence: counter(40), checksum: view.getUint32(56), blocks: counter(48) };
+      : {
+          generation: counter(32) as Generation,
+          sequence: counter(40),
+          checksum: view.getUint32(56),
+          blocks: counter(48),
+        };
   return {
     volume,
     epoch: counter(24) as Epoch,
-    header: { root, segment: counter(64), namingGeneration, liveGenerations, uncleanGenerations, nextPageSequence: counter(80) },
+    header: {
+      root,
+      segment: counter(64),
+      namingGeneration,
+      liveGenerations,
+      uncleanGenerations,
+      nextPageSequence: counter(80),
+    },
   };
 }
 
 function isAscending(generations: readonly Generation[]): boolean {
-  return generations.every((generation, place) => generation > (place === 0 ? 0 : (generations[place - 1] as Generation)));
+  return generations.every(
+    (generation, place) => generation > (place === 0 ? 0 : (generations[place - 1] as Generation)),
+  );
 }
 
 function damaged(volume: VolumeId, what: string): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `the header of volume ${volume} ${what}`, { hint: 'restore the volume from a snapshot' });
+  return new ArchipelagoError('corrupt', `the header of volume ${volume} ${what}`, {
+    hint: 'restore the volume from a snapshot',
+  });
 }

@@ -1,8 +1,8 @@
 /**
  * Journal segments: their layout and their writer. `replay.ts` reads them.
  *
- * A segment is written by one process under one boot of its host: a segment header, then frames, one for each append. Version 1, all
- * integers big-endian. The header:
+ * A segment is written by one process under one boot of its host: a segment header, then frames, one for each append.
+ * Version 1, all integers big-endian. The header:
  *
  *      0  4  magic 'ArJs'
  *      4  2  version
@@ -19,8 +19,9 @@
  *     64     boot id, UTF-8
  *    end  4  CRC-32 of all before
  *
- * The predecessor says explicitly where the journal goes on: what is behind its bytes that count, and whole segments in between, was void
- * when this segment was begun (a torn tail, or records that a power failure had taken the data of) and stays so, whatever is written later.
+ * The predecessor says explicitly where the journal goes on: what is behind its bytes that count, and whole segments in
+ * between, was void when this segment was begun (a torn tail, or records that a power failure had taken the data of)
+ * and stays so, whatever is written later.
  *
  * A frame:
  *
@@ -37,19 +38,21 @@
  *     36     records
  *    end  4  CRC-32 of all before, seeded with volume id and segment number
  *
- * A mark says: when this frame was appended, all segments before and the first frames of this one, as many as it covers, were durable, with
- * the data and directories that their records speak of. It says nothing of the frames in between, which may have been appended while the
- * sync was under way, and is itself worth something after a power failure only once it is synced too.
+ * A mark says: when this frame was appended, all segments before and the first frames of this one, as many as it
+ * covers, were durable, with the data and directories that their records speak of. It says nothing of the frames in
+ * between, which may have been appended while the sync was under way, and is itself worth something after a power
+ * failure only once it is synced too.
  *
- * The two checksums at 12 and 16 tie a frame to its place: one of another epoch or one that a cut has left behind does not follow. A frame
- * can still be recognised alone, so that damage before it is told from a torn end.
+ * The two checksums at 12 and 16 tie a frame to its place: one of another epoch or one that a cut has left behind does
+ * not follow. A frame can still be recognised alone, so that damage before it is told from a torn end.
  *
- * Records begin with their kind (1): 1 absent: index (8). 2 plain: index (8), generation (8). 3 layered: index (8), generation (8),
- * base (8), presence (4 high, 4 low). 4 truncate: index (8). 5 naming: generation (8), 1 if the others are closed (1). 6 is reserved for
- * hashed entries. 7 takeover, after which the generations before are unclean: generation (8). 8 claimed: nothing is unclean any more. 10 names,
- * of a table: length (4), and so many bytes.
+ * Records begin with their kind (1): 1 absent: index (8). 2 plain: index (8), generation (8). 3 layered: index (8),
+ * generation (8), base (8), presence (4 high, 4 low). 4 truncate: index (8). 5 naming: generation (8), 1 if the others
+ * are closed (1). 6 is reserved for hashed entries. 7 takeover, after which the generations before are unclean:
+ * generation (8). 8 claimed: nothing is unclean any more. 10 names, of a table: length (4), and so many bytes.
  *
- * In every version magic, version and the length of the segment's header are where they are here, and its checksum is last.
+ * In every version magic, version and the length of the segment's header are where they are here, and its checksum is
+ * last.
  */
 import { assert, crc32, type Epoch, unreachable, type VolumeId, viewOf, writeCounter } from '../../base/index.ts';
 import { INDEX_LIMIT } from './page.ts';
@@ -72,8 +75,23 @@ export const RECORD_NAMING = 5;
 export const RECORD_TAKEOVER = 7;
 export const RECORD_CLAIMED = 8;
 export const RECORD_NAMES = 10;
-/** Bytes of a record by its kind, without those that its own length counts; a kind without an entry is of a newer version. */
-export const RECORD_BYTES: readonly (number | undefined)[] = [undefined, 9, 17, 33, 9, 10, undefined, 9, 1, undefined, 5];
+/**
+ * Bytes of a record by its kind, without those that its own length counts; a kind without an entry is of a newer
+ * version.
+ */
+export const RECORD_BYTES: readonly (number | undefined)[] = [
+  undefined,
+  9,
+  17,
+  33,
+  9,
+  10,
+  undefined,
+  9,
+  1,
+  undefined,
+  5,
+];
 const RECORD_BYTES_MAX = 33;
 
 const FIRST_BUFFER_BYTES = 4096;
@@ -94,8 +112,8 @@ export interface SegmentIdentity {
   readonly epoch: Epoch;
   readonly segment: number;
   /**
-   * Names the time during which appended bytes that were not synced cannot be lost. The host's boot id; where the store makes each
-   * append durable before it answers, any constant.
+   * Names the time during which appended bytes that were not synced cannot be lost. The host's boot id; where the store
+   * makes each append durable before it answers, any constant.
    */
   readonly bootId: string;
   /** Where the journal before this segment ends; null when the volume's header has all that came before. */
@@ -104,7 +122,10 @@ export interface SegmentIdentity {
 
 function encodeSegmentHeader(identity: SegmentIdentity): Uint8Array {
   const { predecessor, segment } = identity;
-  assert(predecessor === null || (predecessor.segment < segment && predecessor.length > 0), 'a predecessor comes before');
+  assert(
+    predecessor === null || (predecessor.segment < segment && predecessor.length > 0),
+    'a predecessor comes before',
+  );
   const bootId = new TextEncoder().encode(identity.bootId);
   assert(bootId.byteLength < 0x1_0000, 'a boot id is short');
   const length = SEGMENT_FIXED_BYTES + bootId.byteLength + CHECKSUM_BYTES;
@@ -140,9 +161,10 @@ export function bootChecksum(bootId: string): number {
 }
 
 /**
- * Makes the appends of one segment. Use: `begin`, `add` for each record, `finish`, then append what it returned at `start`; when the append
- * fails, append the same bytes at the same place again. There are two buffers in turn, so that one frame can be collected while the one
- * before is under way: the bytes that `finish` returned stay as they are until the second `begin` after it.
+ * Makes the appends of one segment. Use: `begin`, `add` for each record, `finish`, then append what it returned at
+ * `start`; when the append fails, append the same bytes at the same place again. There are two buffers in turn, so that
+ * one frame can be collected while the one before is under way: the bytes that `finish` returned stay as they are until
+ * the second `begin` after it.
  *
  * The first append has the segment's header in front, so that a segment exists from its first frame on.
  */
@@ -199,10 +221,18 @@ export class FrameWriter {
     return this.open ? this.records : 0;
   }
 
-  /** Where the journal ends with the last finished frame, which has to be appended before this is used: the predecessor of the next segment. Null when there is no journal at all. */
+  /**
+   * Where the journal ends with the last finished frame, which has to be appended before this is used: the predecessor
+   * of the next segment. Null when there is no journal at all.
+   */
   get tail(): JournalTail | null {
     if (this.sequence === 0) return this.identity.predecessor;
-    return { segment: this.identity.segment, length: this.endPosition, checksum: this.checksum, boot: this.bootChecksum };
+    return {
+      segment: this.identity.segment,
+      length: this.endPosition,
+      checksum: this.checksum,
+      boot: this.bootChecksum,
+    };
   }
 
   begin(): void {
@@ -222,7 +252,8 @@ export class FrameWriter {
   add(change: LoggedChange): void {
     assert(this.open, 'records are added to a frame that was begun');
     // What the reader would refuse is not written.
-    if ('index' in change) assert(change.index >= 0 && change.index <= INDEX_LIMIT, `block index out of range: ${change.index}`);
+    if ('index' in change)
+      assert(change.index >= 0 && change.index <= INDEX_LIMIT, `block index out of range: ${change.index}`);
     this.reserve(RECORD_BYTES_MAX);
     const view = this.view;
     const at = this.at;
@@ -264,7 +295,10 @@ export class FrameWriter {
     this.records++;
   }
 
-  /** Ends the frame and returns what to append at `start`. With a mark, `covered` says how many frames of this segment it covers; else null. */
+  /**
+   * Ends the frame and returns what to append at `start`. With a mark, `covered` says how many frames of this segment
+   * it covers; else null.
+   */
   finish(covered: number | null): Uint8Array {
     assert(this.open, 'a frame is begun before it is finished');
     assert(covered === null || covered <= this.sequence, 'a mark covers frames before it');

@@ -1,7 +1,7 @@
 /**
- * The entries of one leaf page in memory: 1024 slots, each absent, a plain generation, or a row of the table of layered entries. A leaf
- * with few entries holds them as sorted (slot, value) pairs, because a huge volume written here and there touches many leaves and fills
- * none; one with many is an array.
+ * The entries of one leaf page in memory: 1024 slots, each absent, a plain generation, or a row of the table of layered
+ * entries. A leaf with few entries holds them as sorted (slot, value) pairs, because a huge volume written here and
+ * there touches many leaves and fills none; one with many is an array.
  */
 import { assert } from '../../base/index.ts';
 import type { LayeredEntry } from './types.ts';
@@ -208,7 +208,12 @@ export class Leaf {
 }
 
 function sameLayered(a: LayeredEntry, b: LayeredEntry): boolean {
-  return a.generation === b.generation && a.base === b.base && a.presenceLow === b.presenceLow && a.presenceHigh === b.presenceHigh;
+  return (
+    a.generation === b.generation &&
+    a.base === b.base &&
+    a.presenceLow === b.presenceLow &&
+    a.presenceHigh === b.presenceHigh
+  );
 }
 
 /** A copy without the fields that a journal record has besides, so that the caller's object is not kept alive. */

@@ -1,11 +1,20 @@
-/** Which generations an owner may write in place, and how that changes. Pure functions over the fields of the volume's header. */
+/**
+ * Which generations an owner may write in place, and how that changes. Pure functions over the fields of the volume's
+ * header.
+ */
 import { assert, type Generation, unreachable } from '../../base/index.ts';
 import type { GenerationChange, MapChange, VolumeHeader } from './types.ts';
 
 /** What the header says of generations. */
-export type LiveState = Pick<VolumeHeader, 'namingGeneration' | 'liveGenerations' | 'uncleanGenerations' | 'nextPageSequence'>;
+export type LiveState = Pick<
+  VolumeHeader,
+  'namingGeneration' | 'liveGenerations' | 'uncleanGenerations' | 'nextPageSequence'
+>;
 
-/** Whether objects of `generation` may be written in place. There are few live ones: one, and one for each unclean takeover since. */
+/**
+ * Whether objects of `generation` may be written in place. There are few live ones: one, and one for each unclean
+ * takeover since.
+ */
 export function isLive(state: Pick<LiveState, 'liveGenerations'>, generation: Generation): boolean {
   return state.liveGenerations.includes(generation);
 }
@@ -16,7 +25,8 @@ export function isUnclean(state: Pick<LiveState, 'uncleanGenerations'>, generati
 }
 
 /**
- * What a record of the journal changes. Doing it twice changes nothing more, because a record may be in a header already when it is replayed.
+ * What a record of the journal changes. Doing it twice changes nothing more, because a record may be in a header
+ * already when it is replayed.
  */
 export function applyGenerations<State extends LiveState>(state: State, change: GenerationChange): State {
   switch (change.kind) {
@@ -31,7 +41,10 @@ export function applyGenerations<State extends LiveState>(state: State, change: 
   }
 }
 
-/** At a cut the list of unclean generations is empty: a snapshot waits for that, and the record is the proof that it did. */
+/**
+ * At a cut the list of unclean generations is empty: a snapshot waits for that, and the record is the proof that it
+ * did.
+ */
 function applyNaming<State extends LiveState>(state: State, change: Extract<MapChange, { kind: 'naming' }>): State {
   const { generation, closeOthers } = change;
   assert(generation > 0, 'generation zero is never allocated');

@@ -1,7 +1,7 @@
 /**
- * Pages of maps in memory, decoded. All maps of a process share them, so that one number bounds them together. In the list, least recently used
- * first, is only what can go at any time: pages that are clean, durable and without loaded children. A dirty page has dirty ancestors, so
- * nothing above a dirty page is in the list either.
+ * Pages of maps in memory, decoded. All maps of a process share them, so that one number bounds them together. In the
+ * list, least recently used first, is only what can go at any time: pages that are clean, durable and without loaded
+ * children. A dirty page has dirty ancestors, so nothing above a dirty page is in the list either.
  */
 import { assert, type PageRef } from '../../base/index.ts';
 import type { Leaf } from './leaf.ts';
@@ -105,7 +105,10 @@ export class LoadedPages {
     assert(this.total >= 0, 'cached pages do not take less than nothing');
   }
 
-  /** Drops the least recently used pages until all take at most `targetBytes`, or nothing more can go. Returns what they take then. */
+  /**
+   * Drops the least recently used pages until all take at most `targetBytes`, or nothing more can go. Returns what they
+   * take then.
+   */
   evict(targetBytes: number): number {
     while (this.total > targetBytes && this.oldest !== null) {
       const page = this.oldest;

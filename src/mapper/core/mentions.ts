@@ -1,15 +1,15 @@
 /**
- * Which objects a journal speaks of, whether its records count or not. Replay shows one state, but which one it shows after a power failure
- * is not known before: a record that drops an entry, or sets another one, may be lost again. So collection takes every object that any
- * record names for reachable.
+ * Which objects a journal speaks of, whether its records count or not. Replay shows one state, but which one it shows
+ * after a power failure is not known before: a record that drops an entry, or sets another one, may be lost again. So
+ * collection takes every object that any record names for reachable.
  */
 import { ArchipelagoError, type Generation, type VolumeId } from '../../base/index.ts';
 import { decodeRecords, parseSegment } from './segment.ts';
 import type { LoggedChange } from './types.ts';
 
 /**
- * Segments below `fromSegment`, the header's, are left over. Frames that do not follow on one another, as behind a torn one, are looked at
- * too. A table's changes are given to `names`. Throws `corrupt`, or `unsupported-version`.
+ * Segments below `fromSegment`, the header's, are left over. Frames that do not follow on one another, as behind a torn
+ * one, are looked at too. A table's changes are given to `names`. Throws `corrupt`, or `unsupported-version`.
  */
 export function journalMentions(
   segments: readonly { readonly number: number; readonly bytes: Uint8Array }[],

@@ -1,9 +1,10 @@
 /**
- * An exact set of names (generation, index), of objects or pages, in bounded memory. Within a generation the indexes are kept in containers
- * of 65,536, each a sorted array or, where it is dense, a bitmap: ten million objects of full volumes take little more than a megabyte.
+ * An exact set of names (generation, index), of objects or pages, in bounded memory. Within a generation the indexes
+ * are kept in containers of 65,536, each a sorted array or, where it is dense, a bitmap: ten million objects of full
+ * volumes take little more than a megabyte.
  *
- * When the memory does not suffice, the highest names are forgotten, and from then on the set only knows names below its `limit`. Whoever
- * needs the others makes another set, from that limit on.
+ * When the memory does not suffice, the highest names are forgotten, and from then on the set only knows names below
+ * its `limit`. Whoever needs the others makes another set, from that limit on.
  */
 import { assert, type Generation } from '../../base/index.ts';
 
@@ -20,7 +21,10 @@ const ARRAY_MIN = 8;
 /** Memory of the objects around the numbers, as measured, rounded up. */
 const CONTAINER_BYTES = 256;
 const GENERATION_BYTES = 256;
-/** A set that is full is brought down to this part of its memory, so that the next names do not each cost a search for the highest. */
+/**
+ * A set that is full is brought down to this part of its memory, so that the next names do not each cost a search for
+ * the highest.
+ */
 const KEPT_WHEN_FULL = 0.75;
 /** So that one container and what is around it always fits. */
 export const NAME_SET_MIN_BYTES = 65_536;
@@ -50,7 +54,10 @@ export class NameSet {
 
   /** Whether the set can say of a name that it is not in it. */
   covers(generation: Generation, index: number): boolean {
-    return (this.from === null || !isBefore(generation, index, this.from)) && (this.end === null || isBefore(generation, index, this.end));
+    return (
+      (this.from === null || !isBefore(generation, index, this.from)) &&
+      (this.end === null || isBefore(generation, index, this.end))
+    );
   }
 
   /** False when the name was in the set. Of a name that the set does not cover it remembers nothing. */

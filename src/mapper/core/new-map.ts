@@ -5,7 +5,10 @@ import { BlockMap } from './block-map.ts';
 import type { Fold } from './fold.ts';
 import { FIRST_PAGE_SEQUENCE } from './live.ts';
 
-/** Block `i` of the disk is object `i` of its run's generation. The pages are named by `naming`, which names nothing else. */
+/**
+ * Block `i` of the disk is object `i` of its run's generation. The pages are named by `naming`, which names nothing
+ * else.
+ */
 export function newMap(blocks: readonly BlockRun[], naming: Generation): Fold {
   const map = new BlockMap(null);
   for (const { generation, first, count } of blocks) {

@@ -1,8 +1,9 @@
 /**
- * Codec of map pages. The map is a radix tree: a leaf page (level 0) covers 1024 blocks, an inner page of level n has up to 256 children
- * of level n - 1. The root is a page of any level, so that the tree is only as high as its largest index asks for; it grows by putting a
- * new root above the old one. Inner pages have fewer children than leaves have entries because a child takes 30 bytes and each fold
- * rewrites the whole path: a full inner page is then no larger than a full leaf.
+ * Codec of map pages. The map is a radix tree: a leaf page (level 0) covers 1024 blocks, an inner page of level n has
+ * up to 256 children of level n - 1. The root is a page of any level, so that the tree is only as high as its largest
+ * index asks for; it grows by putting a new root above the old one. Inner pages have fewer children than leaves have
+ * entries because a child takes 30 bytes and each fold rewrites the whole path: a full inner page is then no larger
+ * than a full leaf.
  *
  * A page, version 1, all integers big-endian:
  *
@@ -16,20 +17,30 @@
  *     20  4  zero
  *     24     body
  *
- * Body of a leaf: form 0 has 1024 values of 8 bytes, form 1 has `count` times slot (2) and value (8); a leaf takes the smaller form, so
- * a block costs at most 10 bytes and a share of the header. Then come the rows, 24 bytes each: generation (8), base (8, zero means that
- * what is not present reads as zeros), presence (4 high, 4 low); in the order of their slots.
+ * Body of a leaf: form 0 has 1024 values of 8 bytes, form 1 has `count` times slot (2) and value (8); a leaf takes the
+ * smaller form, so a block costs at most 10 bytes and a share of the header. Then come the rows, 24 bytes each:
+ * generation (8), base (8, zero means that what is not present reads as zeros), presence (4 high, 4 low); in the order
+ * of their slots.
  *
- * A value has its kind in the two highest bits: 0 plain (the rest is the generation; all zero is absent), 1 layered (the rest is the
- * row), 2 is reserved for hashed entries, 3 for what comes after.
+ * A value has its kind in the two highest bits: 0 plain (the rest is the generation; all zero is absent), 1 layered
+ * (the rest is the row), 2 is reserved for hashed entries, 3 for what comes after.
  *
- * Body of an inner page: `count` times slot (2), generation (8), sequence (8), checksum (4), blocks (8). Children below which nothing is
- * allocated do not exist.
+ * Body of an inner page: `count` times slot (2), generation (8), sequence (8), checksum (4), blocks (8). Children below
+ * which nothing is allocated do not exist.
  *
- * The checksum of a page is not in it but in the reference that leads to it: a parent vouches for its children, the volume's header or
- * the registry for the root. So a page that was written well but to another's name does not pass either.
+ * The checksum of a page is not in it but in the reference that leads to it: a parent vouches for its children, the
+ * volume's header or the registry for the root. So a page that was written well but to another's name does not pass
+ * either.
  */
-import { ArchipelagoError, assert, crc32, type Generation, type PageRef, viewOf, writeCounter } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  crc32,
+  type Generation,
+  type PageRef,
+  viewOf,
+  writeCounter,
+} from '../../base/index.ts';
 import { LAYERED, LEAF_FANOUT, Leaf } from './leaf.ts';
 
 const PAGE_VERSION = 1;
@@ -53,7 +64,10 @@ const KIND_PLAIN = 0;
 const KIND_LAYERED = 1;
 const TWO_TO_32 = 0x1_0000_0000;
 
-assert(SPANS.length === MAX_LEVEL + 1 && SPANS[MAX_LEVEL] === INDEX_LIMIT, 'the highest level reaches the largest index');
+assert(
+  SPANS.length === MAX_LEVEL + 1 && SPANS[MAX_LEVEL] === INDEX_LIMIT,
+  'the highest level reaches the largest index',
+);
 assert(SPANS[1] === LEAF_FANOUT * INNER_FANOUT && SPANS[2] === SPANS[1] * INNER_FANOUT, 'a level covers its children');
 
 /** Blocks covered by a page of `level`. */
@@ -153,7 +167,10 @@ export function encodeInner(inner: Inner): Uint8Array {
   return bytes;
 }
 
-/** Verifies `bytes` against the reference that led to them, and decodes them. Where the page belongs is verified by `expectPlace`. */
+/**
+ * Verifies `bytes` against the reference that led to them, and decodes them. Where the page belongs is verified by
+ * `expectPlace`.
+ */
 export function decodePage(ref: PageRef, bytes: Uint8Array): Page {
   if (bytes.byteLength < HEADER_BYTES) throw damaged(ref, `is ${bytes.byteLength} bytes long, less than its header`);
   if (crc32(bytes) !== ref.checksum) throw damaged(ref, 'fails its checksum');
@@ -172,7 +189,10 @@ export function decodePage(ref: PageRef, bytes: Uint8Array): Page {
 /** Throws unless the page is the one that its parent's slot is for. */
 export function expectPlace(ref: PageRef, page: Page, level: number, first: number): void {
   if (page.level === level && page.first === first) return;
-  throw damaged(ref, `has level ${page.level} and first block ${page.first}, where its parent has level ${level} and ${first}`);
+  throw damaged(
+    ref,
+    `has level ${page.level} and first block ${page.first}, where its parent has level ${level} and ${first}`,
+  );
 }
 
 /** Throws unless the page can be a root. */
@@ -209,7 +229,8 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
       row++;
     } else throw newer(ref, `has an entry of kind ${kind} in slot ${slot}`);
   }
-  if (leaf.count !== count || row !== rows) throw damaged(ref, `has ${leaf.count} entries and ${row} rows, not as many as it says`);
+  if (leaf.count !== count || row !== rows)
+    throw damaged(ref, `has ${leaf.count} entries and ${row} rows, not as many as it says`);
   return leaf;
 }
 
@@ -231,7 +252,8 @@ function decodeInner(ref: PageRef, view: DataView, level: number, first: number)
       checksum: view.getUint32(at + 18),
       blocks: counterAt(ref, view, at + 22),
     };
-    if (child.blocks === 0 || child.blocks > inner.childSpan) throw damaged(ref, `has a child with ${child.blocks} blocks`);
+    if (child.blocks === 0 || child.blocks > inner.childSpan)
+      throw damaged(ref, `has a child with ${child.blocks} blocks`);
     blocks += child.blocks;
     inner.children[slot] = child;
   }
@@ -261,7 +283,12 @@ function readRow(ref: PageRef, view: DataView, at: number, leaf: Leaf, slot: num
   const generation = counterAt(ref, view, at) as Generation;
   if (generation === 0) throw damaged(ref, `has a layered entry without an object in slot ${slot}`);
   const base = counterAt(ref, view, at + 8) as Generation;
-  leaf.setLayered(slot, { generation, base, presenceHigh: view.getUint32(at + 16), presenceLow: view.getUint32(at + 20) });
+  leaf.setLayered(slot, {
+    generation,
+    base,
+    presenceHigh: view.getUint32(at + 16),
+    presenceLow: view.getUint32(at + 20),
+  });
 }
 
 /** Reads a counter of checked bytes; one that is too large was written by nobody. */
@@ -272,9 +299,13 @@ function counterAt(ref: PageRef, view: DataView, at: number): number {
 }
 
 function damaged(ref: PageRef, what: string): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `${pageName(ref)} ${what}`, { hint: 'restore the page, or the volume from a snapshot' });
+  return new ArchipelagoError('corrupt', `${pageName(ref)} ${what}`, {
+    hint: 'restore the page, or the volume from a snapshot',
+  });
 }
 
 function newer(ref: PageRef, what: string): ArchipelagoError {
-  return new ArchipelagoError('unsupported-version', `${pageName(ref)} ${what}; this program knows ${PAGE_VERSION}`, { hint: 'update this node' });
+  return new ArchipelagoError('unsupported-version', `${pageName(ref)} ${what}; this program knows ${PAGE_VERSION}`, {
+    hint: 'update this node',
+  });
 }

@@ -1,14 +1,18 @@
 /**
  * Reads a journal back: which changes count, and where it ends.
  *
- * - Segments are followed backwards from the last one with a good header, each naming its predecessor and how much of it counts.
- * - The end of the last segment may be torn: what does not parse there is cut. It is damage instead, and the error `corrupt`, when
- *   something behind it proves that it once was whole: a mark that covers it, or, under the boot that still runs, any good frame. Under that boot,
- *   a last frame that has its full length is damage too. Where appends are atomic, nothing is ever torn.
- * - A predecessor that does not have what its successor says is damage too, unless the power failed before either was durable: then they
- *   were written under the same boot, not the current one, and no mark follows. The replay ends there.
- * - Frames under a boot that has ended count as far as a mark covers them, or all that are whole where they speak of nothing that is lost with them. What a segment of another boot took over as its predecessor
- *   counts as if marked: it was read after a power failure, so it was durable.
+ * - Segments are followed backwards from the last one with a good header, each naming its predecessor and how much of
+ *   it counts.
+ * - The end of the last segment may be torn: what does not parse there is cut. It is damage instead, and the error
+ *   `corrupt`, when something behind it proves that it once was whole: a mark that covers it, or, under the boot that
+ *   still runs, any good frame. Under that boot, a last frame that has its full length is damage too. Where appends are
+ *   atomic, nothing is ever torn.
+ * - A predecessor that does not have what its successor says is damage too, unless the power failed before either was
+ *   durable: then they were written under the same boot, not the current one, and no mark follows. The replay ends
+ *   there.
+ * - Frames under a boot that has ended count as far as a mark covers them, or all that are whole where they speak of
+ *   nothing that is lost with them. What a segment of another boot took over as its predecessor counts as if marked: it
+ *   was read after a power failure, so it was durable.
  */
 import { assert, type Epoch, hex16, type VolumeId } from '../../base/index.ts';
 import { bootChecksum, type JournalTail } from './journal.ts';
@@ -63,7 +67,10 @@ interface Chain {
 }
 
 /** Throws `corrupt`, or `unsupported-version`. `segments` are as the store found them, in any order. */
-export function decodeSegments(segments: readonly { readonly number: number; readonly bytes: Uint8Array }[], options: ReplayOptions): Replay {
+export function decodeSegments(
+  segments: readonly { readonly number: number; readonly bytes: Uint8Array }[],
+  options: ReplayOptions,
+): Replay {
   const parsed = segments
     .filter((segment) => segment.number >= options.fromSegment)
     .sort((a, b) => a.number - b.number)
@@ -82,7 +89,17 @@ export function decodeSegments(segments: readonly { readonly number: number; rea
     rejectDamagedEnd(segment, boot, options);
     cutAt = { segment: segment.number, position: 0 };
   }
-  if (last < 0) return { changes: [], tail: null, lengths: new Map(), epoch: null, nextSegment, torn: cutAt !== null, cutAt, droppedRecords: 0 };
+  if (last < 0)
+    return {
+      changes: [],
+      tail: null,
+      lengths: new Map(),
+      epoch: null,
+      nextSegment,
+      torn: cutAt !== null,
+      cutAt,
+      droppedRecords: 0,
+    };
   const end = parsed[last] as ParsedSegment;
   rejectSurvivors(end, boot);
   rejectDamagedEnd(end, boot, options);
@@ -92,12 +109,16 @@ export function decodeSegments(segments: readonly { readonly number: number; rea
   return collect(chain, counting, nextSegment, chain.brokenAt ?? cutAt);
 }
 
-/** Throws when something behind the point where a segment stops to parse proves that the bytes before were whole once. */
+/**
+ * Throws when something behind the point where a segment stops to parse proves that the bytes before were whole once.
+ */
 function rejectSurvivors(segment: ParsedSegment, boot: number): void {
   for (const frame of segment.survivors) {
     const covered = frame.covers !== null && frame.covers > segment.frames.length;
-    if (covered) throw damaged(segment, segment.validEnd, 'does not parse, and a mark behind it says that it was durable');
-    if (frame.boot === boot) throw damaged(segment, segment.validEnd, 'does not parse, and what was written behind it does');
+    if (covered)
+      throw damaged(segment, segment.validEnd, 'does not parse, and a mark behind it says that it was durable');
+    if (frame.boot === boot)
+      throw damaged(segment, segment.validEnd, 'does not parse, and what was written behind it does');
   }
 }
 
@@ -129,8 +150,10 @@ function followBack(parsed: readonly ParsedSegment[], end: ParsedSegment, boot: 
       brokenAt = { segment: tail.segment, position: before?.validEnd ?? 0 };
       for (const link of links) for (const frame of link.frames) lostRecords += frame.records;
       links = [];
-      // Without its header, what came before it is known by number only. It then is as the one who began the lost segment found it.
-      if (!before?.header) before = parsed.filter((segment) => segment.number < tail.segment && segment.header !== null).at(-1);
+      // Without its header, what came before it is known by number only. It then is as the one who began the lost
+      // segment found it.
+      if (!before?.header)
+        before = parsed.filter((segment) => segment.number < tail.segment && segment.header !== null).at(-1);
       if (before === undefined) return { links, brokenAt, lostRecords };
       rejectSurvivors(before, boot);
     }
@@ -151,14 +174,25 @@ function framesUpTo(segment: ParsedSegment, tail: JournalTail): readonly Frame[]
   return segment.frames.slice(0, place + 1);
 }
 
-/** Throws unless a power failure explains that `before` lacks what `after` says it had. `links` is `after` and what follows. */
-function rejectBreak(before: ParsedSegment | undefined, after: ParsedSegment, links: readonly Link[], boot: number, tail: JournalTail): void {
+/**
+ * Throws unless a power failure explains that `before` lacks what `after` says it had. `links` is `after` and what
+ * follows.
+ */
+function rejectBreak(
+  before: ParsedSegment | undefined,
+  after: ParsedSegment,
+  links: readonly Link[],
+  boot: number,
+  tail: JournalTail,
+): void {
   const where = before ?? { number: tail.segment };
   const position = before?.validEnd ?? 0;
   const what = `has not the ${tail.length} bytes that segment ${hex16(after.number)} goes on from`;
   if (before !== undefined) rejectSurvivors(before, boot);
-  if (position >= tail.length) throw damaged(where, tail.length, `contradicts segment ${hex16(after.number)}, which goes on from there`);
-  const hasMark = ({ segment, frames }: Link): boolean => [...frames, ...segment.survivors].some((frame) => frame.covers !== null);
+  if (position >= tail.length)
+    throw damaged(where, tail.length, `contradicts segment ${hex16(after.number)}, which goes on from there`);
+  const hasMark = ({ segment, frames }: Link): boolean =>
+    [...frames, ...segment.survivors].some((frame) => frame.covers !== null);
   if (links.some(hasMark)) throw damaged(where, position, `${what}, and a mark says that it was durable`);
   if (tail.boot === boot) throw damaged(where, position, `${what}, under the boot that still runs`);
   if (tail.boot !== after.header?.boot) throw damaged(where, position, `${what}, which were durable when it was begun`);
@@ -205,7 +239,8 @@ function countingFrames(chain: readonly Link[], boot: number): number {
       seen++;
     }
     // A mark behind a hole in what it does not cover says the same: it was written after the sync.
-    for (const { covers } of segment.survivors) if (covers !== null) durable = Math.max(durable, segmentStart + Math.min(covers, frames.length));
+    for (const { covers } of segment.survivors)
+      if (covers !== null) durable = Math.max(durable, segmentStart + Math.min(covers, frames.length));
   }
   return lastBoot === boot ? seen : durable;
 }

@@ -4,7 +4,10 @@ import type { JournalTail } from './journal.ts';
 import { decodeRecords, parseSegment } from './segment.ts';
 import type { LoggedChange } from './types.ts';
 
-/** The records of all intact frames, in order, except those that a later segment declares void. Throws `unsupported-version`. */
+/**
+ * The records of all intact frames, in order, except those that a later segment declares void. Throws
+ * `unsupported-version`.
+ */
 export function salvageChanges(
   segments: readonly { readonly number: number; readonly bytes: Uint8Array }[],
   volume: VolumeId,

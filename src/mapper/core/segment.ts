@@ -1,5 +1,18 @@
-/** Parses one journal segment: its header, the frames that follow one another, and what can be recognised behind the point where that ends. */
-import { ArchipelagoError, assert, crc32, type Epoch, type Generation, hex16, SECTOR_BYTES, type VolumeId, viewOf } from '../../base/index.ts';
+/**
+ * Parses one journal segment: its header, the frames that follow one another, and what can be recognised behind the
+ * point where that ends.
+ */
+import {
+  ArchipelagoError,
+  assert,
+  crc32,
+  type Epoch,
+  type Generation,
+  hex16,
+  SECTOR_BYTES,
+  type VolumeId,
+  viewOf,
+} from '../../base/index.ts';
 import {
   CHECKSUM_BYTES,
   FLAG_MARK,
@@ -75,7 +88,8 @@ export function parseSegment(bytes: Uint8Array, volume: VolumeId, number: number
       const frame = frameAt(bytes, view, at, seed);
       if (frame === null || !belongs(view, frame, header)) break;
       if (view.getUint32(at + 8) !== frames.length + 1 || view.getUint32(at + 12) !== previous) break;
-      if ((frame.covers ?? 0) > frames.length) throw damaged({ number }, at, `has a mark for ${frame.covers} frames after ${frames.length}`);
+      if ((frame.covers ?? 0) > frames.length)
+        throw damaged({ number }, at, `has a mark for ${frame.covers} frames after ${frames.length}`);
       frames.push(frame);
       previous = frame.checksum;
       at = frame.end;
@@ -91,12 +105,13 @@ export function parseSegment(bytes: Uint8Array, volume: VolumeId, number: number
 }
 
 /**
- * Whether an interrupted append explains the bytes behind `validEnd`, if no power failed. It leaves the beginning of a frame. A failed write-back, or a
- * file server, may also leave sectors of zeros.
+ * Whether an interrupted append explains the bytes behind `validEnd`, if no power failed. It leaves the beginning of a
+ * frame. A failed write-back, or a file server, may also leave sectors of zeros.
  */
 export function endsInTornFrame({ view, number, validEnd, length }: ParsedSegment, volume: VolumeId): boolean {
   for (let at = validEnd; at < length; at += SECTOR_BYTES - (at % SECTOR_BYTES)) {
-    if (bytesAt(view, at, Math.min(length, at + SECTOR_BYTES - (at % SECTOR_BYTES))).every((byte) => byte === 0)) return true;
+    if (bytesAt(view, at, Math.min(length, at + SECTOR_BYTES - (at % SECTOR_BYTES))).every((byte) => byte === 0))
+      return true;
   }
   const restBytes = length - validEnd;
   if (restBytes < FRAME_OVERHEAD_BYTES) return true;
@@ -111,7 +126,10 @@ export function endsInTornFrame({ view, number, validEnd, length }: ParsedSegmen
 }
 
 /** Of the owner that began a segment last; null when nobody has. */
-export function newestEpoch(segments: Iterable<{ readonly number: number; readonly bytes: Uint8Array }>, volume: VolumeId): Epoch | null {
+export function newestEpoch(
+  segments: Iterable<{ readonly number: number; readonly bytes: Uint8Array }>,
+  volume: VolumeId,
+): Epoch | null {
   let newest: Epoch | null = null;
   for (const { number, bytes } of segments) {
     const epoch = parseSegment(bytes, volume, number).header?.epoch;
@@ -120,7 +138,10 @@ export function newestEpoch(segments: Iterable<{ readonly number: number; readon
   return newest;
 }
 
-/** Appends a frame's records to `changes`. The frame passed its checksum, so what is wrong in it was written wrong, or damaged in memory. */
+/**
+ * Appends a frame's records to `changes`. The frame passed its checksum, so what is wrong in it was written wrong, or
+ * damaged in memory.
+ */
 export function decodeRecords(segment: ParsedSegment, frame: Frame, changes: LoggedChange[]): void {
   const { view } = segment;
   const end = frame.end - CHECKSUM_BYTES;
@@ -132,7 +153,11 @@ export function decodeRecords(segment: ParsedSegment, frame: Frame, changes: Log
     if (fixed === undefined) throw newer(segment, at, `a record of kind ${kind}`);
     const length = kind === RECORD_NAMES && at + fixed <= end ? fixed + view.getUint32(at + 1) : fixed;
     if (at + length > end) throw damaged(segment, at, 'has a record that is longer than its frame');
-    changes.push(kind === RECORD_NAMES ? { kind: 'names', bytes: bytesAt(view, at + fixed, at + length) } : decodeRecord(segment, kind, at));
+    changes.push(
+      kind === RECORD_NAMES
+        ? { kind: 'names', bytes: bytesAt(view, at + fixed, at + length) }
+        : decodeRecord(segment, kind, at),
+    );
     at += length;
   }
   if (at !== end) throw damaged(segment, at, 'has bytes behind the last record of a frame');
@@ -146,10 +171,12 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChan
   const { view } = segment;
   const number = (place: number, above: number, below: number): number => {
     const value = view.getUint32(place) * TWO_TO_32 + view.getUint32(place + 4);
-    if (value <= above || value > below) throw damaged(segment, place, `has the impossible number ${value} in a record`);
+    if (value <= above || value > below)
+      throw damaged(segment, place, `has the impossible number ${value} in a record`);
     return value;
   };
-  const generation = (place: number, above = 0): Generation => number(place, above, Number.MAX_SAFE_INTEGER) as Generation;
+  const generation = (place: number, above = 0): Generation =>
+    number(place, above, Number.MAX_SAFE_INTEGER) as Generation;
   const index = (): number => number(at + 1, -1, INDEX_LIMIT - 1);
   switch (kind) {
     case RECORD_ABSENT:
@@ -158,7 +185,13 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChan
       return { kind: 'plain', index: index(), generation: generation(at + 9) };
     case RECORD_LAYERED: {
       const presence = { presenceHigh: view.getUint32(at + 25), presenceLow: view.getUint32(at + 29) };
-      return { kind: 'layered', index: index(), generation: generation(at + 9), base: generation(at + 17, -1), ...presence };
+      return {
+        kind: 'layered',
+        index: index(),
+        generation: generation(at + 9),
+        base: generation(at + 17, -1),
+        ...presence,
+      };
     }
     case RECORD_TRUNCATE:
       return { kind: 'truncate', index: number(at + 1, -1, INDEX_LIMIT) };
@@ -189,10 +222,17 @@ function parseHeader(bytes: Uint8Array, view: DataView, volume: VolumeId, number
     if (!Number.isSafeInteger(value)) throw damaged(where, at, 'has an impossible number');
     return value;
   };
-  if (version === 0 || view.getUint16(6) !== length - SEGMENT_FIXED_BYTES - CHECKSUM_BYTES) throw damaged(where, 4, 'has a wrong header');
-  if (counter(16) !== volume || counter(32) !== number) throw damaged(where, 16, `is segment ${counter(32)} of volume ${counter(16)}`);
+  if (version === 0 || view.getUint16(6) !== length - SEGMENT_FIXED_BYTES - CHECKSUM_BYTES)
+    throw damaged(where, 4, 'has a wrong header');
+  if (counter(16) !== volume || counter(32) !== number)
+    throw damaged(where, 16, `is segment ${counter(32)} of volume ${counter(16)}`);
   const boot = crc32(bytes.subarray(SEGMENT_FIXED_BYTES, length - CHECKSUM_BYTES));
-  const tail: JournalTail = { segment: counter(40), length: counter(48), checksum: view.getUint32(12), boot: view.getUint32(56) };
+  const tail: JournalTail = {
+    segment: counter(40),
+    length: counter(48),
+    checksum: view.getUint32(12),
+    boot: view.getUint32(56),
+  };
   if (tail.length > 0 && tail.segment >= number) throw damaged(where, 40, `goes on from segment ${tail.segment}`);
   return { length, checksum, boot, epoch: counter(24) as Epoch, predecessor: tail.length === 0 ? null : tail };
 }

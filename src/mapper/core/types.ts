@@ -5,8 +5,9 @@ import type { Generation, PageRef } from '../../base/index.ts';
 export const SUB_BLOCKS = 64;
 
 /**
- * A block whose object holds only some sub-blocks; the others are read from the object of the same index in `base`, which nobody changes.
- * Bit i of the bitmap, counted from the least significant bit of `presenceLow`, stands for sub-block i.
+ * A block whose object holds only some sub-blocks; the others are read from the object of the same index in `base`,
+ * which nobody changes. Bit i of the bitmap, counted from the least significant bit of `presenceLow`, stands for
+ * sub-block i.
  */
 export interface LayeredEntry {
   readonly generation: Generation;

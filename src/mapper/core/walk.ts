@@ -1,6 +1,7 @@
 /**
- * Visits all that a set of roots leads to, each page once, however many roots share it: for collection, which must not remove what is
- * reached, and for verification. It only says what to read; pages may be read several at a time and handed in in any order.
+ * Visits all that a set of roots leads to, each page once, however many roots share it: for collection, which must not
+ * remove what is reached, and for verification. It only says what to read; pages may be read several at a time and
+ * handed in in any order.
  */
 import { assert, type Generation, type PageRef } from '../../base/index.ts';
 import type { MissingPage } from './answers.ts';
@@ -22,7 +23,9 @@ export class PageWalk {
   private readonly waiting: MissingPage[] = [];
   private underWay = 0;
 
-  /** `seen` remembers which pages were reached; what it forgets is visited again with the next root that leads there. */
+  /**
+   * `seen` remembers which pages were reached; what it forgets is visited again with the next root that leads there.
+   */
   constructor(visitor: WalkVisitor, seen = new NameSet(Number.POSITIVE_INFINITY)) {
     this.visitor = visitor;
     this.seen = seen;
@@ -56,7 +59,8 @@ export class PageWalk {
       this.visitLeaf(decoded);
       return;
     }
-    for (const [slot, child] of decoded.children.entries()) if (child !== null) this.reach(child, decoded.level - 1, decoded.firstOf(slot));
+    for (const [slot, child] of decoded.children.entries())
+      if (child !== null) this.reach(child, decoded.level - 1, decoded.firstOf(slot));
   }
 
   /** Goes on without a page that could not be read. */

@@ -1,4 +1,7 @@
-/** Finds the checkpoints of a table whose header is lost or outdated. A checkpoint writes its root last, and later checkpoints have higher page names. */
+/**
+ * Finds the checkpoints of a table whose header is lost or outdated. A checkpoint writes its root last, and later
+ * checkpoints have higher page names.
+ */
 import { ArchipelagoError, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { FIRST_PAGE_SEQUENCE } from '../core/live.ts';
@@ -8,10 +11,13 @@ import { TablePage } from './core/page.ts';
 import { MOST_PAGES } from './table-fold.ts';
 
 /**
- * The last page of each checkpoint that is newer than `header`, newest first. That of an interrupted checkpoint is not a root: the caller must judge the
- * content.
+ * The last page of each checkpoint that is newer than `header`, newest first. That of an interrupted checkpoint is not
+ * a root: the caller must judge the content.
  */
-export async function* rootCandidates(store: Pick<BlockStore, 'list' | 'readPage'>, header: VolumeHeader | null): AsyncGenerator<PageRef> {
+export async function* rootCandidates(
+  store: Pick<BlockStore, 'list' | 'readPage'>,
+  header: VolumeHeader | null,
+): AsyncGenerator<PageRef> {
   const lastPages = new Map<string, { generation: Generation; sequence: number }>();
   for await (const batch of store.list('page', (generation) => generation >= (header?.namingGeneration ?? 0))) {
     for (const { generation, index: sequence } of batch) {

@@ -124,15 +124,26 @@ export class NameTree {
 /** `not-found` would pass for an absent object. */
 function missingAsCorrupt(error: unknown): never {
   if (!(error instanceof ArchipelagoError && error.code === 'not-found')) throw error;
-  throw new ArchipelagoError('corrupt', `the object index is damaged: ${error.message}`, { cause: error, hint: DAMAGE_HINT });
+  throw new ArchipelagoError('corrupt', `the object index is damaged: ${error.message}`, {
+    cause: error,
+    hint: DAMAGE_HINT,
+  });
 }
 
 const filterKey = ({ generation, sequence }: PageRef) => `${generation}/${sequence}`;
 
 /** The names of a leaf from `from` on and before `to`. */
-export function* rowsOf(page: TablePage | null, from: ByteString, to: ByteString, order: 'ascending' | 'descending'): Generator<NameChange> {
+export function* rowsOf(
+  page: TablePage | null,
+  from: ByteString,
+  to: ByteString,
+  order: 'ascending' | 'descending',
+): Generator<NameChange> {
   if (page === null) return;
   const [first, end] = [page.lowerBound(from), page.lowerBound(to)];
-  if (order === 'ascending') for (let row = first; row < end; row += ROWS_AT_ONCE) yield* page.rows(row, Math.min(end, row + ROWS_AT_ONCE));
-  else for (let row = end; row > first; row -= ROWS_AT_ONCE) yield* page.rows(Math.max(first, row - ROWS_AT_ONCE), row).reverse();
+  if (order === 'ascending')
+    for (let row = first; row < end; row += ROWS_AT_ONCE) yield* page.rows(row, Math.min(end, row + ROWS_AT_ONCE));
+  else
+    for (let row = end; row > first; row -= ROWS_AT_ONCE)
+      yield* page.rows(Math.max(first, row - ROWS_AT_ONCE), row).reverse();
 }

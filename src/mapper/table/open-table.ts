@@ -1,6 +1,7 @@
 /**
- * A table that this node owns. A change is decided on what all changes before it have left, whether these are durable yet or not, so that many can be under
- * way. Who asked for it, and who reads what it has left, hears of it once it is durable.
+ * A table that this node owns. A change is decided on what all changes before it have left, whether these are durable
+ * yet or not, so that many can be under way. Who asked for it, and who reads what it has left, hears of it once it is
+ * durable.
  */
 import { ArchipelagoError, nextTurn } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
@@ -114,7 +115,10 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
     return { entries, next: low < high ? toBytes(reverse ? high : low) : null };
   }
 
-  async change<Result>(keys: readonly Uint8Array[], decide: (found: readonly (TableEntry | null)[]) => Decision<Result>): Promise<Result> {
+  async change<Result>(
+    keys: readonly Uint8Array[],
+    decide: (found: readonly (TableEntry | null)[]) => Decision<Result>,
+  ): Promise<Result> {
     const names = keys.map(toByteString);
     while (this.names.recentBytes > MOST_FOLDS_BEHIND * this.names.foldAfterBytes) await this.fold();
     for (;;) {
@@ -122,7 +126,8 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
       const asked = names.map((name) => (this.latest(name) === undefined ? tree.find(name) : undefined));
       const stored = await this.whileItLasts(tree, Promise.all(asked));
       // What was decided may have failed meanwhile, and then the tree has to be asked after all.
-      const isKnown = (name: ByteString, place: number) => this.latest(name) !== undefined || stored?.[place] !== undefined;
+      const isKnown = (name: ByteString, place: number) =>
+        this.latest(name) !== undefined || stored?.[place] !== undefined;
       if (tree !== this.names.tree || !names.every(isKnown)) continue;
       // From here to the record it is one step.
       const found = names.map((name, place) => {
@@ -236,7 +241,10 @@ function findTableLog(options: OpenTableOptions): FoundLog {
     return findLog(options, true);
   } catch (error) {
     if (!(error instanceof ArchipelagoError && error.code === 'corrupt')) throw error;
-    throw new ArchipelagoError('corrupt', `the object index is damaged: ${error.message}`, { cause: error, hint: DAMAGE_HINT });
+    throw new ArchipelagoError('corrupt', `the object index is damaged: ${error.message}`, {
+      cause: error,
+      hint: DAMAGE_HINT,
+    });
   }
 }
 

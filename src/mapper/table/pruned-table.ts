@@ -1,6 +1,7 @@
 /**
- * A table without its missing and corrupt pages. Every page is read from the store, never from a shared cache. The pages above a dropped one are replaced in
- * memory, so the result is an ordinary tree that can be read, and checkpointed together with further changes.
+ * A table without its missing and corrupt pages. Every page is read from the store, never from a shared cache. The
+ * pages above a dropped one are replaced in memory, so the result is an ordinary tree that can be read, and
+ * checkpointed together with further changes.
  */
 import { ArchipelagoError, crc32, type Generation, nextTurn, type PageRef } from '../../base/index.ts';
 import type { BlockStore, VolumeStore } from '../../blocker/index.ts';
@@ -54,7 +55,8 @@ export class PrunedTable {
     this.options = options;
     this.journal = journal;
     const readPage = async (generation: Generation, sequence: number) =>
-      (generation === options.generation && this.replacements.get(sequence)?.bytes) || options.store.readPage(generation, sequence);
+      (generation === options.generation && this.replacements.get(sequence)?.bytes) ||
+      options.store.readPage(generation, sequence);
     this.tree = new NameTree({ readPage }, new PageCache(CACHE_BYTES), null);
   }
 
@@ -70,16 +72,32 @@ export class PrunedTable {
     return new StoredTable(this.tree, this.journal);
   }
 
-  /** Makes the content and `changes` durable in one atomic step: the replacement of the header. The new journal starts at `segment`. Call it once. */
+  /**
+   * Makes the content and `changes` durable in one atomic step: the replacement of the header. The new journal starts
+   * at `segment`. Call it once.
+   */
   async checkpoint(log: VolumeStore, changes: Iterable<NameChange>, segment: number): Promise<void> {
     const { generation } = this.options;
     for (const [key, cell] of changes) this.journal.set(key, cell);
     for (const { sequence, bytes } of this.replacements.values()) await log.writePage(generation, sequence, bytes);
-    const fold = new TableFold(this.tree, this.journal, SIZES.pageBytes, generation, FIRST_PAGE_SEQUENCE + this.replacements.size);
+    const fold = new TableFold(
+      this.tree,
+      this.journal,
+      SIZES.pageBytes,
+      generation,
+      FIRST_PAGE_SEQUENCE + this.replacements.size,
+    );
     for await (const { sequence, bytes } of fold.pages) await log.writePage(generation, sequence, bytes);
     await log.sync();
     const generations = { namingGeneration: generation, liveGenerations: [generation], uncleanGenerations: [] };
-    await log.writeHeader(encodeHeader(log.volume, log.epoch, { ...generations, nextPageSequence: fold.nextSequence, root: fold.root, segment }));
+    await log.writeHeader(
+      encodeHeader(log.volume, log.epoch, {
+        ...generations,
+        nextPageSequence: fold.nextSequence,
+        root: fold.root,
+        segment,
+      }),
+    );
     await log.dropSegments(segment);
   }
 
@@ -98,7 +116,11 @@ export class PrunedTable {
     const rows: Row[] = [];
     let blocks = 0;
     for (let row = 0; row < page.count; row++) {
-      const child = await this.prune(page.child(row), row === 0 ? from : page.key(row), row + 1 < page.count ? page.key(row + 1) : to);
+      const child = await this.prune(
+        page.child(row),
+        row === 0 ? from : page.key(row),
+        row + 1 < page.count ? page.key(row + 1) : to,
+      );
       if (child === null) continue;
       rows.push({ key: rows.length === 0 ? from : page.key(row), cell: encodeRef(child) });
       blocks += child.blocks;
@@ -117,7 +139,8 @@ export class PrunedTable {
       try {
         return new TablePage(ref, await this.options.store.readPage(ref.generation, ref.sequence));
       } catch (error) {
-        if (!(error instanceof ArchipelagoError) || (error.code !== 'not-found' && error.code !== 'corrupt')) throw error;
+        if (!(error instanceof ArchipelagoError) || (error.code !== 'not-found' && error.code !== 'corrupt'))
+          throw error;
         if (!isLast) continue;
         if (error.code === 'not-found') await this.options.confirmMissing?.(ref, from);
         return error.message;

@@ -33,7 +33,9 @@ export async function salvageLog(log: Omit<VolumeLog, 'epoch'> | null, rules: Lo
   const { volume, expected } = rules;
   const { header: headerBytes = null, segments = [] } = log ?? {};
   const header = headerBytes && unlessCorrupt(() => decodeHeader(headerBytes, volume).header);
-  const decoded = unlessCorrupt(() => decodeLog({ header: headerBytes, segments, isCacheLost: log !== null && mayHaveGaps(log, volume) }, rules));
+  const decoded = unlessCorrupt(() =>
+    decodeLog({ header: headerBytes, segments, isCacheLost: log !== null && mayHaveGaps(log, volume) }, rules),
+  );
   let damage = decoded === null ? (damageOf(log, rules)?.message ?? null) : null;
   const changes = decoded?.replay.changes ?? salvageChanges(segments, volume, header?.segment ?? 0);
   function* names(): Generator<NameChange> {
@@ -49,7 +51,8 @@ export async function salvageLog(log: Omit<VolumeLog, 'epoch'> | null, rules: Lo
   const lacksStart = !numbers.includes(header?.segment ?? 0);
   if (lacksStart && changes.length > 0) damage ??= 'the header of the log is lost or outdated';
   const isRootDoubtful = damage !== null && (lacksStart || (header === null && headerBytes !== null));
-  const nextSegment = 1 + Math.max(header?.segment ?? 0, typeof expected === 'object' ? (expected?.segment ?? 0) : 0, ...numbers);
+  const nextSegment =
+    1 + Math.max(header?.segment ?? 0, typeof expected === 'object' ? (expected?.segment ?? 0) : 0, ...numbers);
   return { root: header?.root ?? null, journal, damage, header, isRootDoubtful, nextSegment };
 }
 

@@ -29,7 +29,10 @@ export class StoredTable {
     if (log === null) return null;
     const rules = { volume, bootId, isSelfContained: true, expected: null };
     const { checkpoint, replay } = decodeLog({ ...log, isCacheLost: mayHaveGaps(log, volume) }, rules);
-    const table = new StoredTable(new NameTree(store, new PageCache(), checkpoint?.header.root ?? null), new SortedMap());
+    const table = new StoredTable(
+      new NameTree(store, new PageCache(), checkpoint?.header.root ?? null),
+      new SortedMap(),
+    );
     for (const change of replay.changes) {
       if (change.kind === 'names') for (const [key, cell] of decodeNames(change.bytes)) table.journal.set(key, cell);
     }
@@ -56,7 +59,11 @@ export class StoredTable {
     for (let low = from; low < to; ) {
       const leaf = await this.tree.leafOf(low);
       const end = leaf.to !== null && leaf.to < to ? leaf.to : to;
-      for (const [key, cell] of overlaid(rowsOf(leaf.page, low, end, 'ascending'), this.journal.range(low, end), 'ascending')) {
+      for (const [key, cell] of overlaid(
+        rowsOf(leaf.page, low, end, 'ascending'),
+        this.journal.range(low, end),
+        'ascending',
+      )) {
         if (cell !== null) rows.push({ key, cell });
         if (++looked % ROWS_A_TURN !== 0) continue;
         yield rows;

@@ -17,7 +17,9 @@ export interface TableSizes {
 export const SIZES: TableSizes = { foldAfterBytes: 32 << 20, pageBytes: 32 << 10 };
 
 export class TableContent implements LogContent<NamesChange> {
-  /** Names come in any order, so a fold may write every leaf anew: the more changes it has, the less it writes for each. */
+  /**
+   * Names come in any order, so a fold may write every leaf anew: the more changes it has, the less it writes for each.
+   */
   readonly foldAfterBytes: number;
   readonly smallJournalBytes: number;
   /** Each page takes some time to make; others have their turn in between. */
@@ -77,9 +79,18 @@ export class TableContent implements LogContent<NamesChange> {
     return cell === undefined ? this.folding?.get(key) : cell;
   }
 
-  /** What there is from `from` on and before `to`, all of which is in one leaf of the present tree. Null for what was removed. */
-  range({ page }: FoundLeaf, from: ByteString, to: ByteString, order: 'ascending' | 'descending'): Iterable<NameChange> {
-    const of = (changes: SortedMap<ByteString | null>) => (order === 'ascending' ? changes.range(from, to) : changes.descending(from, to));
+  /**
+   * What there is from `from` on and before `to`, all of which is in one leaf of the present tree. Null for what was
+   * removed.
+   */
+  range(
+    { page }: FoundLeaf,
+    from: ByteString,
+    to: ByteString,
+    order: 'ascending' | 'descending',
+  ): Iterable<NameChange> {
+    const of = (changes: SortedMap<ByteString | null>) =>
+      order === 'ascending' ? changes.range(from, to) : changes.descending(from, to);
     const stored = rowsOf(page, from, to, order);
     return overlaid(this.folding === null ? stored : overlaid(stored, of(this.folding), order), of(this.recent), order);
   }

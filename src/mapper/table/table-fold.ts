@@ -1,6 +1,7 @@
 /**
- * Folds changes into a table's tree: new pages for all leaves that they touch, and for what is above these. Names come in any order, so that a fold may touch
- * every leaf: pages are made one after the other, each when the one before has been taken.
+ * Folds changes into a table's tree: new pages for all leaves that they touch, and for what is above these. Names come
+ * in any order, so that a fold may touch every leaf: pages are made one after the other, each when the one before has
+ * been taken.
  */
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { FoldedPage } from '../core/fold.ts';
@@ -26,7 +27,13 @@ export class TableFold implements LogFold {
   private readonly packing: PackingOptions;
 
   /** `changes` stay as they are from now on. */
-  constructor(tree: NameTree, changes: SortedMap<ByteString | null>, pageBytes: number, generation: Generation, firstSequence: number) {
+  constructor(
+    tree: NameTree,
+    changes: SortedMap<ByteString | null>,
+    pageBytes: number,
+    generation: Generation,
+    firstSequence: number,
+  ) {
     this.packing = { pageBytes, name: (bytes, names) => this.name(bytes, names) };
     this.tree = tree;
     this.changes = changes;
@@ -64,7 +71,12 @@ export class TableFold implements LogFold {
   }
 
   /** What takes the place of the page that has the names from `from` on and before `to`. */
-  private async *fold(ref: PageRef | null, level: number, from: ByteString, to: ByteString | null): AsyncGenerator<FoldedPage, Child[]> {
+  private async *fold(
+    ref: PageRef | null,
+    level: number,
+    from: ByteString,
+    to: ByteString | null,
+  ): AsyncGenerator<FoldedPage, Child[]> {
     if (ref === null || level === 0) {
       const leaves = new Packing(this.packing, 0, from);
       yield* leaves.add(await this.names(ref, from, to));

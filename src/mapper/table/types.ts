@@ -8,8 +8,12 @@ export interface Table {
   /** The same, for who passes many on without reading them. */
   scanValues(query: ScanQuery): Promise<Scanned<TableValue>>;
   /**
-   * `decide` is told what is under `keys`, and says what becomes of it and of any other entries, in one step: no other change comes in between. What it
-   * throws, the caller gets, and nothing is changed. Resolves when the change is durable.
+   * `decide` is told what is under `keys`, and says what becomes of it and of any other entries, in one step: no other
+   * change comes in between. What it throws, the caller gets, and nothing is changed. Resolves when the change is
+   * durable.
    */
-  change<Result>(keys: readonly Uint8Array[], decide: (found: readonly (TableEntry | null)[]) => Decision<Result>): Promise<Result>;
+  change<Result>(
+    keys: readonly Uint8Array[],
+    decide: (found: readonly (TableEntry | null)[]) => Decision<Result>,
+  ): Promise<Result>;
 }

@@ -40,7 +40,9 @@ function connectFailure(error: unknown, store: RadosStore, user: string): unknow
   if (!(error instanceof ArchipelagoError)) return error;
   const { code, message, hint } = error;
   if (code !== 'forbidden')
-    return new ArchipelagoError(code, message, { hint: hint ?? 'create the pools and the Ceph user as docs/rados.md describes' });
+    return new ArchipelagoError(code, message, {
+      hint: hint ?? 'create the pools and the Ceph user as docs/rados.md describes',
+    });
   const keyring = findKeyring(store.cephConf, user);
   if (keyring !== null) {
     return new ArchipelagoError(code, message, {
@@ -53,7 +55,9 @@ function connectFailure(error: unknown, store: RadosStore, user: string): unknow
 }
 
 function capabilitiesHint({ mapsPool, blocksPool, namespace }: RadosStore, user: string): string {
-  const osd = [mapsPool, blocksPool].map((pool) => `allow rw pool=${pool}${namespace === undefined ? '' : ` namespace=${namespace}`}`).join(', ');
+  const osd = [mapsPool, blocksPool]
+    .map((pool) => `allow rw pool=${pool}${namespace === undefined ? '' : ` namespace=${namespace}`}`)
+    .join(', ');
   const limited = namespace === undefined ? '; a user that is limited to a namespace needs --ceph-namespace' : '';
   return `client.${user} needs the capabilities mon 'allow r' osd '${osd}'${limited}`;
 }

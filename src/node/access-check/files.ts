@@ -14,15 +14,23 @@ export function checkReadable(file: string, user: SystemUser): void {
   try {
     closeSync(openSync(file, 'r'));
   } catch (error) {
-    if (codeOf(error) === 'ENOENT') throw new ArchipelagoError('not-found', `there is no file ${file}`, { hint: 'copy it to this host' });
+    if (codeOf(error) === 'ENOENT')
+      throw new ArchipelagoError('not-found', `there is no file ${file}`, { hint: 'copy it to this host' });
     if (codeOf(error) !== 'EACCES') throw ArchipelagoError.from(error, `reading ${file}`);
-    const grant = statSync(file).gid === 0 ? `chgrp ${groupOf(user)} ${quoted(file)} && chmod 640` : `setfacl -m u:${user.name}:r`;
-    throw new ArchipelagoError('forbidden', `the user ${user.name} cannot read ${file}`, { hint: `${grant} ${quoted(file)}` });
+    const grant =
+      statSync(file).gid === 0 ? `chgrp ${groupOf(user)} ${quoted(file)} && chmod 640` : `setfacl -m u:${user.name}:r`;
+    throw new ArchipelagoError('forbidden', `the user ${user.name} cannot read ${file}`, {
+      hint: `${grant} ${quoted(file)}`,
+    });
   }
 }
 
 /** `clusterId` is null for a store that does not exist yet. */
-export async function checkStoreDirectory(directory: string, clusterId: string | null, user: SystemUser): Promise<void> {
+export async function checkStoreDirectory(
+  directory: string,
+  clusterId: string | null,
+  user: SystemUser,
+): Promise<void> {
   refuseClosedParent(directory, user);
   if (clusterId === null) {
     if (creatorUid(directory) !== null) return;
@@ -40,16 +48,22 @@ export async function checkStoreDirectory(directory: string, clusterId: string |
 
 export function withStoreHint(error: unknown): unknown {
   if (!(error instanceof ArchipelagoError)) return error;
-  const hint = 'the node needs the store of the cluster: mount it, or say with --store-directory where it is on this host';
+  const hint =
+    'the node needs the store of the cluster: mount it, or say with --store-directory where it is on this host';
   return new ArchipelagoError(error.code, error.message, { cause: error, hint });
 }
 
 /** The owner of the store's files, or null where there is no store. */
 export function storeOwner(directory: string): number | null {
-  return statSync(canEnter(directory) ? join(directory, 'superblock') : directory, { throwIfNoEntry: false })?.uid ?? null;
+  return (
+    statSync(canEnter(directory) ? join(directory, 'superblock') : directory, { throwIfNoEntry: false })?.uid ?? null
+  );
 }
 
-/** The store's files have mode 0600, so all nodes must create them under one uid. A trial decides, because a file server may map uids. */
+/**
+ * The store's files have mode 0600, so all nodes must create them under one uid. A trial decides, because a file server
+ * may map uids.
+ */
 export function checkStoreOwner(directory: string, user: SystemUser): void {
   const owner = storeOwner(directory);
   const creator = creatorUid(directory, user.uid);
@@ -60,12 +74,15 @@ export function checkStoreOwner(directory: string, user: SystemUser): void {
     });
   }
   const message = `the store in ${directory} belongs to uid ${owner}, but this node would run as ${user.name} (uid ${user.uid})`;
-  throw new ArchipelagoError('conflict', `${message}: the nodes could not open each other's files`, { hint: ownerRemedy(owner, user) });
+  throw new ArchipelagoError('conflict', `${message}: the nodes could not open each other's files`, {
+    hint: ownerRemedy(owner, user),
+  });
 }
 
 function ownerRemedy(owner: number, user: SystemUser): string {
   if (owner === 0) return 'the other nodes run as root: add --user root';
-  if (installation().kind !== 'deb') return `run the command and the node as uid ${owner}, or install the Debian package`;
+  if (installation().kind !== 'deb')
+    return `run the command and the node as uid ${owner}, or install the Debian package`;
   const other = findUser(owner);
   if (user.uid === 0) return 'leave --user root out';
   const renumber = `usermod --uid ${owner} ${user.name}`;
@@ -73,7 +90,10 @@ function ownerRemedy(owner: number, user: SystemUser): string {
   return `on this host uid ${owner} is ${other.name}: add --user ${other.name}, or give that user another uid and run \`${renumber}\``;
 }
 
-/** The owner of what this process creates in the directory, or null if it may not write there. A full file system gives `ifFull`. */
+/**
+ * The owner of what this process creates in the directory, or null if it may not write there. A full file system gives
+ * `ifFull`.
+ */
 function creatorUid(directory: string, ifFull: number | null = null): number | null {
   try {
     // A store ignores entries with this prefix.

@@ -16,7 +16,8 @@ process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'));
 process.on('message', async (request: AccessRequest) => {
   const error = await check(request).then(
     () => null,
-    (failure: unknown) => ArchipelagoError.from(failure, `checking the store as the user ${request.user.name}`).toBody(),
+    (failure: unknown) =>
+      ArchipelagoError.from(failure, `checking the store as the user ${request.user.name}`).toBody(),
   );
   process.send?.({ error } satisfies AccessResponse);
 });

@@ -1,4 +1,7 @@
-/** Prints the number of NBD clients of the node whose node.toml is the argument. The Debian package runs it before a removal. */
+/**
+ * Prints the number of NBD clients of the node whose node.toml is the argument. The Debian package runs it before a
+ * removal.
+ */
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';

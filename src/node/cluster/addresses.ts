@@ -11,7 +11,8 @@ export function checkedAddress(given: string, option: string): string {
   const address = asMultiaddr(given);
   const hint = 'it is what other nodes dial, for example 10.0.0.4, 10.0.0.4:7001 or /ip4/10.0.0.4/tcp/7001';
   const result = tcpAddress.safeParse(address);
-  if (!result.success) throw new ArchipelagoError('invalid-argument', `${option} ${given} must be an IP address or a multiaddr`, { hint });
+  if (!result.success)
+    throw new ArchipelagoError('invalid-argument', `${option} ${given} must be an IP address or a multiaddr`, { hint });
   if (/^\/(ip4\/0\.0\.0\.0|ip6\/::)\//.test(address) || portOf(address) === 0 || portOf(address) > LAST_PORT) {
     throw new ArchipelagoError('invalid-argument', `${option} ${given} is no address that others could dial`, { hint });
   }
@@ -19,7 +20,8 @@ export function checkedAddress(given: string, option: string): string {
 }
 
 function asMultiaddr(address: string): string {
-  const [, host = address, port = DEFAULT_PORT] = /^\[(.+)\](?::(\d+))?$/.exec(address) ?? /^([\d.]+):(\d+)$/.exec(address) ?? [];
+  const [, host = address, port = DEFAULT_PORT] =
+    /^\[(.+)\](?::(\d+))?$/.exec(address) ?? /^([\d.]+):(\d+)$/.exec(address) ?? [];
   if (isIPv4(host)) return `/ip4/${host}/tcp/${port}`;
   return isIPv6(host) ? `/ip6/${host}/tcp/${port}` : address;
 }
@@ -31,6 +33,9 @@ function portOf(address: string): number {
 /** The same address with the port that follows. */
 export function nextPort(address: string): string {
   const port = portOf(address) + 1;
-  if (port > LAST_PORT) throw new ArchipelagoError('invalid-argument', 'there is no port after that of --listen', { hint: 'give --data-listen' });
+  if (port > LAST_PORT)
+    throw new ArchipelagoError('invalid-argument', 'there is no port after that of --listen', {
+      hint: 'give --data-listen',
+    });
   return `${address.slice(0, address.lastIndexOf('/'))}/${port}`;
 }

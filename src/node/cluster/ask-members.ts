@@ -18,7 +18,12 @@ export interface JoinEnvironment {
 }
 
 /** One member after another, until one has taken this node in or has said no for all. */
-export async function askMembers(token: Token, identity: Identity, self: FirstMember, { clock, version }: JoinEnvironment): Promise<Joined> {
+export async function askMembers(
+  token: Token,
+  identity: Identity,
+  self: FirstMember,
+  { clock, version }: JoinEnvironment,
+): Promise<Joined> {
   const { cluster, invitation, secret, members } = token;
   const { name, control, data } = self;
   const question = { ask: 'join', cluster, invitation, secret, name, control, data, version } as const;
@@ -27,7 +32,8 @@ export async function askMembers(token: Token, identity: Identity, self: FirstMe
     const failures: ArchipelagoError[] = [];
     for (const { peerId, addresses } of members) {
       try {
-        const ask = (bytes: Uint8Array) => askAsGuest(identity, 'control', { peerId, addresses, question: bytes, timeoutMs: ASK_TIMEOUT_MS }, clock);
+        const ask = (bytes: Uint8Array) =>
+          askAsGuest(identity, 'control', { peerId, addresses, question: bytes, timeoutMs: ASK_TIMEOUT_MS }, clock);
         return await askToJoin(ask, question);
       } catch (error) {
         const failure = ArchipelagoError.from(error, 'joining');
@@ -45,10 +51,14 @@ export async function askMembers(token: Token, identity: Identity, self: FirstMe
 
 function notLetIn(refused: ArchipelagoError, { expiresAt }: Token): ArchipelagoError {
   if (refused.hint !== null) return refused;
-  return new ArchipelagoError('forbidden', `the cluster lets nobody in: the token was used, or has expired (it was good until ${expiresAt})`, {
-    cause: refused,
-    hint: 'make another one with `archipelago cluster invite`',
-  });
+  return new ArchipelagoError(
+    'forbidden',
+    `the cluster lets nobody in: the token was used, or has expired (it was good until ${expiresAt})`,
+    {
+      cause: refused,
+      hint: 'make another one with `archipelago cluster invite`',
+    },
+  );
 }
 
 function nobodyAnswered(failures: readonly ArchipelagoError[], count: number): ArchipelagoError {

@@ -10,7 +10,11 @@ import { FIRST_VOLUME, type UpEnvironment, type UpResult, up } from './up.ts';
 /** What the executable knows: the clock, how a daemon is started, and how a node gets its key. */
 export type Executable = Omit<UpEnvironment, 'note' | 'progress'>;
 
-export async function upCommand(options: Parameters<CliHandlers['up']>[0], output: CliOutput, executable: Executable): Promise<void> {
+export async function upCommand(
+  options: Parameters<CliHandlers['up']>[0],
+  output: CliOutput,
+  executable: Executable,
+): Promise<void> {
   const store = options.store as StoreKind | null;
   if (store !== null && !STORE_KINDS.includes(store))
     throw new ArchipelagoError('invalid-argument', `--store is ${STORE_KINDS.join(', ')}, not ${store}`);
@@ -20,7 +24,11 @@ export async function upCommand(options: Parameters<CliHandlers['up']>[0], outpu
   const stop = stopSignal();
   const { nodes, listen, keepLevel, timeoutMs } = options;
   const storeDirectory = options.storeDirectory === null ? null : resolve(options.storeDirectory);
-  const result = await up({ directory, nodes, store, ceph, listen, storeDirectory, keepLevel, timeoutMs }, environment, stop);
+  const result = await up(
+    { directory, nodes, store, ceph, listen, storeDirectory, keepLevel, timeoutMs },
+    environment,
+    stop,
+  );
   output.result(result.cluster, describeUp(directory, result, options.detach));
   if (options.detach) return;
   const stopped = await watch(directory, environment, stop);
@@ -32,21 +40,31 @@ export async function downCommand(directory: string, output: CliOutput, executab
   output.result({ stopped }, describeStopped(stopped));
   const killed = stopped.filter((each) => each.killed).map(({ name }) => name);
   if (killed.length === 0) return;
-  throw new ArchipelagoError('timeout', `killed ${killed.join(', ')}: no clean stop within ${STOP_TIMEOUT_MS / 1000} s`, {
-    hint: 'see node.log; nothing that was acknowledged is lost',
-  });
+  throw new ArchipelagoError(
+    'timeout',
+    `killed ${killed.join(', ')}: no clean stop within ${STOP_TIMEOUT_MS / 1000} s`,
+    {
+      hint: 'see node.log; nothing that was acknowledged is lost',
+    },
+  );
 }
 
 /** Aborts at the first signal that asks this process to end. */
 function stopSignal(): AbortSignal {
   const controller = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
-    process.on(signal, () => controller.abort(new ArchipelagoError('io-error', `stopped by ${signal} before the cluster was ready`)));
+    process.on(signal, () =>
+      controller.abort(new ArchipelagoError('io-error', `stopped by ${signal} before the cluster was ready`)),
+    );
   }
   return controller.signal;
 }
 
-function describeUp(directory: string, { cluster, leader, shape, started, madeFirstVolume, raisedTo }: UpResult, detached: boolean): string {
+function describeUp(
+  directory: string,
+  { cluster, leader, shape, started, madeFirstVolume, raisedTo }: UpResult,
+  detached: boolean,
+): string {
   const count = cluster.nodes.length;
   const inside = relative('', directory) || '.';
   const place = inside.startsWith('..') ? directory : inside;
@@ -54,9 +72,13 @@ function describeUp(directory: string, { cluster, leader, shape, started, madeFi
   const program = installation().kind === 'checkout' ? 'npx archipelago' : 'archipelago';
   const lines = [
     `${count === 1 ? 'One node is' : `${count} nodes are`} up in ${place}, store ${shape.store}, leader ${leader}.`,
-    ...(started.length === 0 && madeFirstVolume ? ['The nodes were already running; finished the interrupted setup.'] : []),
+    ...(started.length === 0 && madeFirstVolume
+      ? ['The nodes were already running; finished the interrupted setup.']
+      : []),
     ...(started.length > 0 && started.length < count ? [`Started ${started.join(', ')}; the others ran already.`] : []),
-    ...(raisedTo === null ? [] : [`The upgrade is finished, feature level ${raisedTo}: there is no way back to the older version now.`]),
+    ...(raisedTo === null
+      ? []
+      : [`The upgrade is finished, feature level ${raisedTo}: there is no way back to the older version now.`]),
     ...(madeFirstVolume ? [`Made the volume '${FIRST_VOLUME.name}' of 10G.`] : []),
     '',
     'What to type next:',

@@ -9,7 +9,10 @@ import { isFree, listeners } from './ports.ts';
 import * as processes from './processes.ts';
 
 const POLL_MS = 20;
-/** How long what a killed node leaves behind may take to go: its data process ends by itself, and its ports are free then. */
+/**
+ * How long what a killed node leaves behind may take to go: its data process ends by itself, and its ports are free
+ * then.
+ */
 const LEFTOVER_MS = 5_000;
 /** A process that was killed keeps its ports until its last write to the disk has ended. */
 const PORTS_FREE_MS = 30_000;
@@ -55,24 +58,38 @@ export function runningDaemon(paths: NodePaths): processes.ProcessIdentity | nul
 }
 
 export function inspect(directory: string, shape: Pick<DirectoryFile, 'nodes' | 'joined'>): Node[] {
-  return presentNodes(directory, shape).map((paths) => ({ paths, config: loadConfig(paths.config), running: runningDaemon(paths) }));
+  return presentNodes(directory, shape).map((paths) => ({
+    paths,
+    config: loadConfig(paths.config),
+    running: runningDaemon(paths),
+  }));
 }
 
 /** `flags` are further options of `node start`. */
-export async function startDaemon(node: Node, environment: ClusterEnvironment, flags: readonly string[] = []): Promise<Daemon> {
+export async function startDaemon(
+  node: Node,
+  environment: ClusterEnvironment,
+  flags: readonly string[] = [],
+): Promise<Daemon> {
   const { paths, config } = node;
   const ranBefore = await clearLeftovers(node, environment);
   // Its front has the sockets of NBD already.
   const hasFront = await frontAnswers(config.dataDirectory);
   await checkPorts(node, environment.clock, ranBefore ? PORTS_FREE_MS : 0, hasFront);
   // One that lies elsewhere may be another node's, which its own start finds out.
-  const own = [config.http.socket, ...(hasFront ? [] : [config.nbd.socket])].filter((socket) => socket.startsWith(`${config.dataDirectory}/`));
+  const own = [config.http.socket, ...(hasFront ? [] : [config.nbd.socket])].filter((socket) =>
+    socket.startsWith(`${config.dataDirectory}/`),
+  );
   for (const socket of own) rmSync(socket, { force: true });
 
   const logStart = existsSync(paths.log) ? statSync(paths.log).size : 0;
   const log = processes.openLog(paths.log);
   const [program, ...args] = [...environment.command, 'node', 'start', ...flags, '--config', paths.config];
-  const child = spawn(program!, args, { cwd: paths.directory, detached: true, stdio: ['ignore', log.descriptor, log.descriptor] });
+  const child = spawn(program!, args, {
+    cwd: paths.directory,
+    detached: true,
+    stdio: ['ignore', log.descriptor, log.descriptor],
+  });
   log.close();
   child.unref();
   let ended: string | null = null;
@@ -83,7 +100,11 @@ export async function startDaemon(node: Node, environment: ClusterEnvironment, f
     ended = signal === null ? `exited with status ${code}` : `was ended by ${signal}`;
   });
   // Not yet reaped, so that even a daemon that ended at once still has its start time.
-  const identity = (child.pid === undefined ? null : processes.identityOf(child.pid)) ?? { pid: child.pid ?? 0, startTime: '', bootId: '' };
+  const identity = (child.pid === undefined ? null : processes.identityOf(child.pid)) ?? {
+    pid: child.pid ?? 0,
+    startTime: '',
+    bootId: '',
+  };
   if (identity.startTime !== '') processes.writePidFile(paths.pid, identity);
   return { node, identity, failure: () => (ended === null ? null : startFailure(node, ended, logStart)) };
 }
@@ -92,7 +113,9 @@ function startFailure({ paths, config }: Node, ended: string, logStart: number):
   const tail = processes.tailOf(paths.log, LOG_TAIL_LINES, logStart);
   const text = tail.length === 0 ? 'its log is empty' : ['the end of its log:', ...tail.map(forPeople)].join('\n');
   const portInUse = tail.some((line) => line.includes('EADDRINUSE'));
-  return new ArchipelagoError(portInUse ? 'in-use' : 'io-error', `node ${config.name} ${ended}; ${text}`, { hint: `see ${paths.log}` });
+  return new ArchipelagoError(portInUse ? 'in-use' : 'io-error', `node ${config.name} ${ended}; ${text}`, {
+    hint: `see ${paths.log}`,
+  });
 }
 
 /** A line of a log without what each has. What a process says before it has a log, or as it crashes, is plain text. */
@@ -108,7 +131,10 @@ function forPeople(line: string): string {
   }
 }
 
-/** Children of a node that was killed end by themselves, but not within the same instant. False when there was nobody to leave anything. */
+/**
+ * Children of a node that was killed end by themselves, but not within the same instant. False when there was nobody to
+ * leave anything.
+ */
 async function clearLeftovers({ paths, config }: Node, { clock, note }: ClusterEnvironment): Promise<boolean> {
   const recorded = processes.readPidFile(paths.pid);
   if (recorded === null) return false;
@@ -139,8 +165,14 @@ async function checkPorts({ paths, config }: Node, clock: Clock, timeoutMs: numb
 }
 
 /** Asks all to stop at once, and kills those that have not after the time allowed. */
-export async function stopDaemons(nodes: readonly Node[], { clock, note }: ClusterEnvironment, timeoutMs = STOP_TIMEOUT_MS): Promise<Stopped[]> {
-  const running = nodes.flatMap(({ paths, config, running }) => (running === null ? [] : [{ paths, name: config.name, identity: running }]));
+export async function stopDaemons(
+  nodes: readonly Node[],
+  { clock, note }: ClusterEnvironment,
+  timeoutMs = STOP_TIMEOUT_MS,
+): Promise<Stopped[]> {
+  const running = nodes.flatMap(({ paths, config, running }) =>
+    running === null ? [] : [{ paths, name: config.name, identity: running }],
+  );
   for (const { identity } of running) processes.signalProcess(identity.pid, 'SIGTERM');
   return Promise.all(
     running.map(async ({ paths, name, identity }) => {

@@ -55,11 +55,17 @@ const CEPH_KEYS = {
 export type MakeIdentity = (path: string) => Promise<string>;
 
 /** Sets the directory up where that has not been done, and refuses one that was made for something else. */
-export async function prepareDirectory(directory: string, wanted: WantedShape, makeIdentity: MakeIdentity): Promise<DirectoryFile> {
+export async function prepareDirectory(
+  directory: string,
+  wanted: WantedShape,
+  makeIdentity: MakeIdentity,
+): Promise<DirectoryFile> {
   const existing = readDirectoryFile(directory);
   if (existing === null) return createDirectory(directory, newShape(wanted), makeIdentity);
-  if (wanted.nodes !== null && wanted.nodes !== existing.nodes) throw differs(directory, '--nodes', existing.nodes, wanted.nodes);
-  if (wanted.store !== null && wanted.store !== existing.store) throw differs(directory, '--store', existing.store, wanted.store);
+  if (wanted.nodes !== null && wanted.nodes !== existing.nodes)
+    throw differs(directory, '--nodes', existing.nodes, wanted.nodes);
+  if (wanted.store !== null && wanted.store !== existing.store)
+    throw differs(directory, '--store', existing.store, wanted.store);
   return existing;
 }
 
@@ -81,11 +87,17 @@ export function cephTable(ceph: CephOptions): object {
 }
 
 /** Refuses places other than those that the directory was made with, which its first node has. */
-export function refuseOtherPlaces(directory: string, { listen, storeDirectory }: WantedShape, config: NodeConfig): void {
-  if (listen !== null && checkedAddress(listen, '--listen') !== config.listen) throw differs(directory, '--listen', config.listen, listen);
+export function refuseOtherPlaces(
+  directory: string,
+  { listen, storeDirectory }: WantedShape,
+  config: NodeConfig,
+): void {
+  if (listen !== null && checkedAddress(listen, '--listen') !== config.listen)
+    throw differs(directory, '--listen', config.listen, listen);
   if (storeDirectory === null) return;
   if (config.store.kind !== 'file') throw notForStore('--store-directory', config.store.kind);
-  if (storeDirectory !== config.store.directory) throw differs(directory, '--store-directory', config.store.directory, storeDirectory);
+  if (storeDirectory !== config.store.directory)
+    throw differs(directory, '--store-directory', config.store.directory, storeDirectory);
 }
 
 /** Refuses options of Ceph other than those that the directory was made with, which is what one of its nodes has. */
@@ -98,7 +110,9 @@ export function refuseOtherCeph(directory: string, ceph: CephOptions, store: Nod
 }
 
 export function notForStore(option: string, store: string): ArchipelagoError {
-  return new ArchipelagoError('invalid-argument', `the store ${store} has no ${option}`, { hint: 'add --store rados, or leave it out' });
+  return new ArchipelagoError('invalid-argument', `the store ${store} has no ${option}`, {
+    hint: 'add --store rados, or leave it out',
+  });
 }
 
 function newShape(wanted: WantedShape): ClusterShape {
@@ -106,7 +120,8 @@ function newShape(wanted: WantedShape): ClusterShape {
   const nodes = wanted.nodes ?? (store === 'memory' ? 1 : DEFAULT_NODES);
   if (store === 'memory' && nodes !== 1)
     throw new ArchipelagoError('invalid-argument', 'the store memory takes one node only', { hint: 'add --nodes 1' });
-  if (store === 'rados' && wanted.ceph.conf === null) throw new ArchipelagoError('invalid-argument', 'the store rados needs --ceph-conf FILE');
+  if (store === 'rados' && wanted.ceph.conf === null)
+    throw new ArchipelagoError('invalid-argument', 'the store rados needs --ceph-conf FILE');
   if (store !== 'rados') for (const { option } of cephOptions(wanted.ceph)) throw notForStore(option, store);
   const { ceph, listen, storeDirectory } = wanted;
   if (listen !== null && nodes !== 1) {
@@ -117,8 +132,15 @@ function newShape(wanted: WantedShape): ClusterShape {
   return { nodes, store, ceph, listen: listen === null ? null : checkedAddress(listen, '--listen'), storeDirectory };
 }
 
-/** A set-up that was interrupted is done again; nothing ran from it, because daemons start only after `archipelago.json` was written. */
-async function createDirectory(directory: string, shape: ClusterShape, makeIdentity: MakeIdentity): Promise<DirectoryFile> {
+/**
+ * A set-up that was interrupted is done again; nothing ran from it, because daemons start only after `archipelago.json`
+ * was written.
+ */
+async function createDirectory(
+  directory: string,
+  shape: ClusterShape,
+  makeIdentity: MakeIdentity,
+): Promise<DirectoryFile> {
   const names = nodeNames(shape.nodes);
   refuseForeignNodes(directory);
   refuseForeignLinks(directory);
@@ -140,9 +162,18 @@ async function createDirectory(directory: string, shape: ClusterShape, makeIdent
   for (const [index, member] of members.entries()) {
     // Beyond this host files need a certificate, which is somebody's to give.
     const objects = shape.listen === null ? { objects: { listen: `${host}:${ports[3 * index + 2]}` } } : {};
-    writeAtomically(nodePaths(directory, member.name).config, nodeToml(directory, shape, { clusterId, ...objects }, member, members));
+    writeAtomically(
+      nodePaths(directory, member.name).config,
+      nodeToml(directory, shape, { clusterId, ...objects }, member, members),
+    );
   }
-  writeDirectoryFile(directory, { clusterId, nodes: shape.nodes, joined: [], store: shape.store, firstVolumeMade: false });
+  writeDirectoryFile(directory, {
+    clusterId,
+    nodes: shape.nodes,
+    joined: [],
+    store: shape.store,
+    firstVolumeMade: false,
+  });
   return readDirectoryFile(directory)!;
 }
 
@@ -161,7 +192,9 @@ function refuseForeignLinks(directory: string): void {
   for (const path of readdirSync(directory).map((entry) => join(directory, entry))) {
     const found = lstatSync(path);
     if (!found.isSymbolicLink() || found.uid === 0 || found.uid === process.getuid?.()) continue;
-    throw new ArchipelagoError('conflict', `${path} is a link that another user has made`, { hint: 'make it anew, or use another --data directory' });
+    throw new ArchipelagoError('conflict', `${path} is a link that another user has made`, {
+      hint: 'make it anew, or use another --data directory',
+    });
   }
 }
 
@@ -177,7 +210,13 @@ interface Shared {
   objects?: { listen: string };
 }
 
-function nodeToml(directory: string, shape: ClusterShape, { clusterId, ...keys }: Shared, self: Member, members: readonly Member[]): string {
+function nodeToml(
+  directory: string,
+  shape: ClusterShape,
+  { clusterId, ...keys }: Shared,
+  self: Member,
+  members: readonly Member[],
+): string {
   const home = nodePaths(directory, self.name).directory;
   const stores = {
     file: {

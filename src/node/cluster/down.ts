@@ -15,7 +15,9 @@ export async function down(directory: string, environment: ClusterEnvironment): 
   if (shape === null) {
     const units = serviceNodes(hostPaths()).map(frontUnitOf).join(' ');
     const service = units === '' ? '' : `; \`systemctl stop ${units}\` stops the node of this host`;
-    throw new ArchipelagoError('not-found', `${directory} holds no cluster`, { hint: `name its directory with --data${service}` });
+    throw new ArchipelagoError('not-found', `${directory} holds no cluster`, {
+      hint: `name its directory with --data${service}`,
+    });
   }
   const unlock = await lockDirectory(directory);
   try {
@@ -30,10 +32,14 @@ export async function down(directory: string, environment: ClusterEnvironment): 
 }
 
 /**
- * The second half of an `up` in the foreground: says so when a daemon dies, and stops the rest when `signal` aborts. Fails when all of them
- * died and nobody had asked for it.
+ * The second half of an `up` in the foreground: says so when a daemon dies, and stops the rest when `signal` aborts.
+ * Fails when all of them died and nobody had asked for it.
  */
-export async function watch(directory: string, environment: ClusterEnvironment, signal: AbortSignal): Promise<Stopped[]> {
+export async function watch(
+  directory: string,
+  environment: ClusterEnvironment,
+  signal: AbortSignal,
+): Promise<Stopped[]> {
   const { clock, note } = environment;
   const nodes = presentNodes(directory, readDirectoryFile(directory)!);
   const dead = new Set<string>();
@@ -53,11 +59,15 @@ export async function watch(directory: string, environment: ClusterEnvironment, 
   return downWhenFree(directory, environment);
 }
 
-/** All are gone: by a `down` elsewhere, which takes `cluster.json` away before it gives up its lock, or by themselves. */
+/**
+ * All are gone: by a `down` elsewhere, which takes `cluster.json` away before it gives up its lock, or by themselves.
+ */
 async function ended(directory: string, environment: ClusterEnvironment): Promise<Stopped[]> {
   const stopped = existsSync(join(directory, 'cluster.json')) ? await withoutDown(directory, environment) : [];
   if (stopped === null)
-    throw new ArchipelagoError('io-error', 'all nodes have ended by themselves', { hint: `see the logs in ${directory}/*/node.log` });
+    throw new ArchipelagoError('io-error', 'all nodes have ended by themselves', {
+      hint: `see the logs in ${directory}/*/node.log`,
+    });
   return stopped;
 }
 

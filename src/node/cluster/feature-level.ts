@@ -1,28 +1,44 @@
-/** How `up` raises the feature level: always for a new cluster, and for an existing one when no member needs the older version. */
+/**
+ * How `up` raises the feature level: always for a new cluster, and for an existing one when no member needs the older
+ * version.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ClusterView } from '../../gateway/index.ts';
 import type { ReadyNode, StartingCluster } from './starting-cluster.ts';
 
 /** Resolves when every node is at the newest level. */
-export async function raiseNewCluster(starting: StartingCluster, members: readonly ReadyNode[], version: string): Promise<void> {
+export async function raiseNewCluster(
+  starting: StartingCluster,
+  members: readonly ReadyNode[],
+  version: string,
+): Promise<void> {
   // Nodes of other hosts have joined since an interrupted `up`: the cluster is in use, and its operator decides.
   if (hasOtherMembers(members)) return;
   const others = otherVersions(members, version);
   if (others.length > 0) {
-    throw new ArchipelagoError('conflict', `the new cluster needs version ${version} for the newest feature level: ${others.join(', ')}`, {
-      hint: 'restart the nodes with `archipelago down` and `archipelago up`, or add --keep-level',
-    });
+    throw new ArchipelagoError(
+      'conflict',
+      `the new cluster needs version ${version} for the newest feature level: ${others.join(', ')}`,
+      {
+        hint: 'restart the nodes with `archipelago down` and `archipelago up`, or add --keep-level',
+      },
+    );
   }
   const behind = members.filter(({ view }) => view.level < view.latestLevel);
   if (behind.length === 0) return;
   const level = await raise(starting, members);
   // A follower refuses the commands of the new level until it has applied the change.
   for (const { node } of behind) {
-    await starting.poll(async () => ((await starting.request<ClusterView>(node, 'GET', '/v1/cluster')).level >= level ? true : null));
+    await starting.poll(async () =>
+      (await starting.request<ClusterView>(node, 'GET', '/v1/cluster')).level >= level ? true : null,
+    );
   }
 }
 
-/** Returns the new level, or null if the level stays. The cluster is already in use, so a failure is reported and stops nothing. */
+/**
+ * Returns the new level, or null if the level stays. The cluster is already in use, so a failure is reported and stops
+ * nothing.
+ */
 export async function finishUpgrade(
   starting: StartingCluster,
   members: readonly ReadyNode[],
@@ -30,12 +46,15 @@ export async function finishUpgrade(
   interrupted: AbortSignal,
 ): Promise<number | null> {
   const isFinished = members.some(({ view }) => view.level >= view.latestLevel);
-  if (members.length === 0 || isFinished || hasOtherMembers(members) || otherVersions(members, version).length > 0) return null;
+  if (members.length === 0 || isFinished || hasOtherMembers(members) || otherVersions(members, version).length > 0)
+    return null;
   try {
     return await raise(starting, members);
   } catch (error) {
     if (interrupted.aborted) throw error;
-    note(`The upgrade is not finished: ${ArchipelagoError.from(error, 'raising the level').message}. See \`archipelago cluster upgrade\`.`);
+    note(
+      `The upgrade is not finished: ${ArchipelagoError.from(error, 'raising the level').message}. See \`archipelago cluster upgrade\`.`,
+    );
     return null;
   }
 }
@@ -51,9 +70,14 @@ function hasOtherMembers(members: readonly ReadyNode[]): boolean {
   return members.some(({ view }) => view.nodes.some(({ name }) => !own.has(name)));
 }
 
-/** Takes each node's version from its own response: on a slow host, the status of its peers times out and shows them as down. */
+/**
+ * Takes each node's version from its own response: on a slow host, the status of its peers times out and shows them as
+ * down.
+ */
 function otherVersions(members: readonly ReadyNode[], version: string): string[] {
   return members.flatMap(({ node, view }) =>
-    view.nodes.filter((each) => each.name === node.config.name && each.version !== version).map((each) => `node ${each.name} runs ${each.version}`),
+    view.nodes
+      .filter((each) => each.name === node.config.name && each.version !== version)
+      .map((each) => `node ${each.name} runs ${each.version}`),
   );
 }

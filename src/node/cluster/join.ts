@@ -1,6 +1,7 @@
 /**
- * `archipelago cluster join`: makes the directory of a new node and has the cluster take it in. Whatever happens in between, the same command can be
- * given again: until node.toml is there, nothing but the identity is, and the cluster knows that. On a packaged host it then starts the node as a service.
+ * `archipelago cluster join`: makes the directory of a new node and has the cluster take it in. Whatever happens in
+ * between, the same command can be given again: until node.toml is there, nothing but the identity is, and the cluster
+ * knows that. On a packaged host it then starts the node as a service.
  */
 import { existsSync, mkdirSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
@@ -25,7 +26,15 @@ import { bootId } from '../boot-id.ts';
 import { type FirstMember, loadConfig, type NodeConfig, parseConfig } from '../config.ts';
 import { checkAccess } from '../host/access.ts';
 import { userForStore } from '../host/enable.ts';
-import { checkHost, checkStore, chooseUser, hostNodes, serviceLine, serviceResult, startService } from '../host/service.ts';
+import {
+  checkHost,
+  checkStore,
+  chooseUser,
+  hostNodes,
+  serviceLine,
+  serviceResult,
+  startService,
+} from '../host/service.ts';
 import { requireServiceHost } from '../host/systemd.ts';
 import { giveDirectory, isRoot, ROOT, type SystemUser } from '../host/users.ts';
 import { decodeToken, type Joined, type Token } from '../joining.ts';
@@ -33,7 +42,15 @@ import { lackingKey } from '../shared-key.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { checkedAddress, nextPort } from './addresses.ts';
 import { askMembers, type JoinEnvironment } from './ask-members.ts';
-import { type DirectoryFile, type NodePaths, nodeNames, nodePaths, readDirectoryFile, writeAtomically, writeDirectoryFile } from './layout.ts';
+import {
+  type DirectoryFile,
+  type NodePaths,
+  nodeNames,
+  nodePaths,
+  readDirectoryFile,
+  writeAtomically,
+  writeDirectoryFile,
+} from './layout.ts';
 import { lockDirectory } from './lock.ts';
 import { objectsTable, refuseOtherSettings, refuseUsed } from './new-node.ts';
 import { freePorts } from './ports.ts';
@@ -57,12 +74,20 @@ interface Plan {
   toml(joined: Joined): string;
 }
 
-export async function joinCommand(options: JoinOptions, output: CliOutput, environment: JoinEnvironment): Promise<void> {
+export async function joinCommand(
+  options: JoinOptions,
+  output: CliOutput,
+  environment: JoinEnvironment,
+): Promise<void> {
   const token = await readToken(options.token);
   refuseProblem(`the node name '${options.name}'`, nodeNameProblem(options.name));
   const isService = isForService(options, token);
   if (isService) requireServiceHost('cluster join', 'with --data DIR it only creates the files of the node');
-  const plan = await planNode(options, token, isService ? HOST_DIRECTORY : resolve(options.directory ?? DEFAULT_DIRECTORY));
+  const plan = await planNode(
+    options,
+    token,
+    isService ? HOST_DIRECTORY : resolve(options.directory ?? DEFAULT_DIRECTORY),
+  );
   const unlock = await lockDirectory(plan.directory);
   try {
     await (isService ? joinAsService : joinOnly)(plan, options, output, environment);
@@ -75,9 +100,13 @@ async function readToken(argument: string): Promise<Token> {
   // Read asynchronously: the command that prints the token may still be running.
   const given = argument === '-' ? await text(process.stdin) : argument;
   if (given.trim() !== '') return decodeToken(given);
-  throw new ArchipelagoError('invalid-argument', argument === '-' ? 'there is no token on standard input' : 'the token is empty', {
-    hint: 'the command that should print it has probably failed: run `archipelago cluster invite` on a host of the cluster',
-  });
+  throw new ArchipelagoError(
+    'invalid-argument',
+    argument === '-' ? 'there is no token on standard input' : 'the token is empty',
+    {
+      hint: 'the command that should print it has probably failed: run `archipelago cluster invite` on a host of the cluster',
+    },
+  );
 }
 
 /** A cluster that `up` made in the current directory gets further nodes there, also on a packaged host. */
@@ -103,11 +132,19 @@ async function planNode(options: JoinOptions, token: Token, directory: string): 
   };
   const toml = ({ raft, lease, members }: Joined) =>
     `# Written by \`archipelago cluster join\`; all keys are explained in docs/configuration.md.\n\n${stringify({ ...own, raft, lease, join: { members } })}`;
-  const config = parseConfig(toml({ members: [{ name, peerId: 'unknown', control, data }], raft: {}, lease: {} }), paths.config);
+  const config = parseConfig(
+    toml({ members: [{ name, peerId: 'unknown', control, data }], raft: {}, lease: {} }),
+    paths.config,
+  );
   return { token, directory, paths, config, toml };
 }
 
-async function joinOnly(plan: Plan, options: JoinOptions, output: CliOutput, environment: JoinEnvironment): Promise<void> {
+async function joinOnly(
+  plan: Plan,
+  options: JoinOptions,
+  output: CliOutput,
+  environment: JoinEnvironment,
+): Promise<void> {
   const { token, directory, paths } = plan;
   const user = await checkPlainNode(plan.config, options.user ?? null, environment.clock);
   const shape = readDirectoryFile(directory);
@@ -116,7 +153,9 @@ async function joinOnly(plan: Plan, options: JoinOptions, output: CliOutput, env
   if (user !== null) {
     giveDirectory(paths.directory, user);
     const closed = closedDirectory(paths.config, String(user.gid));
-    output.note(`The node runs as ${user.name}, the owner of the store${closed === null ? '' : `. That user must be able to enter ${closed}`}.`);
+    output.note(
+      `The node runs as ${user.name}, the owner of the store${closed === null ? '' : `. That user must be able to enter ${closed}`}.`,
+    );
   }
   if (shape !== null) writeDirectoryFile(directory, { ...shape, joined: [...shape.joined, paths.name] });
   const next = ['What to type next:', `  ${startCommand(config, directory, shape)}`, '  archipelago cluster status'];
@@ -128,7 +167,8 @@ async function joinOnly(plan: Plan, options: JoinOptions, output: CliOutput, env
 /** Returns the user that gets the node's directory; null leaves it to the caller. */
 async function checkPlainNode(config: NodeConfig, wanted: string | null, clock: Clock): Promise<SystemUser | null> {
   const { store, clusterId } = config;
-  const user = isRoot() && (installation().kind === 'deb' || wanted !== null) ? userForStore(config, wanted, false) : null;
+  const user =
+    isRoot() && (installation().kind === 'deb' || wanted !== null) ? userForStore(config, wanted, false) : null;
   if (user !== null && user.uid !== 0) {
     await checkAccess(config, user, false, clock);
     return user;
@@ -140,7 +180,12 @@ async function checkPlainNode(config: NodeConfig, wanted: string | null, clock: 
   return null;
 }
 
-async function joinAsService(plan: Plan, options: JoinOptions, output: CliOutput, environment: JoinEnvironment): Promise<void> {
+async function joinAsService(
+  plan: Plan,
+  options: JoinOptions,
+  output: CliOutput,
+  environment: JoinEnvironment,
+): Promise<void> {
   const services = { clock: environment.clock, note: output.note };
   const existing = joinedBefore(plan, options.listen !== null);
   const planned = existing ?? plan.config;
@@ -150,10 +195,16 @@ async function joinAsService(plan: Plan, options: JoinOptions, output: CliOutput
   if (existing === null) output.note('Joining the cluster.');
   const config = existing ?? (await redeem(plan, environment));
   await startService(config, user, options.timeoutMs ?? null, services);
-  output.result({ ...joinResult(config), ...serviceResult(config, user) }, describe(config, [serviceLine(config, user)]));
+  output.result(
+    { ...joinResult(config), ...serviceResult(config, user) },
+    describe(config, [serviceLine(config, user)]),
+  );
 }
 
-/** The node of an earlier run of this command, or null. Without --listen each run picks other ports, so the settings cannot be compared. */
+/**
+ * The node of an earlier run of this command, or null. Without --listen each run picks other ports, so the settings
+ * cannot be compared.
+ */
 function joinedBefore({ token, paths, config }: Plan, isComparable: boolean): NodeConfig | null {
   const foreign = hostNodes().find(({ clusterId }) => clusterId !== token.cluster);
   if (foreign !== undefined) {
@@ -172,12 +223,20 @@ function joinedBefore({ token, paths, config }: Plan, isComparable: boolean): No
 }
 
 /** Uses the invitation up, and writes node.toml. */
-async function redeem({ token, paths, directory, config, toml }: Plan, environment: JoinEnvironment): Promise<NodeConfig> {
+async function redeem(
+  { token, paths, directory, config, toml }: Plan,
+  environment: JoinEnvironment,
+): Promise<NodeConfig> {
   refuseUsed(paths.directory);
   mkdirSync(directory, { recursive: true });
   mkdirSync(paths.directory, { recursive: true, mode: 0o750 });
   const identity = await loadOrCreateIdentity(paths.identity);
-  const self: FirstMember = { name: config.name, peerId: identity.peerId, control: config.listen, data: config.dataListen };
+  const self: FirstMember = {
+    name: config.name,
+    peerId: identity.peerId,
+    control: config.listen,
+    data: config.dataListen,
+  };
   writeAtomically(paths.config, toml(await askMembers(token, identity, self, environment)));
   return loadConfig(paths.config);
 }
@@ -185,7 +244,9 @@ async function redeem({ token, paths, directory, config, toml }: Plan, environme
 /** The directory of a cluster made by `up` takes nodes of that cluster only. */
 function checkCluster(directory: string, shape: DirectoryFile, token: Token, name: string): void {
   if (shape.clusterId !== token.cluster) {
-    throw new ArchipelagoError('conflict', `${directory} belongs to another cluster than the token`, { hint: 'use another --data directory' });
+    throw new ArchipelagoError('conflict', `${directory} belongs to another cluster than the token`, {
+      hint: 'use another --data directory',
+    });
   }
   if ([...nodeNames(shape.nodes), ...shape.joined].includes(name)) {
     throw new ArchipelagoError('exists', `${directory} has a node ${name} already`, { hint: 'choose another --name' });
@@ -194,7 +255,11 @@ function checkCluster(directory: string, shape: DirectoryFile, token: Token, nam
 
 function storeFor(token: Token, given: string | null): Token['store'] {
   if (token.store.kind !== 'file') {
-    if (given !== null) throw new ArchipelagoError('invalid-argument', `--store-directory is for the store file, not ${token.store.kind}`);
+    if (given !== null)
+      throw new ArchipelagoError(
+        'invalid-argument',
+        `--store-directory is for the store file, not ${token.store.kind}`,
+      );
     return token.store;
   }
   if (token.host !== undefined && token.host !== bootId()) throw lackingKey();
@@ -211,7 +276,11 @@ async function addressesFor({ listen, dataListen }: JoinOptions, token: Token): 
   const [host] = hosts;
   if (host === undefined || hosts.includes(undefined)) {
     const hint = 'for example --listen 10.0.0.4';
-    throw new ArchipelagoError('invalid-argument', 'the cluster spans hosts: say with --listen where this node can be reached', { hint });
+    throw new ArchipelagoError(
+      'invalid-argument',
+      'the cluster spans hosts: say with --listen where this node can be reached',
+      { hint },
+    );
   }
   const [control, data] = await freePorts(2, host);
   return { control: `/ip4/${host}/tcp/${control}`, data: `/ip4/${host}/tcp/${data}` };

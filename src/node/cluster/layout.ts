@@ -1,12 +1,25 @@
 /**
  * What `up` keeps in a data directory, and where.
  *
- *   DIR/archipelago.json   what the directory was made for; written last, so that its presence says that everything else is there
+ *   DIR/archipelago.json   what the directory was made for; written last, so that its presence says that everything
+ *                          else is there
  *   DIR/cluster.json       the running cluster, for the CLI and for scripts; absent while nothing runs
  *   DIR/store/             the `file` store
- *   DIR/<name>/            one node: node.toml, identity.key, raft/, admin.sock, nbd.sock, node.log, node.pid; `removed` once it was removed
+ *   DIR/<name>/            one node: node.toml, identity.key, raft/, admin.sock, nbd.sock, node.log, node.pid;
+ *                          `removed` once it was removed
  */
-import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, realpathSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  fsyncSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { z } from 'zod';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -25,7 +38,10 @@ const directorySchema = z.strictObject({
   store: z.enum(STORE_KINDS),
   /** Nodes that joined later and live in this directory too. */
   joined: z.array(z.string()).default([]),
-  /** False until the setup of a new cluster is complete: the first volume is its last step. A removed volume is not made again. */
+  /**
+   * False until the setup of a new cluster is complete: the first volume is its last step. A removed volume is not made
+   * again.
+   */
   firstVolumeMade: z.boolean(),
 });
 
@@ -60,8 +76,14 @@ export function nodeNames(count: number): string[] {
   return Array.from({ length: count }, (_, index) => `n${index + 1}`);
 }
 
-/** The nodes of a directory that are members still, as far as their own directories tell: one that was removed has a mark, or is deleted by now. */
-export function presentNodes(directory: string, { nodes, joined }: Pick<DirectoryFile, 'nodes' | 'joined'>): NodePaths[] {
+/**
+ * The nodes of a directory that are members still, as far as their own directories tell: one that was removed has a
+ * mark, or is deleted by now.
+ */
+export function presentNodes(
+  directory: string,
+  { nodes, joined }: Pick<DirectoryFile, 'nodes' | 'joined'>,
+): NodePaths[] {
   return [...nodeNames(nodes), ...joined]
     .map((name) => nodePaths(directory, name))
     .filter((paths) => existsSync(paths.directory) && !wasRemoved(paths.directory));
@@ -70,7 +92,14 @@ export function presentNodes(directory: string, { nodes, joined }: Pick<Director
 export function nodePaths(directory: string, name: string): NodePaths {
   const home = join(directory, name);
   const inside = (file: string) => join(home, file);
-  return { name, directory: home, config: inside('node.toml'), identity: inside('identity.key'), log: inside('node.log'), pid: inside('node.pid') };
+  return {
+    name,
+    directory: home,
+    config: inside('node.toml'),
+    identity: inside('identity.key'),
+    log: inside('node.log'),
+    pid: inside('node.pid'),
+  };
 }
 
 export const storeDirectory = (directory: string) => join(directory, 'store');
@@ -95,7 +124,10 @@ export function readDirectoryFile(directory: string): DirectoryFile | null {
   const path = directoryFile(directory);
   if (!existsSync(path)) return null;
   const corrupt = (why: string, cause?: unknown) =>
-    new ArchipelagoError('corrupt', `${path}: ${why}`, { cause, hint: 'restore the file, or use another --data directory' });
+    new ArchipelagoError('corrupt', `${path}: ${why}`, {
+      cause,
+      hint: 'restore the file, or use another --data directory',
+    });
   let value: unknown;
   try {
     value = JSON.parse(readFileSync(path, 'utf8'));
@@ -105,7 +137,11 @@ export function readDirectoryFile(directory: string): DirectoryFile | null {
   const version = (value as { formatVersion?: unknown } | null)?.formatVersion;
   if (typeof version === 'number' && version > FORMAT_VERSION) {
     const hint = 'use the newer archipelago that made it';
-    throw new ArchipelagoError('unsupported-version', `${path} has format ${version}; this program knows ${FORMAT_VERSION}`, { hint });
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `${path} has format ${version}; this program knows ${FORMAT_VERSION}`,
+      { hint },
+    );
   }
   const result = directorySchema.safeParse(value);
   if (!result.success) throw corrupt(z.prettifyError(result.error));
@@ -113,7 +149,10 @@ export function readDirectoryFile(directory: string): DirectoryFile | null {
 }
 
 export function writeDirectoryFile(directory: string, content: Omit<DirectoryFile, 'formatVersion'>): void {
-  writeAtomically(directoryFile(directory), `${JSON.stringify({ formatVersion: FORMAT_VERSION, ...content }, null, 2)}\n`);
+  writeAtomically(
+    directoryFile(directory),
+    `${JSON.stringify({ formatVersion: FORMAT_VERSION, ...content }, null, 2)}\n`,
+  );
 }
 
 export function writeClusterFile(directory: string, cluster: ClusterFile): void {

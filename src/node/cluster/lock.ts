@@ -5,8 +5,8 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { resolvedPath } from './layout.ts';
 
 /**
- * An abstract Unix socket: taking the name is atomic, and the kernel frees it when the process dies, however it dies. The returned function
- * gives the lock back.
+ * An abstract Unix socket: taking the name is atomic, and the kernel frees it when the process dies, however it dies.
+ * The returned function gives the lock back.
  */
 export async function lockDirectory(directory: string): Promise<() => Promise<void>> {
   const digest = createHash('sha256').update(resolvedPath(directory)).digest('hex').slice(0, 32);
@@ -14,7 +14,10 @@ export async function lockDirectory(directory: string): Promise<() => Promise<vo
   await new Promise<void>((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => {
       const hint = 'wait until it is done';
-      const busy = new ArchipelagoError('in-use', `another \`archipelago\` command works on ${directory}`, { cause: error, hint });
+      const busy = new ArchipelagoError('in-use', `another \`archipelago\` command works on ${directory}`, {
+        cause: error,
+        hint,
+      });
       reject(error.code === 'EADDRINUSE' ? busy : error);
     });
     server.listen({ path: `\0archipelago-${digest}`, exclusive: true }, resolve);

@@ -10,7 +10,9 @@ import type { NodeConfig } from '../config.ts';
 const LEFTOVER = /^identity\.key|\.\d+\.new$/;
 
 export function refuseUsed(home: string, allowed: readonly string[] = []): void {
-  const found = existsSync(home) ? readdirSync(home).filter((entry) => !LEFTOVER.test(entry) && !allowed.includes(entry)) : [];
+  const found = existsSync(home)
+    ? readdirSync(home).filter((entry) => !LEFTOVER.test(entry) && !allowed.includes(entry))
+    : [];
   if (found.length === 0) return;
   throw new ArchipelagoError('conflict', `${home} is not empty: it has ${found.slice(0, 3).join(', ')}`, {
     hint: 'a new node needs an empty directory; choose another --name',
@@ -23,14 +25,27 @@ export function objectsTable(objects: JoinOptions['objects']): { objects?: objec
   const { listen, cert, key, insecure } = objects;
   const host = /^\[?(.+?)\]?:\d{1,5}$/.exec(listen)?.[1];
   if (host === undefined)
-    throw new ArchipelagoError('invalid-argument', `--objects ${listen} is not HOST:PORT`, { hint: 'for example 10.0.0.1:8080' });
-  if ((cert === null) !== (key === null)) throw new ArchipelagoError('invalid-argument', '--objects-cert and --objects-key need each other');
-  if (cert === null && !insecure && !isLoopback(host)) {
-    throw new ArchipelagoError('invalid-argument', `--objects ${listen} would send keys and objects over the network without TLS`, {
-      hint: 'add --objects-cert FILE and --objects-key FILE, or --objects-insecure',
+    throw new ArchipelagoError('invalid-argument', `--objects ${listen} is not HOST:PORT`, {
+      hint: 'for example 10.0.0.1:8080',
     });
+  if ((cert === null) !== (key === null))
+    throw new ArchipelagoError('invalid-argument', '--objects-cert and --objects-key need each other');
+  if (cert === null && !insecure && !isLoopback(host)) {
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `--objects ${listen} would send keys and objects over the network without TLS`,
+      {
+        hint: 'add --objects-cert FILE and --objects-key FILE, or --objects-insecure',
+      },
+    );
   }
-  return { objects: { listen, ...(cert !== null && key !== null && { cert: resolve(cert), key: resolve(key) }), ...(insecure && { insecure }) } };
+  return {
+    objects: {
+      listen,
+      ...(cert !== null && key !== null && { cert: resolve(cert), key: resolve(key) }),
+      ...(insecure && { insecure }),
+    },
+  };
 }
 
 /** A repeated command continues with the existing node.toml, so it must not ask for anything else. */
@@ -45,7 +60,11 @@ export function refuseOtherSettings(existing: NodeConfig, planned: NodeConfig): 
   const [has, wanted] = [settings(existing), settings(planned)];
   const key = (Object.keys(has) as (keyof typeof has)[]).find((each) => !isDeepStrictEqual(has[each], wanted[each]));
   if (key === undefined) return;
-  throw new ArchipelagoError('exists', `this host already has the node ${existing.name}, with another setting of '${key}'`, {
-    hint: `repeat the first command, or edit ${existing.file} and run \`archipelago node enable ${existing.name}\``,
-  });
+  throw new ArchipelagoError(
+    'exists',
+    `this host already has the node ${existing.name}, with another setting of '${key}'`,
+    {
+      hint: `repeat the first command, or edit ${existing.file} and run \`archipelago node enable ${existing.name}\``,
+    },
+  );
 }

@@ -3,14 +3,17 @@ import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 import type { HostPort, NodeConfig } from '../config.ts';
 
-/** Below the range from which the system takes the ports of outgoing connections, so that none of those has ours when a node starts again. */
+/**
+ * Below the range from which the system takes the ports of outgoing connections, so that none of those has ours when a
+ * node starts again.
+ */
 const FIRST_PORT = 20_000;
 const LAST_PORT = 32_767;
 const MAX_TRIES = 1_000;
 
 /**
- * An address of this host alone for one cluster: Linux has all of 127.0.0.0/8. A cluster that is stopped finds its ports free when it comes back,
- * whatever others were made meanwhile.
+ * An address of this host alone for one cluster: Linux has all of 127.0.0.0/8. A cluster that is stopped finds its
+ * ports free when it comes back, whatever others were made meanwhile.
  */
 export function ownLoopback(): string {
   return `127.${randomInt(1, 255)}.${randomInt(1, 255)}.${randomInt(1, 255)}`;
@@ -19,7 +22,8 @@ export function ownLoopback(): string {
 export async function freePorts(count: number, host: string): Promise<number[]> {
   const found = new Set<number>();
   for (let tries = 0; found.size < count; tries++) {
-    if (tries === MAX_TRIES) throw new Error(`found no ${count} free ports from ${FIRST_PORT} to ${LAST_PORT} on ${host}`);
+    if (tries === MAX_TRIES)
+      throw new Error(`found no ${count} free ports from ${FIRST_PORT} to ${LAST_PORT} on ${host}`);
     const port = randomInt(FIRST_PORT, LAST_PORT + 1);
     if (await isFree(host, port)) found.add(port);
   }
@@ -35,7 +39,9 @@ export function listeners(config: NodeConfig): (HostPort & { key: string })[] {
     'http.listen': config.http.listen,
     'objects.listen': config.objects,
   };
-  return Object.entries(places).flatMap(([key, place]) => (place === null ? [] : [{ key, host: place.host, port: place.port }]));
+  return Object.entries(places).flatMap(([key, place]) =>
+    place === null ? [] : [{ key, host: place.host, port: place.port }],
+  );
 }
 
 /** Null for names, which the daemon itself resolves. */

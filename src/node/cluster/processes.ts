@@ -1,6 +1,6 @@
 /**
- * The daemons as processes. A pid alone says little, because pids are used again: beside each one, `node.pid` keeps the start time that the
- * kernel gives a process and the boot that it belongs to.
+ * The daemons as processes. A pid alone says little, because pids are used again: beside each one, `node.pid` keeps the
+ * start time that the kernel gives a process and the boot that it belongs to.
  */
 import { closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { bootId } from '../boot-id.ts';
@@ -15,7 +15,10 @@ export interface ProcessIdentity {
 
 export interface ProcessActivity {
   pid: number;
-  /** `busy`: one of its threads runs, waits for a CPU or waits for the disk. `paused`: stopped by a signal or a debugger. */
+  /**
+   * `busy`: one of its threads runs, waits for a CPU or waits for the disk. `paused`: stopped by a signal or a
+   * debugger.
+   */
   state: 'sleeping' | 'busy' | 'paused';
   /** CPU time so far, in clock ticks. */
   cpuTicks: number;
@@ -47,7 +50,10 @@ export function isStopped(pid: number): boolean {
   return stat === null || /[TtZX]/.test(stat.state);
 }
 
-/** The living members of the process group that this process led. Empty after a reboot, and when its pid was given to another process since. */
+/**
+ * The living members of the process group that this process led. Empty after a reboot, and when its pid was given to
+ * another process since.
+ */
 export function groupMembers(leader: ProcessIdentity): number[] {
   if (leader.bootId !== bootId()) return [];
   const stat = readStat(leader.pid);
@@ -65,7 +71,11 @@ export function groupActivity(leader: ProcessIdentity): ProcessActivity[] {
     const stat = readStat(pid);
     if (stat === null) return [];
     const states = threadStates(pid);
-    return { pid, state: /[Tt]/.test(states) ? 'paused' : /[RD]/.test(states) ? 'busy' : 'sleeping', cpuTicks: stat.cpuTicks };
+    return {
+      pid,
+      state: /[Tt]/.test(states) ? 'paused' : /[RD]/.test(states) ? 'busy' : 'sleeping',
+      cpuTicks: stat.cpuTicks,
+    };
   });
 }
 
@@ -101,7 +111,9 @@ export function readPidFile(path: string): ProcessIdentity | null {
     return null;
   }
   const { pid, startTime, bootId: boot } = value ?? {};
-  return typeof pid === 'number' && typeof startTime === 'string' && typeof boot === 'string' ? { pid, startTime, bootId: boot } : null;
+  return typeof pid === 'number' && typeof startTime === 'string' && typeof boot === 'string'
+    ? { pid, startTime, bootId: boot }
+    : null;
 }
 
 export function writePidFile(path: string, identity: ProcessIdentity): void {
@@ -130,8 +142,8 @@ export function openLog(path: string): { descriptor: number; close(): void } {
 }
 
 /**
- * The state is that of the first thread, which ends at once when the process is killed. Another one may still be inside a write to the disk, and
- * until that ends the process has its ports and locks.
+ * The state is that of the first thread, which ends at once when the process is killed. Another one may still be inside
+ * a write to the disk, and until that ends the process has its ports and locks.
  */
 function isDead({ state, threads }: ProcessStat): boolean {
   return (state === 'Z' || state === 'X') && threads <= 1;

@@ -1,8 +1,9 @@
 /**
  * Follows a cluster while `up` starts it: reports progress, and decides when to give up.
  *
- * Elapsed time cannot distinguish a slow host from a hung cluster, and neither can CPU time alone, because a node without a leader still runs its
- * timers. The scheduler state can: a slow process is runnable, paused or waiting for the disk, and its CPU time grows; a hung node sleeps.
+ * Elapsed time cannot distinguish a slow host from a hung cluster, and neither can CPU time alone, because a node
+ * without a leader still runs its timers. The scheduler state can: a slow process is runnable, paused or waiting for
+ * the disk, and its CPU time grows; a hung node sleeps.
  */
 import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
 import type { ProcessActivity } from './processes.ts';
@@ -55,14 +56,16 @@ export class StartMonitor {
   /** What `up` does once all nodes are ready. */
   private step: { name: string; error: string | null } | null = null;
   private reported = { stages: '', atMs: 0 };
-  // The next three run from the last progress. They count ticks, so time in which `up` itself was suspended does not count against the nodes.
+  // The next three run from the last progress. They count ticks, so time in which `up` itself was suspended does not
+  // count against the nodes.
   private waitedMs = 0;
   private idleMs = 0;
   private blocked = new Map<number, { cpuTicks: number; forMs: number }>();
 
   constructor(options: StartMonitorOptions) {
     this.options = options;
-    for (const name of options.nodes) this.nodes.set(name, { stage: 'starting', furthest: 0, error: null, processes: [] });
+    for (const name of options.nodes)
+      this.nodes.set(name, { stage: 'starting', furthest: 0, error: null, processes: [] });
     this.startedMs = options.clock.nowMs();
     this.timer = options.clock.setTimer(TICK_MS, () => this.tick());
   }
@@ -112,7 +115,9 @@ export class StartMonitor {
     const state = this.describe();
     const hint = this.reasonToGiveUp(elapsedMs);
     if (hint !== null) {
-      this.controller.abort(new ArchipelagoError('timeout', `the cluster is not ready after ${elapsed}: ${state}`, { hint }));
+      this.controller.abort(
+        new ArchipelagoError('timeout', `the cluster is not ready after ${elapsed}: ${state}`, { hint }),
+      );
       return;
     }
     // A throttled process is paused in one sample and runs in the next, which is not worth a line.
@@ -152,13 +157,17 @@ export class StartMonitor {
 
   private describe(): string {
     const nodes = Array.from(this.nodes, ([name, node]) => `${name} ${describeNode(node)}`);
-    const step = this.step === null ? [] : [this.step.error === null ? this.step.name : `${this.step.name} (${this.step.error})`];
+    const step =
+      this.step === null ? [] : [this.step.error === null ? this.step.name : `${this.step.name} (${this.step.error})`];
     return [...nodes, ...step].join('; ');
   }
 }
 
 function describeNode({ stage, error, processes }: NodeState): string {
   if (processes.length === 0) return 'is not running';
-  const details = [...(error === null ? [] : [error]), ...(processes.some(({ state }) => state === 'paused') ? ['paused'] : [])];
+  const details = [
+    ...(error === null ? [] : [error]),
+    ...(processes.some(({ state }) => state === 'paused') ? ['paused'] : []),
+  ];
   return details.length === 0 ? STAGES[stage] : `${STAGES[stage]} (${details.join(', ')})`;
 }

@@ -1,4 +1,7 @@
-/** The requests that `up` sends to the nodes of a starting cluster. Each is retried until it succeeds, a daemon exits, or the start is given up. */
+/**
+ * The requests that `up` sends to the nodes of a starting cluster. Each is retried until it succeeds, a daemon exits,
+ * or the start is given up.
+ */
 import { ArchipelagoError, type Clock, type ErrorCode, pause } from '../../base/index.ts';
 import { AdminClient, type ClusterView } from '../../gateway/index.ts';
 import type { ClusterEnvironment, Daemon, Node } from './daemons.ts';
@@ -32,7 +35,10 @@ export class StartingCluster {
     this.signal = signal;
   }
 
-  /** Waits until every node has a leader and a lease. A node that was removed from the cluster exits, and is left out of the result. */
+  /**
+   * Waits until every node has a leader and a lease. A node that was removed from the cluster exits, and is left out of
+   * the result.
+   */
   async waitUntilReady(nodes: readonly Node[]): Promise<{ members: ReadyNode[]; leader: string }> {
     let leader = '';
     const waits = nodes.map((node) =>
@@ -87,7 +93,8 @@ export class StartingCluster {
   private async probe(node: Node): Promise<ClusterView | null> {
     const { name } = node.paths;
     try {
-      // The lease first: the registry of a node with a lease has that node's current version, so the view that follows has it too.
+      // The lease first: the registry of a node with a lease has that node's current version, so the view that follows
+      // has it too.
       const hasLease = await this.hasLease(node);
       const view = await this.send<ClusterView>(node, 'GET', '/v1/cluster');
       const stage = view.leader === null ? 'noLeader' : !view.quorum ? 'noQuorum' : !hasLease ? 'noLease' : 'ready';
@@ -120,7 +127,10 @@ function isTransient(code: ErrorCode): boolean {
   return code === 'unavailable' || code === 'timeout';
 }
 
-/** A clock whose timers also fire when `signal` aborts. A request that uses it for its timeout then closes its socket, so the process can exit. */
+/**
+ * A clock whose timers also fire when `signal` aborts. A request that uses it for its timeout then closes its socket,
+ * so the process can exit.
+ */
 function expiringAt(signal: AbortSignal, clock: Clock): Clock {
   return {
     nowMs: () => clock.nowMs(),

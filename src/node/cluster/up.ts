@@ -3,7 +3,13 @@ import { mkdirSync } from 'node:fs';
 import { ArchipelagoError, hostPaths, serviceNodes, startHint } from '../../base/index.ts';
 import { checkSocketPath } from '../../gateway/index.ts';
 import { type ClusterEnvironment, type Daemon, inspect, type Node, startDaemon, stopDaemons } from './daemons.ts';
-import { type MakeIdentity, prepareDirectory, refuseOtherCeph, refuseOtherPlaces, type WantedShape } from './directory.ts';
+import {
+  type MakeIdentity,
+  prepareDirectory,
+  refuseOtherCeph,
+  refuseOtherPlaces,
+  type WantedShape,
+} from './directory.ts';
 import { finishUpgrade, raiseNewCluster } from './feature-level.ts';
 import {
   type ClusterFile,
@@ -67,7 +73,9 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
     checkSocketPaths(directory, shape.nodes);
     const nodes = inspect(directory, shape);
     if (nodes.length === 0) {
-      throw new ArchipelagoError('not-found', `${directory} has no node any more`, { hint: 'restore its nodes, or use another --data directory' });
+      throw new ArchipelagoError('not-found', `${directory} has no node any more`, {
+        hint: 'restore its nodes, or use another --data directory',
+      });
     }
     refuseOtherCeph(directory, request.ceph, nodes[0]!.config.store);
     refuseOtherPlaces(directory, request, nodes[0]!.config);
@@ -77,15 +85,22 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
   }
 }
 
-/** In the host's directory, a new cluster would overwrite the node.toml of a node that has not started yet. Elsewhere it may be a mistake. */
+/**
+ * In the host's directory, a new cluster would overwrite the node.toml of a node that has not started yet. Elsewhere it
+ * may be a mistake.
+ */
 function checkServiceNodes(directory: string, { note }: UpEnvironment): void {
   const host = hostPaths();
   const [node] = serviceNodes(host);
   if (host === null || node === undefined || readDirectoryFile(directory) !== null) return;
   if (resolvedPath(directory) === resolvedPath(host.data)) {
-    throw new ArchipelagoError('conflict', `${directory} has the node ${node}, which systemd runs`, { hint: startHint(host) });
+    throw new ArchipelagoError('conflict', `${directory} has the node ${node}, which systemd runs`, {
+      hint: startHint(host),
+    });
   }
-  note(`This creates a separate cluster in ${directory}. The node ${node} of this host is run by systemd, and is not part of it.`);
+  note(
+    `This creates a separate cluster in ${directory}. The node ${node} of this host is run by systemd, and is not part of it.`,
+  );
 }
 
 function checkSocketPaths(directory: string, count: number): void {
@@ -106,7 +121,9 @@ async function start(
   // The nodes of a new cluster outlive an `up` that was killed, and this run finishes the setup.
   if (missing.length === 0 && !isNew) {
     writeClusterFile(directory, clusterFileOf(nodes));
-    throw new ArchipelagoError('already-running', `all ${nodes.length} nodes of ${directory} run already`, { hint: '`archipelago down` stops them' });
+    throw new ArchipelagoError('already-running', `all ${nodes.length} nodes of ${directory} run already`, {
+      hint: '`archipelago down` stops them',
+    });
   }
   const monitor = monitorOf(nodes, timeoutMs, environment);
   const failed = new AbortController();
@@ -147,7 +164,13 @@ function monitorOf(nodes: readonly Node[], timeoutMs: number | null, { clock, pr
     const { running } = nodes.find(({ paths }) => paths.name === name)!;
     return running === null ? [] : groupActivity(running);
   };
-  return new StartMonitor({ nodes: nodes.map(({ paths }) => paths.name), activity, timeoutMs, clock, report: progress });
+  return new StartMonitor({
+    nodes: nodes.map(({ paths }) => paths.name),
+    activity,
+    timeoutMs,
+    clock,
+    report: progress,
+  });
 }
 
 async function stopStarted(daemons: readonly Daemon[], environment: ClusterEnvironment): Promise<void> {

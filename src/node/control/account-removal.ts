@@ -1,4 +1,7 @@
-/** What an account leaves behind after its last user: it is purged, or passed to a new user who explicitly reuses the name. */
+/**
+ * What an account leaves behind after its last user: it is purged, or passed to a new user who explicitly reuses the
+ * name.
+ */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { PurgeView } from '../../gateway/index.ts';
 import { REVOCATION_MS } from '../../gateway/objects/index.ts';
@@ -38,14 +41,20 @@ export class AccountRemoval {
     this.options = options;
   }
 
-  /** Must succeed before a user is added. With `reuse`, it deletes the temporary URL keys that the previous users know. */
+  /**
+   * Must succeed before a user is added. With `reuse`, it deletes the temporary URL keys that the previous users know.
+   */
   async prepareForUser(account: string, reuse: boolean): Promise<void> {
     const { raft, registry } = this.options;
     await raft.readBarrier(BARRIER);
     if (this.usersOf(account).length > 0) return;
     if (!reuse && registry.table() === null && registry.collection().suspended) {
       const hint = 'run `archipelago gc adopt` first, or add --reuse';
-      throw new ArchipelagoError('unavailable', `recovery is not finished, so account '${account}' may still have objects`, { hint });
+      throw new ArchipelagoError(
+        'unavailable',
+        `recovery is not finished, so account '${account}' may still have objects`,
+        { hint },
+      );
     }
     const record = await this.recordOf(account);
     if (reuse) return record === null ? undefined : this.deleteTemporaryUrlKeys(account, record);
@@ -56,30 +65,48 @@ export class AccountRemoval {
     throw new ArchipelagoError('exists', `account '${account}' has no user, but still has ${remains}`, { hint });
   }
 
-  /** One bounded step. Users go first and metadata last, so an interrupted purge leaves an account that is closed and whose name is reserved. */
+  /**
+   * One bounded step. Users go first and metadata last, so an interrupted purge leaves an account that is closed and
+   * whose name is reserved.
+   */
   async purge(account: string, { resume }: { resume: boolean }): Promise<PurgeView> {
     const { raft, clock } = this.options;
     await raft.readBarrier(BARRIER);
     const users = resume ? [] : this.usersOf(account);
-    // Also without users: the remains of an interrupted purge must not pass for an account whose users a recovery has lost.
-    if (users.length > 0 || (await this.recordOf(account)) !== null) await beforeUserRemoval(raft, this.options.registry);
-    for (const name of users) await ignoreMissing(propose<'removeUser'>(raft, { type: 'removeUser', account, name }, PROPOSE));
+    // Also without users: the remains of an interrupted purge must not pass for an account whose users a recovery has
+    // lost.
+    if (users.length > 0 || (await this.recordOf(account)) !== null)
+      await beforeUserRemoval(raft, this.options.registry);
+    for (const name of users)
+      await ignoreMissing(propose<'removeUser'>(raft, { type: 'removeUser', account, name }, PROPOSE));
     if (!resume) {
       // Until then, gateways may still accept requests of users who were removed by this call or just before it.
       await pause(clock, REVOCATION_MS);
       await raft.readBarrier(BARRIER);
     }
     if (this.usersOf(account).length > 0)
-      throw new ArchipelagoError('conflict', `the purge of account '${account}' has stopped, because a user was added to it`);
+      throw new ArchipelagoError(
+        'conflict',
+        `the purge of account '${account}' has stopped, because a user was added to it`,
+      );
     const volumes = await this.unlabelVolumes(account);
     const before = await this.recordOf(account);
     if (!resume && before === null && users.length + volumes === 0)
-      throw new ArchipelagoError('not-found', `there is no account '${account}'`, { hint: 'list them with `archipelago account ls`' });
+      throw new ArchipelagoError('not-found', `there is no account '${account}'`, {
+        hint: 'list them with `archipelago account ls`',
+      });
     const after = before === null || before.containers === 0 ? before : await this.deleteSome(account, before);
     const done = after === null || after.containers === 0;
     if (done && after !== null) await this.deleteAccountHeaders(account, after.headers, /./);
-    const deleted = (count: 'containers' | 'objects' | 'bytes') => Math.max(0, (before?.[count] ?? 0) - (after?.[count] ?? 0));
-    const counts = { users: users.length, volumes, containers: deleted('containers'), objects: deleted('objects'), bytes: deleted('bytes') };
+    const deleted = (count: 'containers' | 'objects' | 'bytes') =>
+      Math.max(0, (before?.[count] ?? 0) - (after?.[count] ?? 0));
+    const counts = {
+      users: users.length,
+      volumes,
+      containers: deleted('containers'),
+      objects: deleted('objects'),
+      bytes: deleted('bytes'),
+    };
     return { account, ...counts, remainingBytes: after?.bytes ?? 0, done };
   }
 
@@ -88,7 +115,9 @@ export class AccountRemoval {
     // A snapshot that is taken meanwhile inherits the label.
     for (let volumes = this.volumesOf(account); volumes.length > 0; volumes = this.volumesOf(account)) {
       for (const { id } of volumes)
-        await ignoreMissing(propose<'label'>(this.options.raft, { type: 'label', id, labels: { [ACCOUNT_LABEL]: null } }, PROPOSE));
+        await ignoreMissing(
+          propose<'label'>(this.options.raft, { type: 'label', id, labels: { [ACCOUNT_LABEL]: null } }, PROPOSE),
+        );
       count += volumes.length;
       await this.options.raft.readBarrier(BARRIER);
     }
@@ -105,7 +134,11 @@ export class AccountRemoval {
       if (after === null || after.objects < before.objects || after.containers < before.containers) return after;
       if (clock.nowMs() >= deadlineMs) {
         const hint = 'stop operators that upload to it, and run `archipelago objects check`';
-        throw new ArchipelagoError('conflict', `account '${account}' still has ${describeRemains(after, 0)} that could not be deleted`, { hint });
+        throw new ArchipelagoError(
+          'conflict',
+          `account '${account}' still has ${describeRemains(after, 0)} that could not be deleted`,
+          { hint },
+        );
       }
       await pause(clock, STALL_RETRY_MS);
     }
@@ -119,7 +152,10 @@ export class AccountRemoval {
       if (limit <= 0) break;
       const rows = objectsIn(await files('objects', { account, container, query: { ...EVERYTHING, limit } }));
       // The owner refuses to delete a container that still has objects.
-      targets.push(...rows.flatMap((row) => ('name' in row ? { container, name: row.name } : [])), { container, name: null });
+      targets.push(...rows.flatMap((row) => ('name' in row ? { container, name: row.name } : [])), {
+        container,
+        name: null,
+      });
     }
     await files('removeAll', { account, doomed: targets });
   }
@@ -127,7 +163,11 @@ export class AccountRemoval {
   private async deleteTemporaryUrlKeys(account: string, record: AccountRecord): Promise<void> {
     const { files } = this.options;
     await this.deleteAccountHeaders(account, record.headers, TEMPORARY_URL_KEY);
-    for (let page = await this.containersOf(account, ''); page.length > 0; page = await this.containersOf(account, page.at(-1)!.name)) {
+    for (
+      let page = await this.containersOf(account, '');
+      page.length > 0;
+      page = await this.containersOf(account, page.at(-1)!.name)
+    ) {
       for (const { name: container } of page) {
         const found = await files('look', { account, container, name: null });
         const headers = removalOf(found.container?.headers ?? {}, TEMPORARY_URL_KEY);
@@ -142,7 +182,9 @@ export class AccountRemoval {
   }
 
   private async containersOf(account: string, marker: string): Promise<ListedContainer[]> {
-    const rows = containersIn(await this.options.files('containers', { account, query: { ...EVERYTHING, marker, limit: LISTED_AT_ONCE } }));
+    const rows = containersIn(
+      await this.options.files('containers', { account, query: { ...EVERYTHING, marker, limit: LISTED_AT_ONCE } }),
+    );
     return rows.filter((row) => 'name' in row);
   }
 

@@ -1,4 +1,7 @@
-/** Accounts as an operator sees them. An account has no record of its own in the registry: it consists of users, labelled volumes and index entries. */
+/**
+ * Accounts as an operator sees them. An account has no record of its own in the registry: it consists of users,
+ * labelled volumes and index entries.
+ */
 import { ArchipelagoError, type Clock, withTimeout } from '../../base/index.ts';
 import type { AccountView } from '../../gateway/index.ts';
 import { ACCOUNT_USAGE_LEVEL, type AskFiles } from '../../objects/index.ts';
@@ -26,7 +29,10 @@ export class AccountList {
     this.options = options;
   }
 
-  /** Every account with a user, a volume or a container, in name order. The usage is null if the index does not respond within `timeoutMs`. */
+  /**
+   * Every account with a user, a volume or a container, in name order. The usage is null if the index does not respond
+   * within `timeoutMs`.
+   */
   async list(timeoutMs: number): Promise<AccountView[]> {
     const usage = await this.usageWithin(timeoutMs);
     const { users, volumes } = this.registryCounts();
@@ -48,9 +54,11 @@ export class AccountList {
   private async usageWithin(timeoutMs: number): Promise<Map<string, Usage> | null> {
     // A request would create the index.
     if (this.options.registry.table() === null) return new Map();
-    this.reading ??= (this.options.registry.level >= ACCOUNT_USAGE_LEVEL ? this.readAll() : this.readKnown()).finally(() => {
-      this.reading = null;
-    });
+    this.reading ??= (this.options.registry.level >= ACCOUNT_USAGE_LEVEL ? this.readAll() : this.readKnown()).finally(
+      () => {
+        this.reading = null;
+      },
+    );
     const { reading } = this;
     try {
       await withTimeout(reading, timeoutMs, this.options.clock);
@@ -77,7 +85,8 @@ export class AccountList {
     const names = [...new Set([...users.keys(), ...volumes.keys()])];
     const usage = new Map<string, Usage>();
     const read = async (account: string) => {
-      const { containers, objects, bytes } = (await this.options.files('look', { account, container: null, name: null })).account ?? NO_USAGE;
+      const { containers, objects, bytes } =
+        (await this.options.files('look', { account, container: null, name: null })).account ?? NO_USAGE;
       usage.set(account, { containers, objects, bytes, unpackedBytes: null });
     };
     while (names.length > 0) await Promise.all(names.splice(0, LOOKUPS_IN_FLIGHT).map(read));

@@ -1,6 +1,7 @@
 /**
- * The admin API of this node. What concerns the registry alone is proposed here; what concerns a volume is done by its owner, wherever that
- * is, or by this node's data process when there is none. Reads wait for a quorum, so that a client sees on each node what it did on another.
+ * The admin API of this node. What concerns the registry alone is proposed here; what concerns a volume is done by its
+ * owner, wherever that is, or by this node's data process when there is none. Reads wait for a quorum, so that a client
+ * sees on each node what it did on another.
  */
 import { ArchipelagoError, type Clock, type LivenessEpoch, pause, type VolumeId } from '../../base/index.ts';
 import type {
@@ -125,7 +126,8 @@ export class NodeAdminService implements AdminService {
     this.registry = options.registry;
     this.self = options.config.name;
     const { raft, registry, clock, livenessEpoch } = options;
-    const release = (owner: string, id: VolumeId, timeoutMs: number) => this.atNode(owner, 'release', { id }, timeoutMs);
+    const release = (owner: string, id: VolumeId, timeoutMs: number) =>
+      this.atNode(owner, 'release', { id }, timeoutMs);
     const clientsAt = (node: string, { id, name }: VolumeRecord) => this.tryNode(node, 'clients', { id, name });
     this.clients = new ClientOperations({
       clock,
@@ -145,7 +147,13 @@ export class NodeAdminService implements AdminService {
     this.accounts = new AccountList(options);
     this.accountRemoval = new AccountRemoval(options);
     this.users = new Users({ config: options.config, raft, registry, clock, removal: this.accountRemoval });
-    this.objects = new IndexMaintenance({ node: this.self, clock, raft, registry, atNode: (...request) => this.atNode(...request) });
+    this.objects = new IndexMaintenance({
+      node: this.self,
+      clock,
+      raft,
+      registry,
+      atNode: (...request) => this.atNode(...request),
+    });
     this.exports = new ExportSnapshots({ node: this.self, clock, registry, volumes: this });
     this.locks = new VolumeLocks({
       node: this.self,
@@ -193,7 +201,15 @@ export class NodeAdminService implements AdminService {
     importer: { node: string; livenessEpoch: LivenessEpoch } | null;
   }): Promise<VolumeRecord> {
     const { name, size, blockSize = DEFAULT_BLOCK_BYTES, labels = {}, importer } = request;
-    const command = { type: 'create', name, sizeBytes: size, blockSizeBytes: blockSize, labels, importer, createdAt: this.now() } as const;
+    const command = {
+      type: 'create',
+      name,
+      sizeBytes: size,
+      blockSizeBytes: blockSize,
+      labels,
+      importer,
+      createdAt: this.now(),
+    } as const;
     return propose<'create'>(this.options.raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS });
   }
 
@@ -221,7 +237,8 @@ export class NodeAdminService implements AdminService {
   private async snapshot(volume: string, wanted: string): Promise<VolumeRecord> {
     const taken = () => this.registry.isTaken(wanted);
     const known = this.registry.byName(volume);
-    // What this node owns need not be looked for: its owner sees to it that the volume has the name, as of a command that comes after this call.
+    // What this node owns need not be looked for: its owner sees to it that the volume has the name, as of a command
+    // that comes after this call.
     const first = known?.owner?.node === this.self && !taken() ? known : await this.find(volume);
     // The owner would notice too, but only after it has done the work.
     if (taken()) throw new ArchipelagoError('exists', `the name '${wanted}' is taken`, { hint: 'choose another name' });
@@ -274,19 +291,32 @@ export class NodeAdminService implements AdminService {
 
   async renameVolume(name: string, request: { name: string }): Promise<VolumeView> {
     const { id } = await this.find(name);
-    return this.lists.view(await propose<'rename'>(this.options.raft, { type: 'rename', id, name: request.name }, { timeoutMs: PROPOSE_TIMEOUT_MS }));
+    return this.lists.view(
+      await propose<'rename'>(
+        this.options.raft,
+        { type: 'rename', id, name: request.name },
+        { timeoutMs: PROPOSE_TIMEOUT_MS },
+      ),
+    );
   }
 
   async labelVolume(name: string, labels: Record<string, string | null>): Promise<VolumeView> {
     const { id } = await this.find(name);
-    return this.lists.view(await propose<'label'>(this.options.raft, { type: 'label', id, labels }, { timeoutMs: PROPOSE_TIMEOUT_MS }));
+    return this.lists.view(
+      await propose<'label'>(this.options.raft, { type: 'label', id, labels }, { timeoutMs: PROPOSE_TIMEOUT_MS }),
+    );
   }
 
   async removeVolume(name: string, { ifExists }: { ifExists: boolean }): Promise<VolumeView | null> {
     try {
       return await this.remove(name);
     } catch (error) {
-      if (ifExists && ArchipelagoError.from(error, 'removing').code === 'not-found' && this.registry.byName(name) === null) return null;
+      if (
+        ifExists &&
+        ArchipelagoError.from(error, 'removing').code === 'not-found' &&
+        this.registry.byName(name) === null
+      )
+        return null;
       throw error;
     }
   }
@@ -310,7 +340,8 @@ export class NodeAdminService implements AdminService {
       await propose<'remove'>(this.options.raft, { type: 'remove', id, epoch }, { timeoutMs: PROPOSE_TIMEOUT_MS });
       return view;
     } catch (error) {
-      // A client that has attached since the question makes its node the owner, under another epoch, or finds the volume gone.
+      // A client that has attached since the question makes its node the owner, under another epoch, or finds the
+      // volume gone.
       if (ArchipelagoError.from(error, 'remove').code === 'stale-epoch') return null;
       throw error;
     }
@@ -333,9 +364,13 @@ export class NodeAdminService implements AdminService {
     const before = await this.find(called);
     const { name } = before;
     if (!this.registry.node(to))
-      throw new ArchipelagoError('not-found', `there is no node '${to}'`, { hint: 'list them with `archipelago cluster status`' });
+      throw new ArchipelagoError('not-found', `there is no node '${to}'`, {
+        hint: 'list them with `archipelago cluster status`',
+      });
     if (before.kind !== 'volume')
-      throw new ArchipelagoError('read-only', `'${name}' is a snapshot, which every node serves`, { hint: 'nothing has to move' });
+      throw new ArchipelagoError('read-only', `'${name}' is a snapshot, which every node serves`, {
+        hint: 'nothing has to move',
+      });
     const from = before.owner?.node ?? to;
     if (before.owner === null) {
       const startedMs = this.options.clock.nowMs();
@@ -365,12 +400,18 @@ export class NodeAdminService implements AdminService {
 
   async checkVolume(name: string): Promise<CheckView> {
     const record = await this.find(name);
-    const { blocks, pages, problems } = await this.atNode(record.owner?.node ?? this.self, 'check', { id: record.id }, CHECK_TIMEOUT_MS);
+    const { blocks, pages, problems } = await this.atNode(
+      record.owner?.node ?? this.self,
+      'check',
+      { id: record.id },
+      CHECK_TIMEOUT_MS,
+    );
     return { name: record.name, ok: problems.length === 0, blocks, pages, problems };
   }
 
   async acceptVolume(name: string, { acceptLoss }: { acceptLoss: boolean }): Promise<VolumeView> {
-    const open = ({ id, owner }: VolumeRecord) => this.atNode(owner?.node ?? this.self, 'root', { id }, CHECK_TIMEOUT_MS);
+    const open = ({ id, owner }: VolumeRecord) =>
+      this.atNode(owner?.node ?? this.self, 'root', { id }, CHECK_TIMEOUT_MS);
     return this.lists.view(await acceptVolume({ ...this.options, open }, await this.find(name), acceptLoss));
   }
 
@@ -379,7 +420,11 @@ export class NodeAdminService implements AdminService {
     const to = await this.find(toName);
     if (from.kind !== 'snapshot') {
       const hint = 'make a snapshot of it first; only a snapshot stays what it is';
-      throw new ArchipelagoError('invalid-argument', `'${fromName}' is a volume, and what is compared with has to be a snapshot`, { hint });
+      throw new ArchipelagoError(
+        'invalid-argument',
+        `'${fromName}' is a volume, and what is compared with has to be a snapshot`,
+        { hint },
+      );
     }
     if (from.blockSizeBytes !== to.blockSizeBytes) {
       const sizes = `${from.blockSizeBytes} and ${to.blockSizeBytes} bytes`;
@@ -400,9 +445,15 @@ export class NodeAdminService implements AdminService {
 
   // ---- imports ----
 
-  async beginImport(request: { name: string; size: number; blockSize?: number }, signal: AbortSignal): Promise<VolumeView & { uri: string }> {
+  async beginImport(
+    request: { name: string; size: number; blockSize?: number },
+    signal: AbortSignal,
+  ): Promise<VolumeView & { uri: string }> {
     const livenessEpoch = this.options.livenessEpoch();
-    if (livenessEpoch === null) throw new ArchipelagoError('unavailable', `node ${this.self} is being started`, { hint: 'try again in a second' });
+    if (livenessEpoch === null)
+      throw new ArchipelagoError('unavailable', `node ${this.self} is being started`, {
+        hint: 'try again in a second',
+      });
     const record = await this.create({ ...request, importer: { node: this.self, livenessEpoch } });
     signal.addEventListener('abort', () => void this.abandonImport(record), { once: true });
     if (signal.aborted) void this.abandonImport(record);
@@ -411,10 +462,15 @@ export class NodeAdminService implements AdminService {
 
   async finishImport(name: string): Promise<VolumeView> {
     const { id } = await this.find(name);
-    return this.lists.view(await propose<'finishImport'>(this.options.raft, { type: 'finishImport', id }, { timeoutMs: PROPOSE_TIMEOUT_MS }));
+    return this.lists.view(
+      await propose<'finishImport'>(this.options.raft, { type: 'finishImport', id }, { timeoutMs: PROPOSE_TIMEOUT_MS }),
+    );
   }
 
-  /** Removes what an import had written. Its client may still be attached for a moment; a node that stops before is covered by its next start. */
+  /**
+   * Removes what an import had written. Its client may still be attached for a moment; a node that stops before is
+   * covered by its next start.
+   */
   private async abandonImport({ id }: VolumeRecord): Promise<void> {
     const deadlineMs = this.options.clock.nowMs() + OPERATION_TIMEOUT_MS;
     for (;;) {
@@ -463,7 +519,11 @@ export class NodeAdminService implements AdminService {
   async collect({ now }: { now: boolean }): Promise<{ cycle: number }> {
     if (this.registry.collection().suspended) throw suspendedCollection();
     if (now && this.registry.table() !== null) await this.options.files('giveUpGraves', {});
-    const cycle = await propose<'requestCollection'>(this.options.raft, { type: 'requestCollection' }, { timeoutMs: PROPOSE_TIMEOUT_MS });
+    const cycle = await propose<'requestCollection'>(
+      this.options.raft,
+      { type: 'requestCollection' },
+      { timeoutMs: PROPOSE_TIMEOUT_MS },
+    );
     const deadlineMs = this.options.clock.nowMs() + PROPOSE_TIMEOUT_MS;
     // The leader that is asked may be no leader any more, and the next one begins in its own time.
     while (this.registry.collection().cycle < cycle && this.options.clock.nowMs() < deadlineMs) {
@@ -484,7 +544,8 @@ export class NodeAdminService implements AdminService {
   async adopt({ dryRun, acceptLoss: acceptsLoss }: { dryRun: boolean; acceptLoss: boolean }): Promise<AdoptionView> {
     await this.barrier();
     const { config, registry, clock, raft, request } = this.options;
-    const propose = <Type extends Command['type']>(command: Extract<Command, { type: Type }>) => proposeUntilKnown<Type>(raft, clock, command);
+    const propose = <Type extends Command['type']>(command: Extract<Command, { type: Type }>) =>
+      proposeUntilKnown<Type>(raft, clock, command);
     return adopt({ clusterId: config.clusterId, registry, clock, propose, request }, { dryRun, acceptsLoss });
   }
 
@@ -584,13 +645,15 @@ export class NodeAdminService implements AdminService {
     await this.barrier();
     const record = this.registry.byName(name);
     if (!record)
-      throw new ArchipelagoError('not-found', `there is no volume or snapshot '${name}'`, { hint: 'list them with `archipelago volume ls`' });
+      throw new ArchipelagoError('not-found', `there is no volume or snapshot '${name}'`, {
+        hint: 'list them with `archipelago volume ls`',
+      });
     return record;
   }
 
   /**
-   * Has the owner do something, and follows the ownership while it moves. Without an owner this node becomes it. `first` is the record by
-   * which the owner is looked for at the first attempt.
+   * Has the owner do something, and follows the ownership while it moves. Without an owner this node becomes it.
+   * `first` is the record by which the owner is looked for at the first attempt.
    */
   private async atOwner<Name extends keyof DataRequests>(
     name: string,
@@ -606,7 +669,8 @@ export class NodeAdminService implements AdminService {
         return await this.atNode(node, method, parameters(record), OPERATION_TIMEOUT_MS);
       } catch (error) {
         const { code } = ArchipelagoError.from(error, method);
-        // Nothing was done by a node that is no longer the owner, that could not be asked, or that lacks another node for it just now.
+        // Nothing was done by a node that is no longer the owner, that could not be asked, or that lacks another node
+        // for it just now.
         const again = code === 'stale-epoch' || code === 'unavailable';
         if (!again || this.options.clock.nowMs() >= deadlineMs) throw error;
         await pause(this.options.clock, OWNER_RETRY_MS);

@@ -1,4 +1,7 @@
-/** Lets this node take part in Raft once the store has shown that its directory is the newest, and notes in the store how far it is. */
+/**
+ * Lets this node take part in Raft once the store has shown that its directory is the newest, and notes in the store
+ * how far it is.
+ */
 import { randomBytes } from 'node:crypto';
 import { ArchipelagoError, type Log } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';

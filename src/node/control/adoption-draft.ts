@@ -1,4 +1,7 @@
-/** The plan of a `gc adopt` while it is made: its commands, which are applied to a private copy of the registry, and its report. */
+/**
+ * The plan of a `gc adopt` while it is made: its commands, which are applied to a private copy of the registry, and its
+ * report.
+ */
 import { type Clock, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
 import type { AdoptedView, AdoptionView } from '../../gateway/index.ts';
 import {
@@ -33,7 +36,9 @@ export interface Plan {
   readonly marks: Step[];
   /** Data that is given up although nothing proves that it had been removed. The operator must accept these. */
   readonly losses: string[];
-  readonly outcome: Required<Pick<AdoptionView, 'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated'>>;
+  readonly outcome: Required<
+    Pick<AdoptionView, 'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated'>
+  >;
 }
 
 export interface PlannerOptions {
@@ -68,12 +73,15 @@ export class AdoptionDraft {
       const reason = doubtOf(record);
       if (reason !== null) this.reportDoubt(record, reason);
     }
-    for (const list of [adopted, changed, gone, result.outcome.doubtful]) list.sort((a, b) => Number(a.id) - Number(b.id));
+    for (const list of [adopted, changed, gone, result.outcome.doubtful])
+      list.sort((a, b) => Number(a.id) - Number(b.id));
     return result;
   }
 
   /** A command about a record or a user that the cluster's registry has, or about a new user. */
-  change<Type extends Step['command']['type']>(command: Extract<Step['command'], { type: Type }>): Promise<CommandValues[Type]> {
+  change<Type extends Step['command']['type']>(
+    command: Extract<Step['command'], { type: Type }>,
+  ): Promise<CommandValues[Type]> {
     return this.apply<Type>(this.result.ordered, command);
   }
 
@@ -84,7 +92,9 @@ export class AdoptionDraft {
   /** The recovered secret must not stay in use, because it may have been replaced after a leak. */
   async rotateSecret(tokenSecret: string): Promise<void> {
     if (this.registry.level < ROTATION_LEVEL) {
-      return this.risk('the token signing secret had been rotated, and stays the old one unless `archipelago cluster upgrade --finish` runs first');
+      return this.risk(
+        'the token signing secret had been rotated, and stays the old one unless `archipelago cluster upgrade --finish` runs first',
+      );
     }
     await this.change<'rotateSecret'>({ type: 'rotateSecret', tokenSecret });
     this.result.outcome.secretRotated = true;
@@ -98,13 +108,22 @@ export class AdoptionDraft {
   /** A doubtful volume is marked by the command that adds it, so it is never served unmarked. */
   async add(record: VolumeRecord, from: AdoptedView['from'], doubt: string | null = null): Promise<VolumeRecord> {
     // One that this incarnation had opened, and removed, is taken back above the epochs that it had here.
-    const epoch = record.kind !== 'snapshot' ? await this.options.request('epochOf', { id: logOf(record) }) : record.epoch;
+    const epoch =
+      record.kind !== 'snapshot' ? await this.options.request('epochOf', { id: logOf(record) }) : record.epoch;
     let { name } = record;
-    for (let attempt = 1; this.registry.isTaken(name); attempt++) name = withSuffix(record.name, attempt === 1 ? '-adopted' : `-adopted-${attempt}`);
+    for (let attempt = 1; this.registry.isTaken(name); attempt++)
+      name = withSuffix(record.name, attempt === 1 ? '-adopted' : `-adopted-${attempt}`);
     const labels = { ...record.labels, ...(doubt !== null && this.markOf(record, doubt)) };
     const volume = { ...bare(record, this.registry.level), name, epoch, labels };
     const added = await this.apply<'adopt'>(this.result.additions, { type: 'adopt', volume });
-    this.result.outcome.adopted.push({ id: String(added.id), name, kind: added.kind, size: added.sizeBytes, was: record.name, from });
+    this.result.outcome.adopted.push({
+      id: String(added.id),
+      name,
+      kind: added.kind,
+      size: added.sizeBytes,
+      was: record.name,
+      from,
+    });
     return added;
   }
 
@@ -133,7 +152,9 @@ export class AdoptionDraft {
 
   private markOf(record: VolumeRecord, reason: string): Record<string, string> | null {
     if (canBeMarked(record)) return doubtLabel(reason);
-    this.risk(`${record.kind} '${record.name}' has too many labels to be marked as doubtful, and would be served although ${reason}`);
+    this.risk(
+      `${record.kind} '${record.name}' has too many labels to be marked as doubtful, and would be served although ${reason}`,
+    );
     this.reportDoubt(record, reason);
     return null;
   }

@@ -1,8 +1,8 @@
 /**
  * Computes what `gc adopt` does. The planner only reads the store.
  *
- * A record leaves the registry only if a registry backup proves that it had been removed, its data is incomplete, and no client has opened it since the
- * recovery. Any other damaged volume stays, and is marked as doubtful.
+ * A record leaves the registry only if a registry backup proves that it had been removed, its data is incomplete, and
+ * no client has opened it since the recovery. Any other damaged volume stays, and is marked as doubtful.
  */
 import { ArchipelagoError, MIN_BLOCK_BYTES, type VolumeId } from '../../base/index.ts';
 import type { SnapshotReferences } from '../../objects/index.ts';
@@ -22,7 +22,13 @@ import {
 } from '../../registry/index.ts';
 import type { MapReport } from '../data/left-logs.ts';
 import { planAdoption } from '../registry-copy/adoption-plan.ts';
-import { labelChanges, newerSecret, type States, type UserChange, userChanges } from '../registry-copy/newer-changes.ts';
+import {
+  labelChanges,
+  newerSecret,
+  type States,
+  type UserChange,
+  userChanges,
+} from '../registry-copy/newer-changes.ts';
 import { updateKnown } from '../registry-copy/update-known.ts';
 import { AdoptionDraft, type Plan, type PlannerOptions } from './adoption-draft.ts';
 import { USERS_LOST_LABEL } from './lost-users.ts';
@@ -35,7 +41,10 @@ export interface Backups {
   readonly copies: readonly Registry[];
   /** The newest backup is missing or may be damaged, so the others may refer to collected data. */
   readonly mayBeOutdated: boolean;
-  /** By incarnation, oldest first: the state that it was recovered from, and the newer one that the store has of the time before. */
+  /**
+   * By incarnation, oldest first: the state that it was recovered from, and the newer one that the store has of the
+   * time before.
+   */
   readonly since: ReadonlyMap<number, Omit<States, 'current'>>;
   /** Without a backup in the store: the time of the recovered state. */
   readonly usersLostSince: string | null;
@@ -61,7 +70,9 @@ export class AdoptionPlanner {
     const outdated = new Map(Array.from(since, ([incarnation, { base }]) => [incarnation, base]));
     const { copied, missedReverts, doubtful, unknown } = planAdoption(registry, copies, [...this.logs], outdated);
     for (const record of doubtful) await this.planRemoved(record);
-    const updates = await updateKnown(registry, copied, (volume) => this.draft.change<'adopt'>({ type: 'adopt', volume }));
+    const updates = await updateKnown(registry, copied, (volume) =>
+      this.draft.change<'adopt'>({ type: 'adopt', volume }),
+    );
     for (const { before, after } of updates) {
       if (after.name !== before.name || after.sizeBytes !== before.sizeBytes || logOf(after) !== logOf(before))
         this.draft.reportChange(before.name, after);
@@ -91,7 +102,10 @@ export class AdoptionPlanner {
     }
   }
 
-  /** The recovery has marked volumes whose log was missing. It may have been put back since, or a later revert has replaced it by one that has no owner yet. */
+  /**
+   * The recovery has marked volumes whose log was missing. It may have been put back since, or a later revert has
+   * replaced it by one that has no owner yet.
+   */
   private async planFoundLogs(copied: readonly VolumeRecord[]): Promise<void> {
     const neverCreated = new Set(copied.filter((record) => !hadLog(record)).map(logOf));
     for (const record of [...this.registry.records()]) {
@@ -111,29 +125,46 @@ export class AdoptionPlanner {
       await this.draft.change<'remove'>({ type: 'remove', id: record.id, epoch: record.epoch });
       this.draft.giveUp(record, `it had been removed, and ${problem}`);
     } else if (hasNoLog && doubtOf(record) === null)
-      await this.draft.doubt(record, 'it had been removed, and has only the data of the snapshot or object that it started from');
+      await this.draft.doubt(
+        record,
+        'it had been removed, and has only the data of the snapshot or object that it started from',
+      );
   }
 
   private async planCopied(copied: VolumeRecord, mayBeOutdated: boolean): Promise<void> {
     const known = this.registry.byId(copied.id);
     if (known !== null && wasOpenedSinceRecovery(known)) await this.planMissedRevert(copied);
-    if (known === null && copied.kind === 'table' && this.registry.table() !== null) return this.loseSecondTable(copied);
+    if (known === null && copied.kind === 'table' && this.registry.table() !== null)
+      return this.loseSecondTable(copied);
     const lacksLog = logOf(known ?? copied) === logOf(copied) && hadLog(copied) && !this.logs.has(logOf(copied));
     // The owner of the object index verifies its pages when it reads them.
     const report = mayBeOutdated && !lacksLog && copied.kind !== 'table' ? await this.inspect(known ?? copied) : null;
     // Nothing can be reached from a snapshot without its root page.
-    if (known === null && copied.kind === 'snapshot' && report?.isRootMissing) return this.draft.giveUp(copied, `${report.problem}`);
+    if (known === null && copied.kind === 'snapshot' && report?.isRootMissing)
+      return this.draft.giveUp(copied, `${report.problem}`);
     const doubt = lacksLog ? LOG_IS_MISSING : report && doubtFrom(report, known ?? copied);
     if (known === null) await this.draft.add(copied, 'copy', doubt);
     else if (doubt !== null) await this.draft.doubt(known, doubt);
   }
 
-  /** A volume that was opened with its log from before a revert has two histories. The one after the revert becomes a volume of its own. */
+  /**
+   * A volume that was opened with its log from before a revert has two histories. The one after the revert becomes a
+   * volume of its own.
+   */
   private async planMissedRevert({ reverted, ...copied }: VolumeRecord): Promise<void> {
     const known = this.registry.byId(copied.id);
-    if (known === null || reverted === undefined || reverted.logId <= logOf(known) || this.registry.byId(reverted.logId) !== null) return;
+    if (
+      known === null ||
+      reverted === undefined ||
+      reverted.logId <= logOf(known) ||
+      this.registry.byId(reverted.logId) !== null
+    )
+      return;
     const { name } = await this.draft.add({ ...copied, id: reverted.logId }, 'copy');
-    await this.draft.doubt(known, `it was opened in its state before a revert; '${name}' has the data that it had when the cluster was lost`);
+    await this.draft.doubt(
+      known,
+      `it was opened in its state before a revert; '${name}' has the data that it had when the cluster was lost`,
+    );
   }
 
   /** The log belongs to no record of any registry. */
@@ -142,7 +173,13 @@ export class AdoptionPlanner {
     const found = { ...UNUSED, id, name: `found-${id}`, createdAt: new Date(clock.wallMs()).toISOString() };
     const { content, blocks, hasCheckpoint, problem } = await request('blocksOf', { id, root: null });
     if (content === 'table') {
-      const table = { ...found, name: TABLE_NAME, kind: 'table', sizeBytes: 0, blockSizeBytes: MIN_BLOCK_BYTES } as const;
+      const table = {
+        ...found,
+        name: TABLE_NAME,
+        kind: 'table',
+        sizeBytes: 0,
+        blockSizeBytes: MIN_BLOCK_BYTES,
+      } as const;
       if (this.registry.table() === null) await this.draft.add(table, 'log');
       else this.loseSecondTable(table);
       return;
@@ -152,11 +189,15 @@ export class AdoptionPlanner {
       return this.draft.lose(found, `log ${id}${risk} cannot be read: ${problem}`);
     }
     if (blocks === 0) return;
-    const doubt = problem ?? (hasCheckpoint ? null : 'if it was a clone or had been reverted, the blocks that it shared read as zeros');
+    const doubt =
+      problem ??
+      (hasCheckpoint ? null : 'if it was a clone or had been reverted, the blocks that it shared read as zeros');
     await this.draft.add({ ...found, sizeBytes: blocks * USUAL_BLOCK_BYTES }, 'log', doubt);
   }
 
-  /** The object index says which hidden snapshots are needed. One that was made after the last backup is in no registry. */
+  /**
+   * The object index says which hidden snapshots are needed. One that was made after the last backup is in no registry.
+   */
   private async planKeptSnapshots(copied: readonly VolumeRecord[], mayBeOutdated: boolean): Promise<void> {
     const { registry } = this;
     // Clients may be copying snapshots right now.
@@ -174,7 +215,10 @@ export class AdoptionPlanner {
     for (const record of copied) if (!isUnnamed(record)) await this.planCopied(record, mayBeOutdated);
     const createdAt = new Date(this.options.clock.wallMs()).toISOString();
     for (const snapshot of references?.unknown.filter(isEarlier) ?? []) {
-      await this.draft.add({ ...UNUSED, ...snapshot, kind: 'snapshot', name: keptName(UNUSED.epoch, snapshot.id), createdAt }, 'log');
+      await this.draft.add(
+        { ...UNUSED, ...snapshot, kind: 'snapshot', name: keptName(UNUSED.epoch, snapshot.id), createdAt },
+        'log',
+      );
     }
   }
 
@@ -186,7 +230,9 @@ export class AdoptionPlanner {
       return await this.options.request('keptSnapshots', { id: table.id, known });
     } catch (error) {
       if (!(error instanceof ArchipelagoError) || (error.code !== 'corrupt' && error.code !== 'not-found')) throw error;
-      this.draft.risk(`the object index cannot be searched for objects that were copied from snapshots: ${error.message}`);
+      this.draft.risk(
+        `the object index cannot be searched for objects that were copied from snapshots: ${error.message}`,
+      );
       return null;
     }
   }
@@ -196,7 +242,10 @@ export class AdoptionPlanner {
   }
 
   private inspect(record: VolumeRecord): Promise<MapReport> {
-    return this.options.request('blocksOf', { id: record.kind === 'snapshot' ? null : logOf(record), root: record.root });
+    return this.options.request('blocksOf', {
+      id: record.kind === 'snapshot' ? null : logOf(record),
+      root: record.root,
+    });
   }
 }
 

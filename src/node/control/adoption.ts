@@ -1,6 +1,7 @@
 /**
- * `gc adopt`: adopts what earlier incarnations of the cluster have left in the store, and resumes garbage collection. It first computes a plan without changing
- * anything; a dry run stops there. An interrupted run can be repeated. It removes nothing from the store.
+ * `gc adopt`: adopts what earlier incarnations of the cluster have left in the store, and resumes garbage collection.
+ * It first computes a plan without changing anything; a dry run stops there. An interrupted run can be repeated. It
+ * removes nothing from the store.
  */
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { AdoptionView } from '../../gateway/index.ts';
@@ -20,14 +21,19 @@ export interface AdoptionOptions {
   readonly clusterId: string;
   readonly registry: Registry;
   readonly clock: Clock;
-  readonly propose: <Type extends Command['type']>(command: Extract<Command, { type: Type }>) => Promise<CommandValues[Type]>;
+  readonly propose: <Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ) => Promise<CommandValues[Type]>;
   /** Of this node's data process. */
   readonly request: Ask<DataMethods>;
 }
 
 export interface AdoptionRequest {
   readonly dryRun: boolean;
-  /** Continues without a registry backup in the store, which loses unknown snapshots, and gives up unreadable logs that no registry has. */
+  /**
+   * Continues without a registry backup in the store, which loses unknown snapshots, and gives up unreadable logs that
+   * no registry has.
+   */
   readonly acceptsLoss: boolean;
 }
 
@@ -39,7 +45,8 @@ export async function adopt(options: AdoptionOptions, { dryRun, acceptsLoss }: A
   const plan = await new AdoptionPlanner(options, await request('listLogs', {})).plan(backups);
   const view = { copy, problems, ...plan.outcome };
   if (dryRun) return { ...view, collects: false };
-  if (!acceptsLoss && (copy === null || plan.losses.length > 0)) throw lossRefusal(copy !== null, problems, plan.losses);
+  if (!acceptsLoss && (copy === null || plan.losses.length > 0))
+    throw lossRefusal(copy !== null, problems, plan.losses);
   for (const step of plan.ordered) await execute(options, step);
   for (let at = 0; at < plan.additions.length; at += PARALLEL) {
     await Promise.all(plan.additions.slice(at, at + PARALLEL).map((step) => execute(options, step)));
@@ -60,7 +67,10 @@ const NOTHING = {
   secretRotated: false,
 } satisfies Partial<AdoptionView>;
 
-function backupsIn(parts: readonly StoredPart[], { registry, clusterId }: AdoptionOptions): Backups & Pick<AdoptionView, 'copy' | 'problems'> {
+function backupsIn(
+  parts: readonly StoredPart[],
+  { registry, clusterId }: AdoptionOptions,
+): Backups & Pick<AdoptionView, 'copy' | 'problems'> {
   const earlierIn = (some: readonly StoredPart[]) => {
     const { copies, problems } = findCopies(some, clusterId);
     return { copies: copies.filter(({ origin }) => origin.incarnation < registry.incarnation), problems };
@@ -69,7 +79,8 @@ function backupsIn(parts: readonly StoredPart[], { registry, clusterId }: Adopti
   const states = copies.map(stateOfCopy);
   // A base may be an old file. Only what a leader wrote is known to be as new as the store.
   const bases = new Set(Array.from({ length: registry.incarnation }, (_, before) => baseSetOf(before + 1)));
-  const origin = earlierIn(parts.filter(({ set }) => !bases.has(set))).copies.length > 0 ? copies[0]?.origin : undefined;
+  const origin =
+    earlierIn(parts.filter(({ set }) => !bases.has(set))).copies.length > 0 ? copies[0]?.origin : undefined;
   let baseSavedAt: string | null = null;
   const since = new Map<number, Omit<States, 'current'>>();
   // Each recovery since the last adoption may have missed a backup.
@@ -91,11 +102,16 @@ function backupsIn(parts: readonly StoredPart[], { registry, clusterId }: Adopti
   };
 }
 
-/** A client may have attached since the plan was computed. The registry then refuses a removal, and does not switch the volume to another log. */
+/**
+ * A client may have attached since the plan was computed. The registry then refuses a removal, and does not switch the
+ * volume to another log.
+ */
 async function execute({ propose }: AdoptionOptions, { command, expected }: Step): Promise<void> {
   const record = await propose<Step['command']['type']>(command);
   if (!('id' in record) || expected === null || logOf(record) === expected) return;
-  throw new ArchipelagoError('conflict', `volume '${record.name}' changed during the adoption`, { hint: 'run `archipelago gc adopt` again' });
+  throw new ArchipelagoError('conflict', `volume '${record.name}' changed during the adoption`, {
+    hint: 'run `archipelago gc adopt` again',
+  });
 }
 
 function lossRefusal(hasCopy: boolean, problems: readonly string[], losses: readonly string[]): ArchipelagoError {
@@ -104,8 +120,15 @@ function lossRefusal(hasCopy: boolean, problems: readonly string[], losses: read
       hint: 'put the missing or damaged objects back into the store, or give that data up with --i-accept-loss',
     });
   }
-  const why = problems[0] === undefined ? 'the store has no copy of the registry that was lost' : `no copy of it can be read: ${problems[0]}`;
-  return new ArchipelagoError('conflict', [`snapshots that this registry does not know cannot be found: ${why}`, ...losses].join('; '), {
-    hint: 'restore a newer backup of the registry instead; or give them up with --i-accept-loss, and volumes are found by their logs',
-  });
+  const why =
+    problems[0] === undefined
+      ? 'the store has no copy of the registry that was lost'
+      : `no copy of it can be read: ${problems[0]}`;
+  return new ArchipelagoError(
+    'conflict',
+    [`snapshots that this registry does not know cannot be found: ${why}`, ...losses].join('; '),
+    {
+      hint: 'restore a newer backup of the registry instead; or give them up with --i-accept-loss, and volumes are found by their logs',
+    },
+  );
 }

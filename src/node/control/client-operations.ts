@@ -31,19 +31,25 @@ export class ClientOperations {
     const { registry, members, clientsAt } = this.options;
     // Older nodes do not know the question.
     if (registry.level < 3) return [];
-    const answers = await Promise.all(members().map(async (node) => ({ node, addresses: (await clientsAt(node, volume)) ?? [] })));
+    const answers = await Promise.all(
+      members().map(async (node) => ({ node, addresses: (await clientsAt(node, volume)) ?? [] })),
+    );
     return answers.flatMap(({ node, addresses }) => addresses.map((address) => ({ node, address })));
   }
 
   /**
-   * Sends clients away: all, or those of an address. Nothing that came through them lands after this has resolved. A node that does not answer
-   * does not matter: it learns of this before it learns where it could go on.
+   * Sends clients away: all, or those of an address. Nothing that came through them lands after this has resolved. A
+   * node that does not answer does not matter: it learns of this before it learns where it could go on.
    */
   async disconnect(volume: VolumeRecord, client: string | null): Promise<DisconnectView> {
     const { id, name } = volume;
     const { raft, members, settle } = this.options;
     const known = await this.list(volume);
-    const decided = await propose<'disconnect', { timeoutMs: number }>(raft, { type: 'disconnect', id, client }, { timeoutMs: PROPOSE_TIMEOUT_MS });
+    const decided = await propose<'disconnect', { timeoutMs: number }>(
+      raft,
+      { type: 'disconnect', id, client },
+      { timeoutMs: PROPOSE_TIMEOUT_MS },
+    );
     await endOwnership(this.options, decided);
     await Promise.all(members().map(settle));
     const clients = known.filter(({ address }) => client === null || isAddressOf(address, client));

@@ -1,4 +1,7 @@
-/** Clones of snapshots and of objects, and the account that each belongs to. A clone starts with the blocks of its source, so nothing is copied. */
+/**
+ * Clones of snapshots and of objects, and the account that each belongs to. A clone starts with the blocks of its
+ * source, so nothing is copied.
+ */
 import { posix } from 'node:path';
 import { ArchipelagoError, SECTOR_BYTES, type VolumeId } from '../../base/index.ts';
 import { formatByName } from '../../gateway/images/index.ts';
@@ -22,7 +25,12 @@ export interface CloneOptions {
   readonly layOut: (request: LayoutRequest) => Promise<void>;
 }
 
-export async function cloneSnapshot(options: CloneOptions, snapshotId: VolumeId, request: CloneRequest, createdAt: string): Promise<VolumeRecord> {
+export async function cloneSnapshot(
+  options: CloneOptions,
+  snapshotId: VolumeId,
+  request: CloneRequest,
+  createdAt: string,
+): Promise<VolumeRecord> {
   const { raft, registry } = options;
   const { name, size = null, account } = request;
   const fields = { snapshotId, name, sizeBytes: size, createdAt };
@@ -33,7 +41,12 @@ export async function cloneSnapshot(options: CloneOptions, snapshotId: VolumeId,
 }
 
 /** Adds to `warnings` what the operator should know about the clone. */
-export async function cloneObject(options: CloneOptions, request: CloneFileRequest, createdAt: string, warnings: string[]): Promise<VolumeRecord> {
+export async function cloneObject(
+  options: CloneOptions,
+  request: CloneFileRequest,
+  createdAt: string,
+  warnings: string[],
+): Promise<VolumeRecord> {
   const { raft, registry, files } = options;
   const { file, name, size, format = 'auto' } = request;
   const place = placeOf(file);
@@ -45,17 +58,32 @@ export async function cloneObject(options: CloneOptions, request: CloneFileReque
   const { container, object } = await files('look', place);
   const isShared = container === null || isReadableByOthers(container.headers, place.account, registry.users());
   const account = request.account ?? (isShared ? null : place.account);
-  const fields = { generation: disk.generation, root: disk.root, name, sizeBytes: size ?? least, blockSizeBytes: disk.blockBytes, createdAt };
+  const fields = {
+    generation: disk.generation,
+    root: disk.root,
+    name,
+    sizeBytes: size ?? least,
+    blockSizeBytes: disk.blockBytes,
+    createdAt,
+  };
   const record = await propose<'cloneFile'>(raft, { type: 'cloneFile', ...fields, account: account ?? '' }, PROPOSE);
-  if (account === null) warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
+  if (account === null)
+    warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
   const named = formatByName(posix.basename(place.name));
   if (format === 'auto' && named !== 'raw' && object?.size === disk.size)
     warnings.push(`${file} is named like ${named}, but its content is not: its bytes were taken as a raw disk`);
   return assignAccount(options, record, account);
 }
 
-/** Corrects the label below `ATOMIC_ACCOUNT_LEVEL`. There, `cloneFile` without an account leaves an empty label, which matches no account. */
-async function assignAccount({ raft }: CloneOptions, record: VolumeRecord, account: string | null): Promise<VolumeRecord> {
+/**
+ * Corrects the label below `ATOMIC_ACCOUNT_LEVEL`. There, `cloneFile` without an account leaves an empty label, which
+ * matches no account.
+ */
+async function assignAccount(
+  { raft }: CloneOptions,
+  record: VolumeRecord,
+  account: string | null,
+): Promise<VolumeRecord> {
   if ((record.labels[ACCOUNT_LABEL] ?? null) === account) return record;
   return propose<'label'>(raft, { type: 'label', id: record.id, labels: { [ACCOUNT_LABEL]: account } }, PROPOSE);
 }
@@ -66,7 +94,9 @@ async function mapOf({ files, layOut }: CloneOptions, query: DiskQuery, maxBytes
     if (disk !== null) return disk;
     if (layouts === MAX_LAYOUTS) {
       const file = `/${query.account}/${query.container}/${query.name}`;
-      throw new ArchipelagoError('conflict', `${file} was replaced each time it was unpacked`, { hint: 'try again when its uploads have ended' });
+      throw new ArchipelagoError('conflict', `${file} was replaced each time it was unpacked`, {
+        hint: 'try again when its uploads have ended',
+      });
     }
     await layOut({ ...query, maxBytes });
   }
@@ -75,5 +105,7 @@ async function mapOf({ files, layOut }: CloneOptions, query: DiskQuery, maxBytes
 function placeOf(file: string): Place {
   const [, account, container, name] = /^\/([^/]+)\/([^/]+)\/(.+)$/s.exec(file) ?? [];
   if (account !== undefined && container !== undefined && name !== undefined) return { account, container, name };
-  throw new ArchipelagoError('invalid-argument', `'${file}' is not the name of a file`, { hint: 'a file is named /ACCOUNT/CONTAINER/NAME' });
+  throw new ArchipelagoError('invalid-argument', `'${file}' is not the name of a file`, {
+    hint: 'a file is named /ACCOUNT/CONTAINER/NAME',
+  });
 }

@@ -79,7 +79,9 @@ export class ClusterLinks implements Handler, RaftTransport {
       this.namesByPeer.set(peerId, name);
       this.links.set(name, this.net.link(peerId, 'control'));
     }
-    this.net.setPeers(members.map(({ name, peerId, controlAddresses }) => ({ name, peerId, addresses: [...controlAddresses] })));
+    this.net.setPeers(
+      members.map(({ name, peerId, controlAddresses }) => ({ name, peerId, addresses: [...controlAddresses] })),
+    );
   }
 
   get ownPeerId(): string {
@@ -99,7 +101,12 @@ export class ClusterLinks implements Handler, RaftTransport {
   }
 
   /** One question outside of the links, which the other side may refuse to connect. */
-  ask(asked: { peerId: string; addresses: readonly string[]; question: Uint8Array; timeoutMs: number }): Promise<Uint8Array> {
+  ask(asked: {
+    peerId: string;
+    addresses: readonly string[];
+    question: Uint8Array;
+    timeoutMs: number;
+  }): Promise<Uint8Array> {
     return this.net.ask(asked);
   }
 
@@ -122,7 +129,10 @@ export class ClusterLinks implements Handler, RaftTransport {
     for (const link of this.links.values()) link.flush();
   }
 
-  /** Asks another node. Rejects with its error, with `unavailable` if it was not asked, or with `timeout` if nobody knows what it has done. */
+  /**
+   * Asks another node. Rejects with its error, with `unavailable` if it was not asked, or with `timeout` if nobody
+   * knows what it has done.
+   */
   async call<Name extends keyof NodeMethods>(
     node: string,
     method: Name,
@@ -131,7 +141,10 @@ export class ClusterLinks implements Handler, RaftTransport {
   ): Promise<Answer<NodeMethods, Name>> {
     const link = this.links.get(node);
     if (!link) throw unknownNode(node);
-    if (!link.connected) throw new ArchipelagoError('unavailable', `node ${node} cannot be reached`, { hint: 'see `archipelago cluster status`' });
+    if (!link.connected)
+      throw new ArchipelagoError('unavailable', `node ${node} cannot be reached`, {
+        hint: 'see `archipelago cluster status`',
+      });
     const payload = Buffer.from(JSON.stringify({ method, parameters }));
     const reply = await link.call(CALL, EMPTY, payload, { timeoutMs, replyBytes: MAX_REPLY_BYTES });
     return JSON.parse(Buffer.from(reply.payload).toString()) as Answer<NodeMethods, Name>;
@@ -144,8 +157,13 @@ export class ClusterLinks implements Handler, RaftTransport {
 
   request(_link: Link, type: number, _metadata: Uint8Array, payload: Uint8Array, responder: Responder): void {
     if (type !== CALL)
-      throw new ArchipelagoError('unsupported-version', `request type ${type} is not known here`, { hint: 'run the same version on all nodes' });
-    const { method, parameters } = JSON.parse(Buffer.from(payload).toString()) as { method: keyof NodeMethods; parameters: never };
+      throw new ArchipelagoError('unsupported-version', `request type ${type} is not known here`, {
+        hint: 'run the same version on all nodes',
+      });
+    const { method, parameters } = JSON.parse(Buffer.from(payload).toString()) as {
+      method: keyof NodeMethods;
+      parameters: never;
+    };
     this.options.serve(method, parameters).then(
       (value) => responder.reply(0, EMPTY, Buffer.from(JSON.stringify(value ?? null))),
       (error: unknown) => responder.fail(ArchipelagoError.from(error, method)),
@@ -158,5 +176,7 @@ export class ClusterLinks implements Handler, RaftTransport {
 }
 
 function unknownNode(name: string): ArchipelagoError {
-  return new ArchipelagoError('not-found', `there is no node '${name}'`, { hint: 'list them with `archipelago cluster status`' });
+  return new ArchipelagoError('not-found', `there is no node '${name}'`, {
+    hint: 'list them with `archipelago cluster status`',
+  });
 }

@@ -1,6 +1,7 @@
 /**
- * When collection runs, and where: at the leader of the Raft group, one cycle at a time. A leader that is deposed stops its cycle, and its
- * successor begins another; should both run for a while, neither does harm (`src/mapper/collection`).
+ * When collection runs, and where: at the leader of the Raft group, one cycle at a time. A leader that is deposed stops
+ * its cycle, and its successor begins another; should both run for a while, neither does harm
+ * (`src/mapper/collection`).
  */
 import { ArchipelagoError, type Clock, type LivenessEpoch, type Log, type Timer } from '../../base/index.ts';
 import type { BegunCycle, Command, CommandValues, Registry } from '../../registry/index.ts';
@@ -18,7 +19,9 @@ export interface CollectionScheduleOptions {
   readonly livenessEpoch: () => LivenessEpoch | null;
   /** Has the data process do something. */
   readonly request: Ask<DataMethods>;
-  readonly propose: <Type extends Command['type']>(command: Extract<Command, { type: Type }>) => Promise<CommandValues[Type]>;
+  readonly propose: <Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ) => Promise<CommandValues[Type]>;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -52,7 +55,8 @@ export class CollectionSchedule {
 
   /** A cycle begins as soon as none runs. Only the leader can promise that. */
   collectNow(): void {
-    if (!this.leading) throw new ArchipelagoError('unavailable', `node ${this.options.node} does not lead`, { hint: 'ask the leader' });
+    if (!this.leading)
+      throw new ArchipelagoError('unavailable', `node ${this.options.node} does not lead`, { hint: 'ask the leader' });
     this.urgent = true;
     if (!this.running) this.plan();
   }
@@ -121,13 +125,25 @@ export class CollectionSchedule {
     const { node, propose, request, livenessEpoch: current } = this.options;
     const livenessEpoch = current();
     if (livenessEpoch === null) throw new ArchipelagoError('unavailable', 'the data process is being started');
-    const begun: BegunCycle = await propose<'beginCollection'>({ type: 'beginCollection', node, livenessEpoch, startedAt: this.now() });
+    const begun: BegunCycle = await propose<'beginCollection'>({
+      type: 'beginCollection',
+      node,
+      livenessEpoch,
+      startedAt: this.now(),
+    });
     if (!this.leading) return;
     const { freedObjects, freedBytes, seen, error } = await request('collect', begun);
     this.seen += seen;
     // Of a cycle that was stopped its successor tells.
     if (!this.leading) return;
-    await propose<'finishCollection'>({ type: 'finishCollection', cycle: begun.cycle, finishedAt: this.now(), freedObjects, freedBytes, error });
+    await propose<'finishCollection'>({
+      type: 'finishCollection',
+      cycle: begun.cycle,
+      finishedAt: this.now(),
+      freedObjects,
+      freedBytes,
+      error,
+    });
   }
 
   private now(): string {

@@ -22,6 +22,7 @@ export class ControlCounts {
   registryChanged(change: RegistryChange): void {
     if (change.kind !== 'volume') return;
     const { volume, previous } = change;
-    if (previous !== null && previous.owner === null && !previous.clean && volume.owner?.node === this.node) this.takeovers++;
+    if (previous !== null && previous.owner === null && !previous.clean && volume.owner?.node === this.node)
+      this.takeovers++;
   }
 }

@@ -1,11 +1,19 @@
 /**
- * The data process as its control process sees it: started, watched, and started again when it dies. Before a new one begins, the one before
- * is proved dead, and so its ownerships can be given away without a fence: what it had in the kernel's hands has ended with it.
+ * The data process as its control process sees it: started, watched, and started again when it dies. Before a new one
+ * begins, the one before is proved dead, and so its ownerships can be given away without a fence: what it had in the
+ * kernel's hands has ended with it.
  */
 import module from 'node:module';
 import { ArchipelagoError, type Clock, type Log, pause } from '../../base/index.ts';
 import { Channel } from '../channel.ts';
-import { identityOf, isRunning, isStopped, type ProcessIdentity, readPidFile, signalProcess } from '../cluster/processes.ts';
+import {
+  identityOf,
+  isRunning,
+  isStopped,
+  type ProcessIdentity,
+  readPidFile,
+  signalProcess,
+} from '../cluster/processes.ts';
 import type { NodeConfig } from '../config.ts';
 import type { FrontLink } from '../front/link.ts';
 import type { LinePort } from '../line-port.ts';
@@ -73,9 +81,16 @@ export class DataChild {
     return this.pid === null || isStopped(this.pid);
   }
 
-  request<Name extends keyof DataMethods>(method: Name, parameters: Given<DataMethods, Name>): Promise<Answer<DataMethods, Name>> {
+  request<Name extends keyof DataMethods>(
+    method: Name,
+    parameters: Given<DataMethods, Name>,
+  ): Promise<Answer<DataMethods, Name>> {
     if (this.current) return this.current.request(method, parameters);
-    return Promise.reject(new ArchipelagoError('unavailable', 'the data process of this node is being started', { hint: 'try again in a second' }));
+    return Promise.reject(
+      new ArchipelagoError('unavailable', 'the data process of this node is being started', {
+        hint: 'try again in a second',
+      }),
+    );
   }
 
   /** Ends what an earlier control process may have left, then starts ours; resolves when the first one is in use. */
@@ -97,7 +112,10 @@ export class DataChild {
     await this.whenGone(before);
   }
 
-  /** `exit` comes when a process has been reaped, with all its threads; until then it may have something in the kernel's hands. */
+  /**
+   * `exit` comes when a process has been reaped, with all its threads; until then it may have something in the kernel's
+   * hands.
+   */
   private async whenGone(identity: ProcessIdentity | null): Promise<void> {
     while (identity !== null && isRunning(identity)) await pause(this.options.clock, POLL_MS);
   }

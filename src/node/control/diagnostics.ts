@@ -1,4 +1,6 @@
-/** Serves `GET /v1/diagnostics`: measures this node, and collects the measurements of the others. It needs no quorum. */
+/**
+ * Serves `GET /v1/diagnostics`: measures this node, and collects the measurements of the others. It needs no quorum.
+ */
 import { readFileSync } from 'node:fs';
 import type { Clock } from '../../base/index.ts';
 import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../gateway/index.ts';
@@ -50,12 +52,17 @@ export class Diagnostics {
     const { config, registry, links } = this.options;
     const { wallMs: _, ...own } = this.measure();
     const peers = registry.level < MEASURE_LEVEL ? [] : links().memberNames();
-    const others = await Promise.all(peers.filter((name) => name !== config.name).map((name) => this.measurePeer(name)));
+    const others = await Promise.all(
+      peers.filter((name) => name !== config.name).map((name) => this.measurePeer(name)),
+    );
     const { suspended = false, wanted, cycle } = registry.collection();
     return {
       configFile: config.file,
       gc: { suspended, pending: wanted > cycle },
-      nodes: [{ name: config.name, ...own, clockOffsetMs: 0, roundTripMs: 0 }, ...others.filter((node) => node !== null)],
+      nodes: [
+        { name: config.name, ...own, clockOffsetMs: 0, roundTripMs: 0 },
+        ...others.filter((node) => node !== null),
+      ],
     };
   }
 

@@ -34,7 +34,9 @@ export function decodeCursor(text: string, from: VolumeId, to: VolumeId): DiffCu
   }
   const checked = cursorSchema.safeParse(value);
   if (!checked.success || checked.data.from !== from || checked.data.to !== to) {
-    throw new ArchipelagoError('invalid-argument', 'the cursor is not of this comparison', { hint: 'begin without one' });
+    throw new ArchipelagoError('invalid-argument', 'the cursor is not of this comparison', {
+      hint: 'begin without one',
+    });
   }
   const { root, sizeBytes, start } = checked.data;
   return { from, to, root: root && { ...root, generation: root.generation as Generation }, sizeBytes, start };

@@ -27,9 +27,9 @@ export interface DrainOptions {
 }
 
 /**
- * Volumes with clients are handed over, so that those wait as little as possible; the others are released with everything synced, and so
- * are all of them when there is no node to take them and `last` says that nobody will attach here again. Who stops then leaves the rest to be
- * recovered as after a crash.
+ * Volumes with clients are handed over, so that those wait as little as possible; the others are released with
+ * everything synced, and so are all of them when there is no node to take them and `last` says that nobody will attach
+ * here again. Who stops then leaves the rest to be recovered as after a crash.
  */
 export async function drain({ child, targets, last, clock, log }: DrainOptions): Promise<Drained> {
   const owned = await child.request('owned', {});
@@ -42,7 +42,10 @@ export async function drain({ child, targets, last, clock, log }: DrainOptions):
       const { id, clients } = volume;
       const target = targets[(volume.place + volume.refusals) % Math.max(1, targets.length)];
       if (clients > 0 && target === undefined && !last) continue;
-      const gone = clients > 0 && target !== undefined ? child.request('handOver', { id, to: target }) : child.request('release', { id });
+      const gone =
+        clients > 0 && target !== undefined
+          ? child.request('handOver', { id, to: target })
+          : child.request('release', { id });
       try {
         await withTimeout(gone, deadlineMs - clock.nowMs(), clock);
         moved++;
@@ -60,7 +63,9 @@ export async function drain({ child, targets, last, clock, log }: DrainOptions):
 }
 
 /** Asks a node to drain as often as something moves, and fails when anything is left. */
-export async function drainWhole(ask: () => Promise<Answer<NodeMethods, 'drain'>>): Promise<{ node: string; moved: number }> {
+export async function drainWhole(
+  ask: () => Promise<Answer<NodeMethods, 'drain'>>,
+): Promise<{ node: string; moved: number }> {
   for (let before = 0; ; ) {
     const { node, moved, left = 0 } = await ask();
     before += moved;

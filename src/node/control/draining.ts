@@ -30,8 +30,8 @@ export class Draining {
   }
 
   /**
-   * A part of it, where there is much: whoever asked asks again at once. Who is being drained takes nothing, or two nodes would give each other the same
-   * volumes again and again.
+   * A part of it, where there is much: whoever asked asks again at once. Who is being drained takes nothing, or two
+   * nodes would give each other the same volumes again and again.
    */
   async drainPart(): Promise<Drained> {
     if (this.isStopping) return this.drain(false);
@@ -60,7 +60,10 @@ export class Draining {
     await this.whenOthersDrained();
   }
 
-  /** While the whole cluster stops, a node that has nothing to give away any more stays, so that the others keep the quorum that they need. */
+  /**
+   * While the whole cluster stops, a node that has nothing to give away any more stays, so that the others keep the
+   * quorum that they need.
+   */
   private async whenOthersDrained(): Promise<void> {
     const { clock, others } = this.options;
     const deadlineMs = clock.nowMs() + OTHERS_WAIT_MS;

@@ -1,6 +1,6 @@
 /**
- * Snapshots that exports read, each kept by its export's connection: when that ends, whatever has ended it, the snapshot goes. A label tells of
- * those that a node leaves behind when it dies itself, and its next start removes them.
+ * Snapshots that exports read, each kept by its export's connection: when that ends, whatever has ended it, the
+ * snapshot goes. A label tells of those that a node leaves behind when it dies itself, and its next start removes them.
  */
 import { type Clock, pause, type VolumeId } from '../../base/index.ts';
 import type { VolumeView } from '../../gateway/index.ts';
@@ -8,7 +8,9 @@ import type { Registry } from '../../registry/index.ts';
 
 const LABEL = 'archipelago/export';
 const RETRY_MS = 200;
-/** A reader is gone soon, and a cluster without a quorum later. What is still there after this goes at the next start. */
+/**
+ * A reader is gone soon, and a cluster without a quorum later. What is still there after this goes at the next start.
+ */
 const REMOVE_TIMEOUT_MS = 10 * 60_000;
 
 export interface ExportSnapshotsOptions {
@@ -54,7 +56,9 @@ export class ExportSnapshots {
   /** What exports of an earlier life have left. Needs a quorum. */
   async removeLeft(): Promise<void> {
     const { registry, node } = this.options;
-    const left = [...registry.volumes()].filter(({ kind, name, labels }) => kind === 'snapshot' && labels[LABEL] === node && !this.begun.has(name));
+    const left = [...registry.volumes()].filter(
+      ({ kind, name, labels }) => kind === 'snapshot' && labels[LABEL] === node && !this.begun.has(name),
+    );
     for (const { id, name } of left) await this.remove(id, name);
   }
 

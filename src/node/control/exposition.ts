@@ -18,7 +18,8 @@ export interface MetricFamily {
 
 type Values = number | readonly Sample[];
 
-export const counter = (name: string, help: string, values: Values): MetricFamily => told('counter', name, help, values);
+export const counter = (name: string, help: string, values: Values): MetricFamily =>
+  told('counter', name, help, values);
 export const gauge = (name: string, help: string, values: Values): MetricFamily => told('gauge', name, help, values);
 
 function told(type: MetricFamily['type'], name: string, help: string, values: Values): MetricFamily {
@@ -48,7 +49,9 @@ export function histogram(name: string, help: string, rows: readonly HistogramRo
   return told('histogram', name, help, values);
 }
 
-/** As a registry of prom-client takes it, which asks a metric for no more. Its own classes want to count by themselves. */
+/**
+ * As a registry of prom-client takes it, which asks a metric for no more. Its own classes want to count by themselves.
+ */
 export function known(metric: MetricFamily): Metric {
   return { name: metric.name, get: async () => metric } as unknown as Metric;
 }

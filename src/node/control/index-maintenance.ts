@@ -1,4 +1,7 @@
-/** `objects check` and `objects repair`. A check reads the store at this node; a repair runs at the owner of the object index. */
+/**
+ * `objects check` and `objects repair`. A check reads the store at this node; a repair runs at the owner of the object
+ * index.
+ */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { IndexCheckView, IndexService } from '../../gateway/index.ts';
 import { NO_INDEX_REPORT } from '../../objects/index.ts';
@@ -39,7 +42,9 @@ export class IndexMaintenance implements IndexService {
 
   async check(): Promise<IndexCheckView> {
     const record = await this.record();
-    return record === null ? NO_INDEX_REPORT : this.options.atNode(this.options.node, 'checkIndex', { record }, WORK_TIMEOUT_MS);
+    return record === null
+      ? NO_INDEX_REPORT
+      : this.options.atNode(this.options.node, 'checkIndex', { record }, WORK_TIMEOUT_MS);
   }
 
   async repair({ acceptLoss }: { acceptLoss: boolean }): Promise<IndexCheckView> {

@@ -1,8 +1,9 @@
 /**
- * Raises a new cluster to the newest feature level. Every registry begins at level 1, so that first members of different versions can form a cluster.
+ * Raises a new cluster to the newest feature level. Every registry begins at level 1, so that first members of
+ * different versions can form a cluster.
  *
- * Only the founder raises it: the control process whose registration was the first in the cluster's history. No later start is the founder, so a
- * restart during a rolling upgrade never raises the level.
+ * Only the founder raises it: the control process whose registration was the first in the cluster's history. No later
+ * start is the founder, so a restart during a rolling upgrade never raises the level.
  */
 import { ArchipelagoError, type Clock, type LivenessEpoch, type Log, pause } from '../../base/index.ts';
 import type { Registry, RegistryChange } from '../../registry/index.ts';
@@ -68,7 +69,10 @@ export class InitialLevel {
       } catch (error) {
         const { code, message } = ArchipelagoError.from(error, 'raising the feature level');
         if (code !== 'unavailable' && code !== 'timeout') {
-          log.warn({ error: message, hint: 'archipelago cluster upgrade --finish' }, 'the feature level of the new cluster was not raised');
+          log.warn(
+            { error: message, hint: 'archipelago cluster upgrade --finish' },
+            'the feature level of the new cluster was not raised',
+          );
           return;
         }
       }

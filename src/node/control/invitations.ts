@@ -1,4 +1,7 @@
-/** Invitations as they are made and used: the secret is known to the token alone, and to the member that is asked while it answers. */
+/**
+ * Invitations as they are made and used: the secret is known to the token alone, and to the member that is asked while
+ * it answers.
+ */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { InvitationView, OpenInvitation } from '../../gateway/index.ts';
@@ -39,7 +42,9 @@ export class Invitations implements GuestService {
   async invite({ expiresMs }: { expiresMs: number | null }): Promise<InvitationView> {
     const { config, clock, registry } = this.options;
     if (config.store.kind === 'memory') {
-      throw new ArchipelagoError('conflict', 'the store memory takes one node only', { hint: 'use the store file for a cluster that grows' });
+      throw new ArchipelagoError('conflict', 'the store memory takes one node only', {
+        hint: 'use the store file for a cluster that grows',
+      });
     }
     const nowMs = Math.floor(clock.wallMs());
     const expiresAtMs = nowMs + (expiresMs ?? DEFAULT_EXPIRY_MS);
@@ -53,7 +58,15 @@ export class Invitations implements GuestService {
     const host = isOfOneHost && registry.level >= KEY_LEVEL ? { host: bootId() } : {};
     return {
       id,
-      token: encodeToken({ cluster: config.clusterId, invitation: id, secret, expiresAt, store: config.store, ...host, members }),
+      token: encodeToken({
+        cluster: config.clusterId,
+        invitation: id,
+        secret,
+        expiresAt,
+        store: config.store,
+        ...host,
+        members,
+      }),
       expiresAt,
     };
   }
@@ -90,14 +103,19 @@ export class Invitations implements GuestService {
   /** Removed nodes may come and be told so; anybody may while there is an invitation to be used. */
   admits(peerId: string): boolean {
     const { registry, clock } = this.options;
-    return registry.openInvitations(clock.wallMs()).length > 0 || registry.removedNodes().some((removed) => removed.peerId === peerId);
+    return (
+      registry.openInvitations(clock.wallMs()).length > 0 ||
+      registry.removedNodes().some((removed) => removed.peerId === peerId)
+    );
   }
 
   async answer(peerId: string, bytes: Uint8Array): Promise<Uint8Array> {
     const question = decodeQuestion(bytes);
     const { clusterId } = this.options.config;
     if (question.cluster !== clusterId) {
-      throw new ArchipelagoError('forbidden', `this is a node of another cluster, ${clusterId}`, { hint: 'use a token of the cluster to join' });
+      throw new ArchipelagoError('forbidden', `this is a node of another cluster, ${clusterId}`, {
+        hint: 'use a token of the cluster to join',
+      });
     }
     return encodeJson(question.ask === 'standing' ? this.standing(peerId) : await this.join(peerId, question));
   }
@@ -118,7 +136,9 @@ export class Invitations implements GuestService {
     const known = registry.node(name);
     // Checked before anything gets into the log: a stranger who guesses must not fill it.
     if (known?.peerId !== peerId && !this.isOpen(invitation, secretHash)) {
-      throw new ArchipelagoError('forbidden', 'the token was used, or has expired', { hint: 'make another one with `archipelago cluster invite`' });
+      throw new ArchipelagoError('forbidden', 'the token was used, or has expired', {
+        hint: 'make another one with `archipelago cluster invite`',
+      });
     }
     if (known === null && namesIn(raft.coreStatus().configuration).has(name)) {
       throw new ArchipelagoError('exists', `there is a node '${name}' already`, { hint: 'choose another name' });
@@ -150,7 +170,9 @@ export class Invitations implements GuestService {
     const { registry, config } = this.options;
     const removed = registry.removedNodes();
     const first = (config.bootstrap ?? config.join)?.members ?? [];
-    const members = new Map(first.filter(({ name }) => removed.every((each) => each.name !== name)).map((member) => [member.name, member]));
+    const members = new Map(
+      first.filter(({ name }) => removed.every((each) => each.name !== name)).map((member) => [member.name, member]),
+    );
     for (const { name, peerId, controlAddresses, dataAddresses } of registry.nodes()) {
       const [control] = controlAddresses;
       const [data] = dataAddresses;
@@ -161,7 +183,8 @@ export class Invitations implements GuestService {
 
   private raft(): RaftNode {
     const raft = this.options.raft();
-    if (raft === null) throw new ArchipelagoError('unavailable', 'this node is still starting', { hint: 'try again in a second' });
+    if (raft === null)
+      throw new ArchipelagoError('unavailable', 'this node is still starting', { hint: 'try again in a second' });
     return raft;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Where the members were last found, in a file of this node: the registry tells only what is known to be committed, and that a node hears from the others. Some of
- * them may have moved since its last state, and it too.
+ * Where the members were last found, in a file of this node: the registry tells only what is known to be committed, and
+ * that a node hears from the others. Some of them may have moved since its last state, and it too.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';

@@ -1,11 +1,19 @@
 /**
- * This node's lease, and while this node leads, everybody's. The cores decide (`src/registry/leases`); here are the heartbeats, the timers and
- * the proposals.
+ * This node's lease, and while this node leads, everybody's. The cores decide (`src/registry/leases`); here are the
+ * heartbeats, the timers and the proposals.
  *
- * The data process gets no heartbeats and decides nothing: it is told until when it may answer. A node whose data process does not answer sends
- * no heartbeats, so that its volumes go to a node where somebody serves them.
+ * The data process gets no heartbeats and decides nothing: it is told until when it may answer. A node whose data
+ * process does not answer sends no heartbeats, so that its volumes go to a node where somebody serves them.
  */
-import { ArchipelagoError, type Clock, type Epoch, type LivenessEpoch, type Log, type Timer, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  type Epoch,
+  type LivenessEpoch,
+  type Log,
+  type Timer,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import {
   type HeartbeatAnswer,
@@ -19,11 +27,17 @@ import {
 } from '../../registry/index.ts';
 import type { Heartbeat } from '../protocol.ts';
 
-/** Looks at leases in the time of a drift allowance: more of them make the end of a lease no more exact than the allowance is. */
+/**
+ * Looks at leases in the time of a drift allowance: more of them make the end of a lease no more exact than the
+ * allowance is.
+ */
 const TICKS_A_DRIFT = 2;
 /** A data process that stands still and was silent for this part of a lease serves nobody. */
 const STOPPED_PART = 0.5;
-/** One that computes or waits for the disk serves again soon, and later if it had to begin anew with all of its volumes elsewhere. In leases. */
+/**
+ * One that computes or waits for the disk serves again soon, and later if it had to begin anew with all of its volumes
+ * elsewhere. In leases.
+ */
 const BUSY_PART = 5;
 /** Heartbeats that wait for their answer. When more do, none of them is going to be in time. */
 const MAX_BEATS = 4;
@@ -138,7 +152,9 @@ export class NodeLeases {
       .then((answer) => {
         if (answer !== null && this.holder.answered(answer, sentMs, raft.status().appliedIndex)) this.tellDeadline();
       })
-      .catch((error: unknown) => this.options.log.debug({ leader, error: String(error) }, 'a heartbeat was not answered'))
+      .catch((error: unknown) =>
+        this.options.log.debug({ leader, error: String(error) }, 'a heartbeat was not answered'),
+      )
       .finally(() => {
         this.beats--;
       });
@@ -174,19 +190,25 @@ export class NodeLeases {
 
   // ---- as the leader ----
 
-  /** Null when the node has no lease any more. Rejects where this node does not lead, or could not confirm that it does. */
+  /**
+   * Null when the node has no lease any more. Rejects where this node does not lead, or could not confirm that it does.
+   */
   async answer({ node, livenessEpoch }: Heartbeat): Promise<HeartbeatAnswer | null> {
     const { clock, raft, registry, timing } = this.options;
     const cameMs = clock.nowMs();
     const table = this.currentTable();
     if (table === null) throw notLeading();
-    // A round of heartbeats that begins after this one came. One that was begun by another leader, or in another term, proves nothing.
+    // A round of heartbeats that begins after this one came. One that was begun by another leader, or in another term,
+    // proves nothing.
     await raft.readBarrier({ timeoutMs: timing.leaseMs });
     if (this.currentTable() !== table) throw notLeading();
     return table.answer(registry.node(node), livenessEpoch, cameMs, raft.status().appliedIndex);
   }
 
-  /** A table belongs to one term: what it was told in another says nothing about what the leaders in between have granted. */
+  /**
+   * A table belongs to one term: what it was told in another says nothing about what the leaders in between have
+   * granted.
+   */
   private currentTable(): LeaseTable | null {
     const { clock, raft, timing } = this.options;
     const { role, term } = raft.status();
@@ -205,11 +227,17 @@ export class NodeLeases {
     for (const { node, livenessEpoch } of ended.nodes) {
       this.proposeOnce(`node ${node}`, () => {
         log.warn({ expired: node, livenessEpoch }, 'a lease is over: the volumes of this node are given to others');
-        return propose<'expireNode', object>(this.options.raft, { type: 'expireNode', node, livenessEpoch, term }, this.proposal);
+        return propose<'expireNode', object>(
+          this.options.raft,
+          { type: 'expireNode', node, livenessEpoch, term },
+          this.proposal,
+        );
       });
     }
     for (const { id, epoch } of ended.volumes) {
-      this.proposeOnce(`volume ${id}`, () => propose<'grant', object>(this.options.raft, { type: 'grant', id, epoch, term }, this.proposal));
+      this.proposeOnce(`volume ${id}`, () =>
+        propose<'grant', object>(this.options.raft, { type: 'grant', id, epoch, term }, this.proposal),
+      );
     }
   }
 
@@ -221,7 +249,9 @@ export class NodeLeases {
     if (this.proposing.has(what)) return;
     this.proposing.add(what);
     work()
-      .catch((error: unknown) => this.options.log.debug({ what, error: String(error) }, 'the end of a lease was not agreed on'))
+      .catch((error: unknown) =>
+        this.options.log.debug({ what, error: String(error) }, 'the end of a lease was not agreed on'),
+      )
       .finally(() => this.proposing.delete(what));
   }
 }

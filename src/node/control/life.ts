@@ -1,6 +1,6 @@
 /**
- * The life of this node as the registry has it: under which liveness epoch its processes own volumes. And what its data process is told of the
- * registry, in the order of the log, so that an answer never comes before what it depends on.
+ * The life of this node as the registry has it: under which liveness epoch its processes own volumes. And what its data
+ * process is told of the registry, in the order of the log, so that an answer never comes before what it depends on.
  */
 import type { LivenessEpoch, Log } from '../../base/index.ts';
 import type { Command, CommandValues, Registry, RegistryChange } from '../../registry/index.ts';
@@ -14,7 +14,9 @@ export interface NodeLifeOptions {
   readonly log: Log;
   readonly leases: () => NodeLeases | null;
   /** As `proposeUntilKnown`. */
-  readonly propose: <Type extends Command['type']>(command: Extract<Command, { type: Type }>) => Promise<CommandValues[Type]>;
+  readonly propose: <Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ) => Promise<CommandValues[Type]>;
   /** Ends the present data process; another follows. */
   readonly restartData: () => void;
 }
@@ -33,7 +35,9 @@ export class NodeLife {
     this.options = options;
   }
 
-  /** Under which the control process and its present data process own volumes; null until the registry has given one. */
+  /**
+   * Under which the control process and its present data process own volumes; null until the registry has given one.
+   */
   get livenessEpoch(): LivenessEpoch | null {
     return this.current;
   }
@@ -44,7 +48,10 @@ export class NodeLife {
     this.options.leases()?.begin(null);
   }
 
-  /** Brings a new data process into use: what its predecessor owned is void as soon as the registry says so. Returns the new epoch. */
+  /**
+   * Brings a new data process into use: what its predecessor owned is void as soon as the registry says so. Returns the
+   * new epoch.
+   */
   async begin(channel: DataChannel, start: Extract<Command, { type: 'startNode' }>): Promise<LivenessEpoch> {
     const { livenessEpoch } = await this.options.propose<'startNode'>(start);
     this.current = livenessEpoch;
@@ -52,7 +59,8 @@ export class NodeLife {
     const active = channel.request('activate', { livenessEpoch, ...this.table() });
     this.channel = channel;
     this.options.leases()?.begin(livenessEpoch);
-    // The entries that brought the answer late may have brought the end of that lease as well, and no other change tells of it again.
+    // The entries that brought the answer late may have brought the end of that lease as well, and no other change
+    // tells of it again.
     this.checkOwnRecord();
     await active;
     this.options.log.info({ livenessEpoch }, 'ready');
@@ -104,7 +112,10 @@ export class NodeLife {
     return { volumes: [...registry.records()], nodes: registry.nodes(), level: registry.level };
   }
 
-  /** A start of ours that was proposed twice and committed late voids what the present data process owns: it has to begin anew. */
+  /**
+   * A start of ours that was proposed twice and committed late voids what the present data process owns: it has to
+   * begin anew.
+   */
   private checkOwnRecord(): void {
     const { node, registry, log, restartData } = this.options;
     const record = registry.node(node);
@@ -117,15 +128,18 @@ export class NodeLife {
       this.revived(record.livenessEpoch);
       return;
     }
-    log.warn({ mine: this.current, registry: record.livenessEpoch }, 'the registry has started this node anew: restarting the data process');
+    log.warn(
+      { mine: this.current, registry: record.livenessEpoch },
+      'the registry has started this node anew: restarting the data process',
+    );
     this.current = null;
     this.channel = null;
     restartData();
   }
 
   /**
-   * This node's lease has ended and so has all that it owned, but its processes live: it was paused, or cut off. It goes on under a new liveness
-   * epoch as soon as the data process answers.
+   * This node's lease has ended and so has all that it owned, but its processes live: it was paused, or cut off. It
+   * goes on under a new liveness epoch as soon as the data process answers.
    */
   private async revive(livenessEpoch: LivenessEpoch): Promise<void> {
     if (this.reviving !== null) return;
@@ -144,7 +158,10 @@ export class NodeLife {
     if (this.reviving === livenessEpoch) this.reviving = null;
   }
 
-  /** Called in the very step in which the registry has it: what was lost has been told to the data process, and what comes is new. */
+  /**
+   * Called in the very step in which the registry has it: what was lost has been told to the data process, and what
+   * comes is new.
+   */
   private revived(livenessEpoch: LivenessEpoch): void {
     this.reviving = null;
     this.current = livenessEpoch;

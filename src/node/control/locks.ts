@@ -1,6 +1,6 @@
 /**
- * Open, close, lock and unlock, by this node, and the first two for others as well. The registry decides; what it has decided is in force once the owner's data process has seen it,
- * so a command is answered only then.
+ * Open, close, lock and unlock, by this node, and the first two for others as well. The registry decides; what it has
+ * decided is in force once the owner's data process has seen it, so a command is answered only then.
  */
 import { ArchipelagoError, type Clock, type LivenessEpoch, pause, type VolumeId } from '../../base/index.ts';
 import type { CloseRequest, LockView, OpenRequest } from '../../gateway/index.ts';
@@ -41,10 +41,16 @@ export class VolumeLocks {
   async open(name: string, { shared, sticky, force, node = this.options.node }: OpenRequest): Promise<LockView> {
     const { id } = await this.options.find(name);
     const command = { id, node, livenessEpoch: this.lifeOf(node), shared };
-    return this.carryOut(sticky || force ? { ...command, type: 'openFirmly', sticky, force } : { ...command, type: 'open' }, node);
+    return this.carryOut(
+      sticky || force ? { ...command, type: 'openFirmly', sticky, force } : { ...command, type: 'open' },
+      node,
+    );
   }
 
-  /** A node that is named may be dead, or have clients that go on: then its hold is broken, where it keeps others from something. */
+  /**
+   * A node that is named may be dead, or have clients that go on: then its hold is broken, where it keeps others from
+   * something.
+   */
   async close(name: string, { ifOpen, node }: CloseRequest): Promise<LockView> {
     const record = await this.options.find(name);
     const { id, hold } = record;
@@ -53,7 +59,9 @@ export class VolumeLocks {
     if (ifOpen && holder === undefined) return { name: record.name, ...holdView(record) };
     const isFirm = holder !== undefined && (hold?.mode !== 'shared' || holder.sticky === true);
     const breaks = node !== undefined && isFirm && (await this.options.clientsAt(node, record))?.length !== 0;
-    return breaks ? this.carryOut({ type: 'revoke', id, holder: closing }) : this.carryOut({ type: 'close', id, node: closing }, closing);
+    return breaks
+      ? this.carryOut({ type: 'revoke', id, holder: closing })
+      : this.carryOut({ type: 'close', id, node: closing }, closing);
   }
 
   async lock(name: string): Promise<LockView> {
@@ -61,10 +69,15 @@ export class VolumeLocks {
     return this.carryOut({ type: 'lock', id, node: this.options.node, livenessEpoch: this.life });
   }
 
-  /** With `force` another node's lock or exclusive open is broken, and that node changes the volume no longer when this resolves. */
+  /**
+   * With `force` another node's lock or exclusive open is broken, and that node changes the volume no longer when this
+   * resolves.
+   */
   async unlock(name: string, force: boolean): Promise<LockView> {
     const { id, hold } = await this.options.find(name);
-    const others = hold?.holders.filter(({ node, sticky }) => node !== this.options.node && (hold.mode !== 'shared' || sticky)) ?? [];
+    const others =
+      hold?.holders.filter(({ node, sticky }) => node !== this.options.node && (hold.mode !== 'shared' || sticky)) ??
+      [];
     if (!force || others.length === 0) return this.carryOut({ type: 'unlock', id, node: this.options.node });
     const views: LockView[] = [];
     for (const { node } of others) views.push(await this.carryOut({ type: 'revoke', id, holder: node }));
@@ -74,15 +87,23 @@ export class VolumeLocks {
   private lifeOf(name: string): LivenessEpoch {
     if (name === this.options.node) return this.life;
     const node = this.options.registry.node(name);
-    if (node === null) throw new ArchipelagoError('not-found', `there is no node '${name}'`, { hint: 'list them with `archipelago cluster status`' });
-    if (!node.alive) throw new ArchipelagoError('unavailable', `node ${name} does not answer`, { hint: 'see `archipelago cluster status`' });
+    if (node === null)
+      throw new ArchipelagoError('not-found', `there is no node '${name}'`, {
+        hint: 'list them with `archipelago cluster status`',
+      });
+    if (!node.alive)
+      throw new ArchipelagoError('unavailable', `node ${name} does not answer`, {
+        hint: 'see `archipelago cluster status`',
+      });
     return node.livenessEpoch;
   }
 
   private get life(): LivenessEpoch {
     const livenessEpoch = this.options.livenessEpoch();
     if (livenessEpoch !== null) return livenessEpoch;
-    throw new ArchipelagoError('unavailable', `node ${this.options.node} is being started`, { hint: 'try again in a second' });
+    throw new ArchipelagoError('unavailable', `node ${this.options.node} is being started`, {
+      hint: 'try again in a second',
+    });
   }
 
   /** `node`: who has to know of it too. */
@@ -91,8 +112,11 @@ export class VolumeLocks {
     node = this.options.node,
   ): Promise<LockView> {
     const { raft, settle } = this.options;
-    const record = await propose<typeof command.type, { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS });
-    const breaks = command.type === 'revoke' || (command.type === 'openFirmly' && command.force && record.fenced.length > 0);
+    const record = await propose<typeof command.type, { timeoutMs: number }>(raft, command, {
+      timeoutMs: PROPOSE_TIMEOUT_MS,
+    });
+    const breaks =
+      command.type === 'revoke' || (command.type === 'openFirmly' && command.force && record.fenced.length > 0);
     // What the owner had taken from those that are fenced is still under way. Older nodes cannot be asked to end that.
     if (breaks && this.options.registry.level >= 3) await endOwnership(this.options, record);
     else await this.inForce(record);
@@ -104,7 +128,10 @@ export class VolumeLocks {
     return { name: decided.name, ...holdView(decided) };
   }
 
-  /** Waits for the owner, or for the end of an owner that cannot be reached: until then it may answer as if nothing had been decided. */
+  /**
+   * Waits for the owner, or for the end of an owner that cannot be reached: until then it may answer as if nothing had
+   * been decided.
+   */
   private async inForce({ id, name }: VolumeRecord): Promise<void> {
     const { clock, registry, settle } = this.options;
     const deadlineMs = clock.nowMs() + SETTLE_TIMEOUT_MS;
@@ -115,7 +142,9 @@ export class VolumeLocks {
       if (!record.revoked && (await this.answers(() => settle(record.owner?.node ?? '', SETTLE_CALL_MS)))) return;
       if (clock.nowMs() >= deadlineMs) {
         const message = `it is decided, but node ${record.owner.node}, the owner of volume '${name}', does not answer`;
-        throw new ArchipelagoError('timeout', message, { hint: 'see `archipelago cluster status`; the command may be given again' });
+        throw new ArchipelagoError('timeout', message, {
+          hint: 'see `archipelago cluster status`; the command may be given again',
+        });
       }
       await pause(clock, RETRY_MS);
     }

@@ -1,7 +1,8 @@
 /**
- * A recovery without the store's registry backup loses the users that were added after the restored state. Nobody has removed them, so their accounts get a
- * user again without `--reuse`. A label on the object index says since when users are lost. It goes before any user is removed or account purged, because from then on an
- * account without users may be a closed one.
+ * A recovery without the store's registry backup loses the users that were added after the restored state. Nobody has
+ * removed them, so their accounts get a user again without `--reuse`. A label on the object index says since when users
+ * are lost. It goes before any user is removed or account purged, because from then on an account without users may be
+ * a closed one.
  */
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry } from '../../registry/index.ts';
@@ -14,7 +15,10 @@ export function hasLostUsers(registry: Pick<Registry, 'table'>, account: { reado
   return since !== undefined && account.createdAtMs >= Date.parse(since);
 }
 
-export async function beforeUserRemoval(raft: Pick<RaftNode, 'propose' | 'readBarrier'>, registry: Pick<Registry, 'table'>): Promise<void> {
+export async function beforeUserRemoval(
+  raft: Pick<RaftNode, 'propose' | 'readBarrier'>,
+  registry: Pick<Registry, 'table'>,
+): Promise<void> {
   const options = { timeoutMs: 10_000 };
   await raft.readBarrier(options);
   const table = registry.table();

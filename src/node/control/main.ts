@@ -1,6 +1,6 @@
 /**
- * The control process: Raft and its log, the registry, the admin API and the links between control processes. It starts and watches the data
- * process. This is the one place where everything of a node is put together.
+ * The control process: Raft and its log, the registry, the admin API and the links between control processes. It starts
+ * and watches the data process. This is the one place where everything of a node is put together.
  */
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
@@ -62,7 +62,9 @@ const MOUNT_TRIAL_TIMEOUT_MS = 5000;
 /** How long a collection waits for a quorum before it gives up. */
 const BARRIER_TIMEOUT_MS = 10_000;
 
-const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as { version: string };
+const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as {
+  version: string;
+};
 
 /** What a store may say of itself that no second attempt changes. */
 const HOPELESS: readonly string[] = ['unsupported-version', 'corrupt', 'conflict', 'not-found'];
@@ -212,7 +214,8 @@ class ControlProcess {
       registry,
       raft: () => this.raft,
       store: {
-        writePart: (name, bytes) => child.request('writeCopy', { ...name, bytes: Buffer.from(bytes).toString('base64') }),
+        writePart: (name, bytes) =>
+          child.request('writeCopy', { ...name, bytes: Buffer.from(bytes).toString('base64') }),
         hasPart: (name) => child.request('hasCopy', name),
         listSets: () => child.request('listCopies', {}),
         removeSets: (sets) => child.request('removeCopies', { sets }),
@@ -312,23 +315,36 @@ class ControlProcess {
     this.membership = new Membership({
       ...shared,
       clusterId: config.clusterId,
-      firstMembers: this.addresses.addTo(first.map(({ name, peerId, control }) => ({ name, peerId, controlAddresses: [control] }))),
+      firstMembers: this.addresses.addTo(
+        first.map(({ name, peerId, control }) => ({ name, peerId, controlAddresses: [control] })),
+      ),
       alone: this.admission.alone,
       log,
       onRemoved: (toldBy) => this.endRemoved(toldBy),
     });
     this.members = new MemberOperations({ ...shared, membership: this.membership, hosts: this.hosts });
-    endWhenRefused({ states: () => links.states(), isInService: () => this.ready, clock: systemClock, end: (error) => this.endRefused(error) });
+    endWhenRefused({
+      states: () => links.states(),
+      isInService: () => this.ready,
+      clock: systemClock,
+      end: (error) => this.endRefused(error),
+    });
   }
 
-  /** At once: nobody here may serve anything any more, and nobody would take what is left. The data process ends with this one. */
+  /**
+   * At once: nobody here may serve anything any more, and nobody would take what is left. The data process ends with
+   * this one.
+   */
   private endRemoved(toldBy: string): void {
     const { message, hint } = markRemoved(this.config);
     this.log.error({ toldBy, hint }, `stopping: ${message}`);
     process.exit(1);
   }
 
-  /** At once: what no other attempt changes. What this node has promised may be missing here, or it does not fit the others. */
+  /**
+   * At once: what no other attempt changes. What this node has promised may be missing here, or it does not fit the
+   * others.
+   */
   private endRefused({ code, message, hint }: ArchipelagoError): never {
     if (code === 'removed') markRemoved(this.config);
     this.log.error({ code, hint }, `stopping: ${message}`);
@@ -355,7 +371,16 @@ class ControlProcess {
     const { socket: socketPath, access, listen, tokenFile } = config.http;
     const tcp = listen && tokenFile ? { ...listen, token: tokenReader(tokenFile, log) } : null;
     const metrics = this.makeMetrics();
-    this.http = await startHttpServer({ service, socketPath, access, tcp, metrics, isReady: () => this.ready, log, version });
+    this.http = await startHttpServer({
+      service,
+      socketPath,
+      access,
+      tcp,
+      metrics,
+      isReady: () => this.ready,
+      log,
+      version,
+    });
     warnOfClosedWays(config, log);
     return service;
   }
@@ -412,7 +437,10 @@ class ControlProcess {
     });
   }
 
-  /** From the first start of any of the first members on. A later one that finds none has lost its way there, and must not make another. */
+  /**
+   * From the first start of any of the first members on. A later one that finds none has lost its way there, and must
+   * not make another.
+   */
   private get storeExists(): boolean {
     return this.config.join !== null || this.registry.node(this.config.name) !== null;
   }
@@ -423,13 +451,15 @@ class ControlProcess {
   private async activate(channel: DataChannel): Promise<void> {
     this.life.end();
     const { config } = this;
-    const started = await channel.request('start', { config, bootId: bootId(), storeExists: this.storeExists }).catch((error: unknown) => {
-      const { code, message, hint } = ArchipelagoError.from(error, 'starting the data process');
-      // Another data process would be refused as well.
-      if (!HOPELESS.includes(code)) throw error;
-      this.log.error({ code, error: message, hint }, 'stopping: the store cannot be used');
-      process.exit(1);
-    });
+    const started = await channel
+      .request('start', { config, bootId: bootId(), storeExists: this.storeExists })
+      .catch((error: unknown) => {
+        const { code, message, hint } = ArchipelagoError.from(error, 'starting the data process');
+        // Another data process would be refused as well.
+        if (!HOPELESS.includes(code)) throw error;
+        this.log.error({ code, error: message, hint }, 'stopping: the store cannot be used');
+        process.exit(1);
+      });
     if (this.wasDrained) channel.notify('avoidIndex', {});
     await this.admission.ask(channel);
     this.room.opened(started.store);
@@ -460,7 +490,9 @@ class ControlProcess {
     this.membership.kick();
   }
 
-  private raftPropose<Type extends Command['type']>(command: Extract<Command, { type: Type }>): Promise<CommandValues[Type]> {
+  private raftPropose<Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ): Promise<CommandValues[Type]> {
     return proposeUntilKnown<Type>(this.raft, systemClock, command);
   }
 
@@ -495,9 +527,13 @@ class ControlProcess {
     changeShared: (request) => this.child.request('changeShared', request),
   };
 
-  private async serve<Name extends keyof NodeMethods>(method: Name, parameters: Given<NodeMethods, Name>): Promise<Answer<NodeMethods, Name>> {
+  private async serve<Name extends keyof NodeMethods>(
+    method: Name,
+    parameters: Given<NodeMethods, Name>,
+  ): Promise<Answer<NodeMethods, Name>> {
     // Another node's version may know more methods than this one.
-    if (!Object.hasOwn(this.methods, method)) throw new ArchipelagoError('invalid-argument', `no node serves '${method}'`);
+    if (!Object.hasOwn(this.methods, method))
+      throw new ArchipelagoError('invalid-argument', `no node serves '${method}'`);
     return this.methods[method](parameters);
   }
 
@@ -584,7 +620,10 @@ class ControlProcess {
     await this.links.stop();
   }
 
-  /** A step whose failure stops nothing: what is held for want of an owner or a quorum may take longer than anybody waits. */
+  /**
+   * A step whose failure stops nothing: what is held for want of an owner or a quorum may take longer than anybody
+   * waits.
+   */
   private async lastStep(step: Promise<unknown>, otherwise: string): Promise<void> {
     try {
       await withTimeout(step, STOP_STEP_TIMEOUT_MS, systemClock);

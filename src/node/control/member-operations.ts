@@ -53,7 +53,10 @@ export class MemberOperations {
     return this.view(name);
   }
 
-  /** For the node itself, which asks over its link: that is cut as soon as Raft does without it, so it is answered before. */
+  /**
+   * For the node itself, which asks over its link: that is cut as soon as Raft does without it, so it is answered
+   * before.
+   */
   async removeForItself(name: string, force: boolean): Promise<MembersView> {
     await this.removeOther(name, force);
     return this.view(name);
@@ -73,20 +76,25 @@ export class MemberOperations {
     if (registry.removedNodes().some((removed) => removed.name === name)) {
       throw new ArchipelagoError('not-found', `node '${name}' was removed before`, { hint });
     }
-    if (!links.memberNames().includes(name)) throw new ArchipelagoError('not-found', `there is no node '${name}'`, { hint });
+    if (!links.memberNames().includes(name))
+      throw new ArchipelagoError('not-found', `there is no node '${name}'`, { hint });
   }
 
   private async byAnother(name: string, force: boolean): Promise<MembersView> {
     const { raft, registry, links, self } = this.options;
     if (links.memberNames().length === 1) {
-      const stop = serviceNodes(hostPaths()).includes(name) ? `systemctl disable --now ${unitOf(name)} ${frontUnitOf(name)}` : 'archipelago down';
+      const stop = serviceNodes(hostPaths()).includes(name)
+        ? `systemctl disable --now ${unitOf(name)} ${frontUnitOf(name)}`
+        : 'archipelago down';
       throw new ArchipelagoError('conflict', `node ${name} is the last one`, { hint: `\`${stop}\` stops it` });
     }
     const others = links.memberNames().filter((each) => each !== self && links.isConnected(each));
     const { leader } = raft.status();
     const other = others.find((each) => each === leader) ?? others[0];
     if (other === undefined) {
-      throw new ArchipelagoError('unavailable', `no other node is up that could go on without ${name}`, { hint: 'start another one first' });
+      throw new ArchipelagoError('unavailable', `no other node is up that could go on without ${name}`, {
+        hint: 'start another one first',
+      });
     }
     try {
       return await links.call(other, 'removeNode', { node: name, force }, DRAIN_TIMEOUT_MS + SETTLE_TIMEOUT_MS);
@@ -104,7 +112,9 @@ export class MemberOperations {
       const clients = stats.reduce((sum, volume) => sum + volume.clients, 0);
       if (clients > 0) {
         const hint = 'attach them to another node first, or stop the node and remove it then';
-        throw new ArchipelagoError('in-use', `node ${name} has ${clients} attached client${clients === 1 ? '' : 's'}`, { hint });
+        throw new ArchipelagoError('in-use', `node ${name} has ${clients} attached client${clients === 1 ? '' : 's'}`, {
+          hint,
+        });
       }
       await links.call(name, 'drain', {}, DRAIN_TIMEOUT_MS);
       try {
@@ -112,8 +122,12 @@ export class MemberOperations {
       } catch (error) {
         if (!(error instanceof ArchipelagoError) || error.code !== 'in-use') throw error;
         if (attempt === DRAIN_ATTEMPTS) {
-          const hint = 'see its log; once it is dead, `--force` removes it and its volumes are recovered as after a crash';
-          throw new ArchipelagoError('in-use', `node ${name} could not be drained: ${error.message}`, { cause: error, hint });
+          const hint =
+            'see its log; once it is dead, `--force` removes it and its volumes are recovered as after a crash';
+          throw new ArchipelagoError('in-use', `node ${name} could not be drained: ${error.message}`, {
+            cause: error,
+            hint,
+          });
         }
       }
     }
@@ -125,8 +139,12 @@ export class MemberOperations {
     } catch (error) {
       if (!(error instanceof ArchipelagoError) || error.code !== 'in-use') throw error;
       if (!force) {
-        const hint = 'start it so that it can hand them over; if it is dead for good, `--force` removes it, and its volumes are recovered';
-        throw new ArchipelagoError('conflict', `node ${name} does not answer, and ${error.message}`, { cause: error, hint });
+        const hint =
+          'start it so that it can hand them over; if it is dead for good, `--force` removes it, and its volumes are recovered';
+        throw new ArchipelagoError('conflict', `node ${name} does not answer, and ${error.message}`, {
+          cause: error,
+          hint,
+        });
       }
     }
     await this.untilHarmless(name);
@@ -134,8 +152,8 @@ export class MemberOperations {
   }
 
   /**
-   * Ownerships of a node that did not give them up may be taken over only when it cannot serve them any more: its lease is over, and the
-   * leader has had it expired.
+   * Ownerships of a node that did not give them up may be taken over only when it cannot serve them any more: its lease
+   * is over, and the leader has had it expired.
    */
   private async untilHarmless(name: string): Promise<void> {
     const { registry, clock } = this.options;
@@ -147,7 +165,8 @@ export class MemberOperations {
       }
       await pause(clock, POLL_MS);
     }
-    if (await this.answers(name)) throw new ArchipelagoError('in-use', `node ${name} answers again`, { hint: 'remove it without `--force`' });
+    if (await this.answers(name))
+      throw new ArchipelagoError('in-use', `node ${name} answers again`, { hint: 'remove it without `--force`' });
   }
 
   /** Whether anybody can reach it. */
@@ -185,10 +204,14 @@ export class MemberOperations {
     this.checkMember(to);
     const before = raft.status();
     if (!before.voters.includes(to)) {
-      throw new ArchipelagoError('conflict', `node ${to} is a learner and cannot lead`, { hint: 'it becomes a voter when their number allows it' });
+      throw new ArchipelagoError('conflict', `node ${to} is a learner and cannot lead`, {
+        hint: 'it becomes a voter when their number allows it',
+      });
     }
     if (to !== self && !links.isConnected(to)) {
-      throw new ArchipelagoError('unavailable', `node ${to} cannot be reached`, { hint: 'see `archipelago cluster status`' });
+      throw new ArchipelagoError('unavailable', `node ${to} cannot be reached`, {
+        hint: 'see `archipelago cluster status`',
+      });
     }
     const deadlineMs = clock.nowMs() + TRANSFER_TIMEOUT_MS;
     let askedAtMs = Number.NEGATIVE_INFINITY;
@@ -197,7 +220,9 @@ export class MemberOperations {
       if (leader === to) return { from: before.leader, to, term };
       const now = clock.nowMs();
       if (now >= deadlineMs)
-        throw new ArchipelagoError('timeout', `node ${to} has not become the leader`, { hint: 'see `archipelago cluster status`' });
+        throw new ArchipelagoError('timeout', `node ${to} has not become the leader`, {
+          hint: 'see `archipelago cluster status`',
+        });
       if (leader !== null && now - askedAtMs >= TRANSFER_RETRY_MS) {
         askedAtMs = now;
         raft.transferLeadership(to);
@@ -214,11 +239,17 @@ export class MemberOperations {
     const unknown = links.memberNames().filter((name) => registry.node(name) === null);
     if (unknown.length > 0) {
       const hint = 'start it with the new version, or remove it';
-      throw new ArchipelagoError('conflict', `no one knows the version of ${unknown.join(', ')}, never started until now`, { hint });
+      throw new ArchipelagoError(
+        'conflict',
+        `no one knows the version of ${unknown.join(', ')}, never started until now`,
+        { hint },
+      );
     }
     if (hosts.lackKey) throw lackingKey();
     const command = { type: 'raiseLevel', level: LATEST_LEVEL } as const;
-    return { level: await propose<'raiseLevel', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS }) };
+    return {
+      level: await propose<'raiseLevel', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS }),
+    };
   }
 
   private view(node: string): MembersView {

@@ -1,6 +1,6 @@
 /**
- * Who should vote: the registry says who the members are, and Raft's configuration follows it, one step after another. A step depends on
- * nothing but what is true now, so a new leader goes on wherever the one before it stopped.
+ * Who should vote: the registry says who the members are, and Raft's configuration follows it, one step after another.
+ * A step depends on nothing but what is true now, so a new leader goes on wherever the one before it stopped.
  */
 import type { Members } from '../../raft/index.ts';
 
@@ -26,8 +26,8 @@ export interface MembershipView {
 }
 
 /**
- * The configuration to go to, or null where nothing is to be done yet. Voters stay voters, up or down, until somebody removes them; the
- * leader gives up its own vote only when it is removed itself.
+ * The configuration to go to, or null where nothing is to be done yet. Voters stay voters, up or down, until somebody
+ * removes them; the leader gives up its own vote only when it is removed itself.
  */
 export function nextMembers(view: MembershipView): Members | null {
   const { members, voters, learners } = view;
@@ -41,7 +41,8 @@ export function nextMembers(view: MembershipView): Members | null {
       const rest = members.map(({ name }) => name).filter((name) => !wanted.includes(name));
       return isSame(wanted, voters) && isSame(rest, learners) ? null : { voters: wanted, learners: rest.sort() };
     }
-    // Without a quorum the change could not be carried out. Fewer voters are taken only to let one go, or a lost link would cost votes.
+    // Without a quorum the change could not be carried out. Fewer voters are taken only to let one go, or a lost link
+    // would cost votes.
     if (!mustGo) return null;
   }
   return null;

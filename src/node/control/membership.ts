@@ -1,6 +1,6 @@
 /**
- * The membership as this node sees it. A leader makes Raft's configuration follow the registry; a node that hears from no leader asks whether
- * it was removed, since those who removed it do not connect to it any more.
+ * The membership as this node sees it. A leader makes Raft's configuration follow the registry; a node that hears from
+ * no leader asks whether it was removed, since those who removed it do not connect to it any more.
  */
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
 import type { Configuration, CoreStatus, RaftNode } from '../../raft/index.ts';
@@ -67,7 +67,9 @@ export class Membership {
   /** The registry's list of members, or Raft's list, has changed. */
   refreshLinks(): void {
     const members = this.members();
-    this.options.links.setMembers(this.mayDial ? members : members.map((member) => ({ ...member, controlAddresses: [] })));
+    this.options.links.setMembers(
+      this.mayDial ? members : members.map((member) => ({ ...member, controlAddresses: [] })),
+    );
   }
 
   stop(): void {
@@ -78,13 +80,16 @@ export class Membership {
   /** Whether Raft's configuration, as far as it is known here, has no place for a node that was removed. */
   hasLeft(name: string): boolean {
     const { registry, raft } = this.options;
-    return registry.removedNodes().some((removed) => removed.name === name) && !namesIn(raft.coreStatus().configuration).has(name);
+    return (
+      registry.removedNodes().some((removed) => removed.name === name) &&
+      !namesIn(raft.coreStatus().configuration).has(name)
+    );
   }
 
   /**
-   * As the registry has them, over what this node was started with. Both know addresses: those of the registry are out of date where all nodes have
-   * moved, and nobody can tell it of the new ones before they have found each other. One that was removed keeps its links until Raft's configuration does
-   * without it: its vote may be needed for that.
+   * As the registry has them, over what this node was started with. Both know addresses: those of the registry are out
+   * of date where all nodes have moved, and nobody can tell it of the new ones before they have found each other. One
+   * that was removed keeps its links until Raft's configuration does without it: its vote may be needed for that.
    */
   private members(): Member[] {
     const { registry, raft, firstMembers } = this.options;
@@ -92,7 +97,8 @@ export class Membership {
     const members = new Map(firstMembers.map((member) => [member.name, member]));
     for (const { name, peerId, controlAddresses } of registry.nodes()) {
       const given = members.get(name);
-      const others = given?.peerId === peerId ? given.controlAddresses.filter((address) => !controlAddresses.includes(address)) : [];
+      const others =
+        given?.peerId === peerId ? given.controlAddresses.filter((address) => !controlAddresses.includes(address)) : [];
       members.set(name, { name, peerId, controlAddresses: [...controlAddresses, ...others] });
     }
     for (const removed of registry.removedNodes()) {
@@ -124,9 +130,12 @@ export class Membership {
     if (!status.membershipSettled || status.transferTarget !== null) return;
     const removed = new Set(registry.removedNodes().map(({ name }) => name));
     const { voters, learners } = status.configuration;
-    // Raft's own members count too: first members that have never been started are in no registry, and what was committed lately may not be
-    // applied here yet. Only a removal takes a name away, and for good, so an old view never does what a newer one would have to undo.
-    const names = [...new Set([...voters, ...learners, ...registry.nodes().map(({ name }) => name)])].filter((name) => !removed.has(name));
+    // Raft's own members count too: first members that have never been started are in no registry, and what was
+    // committed lately may not be applied here yet. Only a removal takes a name away, and for good, so an old view
+    // never does what a newer one would have to undo.
+    const names = [...new Set([...voters, ...learners, ...registry.nodes().map(({ name }) => name)])].filter(
+      (name) => !removed.has(name),
+    );
     const members = names.map((name): MemberView => {
       const progress = status.progress.get(name);
       const caughtUp = progress?.state === 'replicate' && progress.match + MAX_LAG_ENTRIES >= status.commitIndex;

@@ -1,6 +1,6 @@
 /**
- * What `/metrics` tells, gathered anew for each scrape: what the registry, Raft and the links say here, what this process has counted, and what the
- * data process has. docs/metrics.md explains each of our own.
+ * What `/metrics` tells, gathered anew for each scrape: what the registry, Raft and the links say here, what this
+ * process has counted, and what the data process has. docs/metrics.md explains each of our own.
  */
 import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client';
 import { type Clock, withTimeout } from '../../base/index.ts';
@@ -18,7 +18,10 @@ import type { NodeLife } from './life.ts';
 
 /** How long a scrape waits for the data process, and for each other node. */
 const ANSWER_MS = 1000;
-/** The accounts that use the most space get their own series. All others are summed under `OTHER_ACCOUNTS`, which is no valid name. */
+/**
+ * The accounts that use the most space get their own series. All others are summed under `OTHER_ACCOUNTS`, which is no
+ * valid name.
+ */
 const MAX_ACCOUNT_SERIES = 100;
 const OTHER_ACCOUNTS = '_other';
 
@@ -111,10 +114,18 @@ export class NodeMetrics {
     const { version, node, counts, life, isReady } = this.sources;
     return [
       gauge('build_info', 'Always 1; its labels say what runs.', [{ value: 1, labels: { version, node } }]),
-      gauge('data_process_up', '1 when the data process has answered this scrape; what it counts is missing otherwise.', data === null ? 0 : 1),
+      gauge(
+        'data_process_up',
+        '1 when the data process has answered this scrape; what it counts is missing otherwise.',
+        data === null ? 0 : 1,
+      ),
       gauge('lease_valid', '1 while this node serves and has a lease.', isReady() ? 1 : 0),
       counter('lease_lost_total', 'Leases of this node that ended while it ran.', life.expirations),
-      counter('takeovers_total', 'Volumes that this node has from an owner who had not given them up.', counts.takeovers),
+      counter(
+        'takeovers_total',
+        'Volumes that this node has from an owner who had not given them up.',
+        counts.takeovers,
+      ),
       ...(data === null ? [] : [gauge('nbd_clients', 'NBD clients that are attached.', data.clients)]),
     ];
   }
@@ -130,9 +141,15 @@ export class NodeMetrics {
       gauge('raft_term', 'The term of the leader.', term),
       counter('raft_leader_changes_total', 'Elections whose end this node has heard of.', counts.leaderChanges),
       gauge('raft_applied_index', 'The last entry of the log that this node has applied.', appliedIndex),
-      histogram('raft_log_sync_seconds', 'How long the log took to be on the disk.', [{ labels: {}, figures: counts.syncs.figures()[0]! }]),
+      histogram('raft_log_sync_seconds', 'How long the log took to be on the disk.', [
+        { labels: {}, figures: counts.syncs.figures()[0]! },
+      ]),
       gauge('cluster_voters', 'Nodes that vote.', voters.length),
-      gauge('cluster_voters_up', 'Nodes that vote and have a link to this one, which counts as well.', voters.filter(isUp).length),
+      gauge(
+        'cluster_voters_up',
+        'Nodes that vote and have a link to this one, which counts as well.',
+        voters.filter(isUp).length,
+      ),
       counter('node_lives_total', 'How often a node began with nothing: started, or had lost its lease.', lives),
     ];
   }
@@ -155,9 +172,14 @@ export class NodeMetrics {
   private lostWrites(): MetricFamily {
     const values: Sample[] = [];
     for (const { name, lostWrites } of this.sources.registry.volumes()) {
-      if (lostWrites !== undefined) values.push({ value: Date.parse(lostWrites.noticedAt) / 1000, labels: { volume: name } });
+      if (lostWrites !== undefined)
+        values.push({ value: Date.parse(lostWrites.noticedAt) / 1000, labels: { volume: name } });
     }
-    return gauge('lost_writes_timestamp_seconds', 'When the disk of the store was last found not to have taken writes of a volume.', values);
+    return gauge(
+      'lost_writes_timestamp_seconds',
+      'When the disk of the store was last found not to have taken writes of a volume.',
+      values,
+    );
   }
 
   private ofCollection(): MetricFamily[] {
@@ -166,11 +188,27 @@ export class NodeMetrics {
     const lastMs = last === null ? 0 : Math.max(0, Date.parse(last.finishedAt) - Date.parse(last.startedAt));
     return [
       counter('collection_cycles_total', 'Cycles that have ended, of all nodes.', totals.cycles),
-      counter('collection_freed_objects_total', 'Objects and pages that ended cycles have removed, of all nodes.', totals.freedObjects),
-      counter('collection_freed_bytes_total', 'Room that ended cycles have given back, of all nodes.', totals.freedBytes),
-      counter('collection_seen_objects_total', 'Objects and pages that cycles of this node have looked at.', schedule.seen),
+      counter(
+        'collection_freed_objects_total',
+        'Objects and pages that ended cycles have removed, of all nodes.',
+        totals.freedObjects,
+      ),
+      counter(
+        'collection_freed_bytes_total',
+        'Room that ended cycles have given back, of all nodes.',
+        totals.freedBytes,
+      ),
+      counter(
+        'collection_seen_objects_total',
+        'Objects and pages that cycles of this node have looked at.',
+        schedule.seen,
+      ),
       gauge('collection_running', '1 while a cycle runs at some node.', running === null ? 0 : 1),
-      gauge('collection_backlog', '1 while something was removed, or somebody has asked, since the last cycle began.', wanted > cycle ? 1 : 0),
+      gauge(
+        'collection_backlog',
+        '1 while something was removed, or somebody has asked, since the last cycle began.',
+        wanted > cycle ? 1 : 0,
+      ),
       gauge('collection_last_seconds', 'How long the last cycle took; 0 before the first.', lastMs / 1000),
       gauge('collection_last_failed', '1 when the last cycle did not come to its end.', last?.error ? 1 : 0),
     ];
@@ -180,7 +218,9 @@ export class NodeMetrics {
 function ofIo({ io, bytes, failures, waiting, oldestMs }: DataFigures): MetricFamily[] {
   const byOperation = IO_NAMES.map((op, kind) => ({ labels: { op }, figures: io[kind]! }));
   const moved = IO_NAMES.flatMap((op, kind) => (op === 'flush' ? [] : [{ value: bytes[kind]!, labels: { op } }]));
-  const errors = IO_NAMES.flatMap((op, kind) => FAILURES.map((code, at) => ({ value: failures[kind]![at]!, labels: { op, code } })));
+  const errors = IO_NAMES.flatMap((op, kind) =>
+    FAILURES.map((code, at) => ({ value: failures[kind]![at]!, labels: { op, code } })),
+  );
   return [
     histogram('io_seconds', 'How long clients of this node waited for an answer.', byOperation),
     counter('io_bytes_total', 'What clients of this node have read, written and zeroed.', moved),
@@ -194,14 +234,22 @@ function ofAccounts(accounts: readonly AccountView[]): MetricFamily[] {
   const spaceOf = ({ bytes, unpackedBytes }: AccountView) => (bytes ?? 0) + (unpackedBytes ?? 0);
   const largestFirst = accounts.toSorted((a, b) => spaceOf(b) - spaceOf(a));
   const samples = (count: 'objects' | 'bytes' | 'unpackedBytes'): Sample[] => {
-    const all = largestFirst.flatMap(({ account, [count]: value }) => (value === null ? [] : { value, labels: { account } }));
+    const all = largestFirst.flatMap(({ account, [count]: value }) =>
+      value === null ? [] : { value, labels: { account } },
+    );
     const others = all.splice(MAX_ACCOUNT_SERIES);
-    return others.length === 0 ? all : [...all, { value: others.reduce((sum, { value }) => sum + value, 0), labels: { account: OTHER_ACCOUNTS } }];
+    return others.length === 0
+      ? all
+      : [...all, { value: others.reduce((sum, { value }) => sum + value, 0), labels: { account: OTHER_ACCOUNTS } }];
   };
   return [
     gauge('account_objects', 'Objects of an account.', samples('objects')),
     gauge('account_used_bytes', 'The sum of the object sizes of an account.', samples('bytes')),
-    gauge('account_unpacked_bytes', 'The space of the images of an account that were unpacked for clones.', samples('unpackedBytes')),
+    gauge(
+      'account_unpacked_bytes',
+      'The space of the images of an account that were unpacked for clones.',
+      samples('unpackedBytes'),
+    ),
   ];
 }
 
@@ -209,7 +257,9 @@ function ofStore({ store, data }: Asked): MetricFamily[] {
   const { silent = false, usedBytes, availableBytes, copyBehindMs } = store;
   const byOperation = (data?.store ?? []).map((figures, kind) => ({ labels: { op: IO_NAMES[kind]! }, figures }));
   return [
-    ...(data === null ? [] : [histogram('store_seconds', 'How long the store took, without what waits before and after it.', byOperation)]),
+    ...(data === null
+      ? []
+      : [histogram('store_seconds', 'How long the store took, without what waits before and after it.', byOperation)]),
     gauge('store_silent', '1 while the store does not answer this node.', silent ? 1 : 0),
     gauge('store_used_bytes', 'What is taken in the store.', usedBytes),
     gauge('store_available_bytes', 'What is free in the store.', availableBytes ?? []),

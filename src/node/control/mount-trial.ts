@@ -1,6 +1,7 @@
 /**
- * Tries the mount of a directory that several hosts share, with each other node once: this node looks at files, the other one changes them, and this one has to
- * see that. Before it serves it tries those that are there; each that comes later is tried then.
+ * Tries the mount of a directory that several hosts share, with each other node once: this node looks at files, the
+ * other one changes them, and this one has to see that. Before it serves it tries those that are there; each that comes
+ * later is tried then.
  */
 import { randomBytes } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';

@@ -1,6 +1,7 @@
 /**
- * The process that serves files, as its control process sees it. It is started with the first user, since nobody else could sign in, and again
- * whenever it ends. It owns nothing, so nothing has to be proved before another takes its place.
+ * The process that serves files, as its control process sees it. It is started with the first user, since nobody else
+ * could sign in, and again whenever it ends. It owns nothing, so nothing has to be proved before another takes its
+ * place.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import module from 'node:module';
@@ -44,15 +45,27 @@ export class ObjectChild {
   /** To be called when users may have come. */
   update(): void {
     const { config, registry } = this.options;
-    if (config.objects !== null && registry.tokenSecret !== null && this.child === null && this.retry === null && !this.stopping) this.launch();
+    if (
+      config.objects !== null &&
+      registry.tokenSecret !== null &&
+      this.child === null &&
+      this.retry === null &&
+      !this.stopping
+    )
+      this.launch();
   }
 
   /** Finds the disk that is in a file, and has the owner of the files keep it. */
   async layOut(request: LayoutRequest): Promise<void> {
     if (this.options.config.objects === null) {
-      throw new ArchipelagoError('unavailable', 'this node serves no files', { hint: "ask another one, or set 'objects.listen' in node.toml" });
+      throw new ArchipelagoError('unavailable', 'this node serves no files', {
+        hint: "ask another one, or set 'objects.listen' in node.toml",
+      });
     }
-    if (this.channel === null) throw new ArchipelagoError('unavailable', 'the process that serves files is being started', { hint: 'try again' });
+    if (this.channel === null)
+      throw new ArchipelagoError('unavailable', 'the process that serves files is being started', {
+        hint: 'try again',
+      });
     await this.channel.request('layOut', request);
   }
 
@@ -114,7 +127,8 @@ export class ObjectChild {
       const { registry } = await this.current();
       const rows: SnapshotRow[] = [];
       for (const record of registry.volumes()) {
-        if (isFileOf(record, account)) rows.push({ id: record.id, name: record.name, sizeBytes: record.sizeBytes, createdAt: record.createdAt });
+        if (isFileOf(record, account))
+          rows.push({ id: record.id, name: record.name, sizeBytes: record.sizeBytes, createdAt: record.createdAt });
       }
       return rows;
     },

@@ -3,7 +3,10 @@ import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { type Command, type CommandValues, propose } from '../../registry/index.ts';
 
-/** The longest that a timer takes. Raft retries under one sequence number for as long, so that the command is applied once. */
+/**
+ * The longest that a timer takes. Raft retries under one sequence number for as long, so that the command is applied
+ * once.
+ */
 const LONGEST_MS = 2 ** 31 - 1;
 const RETRY_MS = 100;
 

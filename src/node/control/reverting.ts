@@ -1,10 +1,18 @@
 /**
- * `volume revert`: a volume becomes what its snapshot is. The registry decides it for a volume without an owner, so the owner gives it up first. Clients
- * would go on with what they have in memory of another disk, and so there must be none.
+ * `volume revert`: a volume becomes what its snapshot is. The registry decides it for a volume without an owner, so the
+ * owner gives it up first. Clients would go on with what they have in memory of another disk, and so there must be
+ * none.
  */
 import { ArchipelagoError, type Clock, pause, type VolumeId } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
-import { DOUBT_LABEL, doubtOf, propose, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
+import {
+  DOUBT_LABEL,
+  doubtOf,
+  propose,
+  type Registry,
+  refuseDoubtful,
+  type VolumeRecord,
+} from '../../registry/index.ts';
 import { refuseClients } from '../../volume/index.ts';
 
 const PROPOSE_TIMEOUT_MS = 10_000;
@@ -27,7 +35,11 @@ export interface RevertingOptions {
   readonly settle: (node: string) => Promise<unknown>;
 }
 
-export async function revertVolume(options: RevertingOptions, name: string, snapshotName: string): Promise<VolumeRecord> {
+export async function revertVolume(
+  options: RevertingOptions,
+  name: string,
+  snapshotName: string,
+): Promise<VolumeRecord> {
   const { clock, registry, members, find, settle } = options;
   const snapshot = await find(snapshotName);
   refuseDoubtful(snapshot);
@@ -37,19 +49,29 @@ export async function revertVolume(options: RevertingOptions, name: string, snap
   const { id, epoch: first } = await find(name);
   for (;;) {
     const record = await find(`id:${id}`);
-    // An attempt may have been carried out though its answer was lost. A second time would take back what was written since.
+    // An attempt may have been carried out though its answer was lost. A second time would take back what was written
+    // since.
     const isDone = record.reverted?.snapshotId === snapshotId && record.reverted.epoch > first;
     try {
       const reverted = isDone ? record : await attempt(options, record, snapshotId);
       // Nothing of the doubtful data is left.
       if (doubtOf(reverted) !== null)
-        await propose(options.raft, { type: 'label', id, labels: { [DOUBT_LABEL]: null } }, { timeoutMs: PROPOSE_TIMEOUT_MS });
+        await propose(
+          options.raft,
+          { type: 'label', id, labels: { [DOUBT_LABEL]: null } },
+          { timeoutMs: PROPOSE_TIMEOUT_MS },
+        );
       // Else somebody who attaches elsewhere right now is told the size of before.
       await Promise.all(members().map(settle));
       return registry.byId(reverted.id) ?? reverted;
     } catch (error) {
       const { code } = ArchipelagoError.from(error, 'reverting');
-      const passes = code === 'in-use' ? LEAVING_MS : code === 'stale-epoch' || code === 'unavailable' || code === 'timeout' ? TIMEOUT_MS : 0;
+      const passes =
+        code === 'in-use'
+          ? LEAVING_MS
+          : code === 'stale-epoch' || code === 'unavailable' || code === 'timeout'
+            ? TIMEOUT_MS
+            : 0;
       if (clock.nowMs() >= beganMs + passes) throw error;
       await pause(clock, RETRY_MS);
     }
@@ -69,5 +91,9 @@ async function attempt(options: RevertingOptions, record: VolumeRecord, snapshot
     await release(owner.node, id, TIMEOUT_MS);
     throw new ArchipelagoError('stale-epoch', `volume '${name}' was just given up`);
   }
-  return propose<'revert', { timeoutMs: number }>(raft, { type: 'revert', id, epoch, snapshotId }, { timeoutMs: PROPOSE_TIMEOUT_MS });
+  return propose<'revert', { timeoutMs: number }>(
+    raft,
+    { type: 'revert', id, epoch, snapshotId },
+    { timeoutMs: PROPOSE_TIMEOUT_MS },
+  );
 }

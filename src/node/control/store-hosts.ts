@@ -1,7 +1,8 @@
 /**
- * Whether the hosts of a cluster may use its store together. On the store `file` all hosts have `store.sharedDirectory`, or there is one host only: without
- * the key each trusts its own page cache, which another host does not see. So nodes tell each other about both when they connect, and where that does not fit
- * they do not. Up to feature level 2 clusters that span hosts without the key go on as they did, and say each minute what is wrong.
+ * Whether the hosts of a cluster may use its store together. On the store `file` all hosts have
+ * `store.sharedDirectory`, or there is one host only: without the key each trusts its own page cache, which another
+ * host does not see. So nodes tell each other about both when they connect, and where that does not fit they do not. Up
+ * to feature level 2 clusters that span hosts without the key go on as they did, and say each minute what is wrong.
  */
 import { z } from 'zod';
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
@@ -31,7 +32,10 @@ export class StoreHosts implements HostAgreement {
   private readonly log: Log;
   private warning: Timer | null = null;
 
-  constructor({ store }: Pick<NodeConfig, 'store'>, options: { level: () => number; clock: Clock; log: Log; bootId?: string }) {
+  constructor(
+    { store }: Pick<NodeConfig, 'store'>,
+    options: { level: () => number; clock: Clock; log: Log; bootId?: string },
+  ) {
     const { sharedDirectory } = { sharedDirectory: false, ...store };
     this.ours = store.kind === 'file' ? { bootId: options.bootId ?? bootId(), sharedDirectory } : null;
     this.told = this.ours ?? {};
@@ -54,9 +58,13 @@ export class StoreHosts implements HostAgreement {
     }
     const { sharedDirectory } = this.ours;
     if (theirs.sharedDirectory !== sharedDirectory) {
-      throw new ArchipelagoError('conflict', `${KEY} is ${theirs.sharedDirectory} at one node and ${sharedDirectory} at another`, {
-        hint: HOW_TO_SHARE,
-      });
+      throw new ArchipelagoError(
+        'conflict',
+        `${KEY} is ${theirs.sharedDirectory} at one node and ${sharedDirectory} at another`,
+        {
+          hint: HOW_TO_SHARE,
+        },
+      );
     }
     if (sharedDirectory || theirs.bootId === this.ours.bootId) return;
     if (this.level() >= KEY_LEVEL) throw lackingKey();

@@ -1,4 +1,6 @@
-/** Where the store is and how much room it has, as it was last told. A store that does not answer keeps nobody waiting. */
+/**
+ * Where the store is and how much room it has, as it was last told. A store that does not answer keeps nobody waiting.
+ */
 import { type Clock, withTimeout } from '../../base/index.ts';
 import type { StoreStatus } from '../../blocker/index.ts';
 

@@ -34,12 +34,16 @@ export class Users {
   }
 
   async add({ account, user: name, operator, member, key, reuse }: NewUser): Promise<KeyView> {
-    if (operator && member) throw new ArchipelagoError('invalid-argument', 'a user is an operator or a member, not both');
+    if (operator && member)
+      throw new ArchipelagoError('invalid-argument', 'a user is an operator or a member, not both');
     const role = operator ? 'operator' : member ? 'member' : 'owner';
     const { given, keyHash } = await this.keyAndHash(key);
     await this.options.removal.prepareForUser(account, reuse);
     const user = { account, name, role, keyHash, changedAtMs: this.now() } as const;
-    return this.withKey(await propose<'addUser'>(this.options.raft, { type: 'addUser', user, tokenSecret: newSecret() }, PROPOSE), given);
+    return this.withKey(
+      await propose<'addUser'>(this.options.raft, { type: 'addUser', user, tokenSecret: newSecret() }, PROPOSE),
+      given,
+    );
   }
 
   async list(): Promise<UserView[]> {
@@ -59,7 +63,11 @@ export class Users {
   }
 
   async rotateSecret(): Promise<RotationView> {
-    const view = await propose<'rotateSecret'>(this.options.raft, { type: 'rotateSecret', tokenSecret: newSecret() }, PROPOSE);
+    const view = await propose<'rotateSecret'>(
+      this.options.raft,
+      { type: 'rotateSecret', tokenSecret: newSecret() },
+      PROPOSE,
+    );
     // The object gateways cache verified tokens.
     if (view.rotated) await pause(this.options.clock, REVOCATION_MS);
     return view;
@@ -75,7 +83,11 @@ export class Users {
       );
     }
     const given = key ?? newKey();
-    return { given, keyHash: key === null && this.options.registry.level >= FAST_HASH_LEVEL ? hashGeneratedKey(given) : await hashKey(given) };
+    return {
+      given,
+      keyHash:
+        key === null && this.options.registry.level >= FAST_HASH_LEVEL ? hashGeneratedKey(given) : await hashKey(given),
+    };
   }
 
   private now(): number {
@@ -90,7 +102,13 @@ export class Users {
 const newSecret = () => randomBytes(SECRET_BYTES).toString('hex');
 
 function userView({ account, name, role, changedAtMs }: User): UserView {
-  return { account, user: name, operator: role === 'operator', member: role === 'member', keyChangedAt: new Date(changedAtMs).toISOString() };
+  return {
+    account,
+    user: name,
+    operator: role === 'operator',
+    member: role === 'member',
+    keyChangedAt: new Date(changedAtMs).toISOString(),
+  };
 }
 
 /** Where clients sign in at this node; null where it serves no files. */

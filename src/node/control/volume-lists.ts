@@ -1,4 +1,7 @@
-/** Volumes as the admin API shows them, one or many: the registry's records with what all nodes that answer know of them. */
+/**
+ * Volumes as the admin API shows them, one or many: the registry's records with what all nodes that answer know of
+ * them.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ListRequest, VolumeView } from '../../gateway/index.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
@@ -39,7 +42,8 @@ export class VolumeLists {
     const shown: VolumeRecord[] = [];
     for (const record of this.options.registry.volumes(after)) {
       if (shown.length === limit) break;
-      const fits = (!label || record.labels[label.key] === label.value) && (originId === null || record.originId === originId);
+      const fits =
+        (!label || record.labels[label.key] === label.value) && (originId === null || record.originId === originId);
       if (record.importer === null && fits) shown.push(record);
     }
     const stats = await this.gather(shown);
@@ -57,7 +61,9 @@ export class VolumeLists {
     const answers = ids.length === 0 ? [] : await Promise.all(members().map((member) => ask(member, 'stats', { ids })));
     const known = answers.filter((answer): answer is VolumeStats[] => answer !== null);
     const open = gatherStats(known);
-    const closed = records.filter(({ id, kind }) => kind === 'volume' && open.get(id)?.blocks == null).map(({ id }) => id);
+    const closed = records
+      .filter(({ id, kind }) => kind === 'volume' && open.get(id)?.blocks == null)
+      .map(({ id }) => id);
     if (closed.length === 0) return open;
     const stored = await ask(node, 'storedBlocks', { ids: closed }, STORE_TIMEOUT_MS);
     return gatherStats([...known, stored ?? closed.map((id) => ({ id, clients: 0, blocks: UNKNOWN }))]);

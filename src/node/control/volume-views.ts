@@ -40,13 +40,21 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats: Gath
     allocatedBytes:
       blocks === UNKNOWN
         ? null
-        : Math.min(blocks * record.blockSizeBytes, Math.ceil(record.sizeBytes / record.blockSizeBytes) * record.blockSizeBytes),
+        : Math.min(
+            blocks * record.blockSizeBytes,
+            Math.ceil(record.sizeBytes / record.blockSizeBytes) * record.blockSizeBytes,
+          ),
     createdAt: record.createdAt,
     labels: { ...record.labels },
   };
 }
 
-export function cloneView(registry: Registry, view: VolumeView, request: CloneRequest, warnings: readonly string[]): CloneView {
+export function cloneView(
+  registry: Registry,
+  view: VolumeView,
+  request: CloneRequest,
+  warnings: readonly string[],
+): CloneView {
   const account = view.labels[ACCOUNT_LABEL] || null;
   // The account may be created later, so a name that is mistyped is not an error.
   const isUnknown = request.account !== undefined && !registry.users().some((user) => user.account === account);
@@ -58,11 +66,16 @@ export function holdView({ hold, fenced }: VolumeRecord): HoldView {
   const nodes = hold?.holders.map(({ node }) => node) ?? [];
   const sticky = hold?.holders.flatMap((holder) => (holder.sticky ? holder.node : [])) ?? [];
   const holder = hold === null || hold.mode === 'shared' ? null : (nodes[0] ?? null);
-  const openings = Object.fromEntries(hold?.holders.flatMap(({ node, opening }) => (opening === undefined ? [] : [[node, opening]])) ?? []);
+  const openings = Object.fromEntries(
+    hold?.holders.flatMap(({ node, opening }) => (opening === undefined ? [] : [[node, opening]])) ?? [],
+  );
   return { mode: hold?.mode ?? null, holder, nodes, sticky, openings, fenced: [...fenced] };
 }
 
-/** `progress` is null where the node does not answer; it may be of an older cycle, if that node has not heard of the newer one. */
+/**
+ * `progress` is null where the node does not answer; it may be of an older cycle, if that node has not heard of the
+ * newer one.
+ */
 export function collectionView(
   running: CollectionRecord['running'],
   progress: CollectionProgress | null,

@@ -1,4 +1,7 @@
-/** What a data process knows by its control process: what the registry says, under which liveness epoch it lives, and until when it may answer. */
+/**
+ * What a data process knows by its control process: what the registry says, under which liveness epoch it lives, and
+ * until when it may answer.
+ */
 import type { LivenessEpoch } from '../../base/index.ts';
 import type { NbdServer } from '../../gateway/nbd/index.ts';
 import type { TableOwner } from '../../objects/index.ts';

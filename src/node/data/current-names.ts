@@ -1,4 +1,7 @@
-/** Devices by what the cluster calls them now: this process hears of a new volume, or of a new name, a moment later than others may. */
+/**
+ * Devices by what the cluster calls them now: this process hears of a new volume, or of a new name, a moment later than
+ * others may.
+ */
 import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
 import type { Attachment, Device, DeviceDescription, DeviceDirectory } from '../../volume/index.ts';
 

@@ -1,4 +1,7 @@
-/** Sends NBD clients of this process away when the registry says so, or when their node does not have the volume open any more as they need it. */
+/**
+ * Sends NBD clients of this process away when the registry says so, or when their node does not have the volume open
+ * any more as they need it.
+ */
 import { isAddressOf, type VolumeId } from '../../base/index.ts';
 import type { NbdClient } from '../../gateway/nbd/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
@@ -18,7 +21,8 @@ export class Disconnects {
   /** To be called with each record before its volume hears of it: whoever is sent away must not find the next owner. */
   update(record: VolumeRecord): void {
     this.endOpenings(record);
-    if (refusesHostDevices(record, this.node)) for (const client of this.clientsOf(record)) if (client.isHostDevice) client.disconnect();
+    if (refusesHostDevices(record, this.node))
+      for (const client of this.clientsOf(record)) if (client.isHostDevice) client.disconnect();
     const { id, disconnected } = record;
     const before = this.heardOf(id);
     if (disconnected === undefined || disconnected.count === before) return;

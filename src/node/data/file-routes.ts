@@ -1,6 +1,6 @@
 /**
- * Has the owner of the table of files answer what is asked of it: this process, or that of another node, over the link between them. Each request is passed
- * on once. Whoever asks knows whether it may be repeated.
+ * Has the owner of the table of files answer what is asked of it: this process, or that of another node, over the link
+ * between them. Each request is passed on once. Whoever asks knows whether it may be repeated.
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
@@ -16,11 +16,16 @@ import { FILES_SOCKET, type FileQuestions } from '../objects/questions.ts';
 import { listenForOwner } from '../own-socket.ts';
 import type { FileRequest } from '../protocol.ts';
 
-/** The frame type of requests on bulk links; `src/volume/forwarding/wire.ts` has the others. The payload is a `FileRequest` as JSON, that of the answer its value. */
+/**
+ * The frame type of requests on bulk links; `src/volume/forwarding/wire.ts` has the others. The payload is a
+ * `FileRequest` as JSON, that of the answer its value.
+ */
 const FILES = 32;
 /** Statuses of answers. */
 const WHOLE = 0;
-/** There is more than the request had room for. Only lists and the like grow so long, and they may be asked for again. */
+/**
+ * There is more than the request had room for. Only lists and the like grow so long, and they may be asked for again.
+ */
 const TOO_LONG = 1;
 /** Room for an answer is set apart while it is waited for, beside that for guests' I/O. */
 const USUAL_ANSWER_BYTES = 256 << 10;
@@ -87,7 +92,10 @@ export class FileRoutes {
     const node = this.record?.owner?.node ?? config.name;
     if (node === config.name) return null;
     const link = linkTo(node);
-    if (link === null) throw new ArchipelagoError('unavailable', `node ${node} has the files, and is not known here yet`, { hint: 'try again' });
+    if (link === null)
+      throw new ArchipelagoError('unavailable', `node ${node} has the files, and is not known here yet`, {
+        hint: 'try again',
+      });
     return link;
   }
 
@@ -98,7 +106,10 @@ export class FileRoutes {
     return this.placing;
   }
 
-  /** Has another node acquire the index, and returns the link to it. If all are drained or unreachable, this node acquires it: objects stay available. */
+  /**
+   * Has another node acquire the index, and returns the link to it. If all are drained or unreachable, this node
+   * acquires it: objects stay available.
+   */
   private async findOwner(): Promise<Link | null> {
     for (const link of this.options.links()) {
       try {
@@ -157,7 +168,9 @@ export class FileRoutes {
 }
 
 function tooLong(): ArchipelagoError {
-  return new ArchipelagoError('conflict', 'the response of the object index exceeds 16 MiB', { hint: 'list fewer names at a time' });
+  return new ArchipelagoError('conflict', 'the response of the object index exceeds 16 MiB', {
+    hint: 'list fewer names at a time',
+  });
 }
 
 function parsed(bytes: Uint8Array): unknown {

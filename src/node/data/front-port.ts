@@ -1,4 +1,7 @@
-/** A data process's way to its parent, the front of the node: clients come from there, and go there when this process has to end. */
+/**
+ * A data process's way to its parent, the front of the node: clients come from there, and go there when this process
+ * has to end.
+ */
 import type { SendHandle } from 'node:child_process';
 import type { SocketHandle } from '../../gateway/nbd/index.ts';
 import type { FromData, KeptClient, ToData } from '../front/messages.ts';
@@ -55,7 +58,8 @@ export class FrontPort {
       handle.close();
     } else {
       this.arriving++;
-      // Not served before the front knows that the socket is nobody else's: if this process died, its end would not be the connection's.
+      // Not served before the front knows that the socket is nobody else's: if this process died, its end would not be
+      // the connection's.
       this.send({ taken: message.give }, () => {
         this.take(message.client, handle);
         this.arriving--;

@@ -6,7 +6,10 @@ import { KEPT_CLIENT_FORMAT, type KeptClient } from '../front/messages.ts';
 import type { Disconnects } from './disconnects.ts';
 import type { FrontPort } from './front-port.ts';
 
-/** How long clients are waited for that have something under way: what has no answer by then is begun anew by the next process. */
+/**
+ * How long clients are waited for that have something under way: what has no answer by then is begun anew by the next
+ * process.
+ */
 const ANSWERS_WITHIN_MS = 2000;
 
 /** What clients without answers may take along, together: the front has to hold it. In characters of base64. */
@@ -47,8 +50,10 @@ export class KeptClients {
 
   /** Before anything is begun that came through who was sent away meanwhile. */
   private refuse({ format, address, exportName, attachment, disconnects }: KeptClient): void {
-    if (format > KEPT_CLIENT_FORMAT) throw new ArchipelagoError('unsupported-version', 'it was served by a newer version');
-    if (this.options.disconnects.wasSentAway(attachment.volumeId, address, disconnects)) throw new ArchipelagoError('forbidden', 'it was sent away');
+    if (format > KEPT_CLIENT_FORMAT)
+      throw new ArchipelagoError('unsupported-version', 'it was served by a newer version');
+    if (this.options.disconnects.wasSentAway(attachment.volumeId, address, disconnects))
+      throw new ArchipelagoError('forbidden', 'it was sent away');
     this.options.volumes.checkOpening(attachment.volumeId, openingIn(exportName));
   }
 
@@ -61,7 +66,10 @@ export class KeptClients {
     const next = (client: MovingClient, handle: SocketHandle) => {
       unanswered += client.unanswered.length;
       if (unanswered > MAX_UNANSWERED) {
-        log.warn({ client: client.address, exportName: client.exportName }, 'sending an NBD client away: too much has no answer to be kept');
+        log.warn(
+          { client: client.address, exportName: client.exportName },
+          'sending an NBD client away: too much has no answer to be kept',
+        );
         handle.close();
         return;
       }

@@ -17,7 +17,10 @@ export interface MapSource {
 }
 
 export interface MapReport {
-  /** `table`: the object index, which is not inspected further. `unreadable`: the log is corrupt, or the root page is corrupt or missing. */
+  /**
+   * `table`: the object index, which is not inspected further. `unreadable`: the log is corrupt, or the root page is
+   * corrupt or missing.
+   */
   readonly content: 'volume' | 'table' | 'unreadable';
   readonly hasCheckpoint: boolean;
   /** Up to the last block that the readable pages and the journal refer to. */
@@ -44,14 +47,23 @@ export interface KeptSnapshotQuery {
   readonly known: readonly VolumeId[];
 }
 
-/** The hidden snapshots that the object index refers to; null where its log is missing. Throws `corrupt` or `not-found` for a damaged index. */
-export async function keptSnapshotsOf(store: BlockStore, { id, known }: KeptSnapshotQuery): Promise<SnapshotReferences | null> {
+/**
+ * The hidden snapshots that the object index refers to; null where its log is missing. Throws `corrupt` or `not-found`
+ * for a damaged index.
+ */
+export async function keptSnapshotsOf(
+  store: BlockStore,
+  { id, known }: KeptSnapshotQuery,
+): Promise<SnapshotReferences | null> {
   // Under no boot id, an unsynced end with gaps is no damage. The owner judges that when it opens the index.
   const table = await StoredTable.read(store, id, '');
   return table && snapshotReferences(table, new Set(known));
 }
 
-/** Looks up every block of a map. Damage is reported; any other failure of the store is thrown, because a retry may succeed. */
+/**
+ * Looks up every block of a map. Damage is reported; any other failure of the store is thrown, because a retry may
+ * succeed.
+ */
 export async function blocksOf(store: BlockStore, { id, root }: MapSource): Promise<MapReport> {
   const inspection = new Inspection(store);
   try {
@@ -88,7 +100,8 @@ class Inspection {
     this.journal = journal;
     this.report.hasCheckpoint = journal.checkpoint !== null;
     if (journal.isOfTable) this.report.content = 'table';
-    for (const [index, generations] of journal.blocks) for (const generation of generations) this.visit(generation, index);
+    for (const [index, generations] of journal.blocks)
+      for (const generation of generations) this.visit(generation, index);
     return journal.checkpoint === null ? initialRoot : journal.checkpoint.root;
   }
 
@@ -99,7 +112,10 @@ class Inspection {
     for (let page = walk.next(); page !== null; page = walk.next()) {
       try {
         const bytes = await this.store.readPage(page.generation, page.sequence);
-        if (page.level === null && Buffer.from(bytes.subarray(0, TABLE_PAGE.length)).toString('latin1') === TABLE_PAGE) {
+        if (
+          page.level === null &&
+          Buffer.from(bytes.subarray(0, TABLE_PAGE.length)).toString('latin1') === TABLE_PAGE
+        ) {
           this.report.content = 'table';
           return;
         }
@@ -138,7 +154,8 @@ class Inspection {
       const batch = names.slice(at, at + PARALLEL);
       const exists = await Promise.all(batch.map((name) => this.store.objectExists(name)));
       const missing = batch[exists.indexOf(false)];
-      if (missing !== undefined) this.report.problem = `block ${missing.index}: its object of generation ${missing.generation} is missing`;
+      if (missing !== undefined)
+        this.report.problem = `block ${missing.index}: its object of generation ${missing.generation} is missing`;
     }
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The data process: serves NBD, holds open volumes and their stores, and talks to other nodes' data processes. Its control process starts it,
- * tells it what the registry says, and ends it; it never outlives that one.
+ * The data process: serves NBD, holds open volumes and their stores, and talks to other nodes' data processes. Its
+ * control process starts it, tells it what the registry says, and ends it; it never outlives that one.
  */
 import { Socket } from 'node:net';
 import { type Log, noMetrics, Turns } from '../../base/index.ts';
@@ -85,7 +85,10 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const log = openLog(config, 'data');
   dieOnBugs(log);
   const takeovers = new Turns();
-  const [store, identity] = await Promise.all([openStore(config, storeExists, log, takeovers), loadOrCreateIdentity(config.identityFile)]);
+  const [store, identity] = await Promise.all([
+    openStore(config, storeExists, log, takeovers),
+    loadOrCreateIdentity(config.identityFile),
+  ]);
   const net = await NetHost.start({
     identity,
     listen: [config.dataListen],
@@ -104,7 +107,8 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     livenessEpoch: () => data().notices.livenessEpoch,
     level: () => data().notices.level,
     takeovers,
-    // What a server has answered is durable, whichever host a record is from. Without one, the hosts of the store's nodes are one.
+    // What a server has answered is durable, whichever host a record is from. Without one, the hosts of the store's
+    // nodes are one.
     bootId: hasServer(config) ? config.clusterId : bootId,
     clock: systemClock,
     log,
@@ -133,7 +137,16 @@ function hasServer({ store }: NodeConfig): boolean {
 function serveNbd({ name, nbd, ioTimeoutMs }: NodeConfig, directory: DeviceDirectory, log: Log): Promise<NbdServer[]> {
   const sockets = nbd.listen === null ? [nbd.socket] : [nbd.socket, nbd.listen];
   const maxConnections = Math.ceil(maxNbdClients() / sockets.length);
-  const options = { name, directory, log, metrics: noMetrics, clock: systemClock, maxConnections, ioTimeoutMs, waits: true };
+  const options = {
+    name,
+    directory,
+    log,
+    metrics: noMetrics,
+    clock: systemClock,
+    maxConnections,
+    ioTimeoutMs,
+    waits: true,
+  };
   return Promise.all(sockets.map((_, place) => NbdServer.listen({ fd: FIRST_NBD_DESCRIPTOR + place }, options)));
 }
 
@@ -148,8 +161,8 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
 }
 
 /**
- * The first step of a clean stop: what clients have under way ends, and nothing new comes in. As long as a client is attached here, this
- * process would take back every volume that is given away.
+ * The first step of a clean stop: what clients have under way ends, and nothing new comes in. As long as a client is
+ * attached here, this process would take back every volume that is given away.
  */
 async function stopClients({ keep }: { keep: boolean }): Promise<void> {
   const { servers, kept } = data();

@@ -1,6 +1,6 @@
 /**
- * How many clients fit into what this process may open: a new one that does not is refused, so that those that are attached never want for a
- * descriptor. Node raises the soft limit to the hard one when it starts.
+ * How many clients fit into what this process may open: a new one that does not is refused, so that those that are
+ * attached never want for a descriptor. Node raises the soft limit to the hard one when it starts.
  */
 import { readFileSync } from 'node:fs';
 
@@ -11,7 +11,9 @@ const MAX_CLIENTS = 16_384;
 
 /** The soft limit of a process. Linux allows no unlimited value. */
 export function openFileLimit(pid: number | 'self'): number {
-  return Number(/^Max open files\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, 'latin1'))?.[1] ?? Number.MAX_SAFE_INTEGER);
+  return Number(
+    /^Max open files\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, 'latin1'))?.[1] ?? Number.MAX_SAFE_INTEGER,
+  );
 }
 
 /** The store takes half of the descriptors. */

@@ -36,7 +36,10 @@ export class Peers {
 
   record(name: string): NodeRecord {
     const node = this.nodes.get(name);
-    if (!node) throw new ArchipelagoError('not-found', `there is no node '${name}'`, { hint: 'list them with `archipelago cluster status`' });
+    if (!node)
+      throw new ArchipelagoError('not-found', `there is no node '${name}'`, {
+        hint: 'list them with `archipelago cluster status`',
+      });
     return node;
   }
 
@@ -53,7 +56,9 @@ export class Peers {
 
   private apply(): void {
     const others = [...this.nodes.values()].filter(({ name }) => name !== this.self);
-    this.net.setPeers(others.map(({ peerId, name, dataAddresses }) => ({ peerId, name, addresses: [...dataAddresses] })));
+    this.net.setPeers(
+      others.map(({ peerId, name, dataAddresses }) => ({ peerId, name, addresses: [...dataAddresses] })),
+    );
     for (const { peerId } of others) {
       if (this.watched.has(peerId)) continue;
       this.watched.add(peerId);

@@ -1,4 +1,7 @@
-/** The parts of a data process that need no socket: volumes, the object index and garbage collection, and the requests that they serve. */
+/**
+ * The parts of a data process that need no socket: volumes, the object index and garbage collection, and the requests
+ * that they serve.
+ */
 import type { NodeStore } from '../../blocker/index.ts';
 import { PageCache } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
@@ -15,7 +18,10 @@ import { blocksOf, epochOf, keptSnapshotsOf, listLogs } from './left-logs.ts';
 import type { Peers } from './peers.ts';
 
 export interface DataServicesOptions
-  extends Pick<VolumeContext, 'livenessEpoch' | 'level' | 'takeovers' | 'bootId' | 'clock' | 'log' | 'linkTo' | 'meter'> {
+  extends Pick<
+    VolumeContext,
+    'livenessEpoch' | 'level' | 'takeovers' | 'bootId' | 'clock' | 'log' | 'linkTo' | 'meter'
+  > {
   readonly config: NodeConfig;
   readonly store: NodeStore;
   /** The links to all other nodes. */
@@ -68,7 +74,9 @@ export function createDataServices({ config, store, links, request, ...shared }:
 }
 
 /** The methods of a data process that these services implement. `data` is called for each request. */
-export function serviceMethods(data: () => DataServices & { readonly notices: ControlNotices; readonly peers: Pick<Peers, 'record'> }) {
+export function serviceMethods(
+  data: () => DataServices & { readonly notices: ControlNotices; readonly peers: Pick<Peers, 'record'> },
+) {
   return {
     writeCopy: ({ set, part, bytes }) => data().store.copies.writePart({ set, part }, Buffer.from(bytes, 'base64')),
     hasCopy: async (name) => (await data().store.copies.readPart(name)) !== null,

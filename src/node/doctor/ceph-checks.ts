@@ -8,9 +8,14 @@ import { error, note, octal, remedyOf, sentence, unchecked, warning } from './fi
 export type RadosLocation = ReturnType<typeof radosLocation>;
 
 /** `owner` is the node's user, which must keep its access. */
-export function checkKeyringMode(file: string, stat: { mode: number; uid: number }, owner: { uid: number; gid: number }): Finding[] {
+export function checkKeyringMode(
+  file: string,
+  stat: { mode: number; uid: number },
+  owner: { uid: number; gid: number },
+): Finding[] {
   if ((stat.mode & 0o006) === 0) return [];
-  const restrict = owner.uid === 0 || owner.uid === stat.uid ? `chmod 0600 ${quoted(file)}` : shareWith(owner.gid, file);
+  const restrict =
+    owner.uid === 0 || owner.uid === stat.uid ? `chmod 0600 ${quoted(file)}` : shareWith(owner.gid, file);
   return [
     warning(
       'keyring',
@@ -29,16 +34,36 @@ export function checkPool(pool: PoolReport, holdsMaps: boolean, osds: number): F
   const findings = checkFullness(pool, subject);
   if (pool.lacksOverwrites) {
     const reason = 'Small writes and discards fail in such a pool, so a node refuses to start on it.';
-    findings.push(error('ceph', `${subject} is erasure-coded and lacks allow_ec_overwrites.`, reason, `Run ${set('allow_ec_overwrites true')}.`));
+    findings.push(
+      error(
+        'ceph',
+        `${subject} is erasure-coded and lacks allow_ec_overwrites.`,
+        reason,
+        `Run ${set('allow_ec_overwrites true')}.`,
+      ),
+    );
   } else if (pool.isErasureCoded && holdsMaps) {
-    const reason = 'It works, but each journal append costs a read-modify-write, and the first write to each block waits for one.';
-    findings.push(note('ceph', `${subject} holds the maps and is erasure-coded.`, reason, 'Give a new cluster a replicated pool for its maps.'));
+    const reason =
+      'It works, but each journal append costs a read-modify-write, and the first write to each block waits for one.';
+    findings.push(
+      note(
+        'ceph',
+        `${subject} holds the maps and is erasure-coded.`,
+        reason,
+        'Give a new cluster a replicated pool for its maps.',
+      ),
+    );
   }
   if (pool.size === 1) {
     // A Ceph of one OSD is a trial setup, in which no other size is possible.
     const remedy = `${osds < 3 ? 'Add OSDs, then run' : 'Run'} ${set('size 3')} and ${set('min_size 2')}.`;
     findings.push(
-      (osds === 1 ? note : warning)('ceph', `${subject} has size 1.`, 'It has no redundancy: the failure of one OSD loses data.', remedy),
+      (osds === 1 ? note : warning)(
+        'ceph',
+        `${subject} has size 1.`,
+        'It has no redundancy: the failure of one OSD loses data.',
+        remedy,
+      ),
     );
   }
   return findings;
@@ -46,9 +71,13 @@ export function checkPool(pool: PoolReport, holdsMaps: boolean, osds: number): F
 
 function checkFullness({ name, isFull, quotas }: PoolReport, subject: string): Finding[] {
   const reason = 'In a pool that is full or at its quota, writes of new data, snapshots and uploads fail.';
-  const scarce = quotas.filter(({ limit, used }) => isStoreScarce({ usedBytes: used, availableBytes: Math.max(0, limit - used) }));
+  const scarce = quotas.filter(({ limit, used }) =>
+    isStoreScarce({ usedBytes: used, availableBytes: Math.max(0, limit - used) }),
+  );
   if (isFull && scarce.length === 0)
-    return [error('ceph', `${subject} is full.`, reason, 'Free space or add OSDs; `ceph health detail` names the full ones.')];
+    return [
+      error('ceph', `${subject} is full.`, reason, 'Free space or add OSDs; `ceph health detail` names the full ones.'),
+    ];
   return scarce.map(({ setting, limit, used }) => {
     const format = setting === 'max_bytes' ? formatSize : String;
     const finding = `${subject} has ${used < limit ? 'nearly ' : ''}reached its quota ${setting}: ${format(used)} of ${format(limit)}.`;
@@ -67,13 +96,24 @@ export function cephFailure(cause: ArchipelagoError, location: RadosLocation, co
   );
   return [
     failure,
-    unchecked('ceph', 'The rest of the Ceph setup', 'Its checks need a working connection.', 'Fix the error, and run this command again.'),
+    unchecked(
+      'ceph',
+      'The rest of the Ceph setup',
+      'Its checks need a working connection.',
+      'Fix the error, and run this command again.',
+    ),
   ];
 }
 
-function cephRemedy(cause: ArchipelagoError, { user, mapsPool, blocksPool, namespace }: RadosLocation, configFile: string): string {
+function cephRemedy(
+  cause: ArchipelagoError,
+  { user, mapsPool, blocksPool, namespace }: RadosLocation,
+  configFile: string,
+): string {
   if (cause.code === 'forbidden') {
-    const osd = [...new Set([mapsPool, blocksPool])].map((pool) => `allow rw pool=${pool} namespace=${namespace}`).join(', ');
+    const osd = [...new Set([mapsPool, blocksPool])]
+      .map((pool) => `allow rw pool=${pool} namespace=${namespace}`)
+      .join(', ');
     const client = quoted(`client.${user}`);
     return `Compare the keyring's key and the capabilities with \`ceph auth get ${client}\`. This sets the required ones, and replaces all others: \`ceph auth caps ${client} mon 'allow r' osd ${quoted(osd)}\`.`;
   }

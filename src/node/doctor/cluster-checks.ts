@@ -9,12 +9,31 @@ export function checkQuorum(view: ClusterView, remedies: Remedies): Finding[] {
   const reason = 'Client I/O waits, and no volume can be created, changed or moved.';
   if (all === 0)
     return [
-      error('quorum', 'The node has not reached its cluster yet.', reason, 'Check that the other nodes run, and that their ports are reachable.'),
+      error(
+        'quorum',
+        'The node has not reached its cluster yet.',
+        reason,
+        'Check that the other nodes run, and that their ports are reachable.',
+      ),
     ];
   if (up >= needed)
-    return [error('quorum', 'The cluster has no leader.', reason, 'An election takes seconds. If this persists, check the links between the nodes.')];
+    return [
+      error(
+        'quorum',
+        'The cluster has no leader.',
+        reason,
+        'An election takes seconds. If this persists, check the links between the nodes.',
+      ),
+    ];
   const remedy = `Start the nodes that are down. Only if they are lost for good, see ${remedies.command('node recover --help')}.`;
-  return [error('quorum', `The cluster has no quorum: ${up} of ${all} voters are up, and ${needed} are needed.`, reason, remedy)];
+  return [
+    error(
+      'quorum',
+      `The cluster has no quorum: ${up} of ${all} voters are up, and ${needed} are needed.`,
+      reason,
+      remedy,
+    ),
+  ];
 }
 
 /** `reported`: nodes of this host that already have a finding of their own. */
@@ -22,18 +41,27 @@ export function checkMembers(view: ClusterView, reported: readonly string[], rem
   return view.nodes.flatMap(({ name, up, lease }) => {
     if (reported.includes(name)) return [];
     if (!up) {
-      const reason = view.quorum && votersOf(view).spare === 0 ? 'The next failure stops the cluster.' : 'It serves no clients and does not vote.';
+      const reason =
+        view.quorum && votersOf(view).spare === 0
+          ? 'The next failure stops the cluster.'
+          : 'It serves no clients and does not vote.';
       const remedy = `Check its host and link, and start it there: ${remedies.start(name)}. If it is lost for good: ${remedies.command(`cluster remove ${name}`)}.`;
       return error('node', `Node ${name} is down or unreachable.`, reason, remedy);
     }
     if (lease || !view.quorum) return [];
-    const reason = 'A node serves no clients while it cannot reach the leader, or its data process or store is unresponsive.';
+    const reason =
+      'A node serves no clients while it cannot reach the leader, or its data process or store is unresponsive.';
     return error('node', `Node ${name} has no lease.`, reason, `Find the cause in its log: ${remedies.log(name)}.`);
   });
 }
 
 /** `local`: the nodes of this host, which run `installed` after a restart. */
-export function checkVersions(view: ClusterView, local: readonly string[], installed: string, remedies: Remedies): Finding[] {
+export function checkVersions(
+  view: ClusterView,
+  local: readonly string[],
+  installed: string,
+  remedies: Remedies,
+): Finding[] {
   const known = view.nodes.filter(({ version }) => version !== '');
   const byVersion = Map.groupBy(known, ({ version }) => version);
   const finish = remedies.command('cluster upgrade --finish');
@@ -48,10 +76,19 @@ export function checkVersions(view: ClusterView, local: readonly string[], insta
       ),
     );
   if (byVersion.size > 1) {
-    const list = Array.from(byVersion, ([version, nodes]) => `${version} on ${nodes.map(({ name }) => name).join(', ')}`).join('; ');
-    const reason = 'Mixed versions are meant for the duration of a rolling upgrade. The features of the newer version stay off.';
+    const list = Array.from(
+      byVersion,
+      ([version, nodes]) => `${version} on ${nodes.map(({ name }) => name).join(', ')}`,
+    ).join('; ');
+    const reason =
+      'Mixed versions are meant for the duration of a rolling upgrade. The features of the newer version stay off.';
     findings.push(
-      warning('versions', `The nodes run mixed versions: ${list}.`, reason, `Upgrade and restart the older nodes one at a time, then run ${finish}.`),
+      warning(
+        'versions',
+        `The nodes run mixed versions: ${list}.`,
+        reason,
+        `Upgrade and restart the older nodes one at a time, then run ${finish}.`,
+      ),
     );
   } else if (view.quorum && view.level < view.latestLevel) {
     findings.push(
@@ -76,12 +113,18 @@ export function checkSpace({ store }: ClusterView, remedies: Remedies): Finding[
     return [unchecked('space', 'Free space', 'The node has not opened its store.', 'Fix the other findings first.')];
   if (availableBytes === null) {
     const reason = 'Ceph reports pool statistics only with a manager, and enforces no quota without one.';
-    return kind === 'rados' ? [note('space', 'The free space of the store is unknown.', reason, 'Start `ceph-mgr`.')] : [];
+    return kind === 'rados'
+      ? [note('space', 'The free space of the store is unknown.', reason, 'Start `ceph-mgr`.')]
+      : [];
   }
   if (!isStoreScarce(store)) return [];
-  const grow = kind === 'rados' ? 'add OSDs or raise the quota of the pool' : `free or add space on the file system of ${location}`;
+  const grow =
+    kind === 'rados'
+      ? 'add OSDs or raise the quota of the pool'
+      : `free or add space on the file system of ${location}`;
   const remedy = `Remove volumes, snapshots or objects and run ${remedies.command('gc run')}, or ${grow}.`;
-  if (availableBytes === 0) return [error('space', 'The store is full.', 'Writes of new data, snapshots and uploads fail.', remedy)];
+  if (availableBytes === 0)
+    return [error('space', 'The store is full.', 'Writes of new data, snapshots and uploads fail.', remedy)];
   const finding = `The store is nearly full: ${formatSize(availableBytes)} of ${formatSize(usedBytes + availableBytes)} is free.`;
   return [warning('space', finding, 'When it is full, writes of new data fail and QEMU pauses its guests.', remedy)];
 }

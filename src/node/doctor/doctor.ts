@@ -1,6 +1,16 @@
-/** `archipelago doctor`: runs all checks. None changes anything, each has a time limit, and one that cannot run is a finding too. */
+/**
+ * `archipelago doctor`: runs all checks. None changes anything, each has a time limit, and one that cannot run is a
+ * finding too.
+ */
 import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
-import { type CheckName, type CollectionView, type DoctorOptions, type Finding, type Surroundings, surroundings } from '../../gateway/index.ts';
+import {
+  type CheckName,
+  type CollectionView,
+  type DoctorOptions,
+  type Finding,
+  type Surroundings,
+  surroundings,
+} from '../../gateway/index.ts';
 import { MEASURE_LEVEL } from '../control/diagnostics.ts';
 import { checkMembers, checkQuorum, checkSpace, checkVersions } from './cluster-checks.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
@@ -19,7 +29,11 @@ interface DoctorEnvironment {
   readonly version: string;
 }
 
-export async function diagnose(options: DoctorOptions, environment: DoctorEnvironment, around = surroundings()): Promise<Finding[]> {
+export async function diagnose(
+  options: DoctorOptions,
+  environment: DoctorEnvironment,
+  around = surroundings(),
+): Promise<Finding[]> {
   const groups = await Promise.all([
     checkNodes(options, environment, around),
     attempt('units', 'The systemd units', () => (around.host ? checkUnits(installation(), around.host.units) : [])),
@@ -29,16 +43,31 @@ export async function diagnose(options: DoctorOptions, environment: DoctorEnviro
   return groups.flat();
 }
 
-async function attempt(check: CheckName, subject: string, run: () => Finding[] | Promise<Finding[]>): Promise<Finding[]> {
+async function attempt(
+  check: CheckName,
+  subject: string,
+  run: () => Finding[] | Promise<Finding[]>,
+): Promise<Finding[]> {
   try {
     return await run();
   } catch (cause) {
     const failure = ArchipelagoError.from(cause, 'the check failed');
-    return [unchecked(check, subject, sentence(failure.message), remedyOf(failure, `Fix the other findings first. ${AS_NODE_USER}`))];
+    return [
+      unchecked(
+        check,
+        subject,
+        sentence(failure.message),
+        remedyOf(failure, `Fix the other findings first. ${AS_NODE_USER}`),
+      ),
+    ];
   }
 }
 
-async function checkNodes(options: DoctorOptions, environment: DoctorEnvironment, around: Surroundings): Promise<Finding[]> {
+async function checkNodes(
+  options: DoctorOptions,
+  environment: DoctorEnvironment,
+  around: Surroundings,
+): Promise<Finding[]> {
   const { clock } = environment;
   let found: HostNode[];
   try {
@@ -57,7 +86,11 @@ async function checkNodes(options: DoctorOptions, environment: DoctorEnvironment
   }
   const nodes = await Promise.all(found.map((node) => contactNode(node, clock)));
   const remedies = remediesFor(installation().kind, nodes[0]?.configFile ?? null, serviceNodes(around.host ?? null));
-  const stores = new Map(nodes.flatMap((node) => configOf(node) ?? []).map((config) => [JSON.stringify([config.clusterId, config.store]), config]));
+  const stores = new Map(
+    nodes
+      .flatMap((node) => configOf(node) ?? [])
+      .map((config) => [JSON.stringify([config.clusterId, config.store]), config]),
+  );
   const groups = await Promise.all([
     ...nodes.map((node) => checkHostNode(node, remedies)),
     checkCluster(nodes, remedies, environment),
@@ -66,19 +99,35 @@ async function checkNodes(options: DoctorOptions, environment: DoctorEnvironment
   return groups.flat();
 }
 
-async function checkCluster(nodes: readonly ContactedNode[], remedies: Remedies, { clock, version }: DoctorEnvironment): Promise<Finding[]> {
+async function checkCluster(
+  nodes: readonly ContactedNode[],
+  remedies: Remedies,
+  { clock, version }: DoctorEnvironment,
+): Promise<Finding[]> {
   const contacts = nodes.flatMap(({ contact }) => (contact instanceof ArchipelagoError ? [] : contact));
-  const rank = ({ view, diagnostics }: Contact) => 2 * Number(view.quorum) + Number(!(diagnostics instanceof ArchipelagoError));
+  const rank = ({ view, diagnostics }: Contact) =>
+    2 * Number(view.quorum) + Number(!(diagnostics instanceof ArchipelagoError));
   const [best] = contacts.toSorted((a, b) => rank(b) - rank(a));
   if (best === undefined) {
     const subject = 'Quorum, versions, clocks, file limits, log disks, free space and garbage collection';
-    return [unchecked('node', subject, 'No node of this host responds.', 'Run this command again when one does, or on another host of the cluster.')];
+    return [
+      unchecked(
+        'node',
+        subject,
+        'No node of this host responds.',
+        'Run this command again when one does, or on another host of the cluster.',
+      ),
+    ];
   }
   const { view, get } = best;
   const local = nodes.flatMap(({ name }) => name ?? []);
-  const reported = nodes.flatMap(({ name, contact }) => (contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : []));
+  const reported = nodes.flatMap(({ name, contact }) =>
+    contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : [],
+  );
   const gc = view.quorum
-    ? await attempt('gc', 'Garbage collection', () => checkGcCycles(() => get<CollectionView>('/v1/gc'), clock, remedies))
+    ? await attempt('gc', 'Garbage collection', () =>
+        checkGcCycles(() => get<CollectionView>('/v1/gc'), clock, remedies),
+      )
     : [unchecked('gc', 'Garbage collection', 'Its status needs a quorum.', 'Restore the quorum first.')];
   return [
     ...checkQuorum(view, remedies),
@@ -100,7 +149,12 @@ function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): 
     const reason = isOld ? 'Nodes report these from version 0.4.0 on.' : sentence(diagnostics.message);
     return [
       ...limits,
-      unchecked('node', 'Clocks, log disks and the suspension of garbage collection', reason, isOld ? upgrade : 'Run this command again.'),
+      unchecked(
+        'node',
+        'Clocks, log disks and the suspension of garbage collection',
+        reason,
+        isOld ? upgrade : 'Run this command again.',
+      ),
     ];
   }
   const missing = view.nodes.filter(({ name, up }) => up && measurementOf(name) === undefined).map(({ name }) => name);
@@ -113,6 +167,8 @@ function checkMeasurements({ view, diagnostics }: Contact, remedies: Remedies): 
     ...checkClocks(measured),
     ...measured.flatMap(checkLogDisk),
     ...checkGcSchedule(diagnostics, view.leader, remedies),
-    ...(missing.length === 0 ? [] : [unchecked('node', `The clock and the log disk of ${missing.join(', ')}`, reason, remedy)]),
+    ...(missing.length === 0
+      ? []
+      : [unchecked('node', `The clock and the log disk of ${missing.join(', ')}`, reason, remedy)]),
   ];
 }

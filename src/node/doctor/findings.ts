@@ -4,7 +4,13 @@ import type { CheckName, Finding } from '../../gateway/index.ts';
 
 const ofSeverity =
   (severity: Finding['severity']) =>
-  (check: CheckName, finding: string, reason: string, remedy: string): Finding => ({ check, severity, finding, reason, remedy });
+  (check: CheckName, finding: string, reason: string, remedy: string): Finding => ({
+    check,
+    severity,
+    finding,
+    reason,
+    remedy,
+  });
 
 export const error = ofSeverity('error');
 export const warning = ofSeverity('warning');

@@ -23,14 +23,23 @@ export function checkGcSchedule({ gc, nodes }: DiagnosticsView, leader: string |
 }
 
 /** `status` requests `GET /v1/gc`. */
-export async function checkGcCycles(status: () => Promise<CollectionView>, clock: Clock, remedies: Remedies): Promise<Finding[]> {
+export async function checkGcCycles(
+  status: () => Promise<CollectionView>,
+  clock: Clock,
+  remedies: Remedies,
+): Promise<Finding[]> {
   const { running, last } = await status();
   if (running !== null && clock.wallMs() - Date.parse(running.startedAt) > LONG_CYCLE_MS) {
     await pause(clock, WATCH_MS);
     if (isDeepStrictEqual((await status()).running, running)) {
       const finding = `Garbage collection is stalled: cycle ${running.cycle} on node ${running.node} began at ${running.startedAt} and makes no progress.`;
       return [
-        warning('gc', finding, CONSEQUENCE, `Check that the store responds and that all nodes are up, then read ${remedies.log(running.node)}.`),
+        warning(
+          'gc',
+          finding,
+          CONSEQUENCE,
+          `Check that the store responds and that all nodes are up, then read ${remedies.log(running.node)}.`,
+        ),
       ];
     }
   }

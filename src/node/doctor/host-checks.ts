@@ -1,4 +1,6 @@
-/** Checks of kernel modules and tools. A node serves NBD and objects without any of them, so each missing one is a note. */
+/**
+ * Checks of kernel modules and tools. A node serves NBD and objects without any of them, so each missing one is a note.
+ */
 import { accessSync, constants, existsSync, readFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Finding } from '../../gateway/index.ts';
@@ -11,9 +13,21 @@ const TOOLS = [
   { package: 'perl-base', programs: ['perl'], reason: `${MAPPING} it.` },
   { package: 'mount', programs: ['mount', 'umount', 'losetup'], reason: `${MAPPING} it.` },
   { package: 'util-linux', programs: ['blkid', 'blockdev', 'fsck'], reason: 'Mounting a volume needs it.' },
-  { package: 'e2fsprogs', programs: ['mkfs.ext4', 'resize2fs'], reason: 'Volumes cannot be formatted or grown as ext4 without it.' },
-  { package: 'xfsprogs', programs: ['mkfs.xfs', 'xfs_growfs'], reason: 'Volumes cannot be formatted or grown as XFS without it.' },
-  { package: 'qemu-utils', programs: ['qemu-img', 'qemu-nbd'], reason: 'Import and export of qcow2, VMDK, VHD and RBD images need it.' },
+  {
+    package: 'e2fsprogs',
+    programs: ['mkfs.ext4', 'resize2fs'],
+    reason: 'Volumes cannot be formatted or grown as ext4 without it.',
+  },
+  {
+    package: 'xfsprogs',
+    programs: ['mkfs.xfs', 'xfs_growfs'],
+    reason: 'Volumes cannot be formatted or grown as XFS without it.',
+  },
+  {
+    package: 'qemu-utils',
+    programs: ['qemu-img', 'qemu-nbd'],
+    reason: 'Import and export of qcow2, VMDK, VHD and RBD images need it.',
+  },
   { package: 'xz-utils', programs: ['xz'], reason: 'Images in the format xz need it.' },
   { package: 'zstd', programs: ['zstd'], reason: 'Images in the format zstd need it.' },
   { package: 'bzip2', programs: ['bzip2'], reason: 'Images in the format bzip2 need it.' },
@@ -23,7 +37,9 @@ export function checkTools(path: string): Finding[] {
   // Root runs these programs, and other users' PATH lacks them.
   const directories = [...path.split(delimiter), ...(process.getuid?.() === 0 ? [] : ['/usr/sbin', '/sbin'])];
   return TOOLS.flatMap(({ package: name, programs, reason }) => {
-    const missing = programs.filter((program) => !directories.some((directory) => isExecutable(join(directory, program))));
+    const missing = programs.filter(
+      (program) => !directories.some((directory) => isExecutable(join(directory, program))),
+    );
     if (missing.length === 0) return [];
     return note(
       'tools',
@@ -50,7 +66,8 @@ export function checkModules(root: string): Finding[] {
   const [major = 0, minor = 0] = release.split('.').map((part) => Number.parseInt(part, 10));
   const index = join(root, 'lib/modules', release, 'modules.dep');
   // `volume map` loads the module itself.
-  const hasNbd = existsSync(join(root, 'sys/module/nbd')) || (existsSync(index) && readFileSync(index, 'utf8').includes('/nbd.ko'));
+  const hasNbd =
+    existsSync(join(root, 'sys/module/nbd')) || (existsSync(index) && readFileSync(index, 'utf8').includes('/nbd.ko'));
   const isRecent = major * 1000 + minor >= 5014;
   if (hasNbd && isRecent) return [];
   const nbd = hasNbd ? `The kernel module nbd of Linux ${release} is too old` : 'The kernel module nbd is missing';
@@ -59,7 +76,14 @@ export function checkModules(root: string): Finding[] {
     existsSync(join(root, device)) ? [] : name,
   );
   if (missing.length === 0)
-    return [note('modules', `${nbd}.`, '`volume map` uses the slower driver `fuse` instead. QEMU needs no kernel module.', remedy)];
+    return [
+      note(
+        'modules',
+        `${nbd}.`,
+        '`volume map` uses the slower driver `fuse` instead. QEMU needs no kernel module.',
+        remedy,
+      ),
+    ];
   const finding = `${nbd}, and the driver \`fuse\` lacks the module ${missing.join(' and ')}.`;
   return [
     note(

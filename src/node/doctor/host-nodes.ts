@@ -20,7 +20,9 @@ export function findHostNodes(options: DoctorOptions, around: Surroundings): Hos
   const isNamed = options.socket !== undefined || Boolean(around.env['ARCHIPELAGO_SOCKET']);
   // `locate` finds sockets, which a node that is down lacks.
   for (const directory of isNamed ? [] : dataDirectories(around)) {
-    const files = configFilesIn(directory).filter((file) => options.node === undefined || basename(dirname(file)) === options.node);
+    const files = configFilesIn(directory).filter(
+      (file) => options.node === undefined || basename(dirname(file)) === options.node,
+    );
     if (files.length > 0) return files.map(nodeOf);
   }
   return locate(options, around).map(({ socketPath }) => nodeAt(socketPath, join(dirname(socketPath), 'node.toml')));
@@ -43,7 +45,11 @@ function nodeOf(configFile: string): HostNode {
     const config = loadConfig(configFile);
     return { socket: config.http.socket, configFile, config };
   } catch (cause) {
-    return { socket: join(dirname(configFile), 'admin.sock'), configFile, config: ArchipelagoError.from(cause, `reading ${configFile}`) };
+    return {
+      socket: join(dirname(configFile), 'admin.sock'),
+      configFile,
+      config: ArchipelagoError.from(cause, `reading ${configFile}`),
+    };
   }
 }
 

@@ -56,7 +56,10 @@ export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {
   ];
 }
 
-/** `measured` is missing for a node of an older version. Its client limit then shows the limit that its data process started with. */
+/**
+ * `measured` is missing for a node of an older version. Its client limit then shows the limit that its data process
+ * started with.
+ */
 export function checkFileLimits(
   { name, clients }: ClusterView['nodes'][number],
   measured: NodeDiagnostics | undefined,
@@ -71,7 +74,9 @@ export function checkFileLimits(
   const isClientLimitLow = clients !== undefined && clients.limit < maxNbdClients(MIN_OPEN_FILES);
   if (low.length === 0 && !isClientLimitLow) return [];
   const limits =
-    low.length > 0 ? low.map(({ process, limit }) => `${limit} in the ${process} process`).join(', ') : `enough for ${clients?.limit} NBD clients`;
+    low.length > 0
+      ? low.map(({ process, limit }) => `${limit} in the ${process} process`).join(', ')
+      : `enough for ${clients?.limit} NBD clients`;
   const reason = `Each client and each open block needs a file descriptor, and a node at its limit refuses new clients. It should have at least ${MIN_OPEN_FILES}.`;
   return [warning('file-limits', `Node ${name} has a low limit of open files: ${limits}.`, reason, remedy)];
 }

@@ -1,6 +1,12 @@
 /** Contacts a node of this host, and checks what belongs to it alone. */
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import { AdminClient, type ClusterView, type DiagnosticsView, type Finding, type IdentityView } from '../../gateway/index.ts';
+import {
+  AdminClient,
+  type ClusterView,
+  type DiagnosticsView,
+  type Finding,
+  type IdentityView,
+} from '../../gateway/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { type HostNode, nodeAt } from './host-nodes.ts';
@@ -27,15 +33,20 @@ export interface ContactedNode extends HostNode {
 
 export async function contactNode(node: HostNode, clock: Clock): Promise<ContactedNode> {
   const client = new AdminClient(node.socket, clock);
-  const get = <Response>(path: string) => client.call<Response>('GET', path, undefined, { timeoutMs: RESPONSE_TIMEOUT_MS });
+  const get = <Response>(path: string) =>
+    client.call<Response>('GET', path, undefined, { timeoutMs: RESPONSE_TIMEOUT_MS });
   const failure = (cause: unknown) => ArchipelagoError.from(cause, `a request to ${node.socket}`);
   const configured = configOf(node)?.name ?? null;
   try {
     let view = await get<ClusterView>('/v1/cluster');
-    for (let attempt = 1; attempt < STATUS_ATTEMPTS && view.nodes.some(({ up }) => !up); attempt++) view = await get<ClusterView>('/v1/cluster');
+    for (let attempt = 1; attempt < STATUS_ATTEMPTS && view.nodes.some(({ up }) => !up); attempt++)
+      view = await get<ClusterView>('/v1/cluster');
     const diagnostics = await get<DiagnosticsView>('/v1/diagnostics').catch(failure);
     const name = configured ?? (await get<IdentityView>('/v1/node')).name;
-    const located = node.config === null && !(diagnostics instanceof ArchipelagoError) ? nodeAt(node.socket, diagnostics.configFile) : node;
+    const located =
+      node.config === null && !(diagnostics instanceof ArchipelagoError)
+        ? nodeAt(node.socket, diagnostics.configFile)
+        : node;
     return { ...located, name, contact: { get, view, diagnostics } };
   } catch (cause) {
     return { ...node, name: configured, contact: failure(cause) };
@@ -48,37 +59,76 @@ export function configOf({ config }: HostNode): NodeConfig | null {
 
 export function checkHostNode(node: ContactedNode, remedies: Remedies): Finding[] {
   const { contact } = node;
-  return [...(contact instanceof ArchipelagoError ? [unreachable(node, contact, remedies)] : []), ...checkConfigured(node, remedies)];
+  return [
+    ...(contact instanceof ArchipelagoError ? [unreachable(node, contact, remedies)] : []),
+    ...checkConfigured(node, remedies),
+  ];
 }
 
 function unreachable({ name, socket }: ContactedNode, cause: ArchipelagoError, remedies: Remedies): Finding {
   if (cause.code === 'forbidden') {
     const remedy = `${AS_NODE_USER} To admit other users, set \`group\` in \`[http]\` of node.toml, and add them to that group.`;
-    return error('sockets', `This user has no permission for the admin socket ${socket}.`, 'No command of this user can reach the node.', remedy);
+    return error(
+      'sockets',
+      `This user has no permission for the admin socket ${socket}.`,
+      'No command of this user can reach the node.',
+      remedy,
+    );
   }
   const [subject, node] = name === null ? ['The node', 'NODE'] : [`Node ${name}`, name];
   if (cause.code === 'unavailable') {
     const remedy = `Start it: ${remedies.start(node)}. If it stops again, read ${remedies.log(node)}.`;
-    return error('node', `${subject} is down: nothing listens on ${socket}.`, 'It serves no clients and does not vote.', remedy);
+    return error(
+      'node',
+      `${subject} is down: nothing listens on ${socket}.`,
+      'It serves no clients and does not vote.',
+      remedy,
+    );
   }
   const remedy = `Read ${remedies.log(node)}. If the node is stuck, restart it: ${remedies.restart(node)}.`;
-  return error('node', `${subject} is unresponsive: ${cause.message}.`, 'Its control process is paused, overloaded or waiting for its disk.', remedy);
+  return error(
+    'node',
+    `${subject} is unresponsive: ${cause.message}.`,
+    'Its control process is paused, overloaded or waiting for its disk.',
+    remedy,
+  );
 }
 
 function checkConfigured({ config, socket, contact }: ContactedNode, remedies: Remedies): Finding[] {
   const subject = `The sockets and the store of the node at ${socket}`;
   if (config === null)
-    return [unchecked('node', subject, 'Its node.toml was not found or is closed to this user.', `Name it with --config. ${AS_NODE_USER}`)];
+    return [
+      unchecked(
+        'node',
+        subject,
+        'Its node.toml was not found or is closed to this user.',
+        `Name it with --config. ${AS_NODE_USER}`,
+      ),
+    ];
   if (config instanceof ArchipelagoError) {
     if ((config.cause as NodeJS.ErrnoException | undefined)?.code === 'EACCES')
       return [unchecked('node', subject, sentence(config.message), AS_NODE_USER)];
     const reason = 'The node cannot start, and its sockets and store cannot be checked.';
-    return [error('node', `The configuration does not load: ${config.message}.`, reason, remedyOf(config, 'Correct the file.'))];
+    return [
+      error(
+        'node',
+        `The configuration does not load: ${config.message}.`,
+        reason,
+        remedyOf(config, 'Correct the file.'),
+      ),
+    ];
   }
   try {
     return checkSockets(config, !(contact instanceof ArchipelagoError), remedies);
   } catch (cause) {
     const failure = ArchipelagoError.from(cause, 'reading permissions');
-    return [unchecked('sockets', `The sockets of node ${config.name}`, sentence(failure.message), remedyOf(failure, AS_NODE_USER))];
+    return [
+      unchecked(
+        'sockets',
+        `The sockets of node ${config.name}`,
+        sentence(failure.message),
+        remedyOf(failure, AS_NODE_USER),
+      ),
+    ];
   }
 }

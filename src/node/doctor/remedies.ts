@@ -15,16 +15,21 @@ export interface Remedies {
 }
 
 /**
- * `configFile` is that of a node of this host, if one is known; `services` are the nodes that systemd runs here. Nodes of other hosts are
- * assumed to run in the same way.
+ * `configFile` is that of a node of this host, if one is known; `services` are the nodes that systemd runs here. Nodes
+ * of other hosts are assumed to run in the same way.
  */
-export function remediesFor(kind: Installation['kind'], configFile: string | null, services: readonly string[]): Remedies {
+export function remediesFor(
+  kind: Installation['kind'],
+  configFile: string | null,
+  services: readonly string[],
+): Remedies {
   const command = (args: string) => `\`${kind === 'checkout' ? 'npx ' : ''}archipelago ${args}\``;
   const directory = configFile === null ? HOST_DIRECTORY : dirname(dirname(configFile));
   if (services.length > 0 && directory === HOST_DIRECTORY) return underSystemd(command);
   const isFromUp = configFile !== null && existsSync(join(directory, 'archipelago.json'));
   const data = `--data ${quoted(directory)}`;
-  const fileOf = (node: string) => (configFile !== null && basename(dirname(configFile)) === node ? quoted(configFile) : 'FILE');
+  const fileOf = (node: string) =>
+    configFile !== null && basename(dirname(configFile)) === node ? quoted(configFile) : 'FILE';
   const start = (node: string) => command(isFromUp ? `up --detach ${data}` : `node start --config ${fileOf(node)}`);
   const restart = (node: string) => `${isFromUp ? command(`down ${data}`) : 'SIGTERM'}, then ${start(node)}`;
   return {
@@ -32,13 +37,16 @@ export function remediesFor(kind: Installation['kind'], configFile: string | nul
     start,
     restart,
     restartWithFront: restart,
-    log: (node) => (isFromUp ? `\`tail ${quoted(join(directory, node, 'node.log'))}\`` : `the standard error of node ${node}`),
-    raiseFileLimit: (node) => `Raise the hard limit (\`ulimit -Hn\`) where the node and its front are started, and restart both: ${restart(node)}.`,
+    log: (node) =>
+      isFromUp ? `\`tail ${quoted(join(directory, node, 'node.log'))}\`` : `the standard error of node ${node}`,
+    raiseFileLimit: (node) =>
+      `Raise the hard limit (\`ulimit -Hn\`) where the node and its front are started, and restart both: ${restart(node)}.`,
   };
 }
 
 function underSystemd(command: Remedies['command']): Remedies {
-  const restartWithFront = (node: string) => `\`systemctl restart archipelago-front@${node}\`, which closes its NBD connections`;
+  const restartWithFront = (node: string) =>
+    `\`systemctl restart archipelago-front@${node}\`, which closes its NBD connections`;
   return {
     command,
     start: (node) => `\`systemctl start archipelago@${node}\``,

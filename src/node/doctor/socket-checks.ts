@@ -13,7 +13,10 @@ const SOCKETS = {
   nbd: { title: 'NBD socket', allows: 'read and write all volumes' },
 } as const;
 
-/** `isUp`: the node responds, so its sockets must exist. Throws if a directory is closed to this user, or a group is unknown. */
+/**
+ * `isUp`: the node responds, so its sockets must exist. Throws if a directory is closed to this user, or a group is
+ * unknown.
+ */
 export function checkSockets(config: NodeConfig, isUp: boolean, remedies: Remedies): Finding[] {
   return (['http', 'nbd'] as const).flatMap((table) => {
     const { socket, access } = config[table];
@@ -30,15 +33,28 @@ export function checkSockets(config: NodeConfig, isUp: boolean, remedies: Remedi
         : [];
     }
     if ((stat.mode & 0o002) !== 0) {
-      const setting = (access.mode & 0o002) === 0 ? '' : ` In \`[${table}]\` of ${config.file}, set \`mode = "0660"\` and name a \`group\`.`;
+      const setting =
+        (access.mode & 0o002) === 0
+          ? ''
+          : ` In \`[${table}]\` of ${config.file}, set \`mode = "0660"\` and name a \`group\`.`;
       const finding = `${subject} has the permissions ${octal(stat.mode)}, which let every user connect.`;
-      return error('sockets', finding, `A user who can connect can ${SOCKETS[table].allows}.`, `Run \`chmod o-rwx ${quoted(socket)}\`.${setting}`);
+      return error(
+        'sockets',
+        finding,
+        `A user who can connect can ${SOCKETS[table].allows}.`,
+        `Run \`chmod o-rwx ${quoted(socket)}\`.${setting}`,
+      );
     }
     return [...checkOwnership(subject, socket, stat, access), ...checkPath(subject, socket, access)];
   });
 }
 
-function checkOwnership(subject: string, socket: string, stat: { mode: number; gid: number }, { group, mode }: SocketAccess): Finding[] {
+function checkOwnership(
+  subject: string,
+  socket: string,
+  stat: { mode: number; gid: number },
+  { group, mode }: SocketAccess,
+): Finding[] {
   const reason = 'The socket does not admit the users that node.toml names.';
   const findings: Finding[] = [];
   // Only the permission to write decides who can connect.
@@ -74,6 +90,9 @@ function checkPath(subject: string, socket: string, { group }: SocketAccess): Fi
 
 /** False without `getfacl`, which comes with `setfacl`. */
 function isGrantedByAcl(directory: string, gid: number): boolean {
-  const { stdout } = spawnSync('getfacl', ['--numeric', '--absolute-names', directory], { encoding: 'utf8', timeout: GETFACL_TIMEOUT_MS });
+  const { stdout } = spawnSync('getfacl', ['--numeric', '--absolute-names', directory], {
+    encoding: 'utf8',
+    timeout: GETFACL_TIMEOUT_MS,
+  });
   return new RegExp(`^group:${gid}:(..x|.*#effective:..x)$`, 'm').test(stdout ?? '');
 }

@@ -1,4 +1,7 @@
-/** Runs the checks of a store in a child process, which is killed at a deadline: calls to Ceph or to a dead mount cannot be cancelled. */
+/**
+ * Runs the checks of a store in a child process, which is killed at a deadline: calls to Ceph or to a dead mount cannot
+ * be cancelled.
+ */
 import { fork } from 'node:child_process';
 import { statSync } from 'node:fs';
 import type { Clock } from '../../base/index.ts';
@@ -17,7 +20,10 @@ export interface ProbeRequest {
 }
 
 /** `waitingFor` names the next step, for the case that it never ends. */
-export type ProbeMessage = { readonly waitingFor: string } | { readonly findings: readonly Finding[] } | { readonly done: true };
+export type ProbeMessage =
+  | { readonly waitingFor: string }
+  | { readonly findings: readonly Finding[] }
+  | { readonly done: true };
 
 export function checkStore(config: NodeConfig, clock: Clock): Promise<Finding[]> {
   if (config.store.kind === 'memory') return Promise.resolve([]);
@@ -28,7 +34,11 @@ export function checkStore(config: NodeConfig, clock: Clock): Promise<Finding[]>
       : (['store', 'Check its disk or mount.'] as const);
   // Without a PATH the child cannot build a missing binding, which would change the installation.
   const env = { ...process.env, PATH: '/dev/null' };
-  const child = fork(new URL('./store-probe.ts', import.meta.url), { env, execArgv: [], stdio: ['ignore', 'ignore', 'ignore', 'ipc'] });
+  const child = fork(new URL('./store-probe.ts', import.meta.url), {
+    env,
+    execArgv: [],
+    stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+  });
   const findings: Finding[] = [];
   return new Promise((resolve) => {
     const finish = (...last: Finding[]) => {
@@ -62,7 +72,9 @@ export function checkStore(config: NodeConfig, clock: Clock): Promise<Finding[]>
       step = message.waitingFor;
     });
     child.on('error', (cause) => failed(`The process for these checks failed: ${cause.message}.`));
-    child.on('close', (status, signal) => failed(`The process for these checks ended with ${signal ?? `status ${status}`}.`));
+    child.on('close', (status, signal) =>
+      failed(`The process for these checks ended with ${signal ?? `status ${status}`}.`),
+    );
     child.send({ config, owner: { uid, gid } } satisfies ProbeRequest);
   });
 }

@@ -1,4 +1,7 @@
-/** The child process of `store-checks.ts`. Started by root, it becomes the node's user, so that it has the node's access to the store. */
+/**
+ * The child process of `store-checks.ts`. Started by root, it becomes the node's user, so that it has the node's access
+ * to the store.
+ */
 import { accessSync, constants, statSync } from 'node:fs';
 import { ArchipelagoError } from '../../base/index.ts';
 import { checkFileStore, findKeyring, RadosInspector } from '../../blocker/index.ts';
@@ -21,7 +24,14 @@ process.once('message', async ({ config, owner }: ProbeRequest) => {
     if (store.kind === 'rados') await probeCeph(radosLocation(store, clusterId), config.file, owner);
   } catch (cause) {
     const { message } = ArchipelagoError.from(cause, 'checking the store');
-    report(unchecked(store.kind === 'rados' ? 'ceph' : 'store', 'The store', sentence(message), "Run this command as root or as the node's user."));
+    report(
+      unchecked(
+        store.kind === 'rados' ? 'ceph' : 'store',
+        'The store',
+        sentence(message),
+        "Run this command as root or as the node's user.",
+      ),
+    );
   }
   send({ done: true });
 });
@@ -55,7 +65,9 @@ async function probeDirectory(directory: string, clusterId: string, uid: number)
   const consequence = 'The node cannot use its store.';
   if (!hasAccess(directory, constants.R_OK | constants.W_OK | constants.X_OK, uid)) {
     const remedy = `Check that it is mounted for writing, and that user ${uid} owns it and can enter its parents: \`namei -l ${quoted(directory)}\`.`;
-    return report(error('store', `The node's user (${uid}) cannot write to the store in ${directory}.`, consequence, remedy));
+    return report(
+      error('store', `The node's user (${uid}) cannot write to the store in ${directory}.`, consequence, remedy),
+    );
   }
   await checkFileStore(directory, clusterId).catch((cause: ArchipelagoError) =>
     report(error('store', sentence(cause.message), consequence, remedyOf(cause, 'Check its disk or mount.'))),
@@ -82,10 +94,18 @@ function probeCephFiles({ confFile, user }: RadosLocation, owner: ProbeRequest['
   const { uid, gid } = owner;
   const isReadable = (file: string, remedy: string) => {
     if (hasAccess(file, constants.R_OK, uid)) return true;
-    report(error('keyring', `The node's user (${uid}) cannot read ${file}.`, 'The node cannot connect to Ceph when it starts.', remedy));
+    report(
+      error(
+        'keyring',
+        `The node's user (${uid}) cannot read ${file}.`,
+        'The node cannot connect to Ceph when it starts.',
+        remedy,
+      ),
+    );
     return false;
   };
-  if (!isReadable(confFile, `Give that user access to the file and its parents: \`namei -l ${quoted(confFile)}\`.`)) return false;
+  if (!isReadable(confFile, `Give that user access to the file and its parents: \`namei -l ${quoted(confFile)}\`.`))
+    return false;
   const keyring = statSync(confFile, { throwIfNoEntry: false }) === undefined ? null : findKeyring(confFile, user);
   if (keyring === null) return true;
   report(...checkKeyringMode(keyring, statSync(keyring), owner));

@@ -6,7 +6,12 @@ import { type Finding, quoted } from '../../gateway/index.ts';
 import { note, warning } from './findings.ts';
 
 const PACKAGE_UNITS = '/lib/systemd/system';
-const UNITS = ['archipelago@.service', 'archipelago-front@.service', 'archipelago-host.service', 'archipelago-map@.service'];
+const UNITS = [
+  'archipelago@.service',
+  'archipelago-front@.service',
+  'archipelago-host.service',
+  'archipelago-map@.service',
+];
 /** The node's unit depends on them. */
 const REQUIRED = ['archipelago-front@.service', 'archipelago-host.service'];
 
@@ -32,8 +37,11 @@ export function checkUnits({ kind, directory }: Installation, copies: string, pa
     const differing = [...new Set(expected.filter((setting) => !actual.includes(setting)).map(keyOf))];
     const missing = differing.filter((key) => !actual.some((setting) => keyOf(setting) === key));
     const reason = `An upgrade does not replace this copy${kind === 'deb' ? ", and it overrides the package's unit" : ''}.`;
-    if (missing.length > 0) return warning('units', `The unit ${copy} is outdated: it lacks ${missing.join(', ')}.`, reason, remedy);
-    return differing.length === 0 ? [] : note('units', `The unit ${copy} differs from the shipped one in ${differing.join(', ')}.`, reason, remedy);
+    if (missing.length > 0)
+      return warning('units', `The unit ${copy} is outdated: it lacks ${missing.join(', ')}.`, reason, remedy);
+    return differing.length === 0
+      ? []
+      : note('units', `The unit ${copy} differs from the shipped one in ${differing.join(', ')}.`, reason, remedy);
   });
 }
 

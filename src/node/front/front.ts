@@ -1,9 +1,11 @@
 /**
- * The front of a node: has the sockets that NBD clients connect to, is the parent of the data processes, and keeps the clients' connections between one
- * of them and the next. Node passes a socket only between a parent and the child that it has forked (ADR 11).
+ * The front of a node: has the sockets that NBD clients connect to, is the parent of the data processes, and keeps the
+ * clients' connections between one of them and the next. Node passes a socket only between a parent and the child that
+ * it has forked (ADR 11).
  *
- * Whoever serves a client is the only one who has its socket open, so its end is the end of the connection. The front has it from when a data process has
- * given it away until the next one says that it has taken it, and that is after the one before has ended.
+ * Whoever serves a client is the only one who has its socket open, so its end is the end of the connection. The front
+ * has it from when a data process has given it away until the next one says that it has taken it, and that is after the
+ * one before has ended.
  */
 import { type ChildProcess, fork, type SendHandle } from 'node:child_process';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -90,7 +92,9 @@ export class Front {
         throw new ArchipelagoError('in-use', 'the node of this front runs', { hint: 'stop it first' });
       this.options.clock.setTimer(0, this.options.end);
     } else {
-      throw new ArchipelagoError('unsupported-version', 'the front of this node does not know the request', { hint: 'restart it' });
+      throw new ArchipelagoError('unsupported-version', 'the front of this node does not know the request', {
+        hint: 'restart it',
+      });
     }
     return { pid: process.pid };
   }
@@ -114,15 +118,22 @@ export class Front {
     if (identity !== null) writePidFile(pidFile, identity);
     this.child = child;
     this.keepMs = keepMs;
-    child.on('message', (message, handle) => this.receive(child, message as FromData, handle as unknown as SocketHandle));
+    child.on('message', (message, handle) =>
+      this.receive(child, message as FromData, handle as unknown as SocketHandle),
+    );
     this.gone = this.whenGone(child);
     return pid;
   }
 
   private async whenGone(child: ChildProcess): Promise<void> {
     // Behind all that it had sent. `disconnect` does not come while it owes an answer to a socket.
-    const how = await new Promise((resolve) => child.once('close', (code, signal) => resolve(signal ?? `status ${code}`)));
-    this.options.log.info({ pid: child.pid, how, clients: this.kept.size + this.leaving.size }, 'the data process has ended');
+    const how = await new Promise((resolve) =>
+      child.once('close', (code, signal) => resolve(signal ?? `status ${code}`)),
+    );
+    this.options.log.info(
+      { pid: child.pid, how, clients: this.kept.size + this.leaving.size },
+      'the data process has ended',
+    );
     this.child = null;
     for (const [number, client] of this.leaving) this.kept.set(number, client);
     this.leaving.clear();
@@ -159,7 +170,10 @@ export class Front {
   private expectNext(): void {
     this.stopTimer();
     this.timer = this.options.clock.setTimer(this.keepMs, () => {
-      this.options.log.warn({ clients: this.kept.size }, 'no data process has come for the NBD clients: sending them away');
+      this.options.log.warn(
+        { clients: this.kept.size },
+        'no data process has come for the NBD clients: sending them away',
+      );
       this.dropKept();
       if (this.child === null) this.nbd.close();
     });

@@ -1,6 +1,7 @@
 /**
- * What is asked of a front, by the control process over its Unix socket and by data processes over Node's channel. It lives on while the
- * others change to the next version, so what is here stays as it is; a new kind of request is refused by an older front.
+ * What is asked of a front, by the control process over its Unix socket and by data processes over Node's channel. It
+ * lives on while the others change to the next version, so what is here stays as it is; a new kind of request is
+ * refused by an older front.
  */
 import type { ErrorBody } from '../../base/index.ts';
 import type { MovingClient } from '../../gateway/nbd/index.ts';
@@ -39,8 +40,17 @@ export interface KeptClient extends MovingClient {
   readonly disconnects: number;
 }
 
-/** `keep` comes with the client's socket, under a number that the answer repeats. `taken`: the client is served here from now on. */
-export type FromData = { readonly keep: number; readonly client: KeptClient } | { readonly fetch: true } | { readonly taken: number };
+/**
+ * `keep` comes with the client's socket, under a number that the answer repeats. `taken`: the client is served here
+ * from now on.
+ */
+export type FromData =
+  | { readonly keep: number; readonly client: KeptClient }
+  | { readonly fetch: true }
+  | { readonly taken: number };
 
 /** `give` comes with the client's socket. */
-export type ToData = { readonly kept: number } | { readonly give: number; readonly client: KeptClient } | { readonly fetched: true };
+export type ToData =
+  | { readonly kept: number }
+  | { readonly give: number; readonly client: KeptClient }
+  | { readonly fetched: true };

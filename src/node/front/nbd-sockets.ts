@@ -1,8 +1,9 @@
 /**
- * The sockets that NBD clients connect to. This process binds and keeps them, and each data process accepts from them in its turn: who connects
- * while there is none waits in the kernel's queue for the next one, and is not refused.
+ * The sockets that NBD clients connect to. This process binds and keeps them, and each data process accepts from them
+ * in its turn: who connects while there is none waits in the kernel's queue for the next one, and is not refused.
  *
- * Node has no documented way to have a socket without accepting from it. Its own cluster module uses the function that is used here.
+ * Node has no documented way to have a socket without accepting from it. Its own cluster module uses the function that
+ * is used here.
  */
 import { lookup } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
@@ -29,7 +30,9 @@ export class NbdSockets {
     const before = this.bound;
     // With another group or mode it is another one.
     const unix = `${socket} ${access.group} ${access.mode}`;
-    const wanted = new Map<string, () => Promise<BoundHandle>>([[unix, () => bindUnixSocket(socket, async () => bind(socket, -1, -1), access)]]);
+    const wanted = new Map<string, () => Promise<BoundHandle>>([
+      [unix, () => bindUnixSocket(socket, async () => bind(socket, -1, -1), access)],
+    ]);
     if (listen !== null) wanted.set(`${listen.host} port ${listen.port}`, () => bindTcp(listen));
     for (const [place, handle] of before) {
       // A file that was removed leads nobody here any more.
@@ -64,7 +67,10 @@ async function bindTcp({ host, port }: { readonly host: string; readonly port: n
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const message = `cannot serve NBD on ${host} port ${port}: ${code}`;
-    throw new ArchipelagoError(code === 'EADDRINUSE' ? 'in-use' : 'io-error', message, { hint: 'change nbd.listen in node.toml', cause: error });
+    throw new ArchipelagoError(code === 'EADDRINUSE' ? 'in-use' : 'io-error', message, {
+      hint: 'change nbd.listen in node.toml',
+      cause: error,
+    });
   }
 }
 

@@ -45,12 +45,17 @@ export function checkAccess(config: NodeConfig, user: SystemUser, isNewCluster: 
     const timer = clock.setTimer(TIMEOUT_MS, () => finish(noResponse(store)));
     child.once('message', ({ error }: AccessResponse) => finish(error && ArchipelagoError.fromBody(error)));
     child.once('error', finish);
-    child.once('close', (code, signal) => finish(new ArchipelagoError('internal', `the access check ended with ${signal ?? `status ${code}`}`)));
+    child.once('close', (code, signal) =>
+      finish(new ArchipelagoError('internal', `the access check ended with ${signal ?? `status ${code}`}`)),
+    );
     child.send(request);
   });
 }
 
 function noResponse(store: NodeConfig['store']): ArchipelagoError {
-  const hint = store.kind === 'rados' ? `check \`ceph -s\`, and that this host reaches the monitors in ${store.cephConf}` : 'check its mount';
+  const hint =
+    store.kind === 'rados'
+      ? `check \`ceph -s\`, and that this host reaches the monitors in ${store.cephConf}`
+      : 'check its mount';
   return new ArchipelagoError('unavailable', `the store did not respond within ${TIMEOUT_MS / 1000} s`, { hint });
 }

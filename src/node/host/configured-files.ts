@@ -7,6 +7,8 @@ export function configuredFiles({ http, objects, store }: NodeConfig): string[] 
   const tls = [http.listen?.tls, objects?.tls].flatMap((files) => (files ? [files.certFile, files.keyFile] : []));
   const token = http.listen === null || http.tokenFile === null ? [] : [http.tokenFile];
   if (store.kind !== 'rados') return [...token, ...tls];
-  const keyring = existsSync(store.cephConf) ? findKeyring(store.cephConf, store.client.replace(/^client\./, '')) : null;
+  const keyring = existsSync(store.cephConf)
+    ? findKeyring(store.cephConf, store.client.replace(/^client\./, ''))
+    : null;
   return [...token, ...tls, store.cephConf, ...(keyring === null ? [] : [keyring])];
 }

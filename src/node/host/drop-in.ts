@@ -1,4 +1,6 @@
-/** The drop-in for both units of a node: the mounts that it needs and, unless it runs as root, its user and its sandbox. */
+/**
+ * The drop-in for both units of a node: the mounts that it needs and, unless it runs as root, its user and its sandbox.
+ */
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ArchipelagoError, frontUnitOf, UNIT_DIRECTORY, unitOf } from '../../base/index.ts';
@@ -12,7 +14,10 @@ import type { SystemUser } from './users.ts';
 const FILE = '10-node.conf';
 const FIRST_UNPRIVILEGED_PORT = 1024;
 
-/** Left out: MemoryDenyWriteExecute breaks the JIT compiler, ProcSubset hides the boot id, and RemoveIPC would delete a store in /dev/shm. */
+/**
+ * Left out: MemoryDenyWriteExecute breaks the JIT compiler, ProcSubset hides the boot id, and RemoveIPC would delete a
+ * store in /dev/shm.
+ */
 const SANDBOX = `UMask=0077
 NoNewPrivileges=yes
 PrivateDevices=yes
@@ -46,7 +51,10 @@ export function writeDropIns(config: NodeConfig, user: SystemUser): boolean {
 }
 
 export function dropInText(config: NodeConfig, user: SystemUser): string {
-  const directories = withTargets([config.dataDirectory, ...(config.store.kind === 'file' ? [config.store.directory] : [])]);
+  const directories = withTargets([
+    config.dataDirectory,
+    ...(config.store.kind === 'file' ? [config.store.directory] : []),
+  ]);
   const lines = [
     `# Written by \`archipelago node enable ${config.name}\`, which replaces this file. Make changes with \`systemctl edit\`.`,
     '[Unit]',
@@ -59,7 +67,8 @@ export function dropInText(config: NodeConfig, user: SystemUser): string {
 function confinement(config: NodeConfig, user: SystemUser, directories: readonly string[]): string[] {
   const written = [...directories, ...withTargets([config.nbd.socket, config.http.socket])];
   const used = [...written, ...withTargets(configuredFiles(config))];
-  const anyBelow = (paths: readonly string[], ...roots: string[]) => paths.some((path) => roots.some((root) => `${path}/`.startsWith(`${root}/`)));
+  const anyBelow = (paths: readonly string[], ...roots: string[]) =>
+    paths.some((path) => roots.some((root) => `${path}/`.startsWith(`${root}/`)));
   const hasLowPort = listeners(config).some(({ port }) => port > 0 && port < FIRST_UNPRIVILEGED_PORT);
   // CAP_SYS_NICE gives the Raft log priority at its disk.
   const capabilities = ['CAP_SYS_NICE', ...(hasLowPort ? ['CAP_NET_BIND_SERVICE'] : [])].join(' ');
@@ -71,7 +80,8 @@ function confinement(config: NodeConfig, user: SystemUser, directories: readonly
     `ExecStartPre=+/usr/bin/install -d -m 1775 -g ${user.gid} /run/archipelago`,
     `CapabilityBoundingSet=${capabilities}`,
     `AmbientCapabilities=${capabilities}`,
-    // Not `strict`: its ReadWritePaths would pin the store's mount, and a store that is mounted again would stay stale in the unit.
+    // Not `strict`: its ReadWritePaths would pin the store's mount, and a store that is mounted again would stay stale
+    // in the unit.
     `ProtectSystem=${anyBelow(written, '/usr', '/etc', '/boot', '/efi') ? 'no' : 'full'}`,
     `ProtectHome=${anyBelow(used, '/home', '/root', '/run/user') ? 'no' : 'yes'}`,
     `PrivateTmp=${anyBelow(used, '/tmp', '/var/tmp') ? 'no' : 'yes'}`,
@@ -86,6 +96,7 @@ export function withTargets(paths: readonly string[]): string[] {
 
 /** Throws for a path that a unit file cannot hold. */
 function quotedPath(path: string): string {
-  if (/\p{Cc}/u.test(path)) throw new ArchipelagoError('invalid-argument', `the path ${JSON.stringify(path)} has a control character`);
+  if (/\p{Cc}/u.test(path))
+    throw new ArchipelagoError('invalid-argument', `the path ${JSON.stringify(path)} has a control character`);
   return `"${path.replace(/[\\"]/g, '\\$&').replaceAll('%', '%%')}"`;
 }

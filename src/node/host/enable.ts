@@ -18,7 +18,16 @@ import { lockDirectory } from '../cluster/lock.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { checkAccess } from './access.ts';
-import { checkHost, checkStore, chooseUser, installService, type ServiceEnvironment, serviceLine, serviceResult, startService } from './service.ts';
+import {
+  checkHost,
+  checkStore,
+  chooseUser,
+  installService,
+  type ServiceEnvironment,
+  serviceLine,
+  serviceResult,
+  startService,
+} from './service.ts';
 import { requireServiceHost } from './systemd.ts';
 import { becomeNodeUser, giveDirectory, isRoot, nodeUser, ROOT, type SystemUser } from './users.ts';
 
@@ -33,15 +42,21 @@ export async function enableCommand(
   requireServiceHost('node enable', '`archipelago node start --config FILE` runs a node in the foreground');
   const paths = nodePaths(HOST_DIRECTORY, name);
   if (!existsSync(paths.config)) {
-    throw new ArchipelagoError('not-found', `there is no ${paths.config}`, { hint: '`archipelago cluster init` or `cluster join` creates a node' });
+    throw new ArchipelagoError('not-found', `there is no ${paths.config}`, {
+      hint: '`archipelago cluster init` or `cluster join` creates a node',
+    });
   }
   const config = loadConfig(paths.config);
   if (config.name !== name) {
-    throw new ArchipelagoError('conflict', `${paths.config} names the node ${config.name}`, { hint: 'the directory must have the name of its node' });
+    throw new ArchipelagoError('conflict', `${paths.config} names the node ${config.name}`, {
+      hint: 'the directory must have the name of its node',
+    });
   }
   refuseRemoved(config);
   if (runningDaemon(paths) !== null) {
-    throw new ArchipelagoError('in-use', `node ${name} runs outside systemd`, { hint: `stop it with \`archipelago down --data ${HOST_DIRECTORY}\`` });
+    throw new ArchipelagoError('in-use', `node ${name} runs outside systemd`, {
+      hint: `stop it with \`archipelago down --data ${HOST_DIRECTORY}\``,
+    });
   }
   const unlock = await lockDirectory(HOST_DIRECTORY);
   try {
@@ -55,7 +70,9 @@ export async function enableCommand(
   }
 }
 
-/** On a packaged host, gives the directory of a node that root restores to the node's user, and continues as that user. */
+/**
+ * On a packaged host, gives the directory of a node that root restores to the node's user, and continues as that user.
+ */
 export async function prepareRestoredNode(config: NodeConfig, wanted: string | null, clock: Clock): Promise<void> {
   if (!isRoot() || installation().kind !== 'deb') return;
   const isService = serviceNodeOf(config.file) === config.name && hasSystemd();
@@ -67,7 +84,10 @@ export async function prepareRestoredNode(config: NodeConfig, wanted: string | n
   becomeNodeUser(config);
 }
 
-/** For a new node that root creates on a packaged host. It stays with root where the store does, and on Ceph unless it becomes a service. */
+/**
+ * For a new node that root creates on a packaged host. It stays with root where the store does, and on Ceph unless it
+ * becomes a service.
+ */
 export function userForStore(config: NodeConfig, wanted: string | null, isService: boolean): SystemUser {
   const { store } = config;
   const staysRoot = store.kind === 'file' ? storeOwner(store.directory) === 0 : !isService;

@@ -1,13 +1,19 @@
 /**
- * `archipelago cluster init`: the first node of a new cluster, as a service. Until node.toml exists, an interrupted run has left nothing that matters;
- * afterwards, the same command continues with that file.
+ * `archipelago cluster init`: the first node of a new cluster, as a service. Until node.toml exists, an interrupted run
+ * has left nothing that matters; afterwards, the same command continues with that file.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { ArchipelagoError, HOST_DIRECTORY, installation, nodeNameProblem, refuseProblem } from '../../base/index.ts';
-import { AdminClient, type CliHandlers, type CliOutput, type ClusterView, checkSocketPath } from '../../gateway/index.ts';
+import {
+  AdminClient,
+  type CliHandlers,
+  type CliOutput,
+  type ClusterView,
+  checkSocketPath,
+} from '../../gateway/index.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import { checkedAddress, nextPort } from '../cluster/addresses.ts';
 import { cephTable, notForStore } from '../cluster/directory.ts';
@@ -17,16 +23,32 @@ import { objectsTable, refuseOtherSettings, refuseUsed } from '../cluster/new-no
 import { loadConfig, type NodeConfig, parseConfig } from '../config.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { prepareStoreDirectory } from './new-store.ts';
-import { checkHost, checkStore, chooseUser, hostNodes, type ServiceEnvironment, serviceLine, serviceResult, startService } from './service.ts';
+import {
+  checkHost,
+  checkStore,
+  chooseUser,
+  hostNodes,
+  type ServiceEnvironment,
+  serviceLine,
+  serviceResult,
+  startService,
+} from './service.ts';
 import { requireServiceHost } from './systemd.ts';
 import type { SystemUser } from './users.ts';
 
 type InitOptions = Parameters<CliHandlers['init']>[0];
 
-/** Exists until the cluster is at the newest feature level. Without it, a repeated `init` would finish an upgrade unasked. */
+/**
+ * Exists until the cluster is at the newest feature level. Without it, a repeated `init` would finish an upgrade
+ * unasked.
+ */
 const UNFINISHED_FILE = 'init-unfinished';
 
-export async function initCommand(options: InitOptions, output: CliOutput, environment: ServiceEnvironment): Promise<void> {
+export async function initCommand(
+  options: InitOptions,
+  output: CliOutput,
+  environment: ServiceEnvironment,
+): Promise<void> {
   const { name } = options;
   refuseProblem(`the node name '${name}'`, nodeNameProblem(name));
   const paths = nodePaths(HOST_DIRECTORY, name);
@@ -48,7 +70,10 @@ export async function initCommand(options: InitOptions, output: CliOutput, envir
     const created = isUnfinished(paths);
     if (created) await finish(config, environment);
     const { peerId } = config.bootstrap!.members.find((member) => member.name === name)!;
-    output.result({ ...serviceResult(config, user), peerId, clusterId: config.clusterId, created }, describe(config, user, created));
+    output.result(
+      { ...serviceResult(config, user), peerId, clusterId: config.clusterId, created },
+      describe(config, user, created),
+    );
   } finally {
     await unlock();
   }
@@ -90,9 +115,13 @@ function refuseOverlap({ store, dataDirectory }: NodeConfig): void {
   if (store.kind !== 'file') return;
   const contains = (outer: string, inner: string) => join(inner, '/').startsWith(join(outer, '/'));
   if (!contains(store.directory, dataDirectory) && !contains(dataDirectory, store.directory)) return;
-  throw new ArchipelagoError('invalid-argument', `the store ${store.directory} overlaps the node's directory ${dataDirectory}`, {
-    hint: 'give the store a directory of its own',
-  });
+  throw new ArchipelagoError(
+    'invalid-argument',
+    `the store ${store.directory} overlaps the node's directory ${dataDirectory}`,
+    {
+      hint: 'give the store a directory of its own',
+    },
+  );
 }
 
 /** The node of an earlier `init` with the same settings, or null on a host without a node. */
@@ -101,7 +130,10 @@ function existingNode(paths: NodePaths, planned: NodeConfig): NodeConfig | null 
   const own = nodes.find(({ name, bootstrap }) => name === planned.name && bootstrap !== null);
   const other = own === undefined ? nodes[0] : undefined;
   if (other !== undefined || readDirectoryFile(HOST_DIRECTORY) !== null) {
-    const what = other === undefined ? `the cluster that \`archipelago up\` created in ${HOST_DIRECTORY}` : `the node ${other.name}`;
+    const what =
+      other === undefined
+        ? `the cluster that \`archipelago up\` created in ${HOST_DIRECTORY}`
+        : `the node ${other.name}`;
     throw new ArchipelagoError('exists', `this host already has ${what}`, {
       hint: `\`archipelago node enable ${other?.name ?? 'NODE'}\` runs it as a service; other hosts join with \`archipelago cluster join\``,
     });

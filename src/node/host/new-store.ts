@@ -4,7 +4,10 @@ import { dirname } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { SystemUser } from './users.ts';
 
-/** Creates the directory, or takes an empty one of root, for the user. It never touches data. Returns a function that undoes the changes. */
+/**
+ * Creates the directory, or takes an empty one of root, for the user. It never touches data. Returns a function that
+ * undoes the changes.
+ */
 export function prepareStoreDirectory(directory: string, user: SystemUser): () => void {
   const undo: (() => void)[] = [];
   const rollBack = () => {
@@ -24,7 +27,8 @@ export function prepareStoreDirectory(directory: string, user: SystemUser): () =
     }
   } catch (error) {
     // A file server may deny root what it allows the user. The access check decides.
-    if (['EPERM', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '') && existsSync(directory)) return rollBack;
+    if (['EPERM', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '') && existsSync(directory))
+      return rollBack;
     rollBack();
     throw ArchipelagoError.from(error, `preparing ${directory}`);
   }
@@ -37,7 +41,9 @@ function missingDirectories(directory: string): string[] {
 }
 
 function refuseContent(directory: string): void {
-  const entries = existsSync(directory) ? readdirSync(directory).filter((name) => name !== 'lost+found' && !name.startsWith('making-')) : [];
+  const entries = existsSync(directory)
+    ? readdirSync(directory).filter((name) => name !== 'lost+found' && !name.startsWith('making-'))
+    : [];
   if (entries.includes('superblock')) {
     throw new ArchipelagoError('conflict', `${directory} already holds the store of a cluster`, {
       hint: 'join that cluster with `archipelago cluster join`, restore it with `archipelago cluster restore`, or use another --store-directory',

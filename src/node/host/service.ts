@@ -1,6 +1,18 @@
-/** The steps that make a node a systemd service: check the host, install, start. `cluster init`, `cluster join` and `node enable` share them. */
+/**
+ * The steps that make a node a systemd service: check the host, install, start. `cluster init`, `cluster join` and
+ * `node enable` share them.
+ */
 import { chmodSync, existsSync, statSync } from 'node:fs';
-import { ArchipelagoError, type Clock, frontUnitOf, HOST_DIRECTORY, hostPaths, pause, serviceNodes, unitOf } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  type Clock,
+  frontUnitOf,
+  HOST_DIRECTORY,
+  hostPaths,
+  pause,
+  serviceNodes,
+  unitOf,
+} from '../../base/index.ts';
 import { AdminClient, type ClusterView } from '../../gateway/index.ts';
 import { nodePaths } from '../cluster/layout.ts';
 import { isFree, listeners } from '../cluster/ports.ts';
@@ -42,7 +54,8 @@ export function hostNodes(): NodeConfig[] {
 export async function checkHost(config: NodeConfig, user: SystemUser): Promise<void> {
   // Throws for a path that a unit cannot hold.
   dropInText(config, user);
-  if (config.store.kind === 'file') for (const path of withTargets([config.store.directory])) await refuseUnmounted(path);
+  if (config.store.kind === 'file')
+    for (const path of withTargets([config.store.directory])) await refuseUnmounted(path);
   if (!(await isServiceRunning(config.name))) return checkPorts(config);
   if (existsSync(config.file)) return;
   throw new ArchipelagoError('in-use', `an earlier node ${config.name} still runs, although its directory is gone`, {
@@ -54,10 +67,14 @@ async function checkPorts(config: NodeConfig): Promise<void> {
   const seen = new Set<string>();
   for (const { key, host, port } of listeners(config).filter((each) => each.port !== 0)) {
     const isAvailable = await isFree(host, port).catch((error: unknown) => {
-      throw new ArchipelagoError('invalid-argument', `cannot listen on ${host} ('${key}'): it is not an address of this host`, {
-        cause: error,
-        hint: '`ip -brief address` lists the addresses',
-      });
+      throw new ArchipelagoError(
+        'invalid-argument',
+        `cannot listen on ${host} ('${key}'): it is not an address of this host`,
+        {
+          cause: error,
+          hint: '`ip -brief address` lists the addresses',
+        },
+      );
     });
     if (!isAvailable || seen.has(`${host} ${port}`)) {
       const hint = `\`ss -ltnp sport = ${port}\` shows the process; stop it, or choose another port. A node also uses the port after that of --listen`;
@@ -67,7 +84,12 @@ async function checkPorts(config: NodeConfig): Promise<void> {
   }
 }
 
-export function checkStore(config: NodeConfig, user: SystemUser, isNewCluster: boolean, { clock, note }: ServiceEnvironment): Promise<void> {
+export function checkStore(
+  config: NodeConfig,
+  user: SystemUser,
+  isNewCluster: boolean,
+  { clock, note }: ServiceEnvironment,
+): Promise<void> {
   note(`Checking access to the store as the user ${user.name}.`);
   return checkAccess(config, user, isNewCluster, clock);
 }
@@ -84,11 +106,17 @@ export async function installService(config: NodeConfig, user: SystemUser): Prom
 }
 
 /** Resolves when the node serves. */
-export async function startService(config: NodeConfig, user: SystemUser, timeoutMs: number | null, environment: ServiceEnvironment): Promise<void> {
+export async function startService(
+  config: NodeConfig,
+  user: SystemUser,
+  timeoutMs: number | null,
+  environment: ServiceEnvironment,
+): Promise<void> {
   const { name } = config;
   const wasRunning = await isServiceRunning(name);
   const hasChanged = await installService(config, user);
-  if (wasRunning && hasChanged) environment.note(`The drop-ins have changed. They apply after \`systemctl restart ${frontUnitOf(name)}\`.`);
+  if (wasRunning && hasChanged)
+    environment.note(`The drop-ins have changed. They apply after \`systemctl restart ${frontUnitOf(name)}\`.`);
   if (!wasRunning) environment.note(`Starting ${unitOf(name)}.`);
   const sinceMs = environment.clock.wallMs();
   await systemctl('enable', '--now', '--no-block', unitOf(name));
@@ -101,15 +129,25 @@ export async function startService(config: NodeConfig, user: SystemUser, timeout
   });
 }
 
-async function waitUntilServing(config: NodeConfig, timeoutMs: number, { clock, note }: ServiceEnvironment): Promise<ArchipelagoError | null> {
+async function waitUntilServing(
+  config: NodeConfig,
+  timeoutMs: number,
+  { clock, note }: ServiceEnvironment,
+): Promise<ArchipelagoError | null> {
   const client = new AdminClient(config.http.socket, clock);
   const startedMs = clock.nowMs();
   let reportedMs = 0;
   let restarts = Number.POSITIVE_INFINITY;
   for (;;) {
-    const { ActiveState, Job, NRestarts } = await unitProperties(unitOf(config.name), 'ActiveState', 'Job', 'NRestarts');
+    const { ActiveState, Job, NRestarts } = await unitProperties(
+      unitOf(config.name),
+      'ActiveState',
+      'Job',
+      'NRestarts',
+    );
     const hasStopped = ['inactive', 'failed'].includes(ActiveState) && !Job;
-    if (hasStopped || Number(NRestarts) > restarts) return new ArchipelagoError('io-error', `node ${config.name} failed to start`);
+    if (hasStopped || Number(NRestarts) > restarts)
+      return new ArchipelagoError('io-error', `node ${config.name} failed to start`);
     restarts = Number(NRestarts);
     const obstacle = (await obstacleOf(client)) ?? (ActiveState === 'active' ? null : 'has not notified systemd');
     if (obstacle === null) return null;
@@ -127,7 +165,8 @@ async function waitUntilServing(config: NodeConfig, timeoutMs: number, { clock, 
 /** Why the node does not serve yet, or null. */
 async function obstacleOf(client: AdminClient): Promise<string | null> {
   // A failed request only means that the node is not ready.
-  const get = <Value>(path: string) => client.call<Value>('GET', path, undefined, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => null);
+  const get = <Value>(path: string) =>
+    client.call<Value>('GET', path, undefined, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => null);
   if ((await get('/readyz')) !== null) return null;
   const view = await get<ClusterView>('/v1/cluster');
   if (view === null) return 'does not respond';
@@ -141,6 +180,9 @@ export function serviceResult({ name, dataDirectory, file }: NodeConfig, user: S
 
 export function serviceLine({ name, objects }: NodeConfig, user: SystemUser): string {
   const host = objects?.host.includes(':') ? `[${objects.host}]` : objects?.host;
-  const gateway = objects === null ? '' : `\nIts object gateway is at ${objects.tls === null ? 'http' : 'https'}://${host}:${objects.port}.`;
+  const gateway =
+    objects === null
+      ? ''
+      : `\nIts object gateway is at ${objects.tls === null ? 'http' : 'https'}://${host}:${objects.port}.`;
   return `Node ${name} serves as the unit ${unitOf(name)}, ${user.uid === 0 ? 'as root and unconfined' : `confined as the user ${user.name}`}.${gateway}`;
 }

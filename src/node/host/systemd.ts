@@ -13,13 +13,21 @@ const LOG_LINES = 12;
 /** `alternative` says how to get a node without a service. */
 export function requireServiceHost(command: string, alternative: string): void {
   if (!isRoot())
-    throw new ArchipelagoError('forbidden', `\`${command}\` sets up a system service and needs root`, { hint: `use sudo; ${alternative}` });
+    throw new ArchipelagoError('forbidden', `\`${command}\` sets up a system service and needs root`, {
+      hint: `use sudo; ${alternative}`,
+    });
   if (!hasSystemd())
-    throw new ArchipelagoError('unavailable', `\`${command}\` needs systemd, which does not run on this host`, { hint: alternative });
+    throw new ArchipelagoError('unavailable', `\`${command}\` needs systemd, which does not run on this host`, {
+      hint: alternative,
+    });
   if (SERVICE_PATH.some((directory) => existsSync(join(directory, 'archipelago')))) return;
-  throw new ArchipelagoError('not-found', `systemd would not find the program: \`archipelago\` is not in ${SERVICE_PATH.join(', ')}`, {
-    hint: `ln -s ${installation().directory}/bin/archipelago.js /usr/local/bin/archipelago; \`node\` must be in one of these directories too`,
-  });
+  throw new ArchipelagoError(
+    'not-found',
+    `systemd would not find the program: \`archipelago\` is not in ${SERVICE_PATH.join(', ')}`,
+    {
+      hint: `ln -s ${installation().directory}/bin/archipelago.js /usr/local/bin/archipelago; \`node\` must be in one of these directories too`,
+    },
+  );
 }
 
 export async function systemctl(...args: readonly string[]): Promise<string> {
@@ -32,7 +40,10 @@ export async function systemctl(...args: readonly string[]): Promise<string> {
 }
 
 /** `unit` may also be a path, which names its mount unit. */
-export async function unitProperties<Name extends string>(unit: string, ...names: Name[]): Promise<Record<Name, string>> {
+export async function unitProperties<Name extends string>(
+  unit: string,
+  ...names: Name[]
+): Promise<Record<Name, string>> {
   const lines = (await systemctl('show', `--property=${names.join(',')}`, '--', unit)).trim().split('\n');
   return Object.fromEntries(lines.map((line) => line.split(/=(.*)/, 2))) as Record<Name, string>;
 }
@@ -46,7 +57,8 @@ export async function isServiceRunning(node: string): Promise<boolean> {
 export async function installUnits(node: string): Promise<void> {
   if ((await unitProperties(unitOf(node), 'LoadState')).LoadState !== 'not-found') return;
   const source = join(installation().directory, 'systemd');
-  for (const file of readdirSync(source).filter((name) => name.endsWith('.service'))) copyFileSync(join(source, file), join(UNIT_DIRECTORY, file));
+  for (const file of readdirSync(source).filter((name) => name.endsWith('.service')))
+    copyFileSync(join(source, file), join(UNIT_DIRECTORY, file));
 }
 
 /** A store that is created below an unmounted mount point would disappear when the unit mounts it. */

@@ -35,7 +35,10 @@ export function findUser(key: string | number): SystemUser | null {
 function requireUser(name: string): SystemUser {
   const user = findUser(name);
   if (user !== null) return user;
-  const hint = name === SERVICE_USER ? 'reinstall the package, which creates it' : 'create it with `useradd --system`, or leave --user out';
+  const hint =
+    name === SERVICE_USER
+      ? 'reinstall the package, which creates it'
+      : 'create it with `useradd --system`, or leave --user out';
   throw new ArchipelagoError('not-found', `there is no user '${name}' on this host`, { hint });
 }
 
@@ -60,16 +63,26 @@ export function nodeUser({ dataDirectory, raftDirectory }: NodeDirectories): Sys
   });
 }
 
-/** Only for a node that has never run. The directory comes last: until then, the user cannot replace an entry with a link. */
+/**
+ * Only for a node that has never run. The directory comes last: until then, the user cannot replace an entry with a
+ * link.
+ */
 export function giveDirectory(directory: string, { name, uid, gid }: SystemUser): void {
   if (uid === 0) return;
   const entries = readdirSync(directory);
   // A node.toml may lie in a directory that has other uses, such as a home directory.
-  const foreign = dirname(directory) === HOST_DIRECTORY ? undefined : entries.find((entry) => !/^(node\.toml|identity\.key)/.test(entry));
+  const foreign =
+    dirname(directory) === HOST_DIRECTORY
+      ? undefined
+      : entries.find((entry) => !/^(node\.toml|identity\.key)/.test(entry));
   if (foreign !== undefined) {
-    throw new ArchipelagoError('conflict', `${directory} must belong to the user ${name}, but it also holds ${foreign}`, {
-      hint: `give the node a directory of its own, such as ${HOST_DIRECTORY}/NODE`,
-    });
+    throw new ArchipelagoError(
+      'conflict',
+      `${directory} must belong to the user ${name}, but it also holds ${foreign}`,
+      {
+        hint: `give the node a directory of its own, such as ${HOST_DIRECTORY}/NODE`,
+      },
+    );
   }
   for (const entry of entries) lchownSync(join(directory, entry), uid, gid);
   chmodSync(directory, 0o750);
@@ -84,7 +97,10 @@ export function becomeUser({ name, uid, gid }: SystemUser): void {
   process.setuid?.(uid);
 }
 
-/** A packaged node could not open the files that root creates in its directory or in the store, so root continues as the node's user. */
+/**
+ * A packaged node could not open the files that root creates in its directory or in the store, so root continues as the
+ * node's user.
+ */
 export function becomeNodeUser(config: NodeDirectories): void {
   if (!isRoot() || installation().kind !== 'deb') return;
   const user = nodeUser(config);

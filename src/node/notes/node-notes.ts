@@ -1,7 +1,8 @@
 /**
- * Keeps a node from taking part with less than it had. Raft rests on what each member has on its disk: one that comes back with an earlier copy
- * may vote a second time in a term, and elect a leader that lacks what this member had acknowledged. Nobody can tell from its directory alone.
- * So the node counts its starts, there and then in the store, and notes there how far it has come; it compares both before it takes part.
+ * Keeps a node from taking part with less than it had. Raft rests on what each member has on its disk: one that comes
+ * back with an earlier copy may vote a second time in a term, and elect a leader that lacks what this member had
+ * acknowledged. Nobody can tell from its directory alone. So the node counts its starts, there and then in the store,
+ * and notes there how far it has come; it compares both before it takes part.
  *
  * Only a start needs the store. Later notes are for the next start, and nothing waits for them.
  */
@@ -27,7 +28,10 @@ export interface NodeNotesOptions {
   readonly log: Log;
   /** A run's name, which no other start gets. */
   readonly drawRun: () => string;
-  /** Another process runs as this node and has started later, or the cluster has gone on without it: this one has to end at once. */
+  /**
+   * Another process runs as this node and has started later, or the cluster has gone on without it: this one has to end
+   * at once.
+   */
   readonly onReplaced: (error: ArchipelagoError) => void;
 }
 
@@ -51,8 +55,9 @@ export class NodeNotes {
   }
 
   /**
-   * Notes go to this store from now on. For the first one it resolves when the node may take part, or rejects: with `corrupt` for an earlier copy and
-   * `in-use` where the node runs elsewhere, or `removed` where the cluster has gone on without it, which no other attempt changes, or with what the store says.
+   * Notes go to this store from now on. For the first one it resolves when the node may take part, or rejects: with
+   * `corrupt` for an earlier copy and `in-use` where the node runs elsewhere, or `removed` where the cluster has gone
+   * on without it, which no other attempt changes, or with what the store says.
    */
   async use(store: OwnNote): Promise<void> {
     this.start ??= await this.begin(store);
@@ -116,7 +121,8 @@ export class NodeNotes {
     const { term, votedFor } = raft.durablePlace() ?? NOWHERE;
     const hasForgottenVote = term === found.term && found.vote !== 0 && found.vote !== voteOf(votedFor);
     if (term < found.term || hasForgottenVote) return `it does not know what it voted in term ${found.term}`;
-    if (!raft.hasCommitted(found.index, found.indexTerm)) return `it lacks entry ${found.index}, which it had acknowledged`;
+    if (!raft.hasCommitted(found.index, found.indexTerm))
+      return `it lacks entry ${found.index}, which it had acknowledged`;
     return null;
   }
 
@@ -125,7 +131,8 @@ export class NodeNotes {
     const { node, raft, log } = this.options;
     const place = raft().durablePlace() ?? NOWHERE;
     // How far the stored state was applied is up to a second old, while the note says what is committed for certain.
-    const furthest = found !== null && found.index > place.index && raft().hasCommitted(found.index, found.indexTerm) ? found : place;
+    const furthest =
+      found !== null && found.index > place.index && raft().hasCommitted(found.index, found.indexTerm) ? found : place;
     const { index, indexTerm } = furthest;
     const note = {
       node,
@@ -182,7 +189,15 @@ export class NodeNotes {
       return;
     }
     const furthest = place.index > last.index ? place : last;
-    await store.write(this.next({ ...last, term: place.term, vote: voteOf(place.votedFor), index: furthest.index, indexTerm: furthest.indexTerm }));
+    await store.write(
+      this.next({
+        ...last,
+        term: place.term,
+        vote: voteOf(place.votedFor),
+        index: furthest.index,
+        indexTerm: furthest.indexTerm,
+      }),
+    );
     this.notedMs = clock.nowMs();
   }
 }
@@ -194,7 +209,9 @@ function refused(node: string, lack: string): ArchipelagoError {
 }
 
 function halfRecovered(node: string): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `the recovery of node ${node} was interrupted`, { hint: 'repeat it: `archipelago node recover`' });
+  return new ArchipelagoError('corrupt', `the recovery of node ${node} was interrupted`, {
+    hint: 'repeat it: `archipelago node recover`',
+  });
 }
 
 /** The store is behind only where it was put back itself. */

@@ -1,8 +1,9 @@
 /**
- * What a node notes of itself in the store, so that it is refused when its directory comes back from an earlier copy. A note has a fixed
- * length, so that a store without room takes it.
+ * What a node notes of itself in the store, so that it is refused when its directory comes back from an earlier copy. A
+ * note has a fixed length, so that a store without room takes it.
  *
- *   0  u32 crc of what follows    4  u32 version, 1    8  u64 starts   16  8 bytes run   24  u64 writes   32  u64 term   40  u64 index
+ *   0  u32 crc of what follows    4  u32 version, 1    8  u64 starts   16  8 bytes run   24  u64 writes   32  u64 term
+ *                                                       40  u64 index
  *  48  u64 term of that entry    56  u32 1 if stopped  60  u32 CRC-32 of whom it voted for, 0 for nobody
  *  64  u32 length of the name, and the node's name    zeros up to 256
  */
@@ -22,7 +23,10 @@ export interface Start {
 
 export interface Note extends Start {
   readonly node: string;
-  /** Grows with each note: whoever finds another number a little later knows that the node runs. No clock is to be trusted for that. */
+  /**
+   * Grows with each note: whoever finds another number a little later knows that the node runs. No clock is to be
+   * trusted for that.
+   */
   readonly writes: number;
   /** The newest term that the node has on its disk, and whom it voted for in it, as `voteOf` has that. */
   readonly term: number;
@@ -62,7 +66,11 @@ export function decodeNote(bytes: Uint8Array, node: string): Note {
   const version = view.getUint32(4);
   if (version !== VERSION) {
     const hint = 'run the newer version of Archipelago that wrote it';
-    throw new ArchipelagoError('unsupported-version', `the note of node ${node} has version ${version}; this program knows ${VERSION}`, { hint });
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `the note of node ${node} has version ${version}; this program knows ${VERSION}`,
+      { hint },
+    );
   }
   const name = Buffer.from(bytes.subarray(NAME_AT, NAME_AT + view.getUint32(64))).toString();
   if (name !== node) throw damaged(node);

@@ -1,4 +1,6 @@
-/** The last start that a node's own disk knows of: `start.json` beside Raft's log, so that it goes back when that does. */
+/**
+ * The last start that a node's own disk knows of: `start.json` beside Raft's log, so that it goes back when that does.
+ */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
@@ -28,7 +30,10 @@ export interface RecordedStart extends Start {
 }
 
 export interface KnownStart extends RecordedStart {
-  /** Made in this very directory since the host was booted. Its process had the lock that this one has now, so it is dead. */
+  /**
+   * Made in this very directory since the host was booted. Its process had the lock that this one has now, so it is
+   * dead.
+   */
   readonly hasEnded: boolean;
 }
 
@@ -50,7 +55,12 @@ export function startFile(raftDirectory: string): StartRecord {
       return { ...known, incarnation, hasEnded: place === placeOf(raftDirectory) };
     },
     async write({ incarnation, ...start }) {
-      const content = { formatVersion: FORMAT_VERSION, ...start, place: placeOf(raftDirectory), ...(incarnation === 0 ? {} : { incarnation }) };
+      const content = {
+        formatVersion: FORMAT_VERSION,
+        ...start,
+        place: placeOf(raftDirectory),
+        ...(incarnation === 0 ? {} : { incarnation }),
+      };
       writeAtomically(path, `${JSON.stringify(content)}\n`);
     },
   };

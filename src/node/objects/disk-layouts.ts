@@ -1,6 +1,7 @@
 /**
- * Finds the disk that is in a file, once for all volumes that are made of it. A file with the bytes of a disk is one already. What is in a format of QEMU,
- * compressed or in an archive is written out, and so is a small file, whose blocks are among those of others.
+ * Finds the disk that is in a file, once for all volumes that are made of it. A file with the bytes of a disk is one
+ * already. What is in a format of QEMU, compressed or in an archive is written out, and so is a small file, whose
+ * blocks are among those of others.
  */
 import { posix } from 'node:path';
 import { ArchipelagoError, type Clock, type Generation } from '../../base/index.ts';
@@ -16,7 +17,14 @@ import {
   type UnpackLimit,
   unwrapped,
 } from '../../gateway/images/index.ts';
-import { type AskFiles, DiskBlocks, type DiskLayout, type DiskQuery, type ObjectData, type ObjectRecord } from '../../objects/index.ts';
+import {
+  type AskFiles,
+  DiskBlocks,
+  type DiskLayout,
+  type DiskQuery,
+  type ObjectData,
+  type ObjectRecord,
+} from '../../objects/index.ts';
 import type { LayoutRequest } from './questions.ts';
 import { unpackLimits } from './unpack-limits.ts';
 
@@ -40,7 +48,10 @@ export class DiskLayouts {
     const key = JSON.stringify(query);
     const running = this.underWay.get(key);
     // A layout that fails with another limit may succeed with this one.
-    if (running !== undefined) return running.maxBytes === maxBytes ? running.done : running.done.catch(() => this.layOut({ ...query, maxBytes }));
+    if (running !== undefined)
+      return running.maxBytes === maxBytes
+        ? running.done
+        : running.done.catch(() => this.layOut({ ...query, maxBytes }));
     const done = this.run(query, maxBytes).finally(() => this.underWay.delete(key));
     this.underWay.set(key, { maxBytes, done });
     return done;
@@ -68,7 +79,9 @@ export class DiskLayouts {
       }
       const source = 'copyTo' in disk ? await disk.read(this.options.clock) : disk;
       try {
-        await data.owning((generation) => this.write(source, limit, generation, (layout) => files('layOut', { ...query, upload, disk: layout })));
+        await data.owning((generation) =>
+          this.write(source, limit, generation, (layout) => files('layOut', { ...query, upload, disk: layout })),
+        );
       } finally {
         if (source !== disk) await source.close();
       }
@@ -95,7 +108,8 @@ export class DiskLayouts {
     try {
       await copyImage({ source, sink: limitedSink(sink, limit) });
     } catch (error) {
-      // The next garbage collection can then free the blocks. If this request fails, the gateway's periodic report releases the generation.
+      // The next garbage collection can then free the blocks. If this request fails, the gateway's periodic report
+      // releases the generation.
       await this.options.files('keepGenerations', { generations: [], released: [generation] }).catch(() => undefined);
       throw error;
     }
@@ -103,10 +117,18 @@ export class DiskLayouts {
   }
 }
 
-async function unwrapObject(what: string, source: ImageSource, temporaryFileLimit: UnpackLimit): ReturnType<typeof unwrapped> {
+async function unwrapObject(
+  what: string,
+  source: ImageSource,
+  temporaryFileLimit: UnpackLimit,
+): ReturnType<typeof unwrapped> {
   const layer = { what, fileName: posix.basename(what), path: null, source };
   try {
-    return await unwrapped(layer, { format: 'auto', allowBacking: null, temporaryFileLimit }, new AbortController().signal);
+    return await unwrapped(
+      layer,
+      { format: 'auto', allowBacking: null, temporaryFileLimit },
+      new AbortController().signal,
+    );
   } catch (error) {
     if (!(error instanceof ArchipelagoError) || error.hint !== ALLOW_BACKING_HINT) throw error;
     const hint = 'upload a self-contained image, which `qemu-img convert -O qcow2 IMAGE FLAT.qcow2` makes';
@@ -115,7 +137,8 @@ async function unwrapObject(what: string, source: ImageSource, temporaryFileLimi
 }
 
 async function refuseWebPage(what: string, disk: ImageSource): Promise<void> {
-  if (!isWebPage(await (disk.peek?.(MARKED_BYTES) ?? disk.read(0, Math.min(MARKED_BYTES, disk.sizeBytes ?? 0))))) return;
+  if (!isWebPage(await (disk.peek?.(MARKED_BYTES) ?? disk.read(0, Math.min(MARKED_BYTES, disk.sizeBytes ?? 0)))))
+    return;
   const hint = 'a failed download may have saved an error page; --format raw takes its bytes as they are';
   throw new ArchipelagoError('invalid-argument', `${what} holds HTML or XML, not a disk image`, { hint });
 }

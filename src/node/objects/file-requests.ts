@@ -39,14 +39,21 @@ export class FileRequests {
     try {
       await once(socket, 'connect');
     } catch (cause) {
-      throw new ArchipelagoError('unavailable', 'the data process of this node is being started', { hint: 'try again in a second', cause });
+      throw new ArchipelagoError('unavailable', 'the data process of this node is being started', {
+        hint: 'try again in a second',
+        cause,
+      });
     }
     return new Channel(new LinePort(socket), {});
   }
 }
 
 /** Retries each request while no owner responds. `sender` makes the request ids unique. */
-export function retrying(send: (request: FileRequest) => Promise<unknown>, clock: Clock, sender = randomBytes(9).toString('base64url')): AskFiles {
+export function retrying(
+  send: (request: FileRequest) => Promise<unknown>,
+  clock: Clock,
+  sender = randomBytes(9).toString('base64url'),
+): AskFiles {
   const requests = new IndexRequests(((name, request) => send({ name, request })) as AskFiles, clock, sender);
   const pass = async ({ name, request }: FileRequest): Promise<unknown> => {
     const deadlineMs = clock.nowMs() + TIMEOUT_MS;
@@ -65,10 +72,16 @@ export function retrying(send: (request: FileRequest) => Promise<unknown>, clock
   };
   return ((name, request) => {
     if (name !== 'objects' && name !== 'containers') return pass({ name, request });
-    return listInParts((request as { query: ListQuery }).query, (query) => pass({ name, request: { ...request, query } }) as Promise<never>);
+    return listInParts(
+      (request as { query: ListQuery }).query,
+      (query) => pass({ name, request: { ...request, query } }) as Promise<never>,
+    );
   }) as AskFiles;
 }
 
 function noOwner(cause: unknown): ArchipelagoError {
-  return new ArchipelagoError('timeout', 'no owner of the object index has responded in time', { cause, hint: 'try again' });
+  return new ArchipelagoError('timeout', 'no owner of the object index has responded in time', {
+    cause,
+    hint: 'try again',
+  });
 }

@@ -1,6 +1,6 @@
 /**
- * Serves files: reads them from the store itself, so that guests' I/O does not wait behind a download. It owns nothing and may die at any time; the
- * control process starts it, answers for the registry, and starts another.
+ * Serves files: reads them from the store itself, so that guests' I/O does not wait behind a download. It owns nothing
+ * and may die at any time; the control process starts it, answers for the registry, and starts another.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
@@ -18,7 +18,9 @@ import { FileRequests } from './file-requests.ts';
 import { FILES_SOCKET, type ObjectOrders, type ObjectQuestions } from './questions.ts';
 import { SnapshotFiles } from './snapshot-files.ts';
 
-const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as { version: string };
+const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as {
+  version: string;
+};
 
 /** What all uploads hold in memory at a time; those that find none wait. */
 const UPLOAD_BYTES = 128 << 20;
@@ -33,7 +35,8 @@ const channel = new Channel<ObjectOrders, ObjectQuestions>(process, {
   layOut: async (query) => (await disks.promise).layOut(query),
 });
 
-// Guests wait for the data process, and go before clients of files where processors are scarce. On Linux each thread has a priority of its own.
+// Guests wait for the data process, and go before clients of files where processors are scarce. On Linux each thread
+// has a priority of its own.
 const priority = Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL);
 for (const thread of readdirSync('/proc/self/task')) setPriority(Number(thread), priority);
 
@@ -66,7 +69,13 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   });
   disks.resolve(new DiskLayouts({ blockStore, data, files, clock: systemClock }));
   const store = { objects: objectCalls(files), data };
-  const swift = new Swift({ authentication: new Authentication(users, systemClock), reader, store, clock: systemClock, version });
+  const swift = new Swift({
+    authentication: new Authentication(users, systemClock),
+    reader,
+    store,
+    clock: systemClock,
+    version,
+  });
   const objects = config.objects!;
   const server = await startObjectServer({ ...objects, swift, log });
   reload = server.reload;

@@ -20,7 +20,9 @@ export interface ObjectQuestions {
   snapshot(request: { account: string | null; name: string }): VolumeRecord | null;
 }
 
-/** Where the data process answers, in the node's directory. No longer than `admin.sock`, as paths of sockets are short. */
+/**
+ * Where the data process answers, in the node's directory. No longer than `admin.sock`, as paths of sockets are short.
+ */
 export const FILES_SOCKET = 'files.sock';
 
 /** Asked of the data process, some of it for each request of a client: so that goes through nobody else's hands. */

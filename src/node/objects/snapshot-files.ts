@@ -1,4 +1,7 @@
-/** Snapshots as files: each account has a container with its own, and an operator of the cluster one with all of them. Nothing is stored for that. */
+/**
+ * Snapshots as files: each account has a container with its own, and an operator of the cluster one with all of them.
+ * Nothing is stored for that.
+ */
 
 import type { BlockStore } from '../../blocker/index.ts';
 import type { Identity, ObjectReader, StoredObject } from '../../gateway/objects/index.ts';
@@ -44,7 +47,12 @@ export class SnapshotFiles implements ObjectReader {
     if (container !== CONTAINER) return null;
     const record = await this.options.ask('snapshot', { account: whose(account, reader), name });
     if (record === null) return null;
-    return { ...fileOf(record), hasSum: false, snapshotId: record.id, read: (start, end) => readSnapshot(record, this.options, start, end) };
+    return {
+      ...fileOf(record),
+      hasSum: false,
+      snapshotId: record.id,
+      read: (start, end) => readSnapshot(record, this.options, start, end),
+    };
   }
 
   private async snapshots(account: string, reader: Identity): Promise<ListedObject[]> {
@@ -59,5 +67,11 @@ function whose(account: string, reader: Identity): string | null {
 }
 
 function fileOf({ id, name, sizeBytes, createdAt }: SnapshotRow): ListedObject {
-  return { name, bytes: sizeBytes, etag: snapshotTag(id), contentType: CONTENT_TYPE, modifiedAtMs: Date.parse(createdAt) };
+  return {
+    name,
+    bytes: sizeBytes,
+    etag: snapshotTag(id),
+    contentType: CONTENT_TYPE,
+    modifiedAtMs: Date.parse(createdAt),
+  };
 }

@@ -25,13 +25,22 @@ export interface UnpackLimits {
 export function unpackLimits(what: string, objectBytes: number, maxBytes: number | null): UnpackLimits {
   if (maxBytes !== null) {
     const hint = 'request a larger size';
-    const exceeded = () => new ArchipelagoError('invalid-argument', `size ${maxBytes} is below that of the disk in ${what}`, { hint });
+    const exceeded = () =>
+      new ArchipelagoError('invalid-argument', `size ${maxBytes} is below that of the disk in ${what}`, { hint });
     const upTo = (lengthBytes: number) => ({ lengthBytes, dataBytes: Number.POSITIVE_INFINITY, exceeded });
-    return { stream: upTo(maxBytes), knownSize: upTo(maxBytes), temporaryFile: upTo(FILE_OVERHEAD.ratio * maxBytes + FILE_OVERHEAD.bytes) };
+    return {
+      stream: upTo(maxBytes),
+      knownSize: upTo(maxBytes),
+      temporaryFile: upTo(FILE_OVERHEAD.ratio * maxBytes + FILE_OVERHEAD.bytes),
+    };
   }
   const hint = 'if you trust the image, give the size of its disk with --size';
   const exceeded = () =>
-    new ArchipelagoError('invalid-argument', `${what} unpacks to more than the limit for an object of ${objectBytes} bytes`, { hint });
+    new ArchipelagoError(
+      'invalid-argument',
+      `${what} unpacks to more than the limit for an object of ${objectBytes} bytes`,
+      { hint },
+    );
   const scaled = MAX_RATIO * objectBytes;
   const stream = { lengthBytes: STREAM_ALLOWANCE_BYTES + scaled, dataBytes: DATA_ALLOWANCE_BYTES + scaled, exceeded };
   return { stream, knownSize: { ...stream, lengthBytes: FORMAT_ALLOWANCE_BYTES + scaled }, temporaryFile: stream };

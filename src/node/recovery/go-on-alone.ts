@@ -1,6 +1,7 @@
 /**
- * A new incarnation of a cluster, in which one node is all there is of it. It can be repeated after a death at any step: the store comes first, and from then
- * on no other node can start, and this one neither until its own log says that it is alone.
+ * A new incarnation of a cluster, in which one node is all there is of it. It can be repeated after a death at any
+ * step: the store comes first, and from then on no other node can start, and this one neither until its own log says
+ * that it is alone.
  */
 import { randomBytes } from 'node:crypto';
 import type { NodeStore } from '../../blocker/index.ts';
@@ -51,14 +52,16 @@ export async function goOnAlone({ config, self, others, notes, store, registry, 
   await say({ type: 'startNode', ...self });
   for (const other of others) {
     const record = registry.node(other.name);
-    if (record?.alive) await say({ type: 'expireNode', node: other.name, livenessEpoch: record.livenessEpoch, term: survivor.term });
+    if (record?.alive)
+      await say({ type: 'expireNode', node: other.name, livenessEpoch: record.livenessEpoch, term: survivor.term });
     await say({ type: 'removeNode', ...other, force: true });
   }
   const recover = { type: 'recover', incarnation } as const;
   // A raise cannot be undone, so recovery goes no higher than its own command requires.
   if (registry.level < levelOf(recover)) await say({ type: 'raiseLevel', level: levelOf(recover) });
   // Before `recover`, which resets what the records say about their earlier owners.
-  for (const { id } of await withMissingLog(registry, store)) await say({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
+  for (const { id } of await withMissingLog(registry, store))
+    await say({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
   await say(recover);
 
   const own = notes.get(name) ?? null;
@@ -69,12 +72,18 @@ export async function goOnAlone({ config, self, others, notes, store, registry, 
   await store.beginIncarnation(incarnation);
   await survivor.goOnAlone(name);
   const place = { term: survivor.term, vote: voteOf(null), index: 0, indexTerm: 0 };
-  await store.writeNote(name, encodeNote({ node: name, starts, run: start.run, ...place, writes: (own?.writes ?? 0) + 1, stopped: true }));
+  await store.writeNote(
+    name,
+    encodeNote({ node: name, starts, run: start.run, ...place, writes: (own?.writes ?? 0) + 1, stopped: true }),
+  );
   await record.write(start);
   return incarnation;
 }
 
-/** Such a volume was removed or reverted after this state, or the store has lost its log. Unmarked, it could be served as empty. */
+/**
+ * Such a volume was removed or reverted after this state, or the store has lost its log. Unmarked, it could be served
+ * as empty.
+ */
 async function withMissingLog(registry: Registry, store: NodeStore): Promise<VolumeRecord[]> {
   const logs = new Set(await listLogs(store));
   return [...registry.records()].filter((record) => hadLog(record) && !logs.has(logOf(record)) && canBeMarked(record));

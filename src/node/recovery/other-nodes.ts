@@ -16,7 +16,10 @@ export async function readNotes(store: NodeStore, nodes: readonly string[]): Pro
   return notes;
 }
 
-/** Rejects with `in-use` while any of them runs. One that was paused since before is not seen, and stops when it goes on. */
+/**
+ * Rejects with `in-use` while any of them runs. One that was paused since before is not seen, and stops when it goes
+ * on.
+ */
 export async function checkNobodyRuns(store: NodeStore, notes: Notes, clock: Clock): Promise<void> {
   const silent = [...notes.values()].filter((note) => note !== null && !note.stopped) as Note[];
   if (silent.length === 0) return;

@@ -1,4 +1,7 @@
-/** `archipelago node recover`: a cluster whose majority is gone for good goes on with one node that is left, from its own state or the store's newer backup. */
+/**
+ * `archipelago node recover`: a cluster whose majority is gone for good goes on with one node that is left, from its
+ * own state or the store's newer backup.
+ */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError, assert, type Clock, silentLog } from '../../base/index.ts';
@@ -26,22 +29,35 @@ export interface RecoveryEnvironment {
 }
 
 /** The node must not run. Without `acceptsLoss` it only tells what would be lost. */
-export async function recover(config: NodeConfig, acceptsLoss: boolean, environment: RecoveryEnvironment): Promise<Recovery> {
+export async function recover(
+  config: NodeConfig,
+  acceptsLoss: boolean,
+  environment: RecoveryEnvironment,
+): Promise<Recovery> {
   refuseRemoved(config);
   const { name, raftDirectory } = config;
   if (config.store.kind === 'memory')
-    throw new ArchipelagoError('conflict', `the store of node ${name} was in its memory: there is nothing to go on with`);
+    throw new ArchipelagoError(
+      'conflict',
+      `the store of node ${name} was in its memory: there is nothing to go on with`,
+    );
   if (!existsSync(join(raftDirectory, 'log'))) {
-    throw new ArchipelagoError('not-found', `${raftDirectory} has no log: node ${name} has never run here`, { hint: 'recover a node that is left' });
+    throw new ArchipelagoError('not-found', `${raftDirectory} has no log: node ${name} has never run here`, {
+      hint: 'recover a node that is left',
+    });
   }
   const log = new NodeLog(config);
   try {
     await log.open();
     const record = log.registry.node(name);
     if (record === null) {
-      throw new ArchipelagoError('conflict', `node ${name} has never heard of the cluster: there is nothing to go on from`, {
-        hint: 'recover another node that is left',
-      });
+      throw new ArchipelagoError(
+        'conflict',
+        `node ${name} has never heard of the cluster: there is nothing to go on from`,
+        {
+          hint: 'recover another node that is left',
+        },
+      );
     }
     const store = await (environment.openStore ?? openStore)(config, true, silentLog);
     try {
@@ -68,12 +84,21 @@ async function recoverFrom(
 ): Promise<Recovery> {
   const { name, clusterId } = config;
   const { index, indexTerm: term } = log.survivor;
-  const origin = { clusterId, incarnation: log.registry.incarnation, index, term, savedAt: new Date(clock.wallMs()).toISOString() };
+  const origin = {
+    clusterId,
+    incarnation: log.registry.incarnation,
+    index,
+    term,
+    savedAt: new Date(clock.wallMs()).toISOString(),
+  };
   const own = savedState(origin, [...log.registry.entries()]);
   const newest = newestState(own, findCopies(await readCopies(store.copies), clusterId).copies.map(stateOfCopy));
   const others = othersOf(config, own.registry, newest.registry);
   const notes = await readNotes(store, [name, ...others.map((other) => other.name)]);
-  const members = Array.from(notes, ([member, note]) => ({ name: member, missing: note === null ? null : Math.max(0, note.index - index) }));
+  const members = Array.from(notes, ([member, note]) => ({
+    name: member,
+    missing: note === null ? null : Math.max(0, note.index - index),
+  }));
   const found = { node: name, index, source: newest === own ? 'node' : 'store', members } as const;
   await checkNobodyRuns(store, notes, clock);
   if (!acceptsLoss) return { ...found, incarnation: null };
@@ -125,12 +150,18 @@ class NodeLog {
 
 /** All other members. Of the first ones a registry knows only those that were ever started. */
 function othersOf({ name, bootstrap }: NodeConfig, own: Registry, newest: Registry): Other[] {
-  const first = (bootstrap?.members ?? []).map((member) => ({ name: member.name, peerId: member.peerId, controlAddresses: [member.control] }));
+  const first = (bootstrap?.members ?? []).map((member) => ({
+    name: member.name,
+    peerId: member.peerId,
+    controlAddresses: [member.control],
+  }));
   const gone = new Set([name, ...newest.removedNodes().map((node) => node.name)]);
   const known = [...own.nodes(), ...newest.nodes()].map((node) => ({
     name: node.name,
     peerId: node.peerId,
     controlAddresses: node.controlAddresses,
   }));
-  return [...new Map([...first, ...known].map((member) => [member.name, member])).values()].filter((member) => !gone.has(member.name));
+  return [...new Map([...first, ...known].map((member) => [member.name, member])).values()].filter(
+    (member) => !gone.has(member.name),
+  );
 }

@@ -1,6 +1,7 @@
 /**
- * `archipelago cluster restore`: a cluster of which nothing is left but the store goes on with a new node, from a backup of its registry or from the copy in
- * the store, whichever is newer. The node's log is made beside its place and put there at the end, so a restoration that died is just repeated.
+ * `archipelago cluster restore`: a cluster of which nothing is left but the store goes on with a new node, from a
+ * backup of its registry or from the copy in the store, whichever is newer. The node's log is made beside its place and
+ * put there at the end, so a restoration that died is just repeated.
  */
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -29,7 +30,11 @@ export interface RestoreEnvironment extends RecoveryEnvironment {
 }
 
 /** `file` null: from the copy in the store. */
-export async function restore(config: NodeConfig, file: string | null, environment: RestoreEnvironment): Promise<Restoration> {
+export async function restore(
+  config: NodeConfig,
+  file: string | null,
+  environment: RestoreEnvironment,
+): Promise<Restoration> {
   refuseRemoved(config);
   const { name, raftDirectory, dataDirectory } = config;
   if (config.store.kind === 'memory') {
@@ -70,7 +75,9 @@ async function restoreFrom(
   const saved = given === null ? newest : newestState(given, stored);
   if (saved === null) {
     const message =
-      problems.length === 0 ? 'the store has no copy of its registry' : `the store has no copy of its registry that can be read: ${problems[0]}`;
+      problems.length === 0
+        ? 'the store has no copy of its registry'
+        : `the store has no copy of its registry that can be read: ${problems[0]}`;
     throw new ArchipelagoError('not-found', message, { hint: 'name the file of a backup; see docs/disaster.md' });
   }
   const { peerId } = await loadOrCreateIdentity(config.identityFile);
@@ -135,22 +142,39 @@ function savedIn(file: string, clusterId: string): SavedState {
   }
   const { origin, entries } = decodeCopy(bytes, file);
   if (origin.clusterId === clusterId) return savedState(origin, entries);
-  throw new ArchipelagoError('conflict', `${file} is of cluster ${origin.clusterId}, and node.toml names cluster ${clusterId}`, {
-    hint: 'set `clusterId` in node.toml to that of the cluster whose store this is',
-  });
+  throw new ArchipelagoError(
+    'conflict',
+    `${file} is of cluster ${origin.clusterId}, and node.toml names cluster ${clusterId}`,
+    {
+      hint: 'set `clusterId` in node.toml to that of the cluster whose store this is',
+    },
+  );
 }
 
 /** All nodes of before, but this one where it is back with its identity. Throws where its name belonged to another. */
 function othersOf(self: Identity, registries: readonly Registry[]): Other[] {
   const members = registries.flatMap((registry) => registry.nodes());
   const removed = registries.flatMap((registry) => registry.removedNodes());
-  const namesake = removed.find(({ name }) => name === self.name) ?? members.find(({ name, peerId }) => name === self.name && peerId !== self.peerId);
+  const namesake =
+    removed.find(({ name }) => name === self.name) ??
+    members.find(({ name, peerId }) => name === self.name && peerId !== self.peerId);
   if (namesake !== undefined) {
-    throw new ArchipelagoError('exists', `the lost cluster had a node ${self.name} already, and a name is never used again`, {
-      hint: 'give this node another name in its node.toml',
-    });
+    throw new ArchipelagoError(
+      'exists',
+      `the lost cluster had a node ${self.name} already, and a name is never used again`,
+      {
+        hint: 'give this node another name in its node.toml',
+      },
+    );
   }
   const gone = new Set(registries[0]?.removedNodes().map(({ name }) => name));
   const others = [...members, ...removed].filter(({ name }) => name !== self.name && !gone.has(name));
-  return [...new Map(others.map(({ name, peerId, controlAddresses }) => [name, { name, peerId, controlAddresses: [...controlAddresses] }])).values()];
+  return [
+    ...new Map(
+      others.map(({ name, peerId, controlAddresses }) => [
+        name,
+        { name, peerId, controlAddresses: [...controlAddresses] },
+      ]),
+    ).values(),
+  ];
 }

@@ -1,12 +1,18 @@
 /**
- * What is to become of everything that an earlier incarnation of the cluster has left in the store: told by the copies of its registry, and by the logs of
- * volumes that none of them knows.
+ * What is to become of everything that an earlier incarnation of the cluster has left in the store: told by the copies
+ * of its registry, and by the logs of volumes that none of them knows.
  *
- * Collection never removes what the copy still speaks of. So what the newest copy has is whole; what this registry has and the copy does not was removed
- * before the cluster was lost, and may be gone in part.
+ * Collection never removes what the copy still speaks of. So what the newest copy has is whole; what this registry has
+ * and the copy does not was removed before the cluster was lost, and may be gone in part.
  */
 import type { VolumeId } from '../../base/index.ts';
-import { incarnationOf, logOf, type Registry, type VolumeRecord, wasOpenedSinceRecovery } from '../../registry/index.ts';
+import {
+  incarnationOf,
+  logOf,
+  type Registry,
+  type VolumeRecord,
+  wasOpenedSinceRecovery,
+} from '../../registry/index.ts';
 
 export interface AdoptionPlan {
   /** As the copies have them, by id. Those that are known here may have another name or size. */
@@ -20,8 +26,8 @@ export interface AdoptionPlan {
 }
 
 /**
- * `copies` are of earlier incarnations, the last one first. `logs` are all that the store has. `outdated` has, by incarnation, the state that it was recovered
- * from, where the store has a newer one of the time before.
+ * `copies` are of earlier incarnations, the last one first. `logs` are all that the store has. `outdated` has, by
+ * incarnation, the state that it was recovered from, where the store has a newer one of the time before.
  */
 export function planAdoption(
   here: Registry,
@@ -31,7 +37,8 @@ export function planAdoption(
 ): AdoptionPlan {
   const counting = relevant(copies);
   const { copied, missed } = merged(counting, outdated);
-  // One that has adopted all before it knows of each earlier volume; else only the copy of the volume's own incarnation can tell.
+  // One that has adopted all before it knows of each earlier volume; else only the copy of the volume's own incarnation
+  // can tell.
   const wasKnown = (id: VolumeId) =>
     counting.some((copy) => {
       const isLater = copy.incarnation > incarnationOf(id);
@@ -60,7 +67,10 @@ function merged(copies: readonly Registry[], outdated: ReadonlyMap<number, Regis
       const [earlier, before] = [copied.get(record.id), base?.byId(record.id) ?? undefined];
       if (isUntouched(record, before)) continue;
       if (earlier !== undefined && logOf(earlier) > logOf(record)) missed.set(record.id, earlier);
-      copied.set(record.id, earlier === undefined || before === undefined ? record : withChanges(record, before, earlier));
+      copied.set(
+        record.id,
+        earlier === undefined || before === undefined ? record : withChanges(record, before, earlier),
+      );
     }
   }
   return { copied, missed };
@@ -68,8 +78,13 @@ function merged(copies: readonly Registry[], outdated: ReadonlyMap<number, Regis
 
 /** With the name and the larger size that `newer` has beyond `base`. */
 function withChanges(record: VolumeRecord, base: VolumeRecord, newer: VolumeRecord): VolumeRecord {
-  const hasGrown = logOf(newer) === logOf(record) && record.sizeBytes === base.sizeBytes && newer.sizeBytes > record.sizeBytes;
-  return { ...record, name: record.name === base.name ? newer.name : record.name, sizeBytes: hasGrown ? newer.sizeBytes : record.sizeBytes };
+  const hasGrown =
+    logOf(newer) === logOf(record) && record.sizeBytes === base.sizeBytes && newer.sizeBytes > record.sizeBytes;
+  return {
+    ...record,
+    name: record.name === base.name ? newer.name : record.name,
+    sizeBytes: hasGrown ? newer.sizeBytes : record.sizeBytes,
+  };
 }
 
 /** Whether a record only repeats the state that its incarnation started from. */

@@ -1,6 +1,7 @@
 /**
- * The base of an incarnation: the registry state that its recovery started from. The recovery stores it next to the backups, because the recovered registry
- * does not record where it came from. `gc adopt` then applies no backup that is older than the base, and only the changes of one that is newer.
+ * The base of an incarnation: the registry state that its recovery started from. The recovery stores it next to the
+ * backups, because the recovered registry does not record where it came from. `gc adopt` then applies no backup that is
+ * older than the base, and only the changes of one that is newer.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { CopyParts } from '../../blocker/index.ts';

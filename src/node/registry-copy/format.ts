@@ -1,14 +1,15 @@
 /**
  * Copies of the registry: what `cluster backup` writes, and what the leader keeps in the store.
  *
- * A copy is UTF-8 text, compressed by gzip. Its first line says what it is, each further line has an entry as the registry stores it, and the last
- * one has their number and the SHA-256 of all lines before:
+ * A copy is UTF-8 text, compressed by gzip. Its first line says what it is, each further line has an entry as the
+ * registry stores it, and the last one has their number and the SHA-256 of all lines before:
  *
  *     {"format":"archipelago-registry","version":1,"clusterId":"…","incarnation":0,"index":812,"term":4,"savedAt":"…"}
- *     ["v/0000000000000001",3,{"record":{…},"acquired":null}]            key, feature level at which it was written, value
- *     {"entries":1,"sha256":"…"}
+ *     ["v/0000000000000001",3,{"record":{…},"acquired":null}]            key, feature level at which it was written,
+ *     value {"entries":1,"sha256":"…"}
  *
- * Changes since a copy have the same form; an entry that is gone is its key alone, and the first line says what they follow:
+ * Changes since a copy have the same form; an entry that is gone is its key alone, and the first line says what they
+ * follow:
  *
  *     {"format":"archipelago-registry-changes", … ,"base":812,"part":1}
  */
@@ -101,13 +102,20 @@ export function decodeCopy(bytes: Uint8Array, what: string): Copy {
 }
 
 /** Throws as `decodeCopy` does. */
-export function decodeChanges(bytes: Uint8Array, what: string): { origin: ChangesOrigin; entries: readonly ChangedEntry[] } {
+export function decodeChanges(
+  bytes: Uint8Array,
+  what: string,
+): { origin: ChangesOrigin; entries: readonly ChangedEntry[] } {
   const { head, entries } = decode(bytes, changesHead, what);
   const { format: _format, version: _version, ...rest } = head;
   return { origin: rest, entries };
 }
 
-function decode<Head extends z.ZodType>(bytes: Uint8Array, schema: Head, what: string): { head: z.output<Head>; entries: ChangedEntry[] } {
+function decode<Head extends z.ZodType>(
+  bytes: Uint8Array,
+  schema: Head,
+  what: string,
+): { head: z.output<Head>; entries: ChangedEntry[] } {
   let text: Buffer;
   try {
     text = gunzipSync(bytes, { maxOutputLength: MAX_TEXT_BYTES });
@@ -127,9 +135,11 @@ function decode<Head extends z.ZodType>(bytes: Uint8Array, schema: Head, what: s
   const last = lastLine.safeParse(parseLine(lines.at(-2) ?? '', what));
   if (!last.success || lines.at(-1) !== '') throw corrupt(what, 'its end is missing');
   const end = text.lastIndexOf('\n', text.byteLength - 2) + 1;
-  if (createHash('sha256').update(text.subarray(0, end)).digest('hex') !== last.data.sha256) throw corrupt(what, 'its checksum is wrong');
+  if (createHash('sha256').update(text.subarray(0, end)).digest('hex') !== last.data.sha256)
+    throw corrupt(what, 'its checksum is wrong');
   const entries = lines.slice(1, -2).map((line) => entryOf(line, what));
-  if (entries.length !== last.data.entries) throw corrupt(what, `it has ${entries.length} entries where ${last.data.entries} were written`);
+  if (entries.length !== last.data.entries)
+    throw corrupt(what, `it has ${entries.length} entries where ${last.data.entries} were written`);
   return { head: head.data, entries };
 }
 
@@ -150,5 +160,8 @@ function parseLine(line: string, what: string): unknown {
 }
 
 function corrupt(what: string, why: string, cause?: unknown): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `${what} is damaged, or no copy of a registry: ${why}`, { cause, hint: 'use another copy' });
+  return new ArchipelagoError('corrupt', `${what} is damaged, or no copy of a registry: ${why}`, {
+    cause,
+    hint: 'use another copy',
+  });
 }

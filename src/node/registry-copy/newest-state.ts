@@ -1,4 +1,7 @@
-/** Chooses the newest of the registry states that a disaster has left: a node's log, a backup file, and the backups in the store. */
+/**
+ * Chooses the newest of the registry states that a disaster has left: a node's log, a backup file, and the backups in
+ * the store.
+ */
 import { Registry, type StoredEntry } from '../../registry/index.ts';
 import type { Copy, CopyOrigin } from './format.ts';
 import type { FoundCopy } from './reader.ts';
@@ -31,8 +34,12 @@ export function newestState(given: SavedState, stored: readonly SavedState[]): S
   return stored.some((backup) => covers(backup, given)) ? newest : given;
 }
 
-/** Whether a backup reflects every change in `given`. A later incarnation that was lost before its adoption may have started from an older state. */
+/**
+ * Whether a backup reflects every change in `given`. A later incarnation that was lost before its adoption may have
+ * started from an older state.
+ */
 function covers({ origin, registry }: SavedState, given: SavedState): boolean {
-  if (origin.incarnation === given.origin.incarnation) return origin.index === given.origin.index || isNewer(origin, given.origin);
+  if (origin.incarnation === given.origin.incarnation)
+    return origin.index === given.origin.index || isNewer(origin, given.origin);
   return origin.incarnation > given.origin.incarnation && registry.collection().suspended !== true;
 }

@@ -36,7 +36,8 @@ export function findCopies(parts: readonly StoredPart[], clusterId: string): Fou
         problems,
       );
       const { incarnation, index } = copy.origin;
-      if (copy.origin.clusterId !== clusterId) throw new ArchipelagoError('conflict', `a copy is of cluster ${copy.origin.clusterId}`);
+      if (copy.origin.clusterId !== clusterId)
+        throw new ArchipelagoError('conflict', `a copy is of cluster ${copy.origin.clusterId}`);
       if (index > (newest.get(incarnation)?.origin.index ?? -1)) newest.set(incarnation, copy);
     } catch (error) {
       problems.push(ArchipelagoError.from(error, 'a copy of the registry').message);
@@ -45,7 +46,10 @@ export function findCopies(parts: readonly StoredPart[], clusterId: string): Fou
   return { copies: [...newest.values()].sort((a, b) => b.origin.incarnation - a.origin.incarnation), problems };
 }
 
-/** The whole, and the changes behind it as far as they follow. What comes then is left from an earlier copy, or was being written. */
+/**
+ * The whole, and the changes behind it as far as they follow. What comes then is left from an earlier copy, or was
+ * being written.
+ */
 function copyIn(whole: StoredPart, parts: readonly StoredPart[], problems: string[]): FoundCopy {
   const what = `a copy of the registry in the store (${whole.set})`;
   const copy = decodeCopy(Buffer.from(whole.bytes, 'base64'), what);
@@ -62,7 +66,13 @@ function copyIn(whole: StoredPart, parts: readonly StoredPart[], problems: strin
       break;
     }
     const { base, part, ...changed } = changes.origin;
-    if (base !== copy.origin.index || part !== number || changed.incarnation !== origin.incarnation || changed.term !== origin.term) break;
+    if (
+      base !== copy.origin.index ||
+      part !== number ||
+      changed.incarnation !== origin.incarnation ||
+      changed.term !== origin.term
+    )
+      break;
     for (const { key, value } of changes.entries) {
       if (value === null) entries.delete(key);
       else entries.set(key, value);

@@ -1,4 +1,7 @@
-/** How a copy of the registry lies in the store: a set of parts for each node that has led, and for each incarnation of the cluster. */
+/**
+ * How a copy of the registry lies in the store: a set of parts for each node that has led, and for each incarnation of
+ * the cluster.
+ */
 import { createHash } from 'node:crypto';
 
 /** Part 0 is the whole, and as many as these at most are changes. */

@@ -30,7 +30,8 @@ export async function updateKnown(
     waiting = blocked;
   }
   // A volume whose new name is taken still needs its size and its log.
-  for (const { before, record } of waiting) updates.push({ before, after: await adopt({ ...bare(record, registry.level), name: before.name }) });
+  for (const { before, record } of waiting)
+    updates.push({ before, after: await adopt({ ...bare(record, registry.level), name: before.name }) });
   return updates;
 }
 
@@ -40,7 +41,10 @@ function isUpdate(known: VolumeRecord, copied: VolumeRecord): boolean {
   return copied.name !== known.name || copied.sizeBytes > known.sizeBytes || logOf(copied) !== logOf(known);
 }
 
-/** Without the fields that applied only in the record's own incarnation, and without those that a registry at `level` must not store. */
+/**
+ * Without the fields that applied only in the record's own incarnation, and without those that a registry at `level`
+ * must not store.
+ */
 export function bare({ logEnd, ...record }: VolumeRecord, level: number): VolumeRecord {
   const unused = { owner: null, hold: null, fenced: [], openGenerations: [], reservation: null };
   return { ...record, ...unused, ...(level >= LOG_END_LEVEL && logEnd !== undefined && { logEnd }) };

@@ -1,13 +1,16 @@
 /**
- * Keeps a copy of the registry in the store, for the day on which all nodes are lost. The leader writes it: first the whole, as part 0 of its set, then
- * what has changed since, a fraction of a second later, into the parts behind. When these are used up it begins anew.
+ * Keeps a copy of the registry in the store, for the day on which all nodes are lost. The leader writes it: first the
+ * whole, as part 0 of its set, then what has changed since, a fraction of a second later, into the parts behind. When
+ * these are used up it begins anew.
  *
- * - Each part is replaced as a whole, and says which copy it follows. So whatever ends in between, a reader finds the registry as it was at some
- *   moment: the last whole one, and the changes behind it as far as they follow on one another.
- * - A node writes to its own set alone, and only as a leader that has applied all that was committed before. So of two that believe to lead, neither
- *   spoils the other's copy; a reader takes the newest. What earlier leaders have left stays until they lead again, or were removed.
- * - What a store does not take waits here, by key, so there is never more of it than the registry itself has; beyond `MAX_WAITING` it is forgotten,
- *   and the next copy is a whole one.
+ * - Each part is replaced as a whole, and says which copy it follows. So whatever ends in between, a reader finds the
+ *   registry as it was at some moment: the last whole one, and the changes behind it as far as they follow on one
+ *   another.
+ * - A node writes to its own set alone, and only as a leader that has applied all that was committed before. So of two
+ *   that believe to lead, neither spoils the other's copy; a reader takes the newest. What earlier leaders have left
+ *   stays until they lead again, or were removed.
+ * - What a store does not take waits here, by key, so there is never more of it than the registry itself has; beyond
+ *   `MAX_WAITING` it is forgotten, and the next copy is a whole one.
  * - Collection waits for the copy before it removes anything. So all that the copy speaks of is still in the store.
  */
 import { gzipSync } from 'node:zlib';
@@ -62,7 +65,10 @@ export class CopyWriter {
   private leading = false;
   /** Null when the next thing to write is a whole copy. */
   private following: Following | null = null;
-  /** What has changed since the last whole copy and is in no earlier part than the one at hand, by key. Null: nobody needs to know. */
+  /**
+   * What has changed since the last whole copy and is in no earlier part than the one at hand, by key. Null: nobody
+   * needs to know.
+   */
   private changed: Map<string, Uint8Array | null> | null = null;
   /** In Raft's log: the last change, and up to where the store has all. */
   private changedIndex = 0;
@@ -107,8 +113,8 @@ export class CopyWriter {
   }
 
   /**
-   * Resolves when the copy has all that was committed at the call; at once below the level from which there is one. A store that has no room for it loses
-   * it first: what is collected then makes room for the next.
+   * Resolves when the copy has all that was committed at the call; at once below the level from which there is one. A
+   * store that has no room for it loses it first: what is collected then makes room for the next.
    */
   async settle(): Promise<void> {
     if (this.options.registry.level < LEVEL) return;
@@ -122,7 +128,10 @@ export class CopyWriter {
         await this.write();
       } catch (error) {
         if (ArchipelagoError.from(error, 'the copy of the registry').code !== 'no-space') throw error;
-        this.options.log.warn({}, 'the store has no room for the copy of the registry: it is removed, and made anew when there is room');
+        this.options.log.warn(
+          {},
+          'the store has no room for the copy of the registry: it is removed, and made anew when there is room',
+        );
         await this.removeAll();
         return;
       }
@@ -134,7 +143,9 @@ export class CopyWriter {
   private async removeEarlier(): Promise<void> {
     const { registry, store } = this.options;
     if (this.isAlone || registry.incarnation === 0 || registry.collection().suspended) return;
-    const own = new Set([...registry.nodes(), ...registry.removedNodes()].map(({ name }) => setOf(registry.incarnation, name)));
+    const own = new Set(
+      [...registry.nodes(), ...registry.removedNodes()].map(({ name }) => setOf(registry.incarnation, name)),
+    );
     await store.removeSets([...new Set(await store.listSets())].filter((set) => !own.has(set)));
     this.isAlone = true;
   }
@@ -175,7 +186,10 @@ export class CopyWriter {
   private run(): void {
     if (!this.keeps) return;
     this.write().catch((error: unknown) => {
-      this.options.log.warn({ error: String(error), behindMs: this.behindMs }, 'the copy of the registry in the store is behind; it is tried again');
+      this.options.log.warn(
+        { error: String(error), behindMs: this.behindMs },
+        'the copy of the registry in the store is behind; it is tried again',
+      );
     });
   }
 
@@ -219,10 +233,12 @@ export class CopyWriter {
     this.following = { term, base: index, part: 1 };
     this.savedIndex = index;
     log.debug({ index, bytes: bytes.byteLength }, 'the store has a whole copy of the registry');
-    await store.removeSets(registry.removedNodes().map(({ name }) => setOf(incarnation, name))).catch((error: unknown) => {
-      // They are older, which a reader sees.
-      log.debug({ error: String(error) }, 'copies of removed nodes are left');
-    });
+    await store
+      .removeSets(registry.removedNodes().map(({ name }) => setOf(incarnation, name)))
+      .catch((error: unknown) => {
+        // They are older, which a reader sees.
+        log.debug({ error: String(error) }, 'copies of removed nodes are left');
+      });
   }
 
   private async writeChanges(following: Following): Promise<void> {
@@ -245,7 +261,13 @@ export class CopyWriter {
 
   private originAt(index: number): CopyOrigin {
     const { clusterId, registry, raft, clock } = this.options;
-    return { clusterId, incarnation: registry.incarnation, index, term: raft().status().term, savedAt: new Date(clock.wallMs()).toISOString() };
+    return {
+      clusterId,
+      incarnation: registry.incarnation,
+      index,
+      term: raft().status().term,
+      savedAt: new Date(clock.wallMs()).toISOString(),
+    };
   }
 
   private get ownSet(): number {

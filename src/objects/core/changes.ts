@@ -8,7 +8,11 @@ export interface Counted {
 }
 
 /** The counters once `after` has taken the place of `before`. */
-export function recounted({ account, container }: Counted, before: ObjectRecord | null, after: ObjectRecord | null): Counted {
+export function recounted(
+  { account, container }: Counted,
+  before: ObjectRecord | null,
+  after: ObjectRecord | null,
+): Counted {
   const objects = Number(after !== null) - Number(before !== null);
   const bytes = (after?.size ?? 0) - (before?.size ?? 0);
   const changed = <Record extends AccountRecord | ContainerRecord>(record: Record): Record => {

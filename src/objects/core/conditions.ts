@@ -12,7 +12,10 @@ export interface Conditions {
   readonly deleteAt?: number;
 }
 
-/** `unmet`: it is not what the client takes it for. `known`: the client has it already, and whoever wants to change it is refused for that too. */
+/**
+ * `unmet`: it is not what the client takes it for. `known`: the client has it already, and whoever wants to change it
+ * is refused for that too.
+ */
 export function judge(
   { match, noneMatch, modifiedSinceMs, unmodifiedSinceMs, deleteAt }: Conditions,
   object: (Pick<ObjectRecord, 'etag' | 'modifiedAtMs'> & Partial<Pick<ObjectRecord, 'deleteAt'>>) | null,
@@ -23,7 +26,8 @@ export function judge(
   if (match !== undefined && !isNamed(match)) return 'unmet';
   if (deleteAt !== undefined && object?.deleteAt !== deleteAt) return 'unmet';
   // Swift asks this beside `match`, where HTTP leaves it out.
-  if (unmodifiedSinceMs !== undefined && object !== null && isModifiedAfter(object.modifiedAtMs, unmodifiedSinceMs)) return 'unmet';
+  if (unmodifiedSinceMs !== undefined && object !== null && isModifiedAfter(object.modifiedAtMs, unmodifiedSinceMs))
+    return 'unmet';
   if (noneMatch !== undefined) return isNamed(noneMatch) ? 'known' : 'met';
   return modifiedSinceMs !== undefined && modifiedAtMs !== null && modifiedAtMs <= modifiedSinceMs ? 'known' : 'met';
 }

@@ -16,7 +16,10 @@ export interface MetadataChange {
   readonly isFresh: boolean;
 }
 
-export function copiedMetadata({ headers, contentType, deleteAt, isFresh }: MetadataChange, source: Metadata): Metadata {
+export function copiedMetadata(
+  { headers, contentType, deleteAt, isFresh }: MetadataChange,
+  source: Metadata,
+): Metadata {
   return {
     headers: merged(isFresh ? {} : source.headers, headers),
     contentType: contentType ?? source.contentType,

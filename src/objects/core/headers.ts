@@ -20,7 +20,8 @@ export function headersProblem(headers: Headers): string | null {
     if (name === undefined) continue;
     if (name === '') return 'Metadata has a name.';
     if (name.length > HEADER_LIMITS.nameBytes) return `A name of metadata has up to ${HEADER_LIMITS.nameBytes} bytes.`;
-    if (value.length > HEADER_LIMITS.valueBytes) return `A value of metadata has up to ${HEADER_LIMITS.valueBytes} bytes.`;
+    if (value.length > HEADER_LIMITS.valueBytes)
+      return `A value of metadata has up to ${HEADER_LIMITS.valueBytes} bytes.`;
     count++;
     bytes += name.length + value.length;
   }

@@ -36,17 +36,20 @@ export const EXPIRIES = Buffer.from('x');
 export const accountKey = (account: string): Uint8Array => key('a', account);
 export const containerKey = (account: string, container: string): Uint8Array => key('c', account, container);
 export const objectKey = ({ account, container, name }: Place): Uint8Array => key('o', account, container, name);
-export const graveKey = ({ account, container, name }: Place, upload: string): Uint8Array => key('g', account, container, name, upload);
+export const graveKey = ({ account, container, name }: Place, upload: string): Uint8Array =>
+  key('g', account, container, name, upload);
 export const diskKey = ({ account, container, name }: Place, upload: string, reading: string): Uint8Array =>
   key('d', account, container, name, upload, reading);
-export const expiryKey = (seconds: number, { account, container, name }: Place): Uint8Array => key('x', digits(seconds), account, container, name);
+export const expiryKey = (seconds: number, { account, container, name }: Place): Uint8Array =>
+  key('x', digits(seconds), account, container, name);
 
 export const receiptKey = (id: string): Uint8Array => key('r', id);
 /** The start of a request id. Stamps sort like their times, to the second. */
 export const stampOf = ({ epoch, atMs }: IndexTime): string => digits(epoch) + digits(Math.floor(atMs / 1000));
 
 export const snapshotKey = (id: VolumeId): Uint8Array => key('s', String(id).padStart(ID_DIGITS, '0'));
-export const snapshotAt = (found: Uint8Array): VolumeId => Number(textOf(found.subarray(SNAPSHOTS.byteLength))) as VolumeId;
+export const snapshotAt = (found: Uint8Array): VolumeId =>
+  Number(textOf(found.subarray(SNAPSHOTS.byteLength))) as VolumeId;
 
 /** What the keys of all containers of an account begin with; a name follows. */
 export const containersOf = (account: string): Uint8Array => key('c', account, '');
@@ -56,13 +59,17 @@ export const objectsOf = (account: string, container: string): Uint8Array => key
 export const expiriesFrom = (seconds: number): Uint8Array => key('x', digits(seconds));
 
 export function expiryOf(found: Uint8Array): { readonly seconds: number; readonly place: Place } {
-  const [seconds = '', account = '', container = '', name = ''] = textOf(found.subarray(EXPIRIES.byteLength)).split(SEPARATOR);
+  const [seconds = '', account = '', container = '', name = ''] = textOf(found.subarray(EXPIRIES.byteLength)).split(
+    SEPARATOR,
+  );
   return { seconds: Number(seconds), place: { account, container, name } };
 }
 
 /** Of an object that is in a grave. */
 export function buriedAt(grave: Uint8Array): { readonly upload: string; readonly place: Place } {
-  const [account = '', container = '', name = '', upload = ''] = textOf(grave.subarray(GRAVES.byteLength)).split(SEPARATOR);
+  const [account = '', container = '', name = '', upload = ''] = textOf(grave.subarray(GRAVES.byteLength)).split(
+    SEPARATOR,
+  );
   return { upload, place: { account, container, name } };
 }
 
@@ -88,6 +95,7 @@ function digits(seconds: number): string {
 
 function key(letter: string, ...names: readonly string[]): Uint8Array {
   // Else one account could reach into another's names.
-  if (names.some((name) => name.includes(SEPARATOR))) throw new ArchipelagoError('invalid-argument', 'a name has a zero byte');
+  if (names.some((name) => name.includes(SEPARATOR)))
+    throw new ArchipelagoError('invalid-argument', 'a name has a zero byte');
   return Buffer.from(letter + names.join(SEPARATOR));
 }

@@ -1,4 +1,6 @@
-/** A list of names in the order of their bytes, part by part: it says where to look next, and is given what is there. */
+/**
+ * A list of names in the order of their bytes, part by part: it says where to look next, and is given what is there.
+ */
 import type { ScanQuery } from '../../mapper/index.ts';
 import { behind, next } from './keys.ts';
 
@@ -26,7 +28,10 @@ export class Listing<Row extends { readonly name: string }> {
   private readonly query: ListQuery;
   private from: Uint8Array;
   private to: Uint8Array;
-  /** How much to look at, where names may fold: as many as did not in a row, so that no more are read below a subdirectory. */
+  /**
+   * How much to look at, where names may fold: as many as did not in a row, so that no more are read below a
+   * subdirectory.
+   */
   private step = 1;
 
   /** The names follow `scope` in their keys. */
@@ -88,7 +93,10 @@ export class Listing<Row extends { readonly name: string }> {
 const ANYWHERE = Buffer.alloc(1);
 
 /** The same of all names at once, which are in order. */
-export function listed<Row extends { readonly name: string }>(rows: readonly Row[], query: ListQuery): (Row | Subdirectory)[] {
+export function listed<Row extends { readonly name: string }>(
+  rows: readonly Row[],
+  query: ListQuery,
+): (Row | Subdirectory)[] {
   const listing = new Listing<Row>(ANYWHERE, query);
   const scan = listing.next();
   if (scan === null) return [];

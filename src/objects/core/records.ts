@@ -69,8 +69,8 @@ export interface Tenure {
 }
 
 /**
- * The tombstone of an object that was overwritten or deleted, with the time of that change. It keeps the blocks for downloads in flight. Below feature
- * level 4 it also identifies a retried request.
+ * The tombstone of an object that was overwritten or deleted, with the time of that change. It keeps the blocks for
+ * downloads in flight. Below feature level 4 it also identifies a retried request.
  */
 export interface Grave extends IndexTime {
   /** Dropped with it. */

@@ -1,10 +1,16 @@
-/** Where the names of new blocks come from. Collection looks at a generation only once it is closed, so nothing that is being uploaded is taken for left over. */
+/**
+ * Where the names of new blocks come from. Collection looks at a generation only once it is closed, so nothing that is
+ * being uploaded is taken for left over.
+ */
 import type { Clock, Generation, Timer } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 
 /** The owner of the table has them, and gives them out a few at a time. */
 export interface BlockNames {
-  /** A generation in which nobody else writes. It stays open until it is released, or until the owner takes this process for dead: it refuses commits then. */
+  /**
+   * A generation in which nobody else writes. It stays open until it is released, or until the owner takes this process
+   * for dead: it refuses commits then.
+   */
   take(): Promise<Generation>;
   /** No upload under way has a name of it any more. */
   release(generation: Generation): void;
@@ -20,7 +26,10 @@ export interface UploadNames {
 
 /** After that, small files are named by another generation, so that those which were deleted are collected. */
 const SHARED_MS = 60_000;
-/** How often free space is checked meanwhile. If it is scarce, the generation ends at once: deleting a new object must free its blocks. */
+/**
+ * How often free space is checked meanwhile. If it is scarce, the generation ends at once: deleting a new object must
+ * free its blocks.
+ */
 const CHECK_SPACE_MS = 500;
 
 interface Shared {

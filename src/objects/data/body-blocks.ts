@@ -1,10 +1,15 @@
-/** The body of an upload as blocks. Their memory is that of all uploads, and each block gives its part back when it is written. */
+/**
+ * The body of an upload as blocks. Their memory is that of all uploads, and each block gives its part back when it is
+ * written.
+ */
 import { createHash } from 'node:crypto';
 import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
 import type { Memory } from './memory.ts';
 
 export const BLOCK_BYTES = 4 << 20;
-/** Who fills a block more slowly than this is sent away when others wait for memory, though not before it had some time. */
+/**
+ * Who fills a block more slowly than this is sent away when others wait for memory, though not before it had some time.
+ */
 const SLOWEST_BYTES_PER_MS = 32;
 const PATIENCE_MS = 30_000;
 

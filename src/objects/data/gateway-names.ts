@@ -1,6 +1,6 @@
 /**
- * The generations of one gateway: it asks the owner of the table for them, and goes on telling it which ones it needs. It does so when there are none too:
- * without an owner nothing would be tidied.
+ * The generations of one gateway: it asks the owner of the table for them, and goes on telling it which ones it needs.
+ * It does so when there are none too: without an owner nothing would be tidied.
  */
 import type { Clock, Generation, Log, Timer } from '../../base/index.ts';
 import type { AskFiles } from '../calls.ts';
@@ -48,7 +48,10 @@ export class GatewayNames implements BlockNames {
       this.ask('keepGenerations', { generations: [...this.needed], released })
         .catch((error: unknown) => {
           // An owner that comes later waits for a while before it closes any.
-          this.log.info({ error: String(error) }, 'the owner of the files could not be told which generations are needed');
+          this.log.info(
+            { error: String(error) },
+            'the owner of the files could not be told which generations are needed',
+          );
         })
         .finally(() => this.tellLater());
     });

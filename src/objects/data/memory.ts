@@ -1,12 +1,16 @@
 /**
- * The memory that all uploads of a process may hold at a time. One account can use the whole limit. So that its slow uploads cannot block other
- * accounts, those may exceed the limit by a little, and returned memory goes to the waiting account that holds the least.
+ * The memory that all uploads of a process may hold at a time. One account can use the whole limit. So that its slow
+ * uploads cannot block other accounts, those may exceed the limit by a little, and returned memory goes to the waiting
+ * account that holds the least.
  */
 import { assert, pageAlignedBytes } from '../../base/index.ts';
 
 /** Buffers of the size that is asked for most are kept, or their garbage would cost as much as all else. */
 const MAX_SPARE = 8;
-/** An account that holds less than one usual buffer may take another, while all accounts together hold up to this multiple of the limit. */
+/**
+ * An account that holds less than one usual buffer may take another, while all accounts together hold up to this
+ * multiple of the limit.
+ */
 const OVERCOMMIT = 2;
 /** Up to this total per account, requests never wait for other accounts. The connection limit bounds their sum. */
 const GUARANTEED_BYTES = 64 << 10;
@@ -66,7 +70,8 @@ export class Memory {
   private nextToGrant(): Share | null {
     let least: Share | null = null;
     for (const share of this.waiting) {
-      if ((least === null || share.heldBytes < least.heldBytes) && this.canGrant(share, share.queue[0]!.bytes)) least = share;
+      if ((least === null || share.heldBytes < least.heldBytes) && this.canGrant(share, share.queue[0]!.bytes))
+        least = share;
     }
     return least;
   }
@@ -75,7 +80,10 @@ export class Memory {
     const total = this.heldBytes + bytes;
     if (total <= this.limitBytes) return true;
     if (share.heldBytes === this.heldBytes) return false;
-    return share.heldBytes + bytes <= GUARANTEED_BYTES || (share.heldBytes < this.usualBytes && total <= OVERCOMMIT * this.limitBytes);
+    return (
+      share.heldBytes + bytes <= GUARANTEED_BYTES ||
+      (share.heldBytes < this.usualBytes && total <= OVERCOMMIT * this.limitBytes)
+    );
   }
 
   private charge(share: Share, bytes: number): void {

@@ -1,4 +1,6 @@
-/** The bytes of objects, in the process of a gateway: it writes blocks straight to the store, and reads them from there. */
+/**
+ * The bytes of objects, in the process of a gateway: it writes blocks straight to the store, and reads them from there.
+ */
 import { randomBytes } from 'node:crypto';
 import { assert, type Clock, EMPTY, type Generation, readAhead } from '../../base/index.ts';
 import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
@@ -10,7 +12,9 @@ import { type BlockNames, NameStock, type UploadNames } from './block-names.ts';
 import { BLOCK_BYTES, BodyBlocks } from './body-blocks.ts';
 import { Memory } from './memory.ts';
 
-/** Files of up to so many blocks share a generation. A larger one may be the image of a disk, whose blocks begin with 0. */
+/**
+ * Files of up to so many blocks share a generation. A larger one may be the image of a disk, whose blocks begin with 0.
+ */
 const FEW_BLOCKS = 4;
 /** What all downloads hold at a time; where there are many, each reads in smaller pieces. */
 const DOWNLOAD_BYTES = 256 << 20;
@@ -49,8 +53,8 @@ export class ObjectData {
   }
 
   /**
-   * Has a body committed once all of it is durable; not at all when it has another length than the client has said, which is null when it has not.
-   * The upload memory is shared fairly between tenants.
+   * Has a body committed once all of it is durable; not at all when it has another length than the client has said,
+   * which is null when it has not. The upload memory is shared fairly between tenants.
    */
   async write<Result extends object>(
     body: AsyncIterable<Uint8Array>,
@@ -65,11 +69,21 @@ export class ObjectData {
     try {
       const first = await blocks.next();
       const isOne = first === null || first.byteLength < BLOCK_BYTES;
-      const count = length === null && !isOne ? Number.POSITIVE_INFINITY : Math.ceil((length ?? first?.byteLength ?? 0) / BLOCK_BYTES);
+      const count =
+        length === null && !isOne
+          ? Number.POSITIVE_INFINITY
+          : Math.ceil((length ?? first?.byteLength ?? 0) / BLOCK_BYTES);
       return await this.named(count, async ({ generation, first: from, ...names }) => {
         const written = await this.store(generation, from, first, blocks);
         const runs = written === 0 ? [] : [{ generation, first: from, count: written }];
-        return commit({ ...names, generation, size: blocks.size, blockBytes: BLOCK_BYTES, blocks: runs, etag: blocks.md5() });
+        return commit({
+          ...names,
+          generation,
+          size: blocks.size,
+          blockBytes: BLOCK_BYTES,
+          blocks: runs,
+          etag: blocks.md5(),
+        });
       });
     } finally {
       await blocks.end();
@@ -107,7 +121,12 @@ export class ObjectData {
   }
 
   /** Writes a block while the next one comes in. Returns how many there were. */
-  private async store(generation: Generation, from: number, first: Uint8Array | null, blocks: BodyBlocks): Promise<number> {
+  private async store(
+    generation: Generation,
+    from: number,
+    first: Uint8Array | null,
+    blocks: BodyBlocks,
+  ): Promise<number> {
     let count = 0;
     let writing: Promise<void> = Promise.resolve();
     try {
@@ -128,10 +147,22 @@ export class ObjectData {
     }
   }
 
-  /** The bytes from `start` up to `end`, which is not among them. Those of a piece are good until the next one is asked for. */
-  async *read(data: FileData & Partial<Pick<ObjectRecord, 'snapshot'>>, start: number, end: number): AsyncGenerator<Uint8Array> {
+  /**
+   * The bytes from `start` up to `end`, which is not among them. Those of a piece are good until the next one is asked
+   * for.
+   */
+  async *read(
+    data: FileData & Partial<Pick<ObjectRecord, 'snapshot'>>,
+    start: number,
+    end: number,
+  ): AsyncGenerator<Uint8Array> {
     if (data.snapshot) {
-      yield* readSnapshot({ root: data.snapshot.root, sizeBytes: data.size, blockSizeBytes: data.blockBytes }, this.options, start, end);
+      yield* readSnapshot(
+        { root: data.snapshot.root, sizeBytes: data.size, blockSizeBytes: data.blockBytes },
+        this.options,
+        start,
+        end,
+      );
       return;
     }
     this.downloads++;

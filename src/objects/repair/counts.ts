@@ -1,4 +1,7 @@
-/** Rebuilds containers, accounts and their counts. All three kinds sort alike, so one merge of the three key ranges compares them. */
+/**
+ * Rebuilds containers, accounts and their counts. All three kinds sort alike, so one merge of the three key ranges
+ * compares them.
+ */
 import { type ByteString, toBytes } from '../../mapper/index.ts';
 import { accountEntry, containerEntry } from '../codec.ts';
 import type { Findings } from './findings.ts';
@@ -15,7 +18,13 @@ interface Totals {
   oldestMs: number;
 }
 
-const emptyTotals = (key: ByteString): Totals => ({ key, containers: 0, objects: 0, bytes: 0, oldestMs: Number.POSITIVE_INFINITY });
+const emptyTotals = (key: ByteString): Totals => ({
+  key,
+  containers: 0,
+  objects: 0,
+  bytes: 0,
+  oldestMs: Number.POSITIVE_INFINITY,
+});
 
 export class CountsStep implements RebuildStep {
   private readonly findings: Findings;
@@ -49,12 +58,18 @@ export class CountsStep implements RebuildStep {
     await this.accounts.advance(null);
   }
 
-  private async compareContainer({ key, objects, bytes, oldestMs }: Totals, stored: RecordOf<'c'>['value'] | null): Promise<void> {
+  private async compareContainer(
+    { key, objects, bytes, oldestMs }: Totals,
+    stored: RecordOf<'c'>['value'] | null,
+  ): Promise<void> {
     // Without headers a container has no access rules, so it serves only its account.
     const record = { ...(stored ?? { headers: {}, createdAtMs: oldestMs, modifiedAtMs: oldestMs }), objects, bytes };
     if (stored === null) this.findings.loseAccessRules(key);
     if (stored?.objects !== objects || stored.bytes !== bytes) {
-      this.findings.put(containerEntry(toBytes(key), record), `container ${pathOf(key)} ${disagreement(record, stored)}`);
+      this.findings.put(
+        containerEntry(toBytes(key), record),
+        `container ${pathOf(key)} ${disagreement(record, stored)}`,
+      );
     }
     const accountKey = `a${key.slice(1, key.indexOf('\0'))}`;
     if (this.account?.key !== accountKey) {
@@ -64,7 +79,10 @@ export class CountsStep implements RebuildStep {
     add(this.account, { containers: 1, objects, bytes, oldestMs: record.createdAtMs });
   }
 
-  private compareAccount({ key, containers, objects, bytes, oldestMs }: Totals, stored: RecordOf<'a'>['value'] | null): void {
+  private compareAccount(
+    { key, containers, objects, bytes, oldestMs }: Totals,
+    stored: RecordOf<'a'>['value'] | null,
+  ): void {
     if (stored?.containers === containers && stored.objects === objects && stored.bytes === bytes) return;
     const record = { ...(stored ?? { headers: {}, createdAtMs: oldestMs }), containers, objects, bytes };
     if (stored === null) this.findings.loseAccessRules(key);
@@ -102,7 +120,11 @@ class Merge<Letter extends Kind> {
   async advance(totals: Totals | null): Promise<void> {
     const end = totals?.key ?? END_OF_KEYS;
     let match: RecordOf<Letter>['value'] | null = null;
-    for (this.next ??= await this.stored.next(); !this.next.done && this.next.value.key <= end; this.next = await this.stored.next()) {
+    for (
+      this.next ??= await this.stored.next();
+      !this.next.done && this.next.value.key <= end;
+      this.next = await this.stored.next()
+    ) {
       const { key, value } = this.next.value;
       if (key === end) match = value;
       else await this.compare(emptyTotals(key), value);

@@ -1,6 +1,7 @@
 /**
- * Rebuilds expiry keys. They sort by time and objects by name, so a merge cannot compare them. Instead the checksums of expected keys are added to hash
- * buckets, and those of stored keys subtracted. Only the keys of a bucket that does not come to zero are looked up.
+ * Rebuilds expiry keys. They sort by time and objects by name, so a merge cannot compare them. Instead the checksums of
+ * expected keys are added to hash buckets, and those of stored keys subtracted. Only the keys of a bucket that does not
+ * come to zero are looked up.
  */
 import { crc32 } from '../../base/index.ts';
 import { type ByteString, hashOf, toByteString, toBytes } from '../../mapper/index.ts';
@@ -30,7 +31,8 @@ export function expiriesStep({ records, findings }: StepContext): RebuildStep {
       for await (const { key, names } of records.all('x')) {
         if (!isSuspect(key)) continue;
         const object = await records.get('o', names.slice(1));
-        if (object === null || expectedKey(object) !== key) findings.remove(key, `the expiry key ${pathOf(key)} belongs to no object`);
+        if (object === null || expectedKey(object) !== key)
+          findings.remove(key, `the expiry key ${pathOf(key)} belongs to no object`);
       }
     },
   };

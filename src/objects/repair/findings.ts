@@ -6,7 +6,10 @@ const MAX_PROBLEMS = 100;
 /** For each list of a report. With the longest names, a report still fits into one message between nodes. */
 const MAX_LISTED = 500;
 
-/** Records of one kind, by `ACCOUNT/CONTAINER/NAME`. `to` is exclusive unless it equals `from`. Null stands for the first or last record of the kind. */
+/**
+ * Records of one kind, by `ACCOUNT/CONTAINER/NAME`. `to` is exclusive unless it equals `from`. Null stands for the
+ * first or last record of the kind.
+ */
 export interface LostRange {
   readonly kind: string;
   readonly from: string | null;
@@ -85,7 +88,8 @@ export class Findings {
     this.remove(key, `${kind}: the record of ${path} cannot be decoded`);
     this.lostRecords++;
     if (this.records.length < MAX_LISTED) this.records.push({ kind, from: path, to: path });
-    else if (this.records.at(-1)?.to !== null || this.records.at(-1)?.kind !== kind) this.records.push({ kind, from: path, to: null });
+    else if (this.records.at(-1)?.to !== null || this.records.at(-1)?.kind !== kind)
+      this.records.push({ kind, from: path, to: null });
   }
 
   loseAccessRules(key: ByteString): void {
@@ -118,5 +122,9 @@ export const NO_INDEX_REPORT = new Findings(false).report(null);
 function splitByKind(from: ByteString, to: ByteString): LostRange[] {
   return Object.entries(KINDS)
     .filter(([kind]) => from < endOf(kind) && to > kind)
-    .map(([kind, { title }]) => ({ kind: title, from: from > kind ? pathOf(from) : null, to: to < endOf(kind) ? pathOf(to) : null }));
+    .map(([kind, { title }]) => ({
+      kind: title,
+      from: from > kind ? pathOf(from) : null,
+      to: to < endOf(kind) ? pathOf(to) : null,
+    }));
 }

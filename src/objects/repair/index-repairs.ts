@@ -29,9 +29,12 @@ export class IndexRepairs {
     const { context } = this;
     return this.run(async () => {
       let report = await checkIndex(context, record, this.setProgress);
-      if (!report.ok) report = await this.owner.whileClosed((closed) => rewriteIndex(context, closed, this.setProgress));
-      if (report.repaired) context.log.warn({ problems: report.problemCount, lost: report.lost }, 'the object index was repaired');
-      if (report.doubt !== null) await context.registry.propose<'label'>({ type: 'label', id: record.id, labels: { [DOUBT_LABEL]: null } });
+      if (!report.ok)
+        report = await this.owner.whileClosed((closed) => rewriteIndex(context, closed, this.setProgress));
+      if (report.repaired)
+        context.log.warn({ problems: report.problemCount, lost: report.lost }, 'the object index was repaired');
+      if (report.doubt !== null)
+        await context.registry.propose<'label'>({ type: 'label', id: record.id, labels: { [DOUBT_LABEL]: null } });
       return report;
     });
   }

@@ -1,4 +1,7 @@
-/** The kinds of records in the object index, as a check reads them. A new kind needs an entry in `KINDS`; records of unknown kinds are left as they are. */
+/**
+ * The kinds of records in the object index, as a check reads them. A new kind needs an entry in `KINDS`; records of
+ * unknown kinds are left as they are.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes, toText } from '../../mapper/index.ts';
 import { accountOf, containerOf, diskOf, graveOf, objectOf, receiptOf, tenuresOf } from '../codec.ts';
@@ -45,9 +48,14 @@ export function decodeRecord(key: ByteString, cell: ByteString): IndexRecord | '
   if (names.length !== KINDS[kind].parts) return 'corrupt';
   try {
     const entry: TableEntry = { key: toBytes(key), ...decodeCell(cell) };
-    return entry.value.byteLength === 0 ? 'corrupt' : ({ kind, key, names, value: KINDS[kind].decode(entry) } as IndexRecord);
+    return entry.value.byteLength === 0
+      ? 'corrupt'
+      : ({ kind, key, names, value: KINDS[kind].decode(entry) } as IndexRecord);
   } catch (error) {
-    const isCorrupt = error instanceof ArchipelagoError ? error.code === 'corrupt' : error instanceof RangeError || error instanceof SyntaxError;
+    const isCorrupt =
+      error instanceof ArchipelagoError
+        ? error.code === 'corrupt'
+        : error instanceof RangeError || error instanceof SyntaxError;
     if (isCorrupt) return 'corrupt';
     throw error;
   }

@@ -6,7 +6,10 @@ import { snapshotAt, snapshotKey } from '../core/keys.ts';
 import { pathOf, type RecordOf } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
 
-/** An owner drops each hidden snapshot that has no `s` key. The registry has a record for each, which bounds their number. */
+/**
+ * An owner drops each hidden snapshot that has no `s` key. The registry has a record for each, which bounds their
+ * number.
+ */
 export function snapshotsStep({ findings }: StepContext): RebuildStep {
   const unreferenced = new Map<VolumeId, ByteString>();
   return {

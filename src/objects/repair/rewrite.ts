@@ -1,6 +1,7 @@
 /**
- * Replaces the log of a damaged object index by one checkpoint that has the surviving records and all that derives from them. The index is not open
- * meanwhile, and the header is written last: after a crash the index is either unchanged or completely repaired.
+ * Replaces the log of a damaged object index by one checkpoint that has the surviving records and all that derives from
+ * them. The index is not open meanwhile, and the header is written last: after a crash the index is either unchanged or
+ * completely repaired.
  */
 import type { Generation } from '../../base/index.ts';
 import { salvageLog, type TableState } from '../../mapper/index.ts';
@@ -11,7 +12,10 @@ import { type SurveyOptions, surveyIndex } from './survey.ts';
 
 /** An index that this node owns and does not serve. */
 export interface ClosedIndex {
-  /** Of this ownership. The log must not be opened under it again: the new header does not say which page names it has used. */
+  /**
+   * Of this ownership. The log must not be opened under it again: the new header does not say which page names it has
+   * used.
+   */
   readonly record: VolumeRecord;
   /** The state of the index, if it was open until now. */
   readonly memory: TableState | null;
@@ -26,16 +30,30 @@ export async function rewriteIndex(
 ): Promise<IndexReport> {
   const { id, epoch } = record;
   // Garbage collection spares the new pages while it is open. After a failure the next owner closes it.
-  const [generation] = (await registry.propose<'openUploads'>({ type: 'openUploads', id, epoch, count: 1 })) as [Generation];
+  const [generation] = (await registry.propose<'openUploads'>({ type: 'openUploads', id, epoch, count: 1 })) as [
+    Generation,
+  ];
   const takeover = await store.takeOver(id, epoch, false);
   try {
-    const rules = { volume: id, epoch, bootId, isSelfContained: true, isExact: takeover.store.isExact === true, expected: expectedLog(record) };
+    const rules = {
+      volume: id,
+      epoch,
+      bootId,
+      isSelfContained: true,
+      isExact: takeover.store.isExact === true,
+      expected: expectedLog(record),
+    };
     const log = await salvageLog(takeover, rules);
     const { table, findings } = await surveyIndex(log, memory, { store, generation, collectsChanges: true, progress });
     const report = findings.report(doubtOf(record));
     if (!report.ok) await table.checkpoint(takeover.store, findings.changes, log.nextSegment);
     // It fails if another node has become the owner, and may have read the old header.
-    await registry.propose<'closeGenerations'>({ type: 'closeGenerations', id, epoch, generations: [generation, ...idle] });
+    await registry.propose<'closeGenerations'>({
+      type: 'closeGenerations',
+      id,
+      epoch,
+      generations: [generation, ...idle],
+    });
     return { ...report, repaired: !report.ok };
   } finally {
     await takeover.store.close();

@@ -7,7 +7,10 @@ export interface StepContext {
   readonly findings: Findings;
 }
 
-/** Compares one kind of derived record with the records that it derives from. Steps do not see each other's changes, and their memory must be bounded. */
+/**
+ * Compares one kind of derived record with the records that it derives from. Steps do not see each other's changes, and
+ * their memory must be bounded.
+ */
 export interface RebuildStep {
   /** Called for every surviving record, in key order. */
   visit(record: IndexRecord): void;

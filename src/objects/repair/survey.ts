@@ -1,7 +1,16 @@
-/** One pass over the object index that changes nothing. A check reports its findings, and a repair also applies them. */
+/**
+ * One pass over the object index that changes nothing. A check reports its findings, and a repair also applies them.
+ */
 import type { PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
-import { PrunedTable, type PruneOptions, rootCandidates, type SalvagedLog, sortChanges, type TableState } from '../../mapper/index.ts';
+import {
+  PrunedTable,
+  type PruneOptions,
+  rootCandidates,
+  type SalvagedLog,
+  sortChanges,
+  type TableState,
+} from '../../mapper/index.ts';
 import { CountsStep } from './counts.ts';
 import { expiriesStep } from './expiries.ts';
 import { Findings } from './findings.ts';
@@ -79,8 +88,8 @@ async function survey(state: TableState, findings: Findings, options: SurveyOpti
 }
 
 /**
- * A complete checkpoint is consistent without the journal. A candidate that is inconsistent although none of its pages is lost is therefore the remainder of
- * an interrupted checkpoint, and the one before it counts.
+ * A complete checkpoint is consistent without the journal. A candidate that is inconsistent although none of its pages
+ * is lost is therefore the remainder of an interrupted checkpoint, and the one before it counts.
  */
 async function findRoot({ header }: SalvagedLog, options: SurveyOptions): Promise<PageRef | null> {
   const rejected: PageRef[] = [];

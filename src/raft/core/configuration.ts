@@ -1,7 +1,7 @@
 /**
- * Who the members are and how that changes. A configuration counts from the moment its entry is in the log (thesis 4.1), and is taken
- * back if that entry is. A change of at most one voter is one step; any other goes through a joint configuration (4.3), in which both
- * the old and the new majority must agree.
+ * Who the members are and how that changes. A configuration counts from the moment its entry is in the log (thesis
+ * 4.1), and is taken back if that entry is. A change of at most one voter is one step; any other goes through a joint
+ * configuration (4.3), in which both the old and the new majority must agree.
  */
 import { ArchipelagoError, assert } from '../../base/index.ts';
 import type { Configuration, NodeId } from './types.ts';
@@ -31,7 +31,12 @@ export function isOnlyVoter({ voters, outgoing }: Configuration, id: NodeId): bo
 
 /** Everyone whom a leader sends entries to, sorted; itself included if it is one. */
 export function membersOf(configuration: Configuration): NodeId[] {
-  return sortedUnique([...configuration.voters, ...configuration.outgoing, ...configuration.learners, ...configuration.learnersNext]);
+  return sortedUnique([
+    ...configuration.voters,
+    ...configuration.outgoing,
+    ...configuration.learners,
+    ...configuration.learnersNext,
+  ]);
 }
 
 /** The configuration to append in order to get from `current` to `wanted`: the final one, or a joint one on the way. */
@@ -40,7 +45,8 @@ export function changeTo(current: Configuration, wanted: Members): Configuration
   const target = configurationOf(wanted.voters, wanted.learners);
   if (target.voters.length === 0) throw new ArchipelagoError('invalid-argument', 'a group needs at least one voter');
   const both = target.voters.filter((id) => target.learners.includes(id));
-  if (both.length > 0) throw new ArchipelagoError('invalid-argument', `${both.join(', ')} cannot be both voter and learner`);
+  if (both.length > 0)
+    throw new ArchipelagoError('invalid-argument', `${both.join(', ')} cannot be both voter and learner`);
 
   const added = target.voters.filter((id) => !current.voters.includes(id));
   const removed = current.voters.filter((id) => !target.voters.includes(id));
@@ -69,13 +75,19 @@ export function encodeConfiguration(configuration: Configuration): Uint8Array {
 
 export function decodeConfiguration(data: Uint8Array): Configuration {
   const parsed = JSON.parse(new TextDecoder().decode(data)) as Configuration & { version: number };
-  if (parsed.version !== 1) throw new ArchipelagoError('unsupported-version', `configuration entry of version ${parsed.version}`);
+  if (parsed.version !== 1)
+    throw new ArchipelagoError('unsupported-version', `configuration entry of version ${parsed.version}`);
   const lists = [parsed.voters, parsed.outgoing, parsed.learners, parsed.learnersNext];
   assert(
     lists.every((list) => Array.isArray(list) && list.every((id) => typeof id === 'string' && id !== '')),
     'a configuration entry is four lists of names',
   );
-  return { voters: parsed.voters, outgoing: parsed.outgoing, learners: parsed.learners, learnersNext: parsed.learnersNext };
+  return {
+    voters: parsed.voters,
+    outgoing: parsed.outgoing,
+    learners: parsed.learners,
+    learnersNext: parsed.learnersNext,
+  };
 }
 
 function sortedUnique(ids: readonly NodeId[]): NodeId[] {

@@ -1,10 +1,19 @@
 /**
- * One member of a Raft group as a pure state machine: `step` takes messages, `tick` time, `propose` and the like wishes; `takeReady`
- * gives back what is to be written, sent and applied (see `Ready` for the order). No clock, no I/O, no randomness but what is injected.
+ * One member of a Raft group as a pure state machine: `step` takes messages, `tick` time, `propose` and the like
+ * wishes; `takeReady` gives back what is to be written, sent and applied (see `Ready` for the order). No clock, no I/O,
+ * no randomness but what is injected.
  */
 import { ArchipelagoError, assert, broken, type Prng, unreachable } from '../../base/index.ts';
 import type { Members } from './configuration.ts';
-import { campaign, handlePreVote, handleVote, handleVoteReply, isSticky, preCampaign, tickElection } from './election.ts';
+import {
+  campaign,
+  handlePreVote,
+  handleVote,
+  handleVoteReply,
+  isSticky,
+  preCampaign,
+  tickElection,
+} from './election.ts';
 import { handleAppend, handleHeartbeat, handleSnapshot } from './follower.ts';
 import {
   advanceCommit,
@@ -37,7 +46,10 @@ import {
   type Term,
 } from './types.ts';
 
-/** What a leader knows of one other member. `probe`: where the logs match is being found out; `replicate`: known; `snapshot`: one is on its way. */
+/**
+ * What a leader knows of one other member. `probe`: where the logs match is being found out; `replicate`: known;
+ * `snapshot`: one is on its way.
+ */
 export interface MemberProgress {
   readonly state: ProgressState;
   /** Durable there up to this index: a learner whose `match` is near the leader's `lastIndex` has caught up. */
@@ -50,7 +62,10 @@ export interface MemberProgress {
   readonly inflightAppends: number;
 }
 
-/** A member's knowledge at this moment. `baseIndex` ≤ `appliedIndex` ≤ `commitIndex` ≤ `lastIndex`; the log begins behind `baseIndex`. */
+/**
+ * A member's knowledge at this moment. `baseIndex` ≤ `appliedIndex` ≤ `commitIndex` ≤ `lastIndex`; the log begins
+ * behind `baseIndex`.
+ */
 export interface CoreStatus {
   readonly id: NodeId;
   readonly role: Role;
@@ -73,8 +88,9 @@ export interface CoreStatus {
 }
 
 /**
- * Deterministic: the same calls with the same `Prng` give the same effects. Not re-entrant; every method is one event. It throws only for broken
- * invariants (`AssertionFailure`, after which it must not be used) and, from `proposeConfiguration`, for wishes that cannot be granted.
+ * Deterministic: the same calls with the same `Prng` give the same effects. Not re-entrant; every method is one event.
+ * It throws only for broken invariants (`AssertionFailure`, after which it must not be used) and, from
+ * `proposeConfiguration`, for wishes that cannot be granted.
  */
 export class RaftCore {
   private readonly state: CoreState;
@@ -105,12 +121,17 @@ export class RaftCore {
     return null;
   }
 
-  /** Asks for an index from which a read is linearizable; the answer is in a `Ready` under the same context, unless a message was lost. */
+  /**
+   * Asks for an index from which a read is linearizable; the answer is in a `Ready` under the same context, unless a
+   * message was lost.
+   */
   readIndex(context: number): void {
     requestRead(this.state, context);
   }
 
-  /** Changes the members; only a leader can, one change at a time. Returns the index of the first entry of the change. */
+  /**
+   * Changes the members; only a leader can, one change at a time. Returns the index of the first entry of the change.
+   */
   proposeConfiguration(wanted: Members): LogIndex {
     const { state } = this;
     if (state.leadership === null) throw new ArchipelagoError('unavailable', 'only the leader changes the membership');
@@ -131,7 +152,11 @@ export class RaftCore {
     switch (message.type) {
       // These four are about no term: they are wishes, or (the reply) bound to one request by its context.
       case 'propose':
-        if (state.leadership !== null && message.entries.length > 0 && message.entries.every(({ kind }) => kind === 'command')) {
+        if (
+          state.leadership !== null &&
+          message.entries.length > 0 &&
+          message.entries.every(({ kind }) => kind === 'command')
+        ) {
           proposeAsLeader(state, state.leadership, message.entries);
         }
         return;
@@ -172,7 +197,8 @@ export class RaftCore {
     const { log } = state;
     if (state.flushNeeded && state.leadership !== null) flush(state, state.leadership);
     const entries = log.slice(log.handedOut, log.lastIndex, Number.POSITIVE_INFINITY);
-    const committed = log.delivered < log.committed ? log.slice(log.delivered, log.committed, state.options.maxCommittedBytes) : [];
+    const committed =
+      log.delivered < log.committed ? log.slice(log.delivered, log.committed, state.options.maxCommittedBytes) : [];
     const ready: Ready = {
       hardState: state.hardStateChanged ? this.hardState : null,
       entries,
@@ -211,7 +237,10 @@ export class RaftCore {
     return { entries: log.lastIndex - log.baseIndex, bytes: log.bytes };
   }
 
-  /** Up to where `compact` may go if a tail of applied entries within both bounds is kept for followers that are a little behind. */
+  /**
+   * Up to where `compact` may go if a tail of applied entries within both bounds is kept for followers that are a
+   * little behind.
+   */
   compactionTarget(keepEntries: number, keepBytes: number): LogIndex {
     return this.state.log.compactionTarget(keepEntries, keepBytes);
   }
@@ -221,7 +250,9 @@ export class RaftCore {
     this.state.log.compact(index);
   }
 
-  /** The shell's news that `to` has a snapshot up to `index`; the receiver's own reply says the same, but may be lost. */
+  /**
+   * The shell's news that `to` has a snapshot up to `index`; the receiver's own reply says the same, but may be lost.
+   */
   snapshotArrived(to: NodeId, index: LogIndex): void {
     const { state } = this;
     if (state.leadership === null) return;
@@ -339,9 +370,15 @@ export class RaftCore {
         return;
       case 'append':
       case 'heartbeat':
-        // The sender leads an older term. If we are cut off from the real leader by our own newer term (a campaign that failed), this
-        // reply is what makes the sender step down, so that one term includes us both.
-        state.send(message.from, { type: 'appendReply', rejected: true, index: 0 as LogIndex, hintIndex: 0 as LogIndex, hintTerm: 0 as Term });
+        // The sender leads an older term. If we are cut off from the real leader by our own newer term (a campaign that
+        // failed), this reply is what makes the sender step down, so that one term includes us both.
+        state.send(message.from, {
+          type: 'appendReply',
+          rejected: true,
+          index: 0 as LogIndex,
+          hintIndex: 0 as LogIndex,
+          hintTerm: 0 as Term,
+        });
         return;
       case 'preVote':
         handlePreVote(state, message);
@@ -398,7 +435,8 @@ export class RaftCore {
     const { state } = this;
     if (state.role === 'leader') broken(`${leader} and ${state.id} both lead term ${state.term}`);
     if (state.role !== 'follower') state.becomeFollower(state.term, leader);
-    if (state.leader !== null && state.leader !== leader) broken(`${leader} and ${state.leader} both lead term ${state.term}`);
+    if (state.leader !== null && state.leader !== leader)
+      broken(`${leader} and ${state.leader} both lead term ${state.term}`);
     state.leader = leader;
     state.electionElapsed = 0;
   }

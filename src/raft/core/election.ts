@@ -1,6 +1,6 @@
 /**
- * Elections. A member first asks whether it would be elected (pre-vote) and disturbs nobody if not; one that hears from a living leader
- * refuses both kinds of question (stickiness), unless that leader itself is handing over.
+ * Elections. A member first asks whether it would be elected (pre-vote) and disturbs nobody if not; one that hears from
+ * a living leader refuses both kinds of question (stickiness), unless that leader itself is handing over.
  */
 import { membersOf } from './configuration.ts';
 import { becomeLeader } from './leader.ts';
@@ -31,7 +31,8 @@ export function campaign(state: CoreState, force: boolean): void {
   state.resetElection();
   state.setTerm((state.term + 1) as Term);
   state.voteFor(state.id);
-  // Its own vote counts, and others are asked, once term and vote are on the disk: else a crash could make it vote twice.
+  // Its own vote counts, and others are asked, once term and vote are on the disk: else a crash could make it vote
+  // twice.
   state.sendAfterPersist(state.id, { type: 'voteReply', granted: true });
   ask(state, 'vote', force);
 }

@@ -6,7 +6,8 @@ export function handleAppend(state: CoreState, message: MessageOf<'append'>): vo
   const { log } = state;
   const { from, previousIndex, previousTerm, entries, quiet } = message;
   if (previousIndex < log.committed) {
-    // Old news; what is committed matches in any case. The reply waits for the disk, because a commit index may run ahead of it.
+    // Old news; what is committed matches in any case. The reply waits for the disk, because a commit index may run
+    // ahead of it.
     if (!quiet) accept(state, from, log.committed);
     return;
   }
@@ -28,7 +29,10 @@ export function handleHeartbeat(state: CoreState, message: MessageOf<'heartbeat'
   state.send(message.from, { type: 'heartbeatReply', round: message.round });
 }
 
-/** The shell has staged the snapshot; this decides whether it is wanted. It speaks of committed state, so its term does not matter. */
+/**
+ * The shell has staged the snapshot; this decides whether it is wanted. It speaks of committed state, so its term does
+ * not matter.
+ */
 export function handleSnapshot(state: CoreState, message: MessageOf<'snapshot'>): void {
   const { log } = state;
   const { snapshot } = message;
@@ -44,5 +48,11 @@ export function handleSnapshot(state: CoreState, message: MessageOf<'snapshot'>)
 }
 
 function accept(state: CoreState, leader: string, index: LogIndex): void {
-  state.sendAfterPersist(leader, { type: 'appendReply', rejected: false, index, hintIndex: 0 as LogIndex, hintTerm: 0 as Term });
+  state.sendAfterPersist(leader, {
+    type: 'appendReply',
+    rejected: false,
+    index,
+    hintIndex: 0 as LogIndex,
+    hintTerm: 0 as Term,
+  });
 }

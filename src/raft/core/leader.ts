@@ -1,6 +1,14 @@
 /** What a leader does: appends, replicates, commits, changes the membership and hands over. */
 import { ArchipelagoError, assert, EMPTY } from '../../base/index.ts';
-import { changeTo, encodeConfiguration, isJoint, isVoter, leaveJoint, type Members, membersOf } from './configuration.ts';
+import {
+  changeTo,
+  encodeConfiguration,
+  isJoint,
+  isVoter,
+  leaveJoint,
+  type Members,
+  membersOf,
+} from './configuration.ts';
 import { entryBytes } from './log.ts';
 import { Progress } from './progress.ts';
 import { quorumValue } from './quorum.ts';
@@ -29,7 +37,8 @@ export function becomeLeader(state: CoreState): void {
 }
 
 export function tickLeader(state: CoreState, leadership: Leadership): void {
-  if (leadership.transferTarget !== null && ++leadership.transferElapsed >= state.options.electionTicks) leadership.transferTarget = null;
+  if (leadership.transferTarget !== null && ++leadership.transferElapsed >= state.options.electionTicks)
+    leadership.transferTarget = null;
   if (++leadership.quorumElapsed >= state.options.electionTicks) {
     leadership.quorumElapsed = 0;
     const heard = (id: NodeId) => (id === state.id || leadership.progress.get(id)?.recentlyActive ? 1 : 0);
@@ -43,7 +52,11 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
 }
 
 /** Appends commands, or says why not. All of them or none. */
-export function proposeAsLeader(state: CoreState, leadership: Leadership, entries: readonly ProposalEntry[]): RefusalReason | null {
+export function proposeAsLeader(
+  state: CoreState,
+  leadership: Leadership,
+  entries: readonly ProposalEntry[],
+): RefusalReason | null {
   if (leadership.transferTarget !== null) return 'transferring';
   let bytes = leadership.uncommittedBytes;
   for (const entry of entries) bytes += entryBytes(entry);
@@ -55,9 +68,12 @@ export function proposeAsLeader(state: CoreState, leadership: Leadership, entrie
 
 export function proposeConfiguration(state: CoreState, leadership: Leadership, wanted: Members): LogIndex {
   // Ongaro's correction of 2015: a leader that has committed nothing may not know of a change that is committed.
-  if (!hasCommittedInTerm(state)) throw new ArchipelagoError('unavailable', 'the leader is too new to change the membership', { hint: 'try again' });
+  if (!hasCommittedInTerm(state))
+    throw new ArchipelagoError('unavailable', 'the leader is too new to change the membership', { hint: 'try again' });
   if (isJoint(state.log.configuration) || state.log.configurationIndex > state.log.committed) {
-    throw new ArchipelagoError('in-use', 'another membership change is going on', { hint: 'try again when it has finished' });
+    throw new ArchipelagoError('in-use', 'another membership change is going on', {
+      hint: 'try again when it has finished',
+    });
   }
   appendConfiguration(state, leadership, changeTo(state.log.configuration, wanted));
   return state.log.lastIndex;
@@ -98,7 +114,11 @@ function handleRejection(state: CoreState, progress: Progress, message: MessageO
   progress.becomeProbe(Math.min(message.index, candidate + 1) as LogIndex);
 }
 
-export function handleHeartbeatReply(state: CoreState, leadership: Leadership, message: MessageOf<'heartbeatReply'>): void {
+export function handleHeartbeatReply(
+  state: CoreState,
+  leadership: Leadership,
+  message: MessageOf<'heartbeatReply'>,
+): void {
   const progress = leadership.progress.get(message.from);
   if (progress === undefined) return;
   progress.recentlyActive = true;
@@ -108,8 +128,13 @@ export function handleHeartbeatReply(state: CoreState, leadership: Leadership, m
     progress.round = message.round;
     confirmReads(state, leadership);
   }
-  // Nothing acknowledged since the last reply: an append may be lost. One that leaves a gap is rejected, and then probing starts.
-  if (progress.state === 'replicate' && progress.match < state.log.lastIndex && progress.match === progress.matchAtHeartbeat) {
+  // Nothing acknowledged since the last reply: an append may be lost. One that leaves a gap is rejected, and then
+  // probing starts.
+  if (
+    progress.state === 'replicate' &&
+    progress.match < state.log.lastIndex &&
+    progress.match === progress.matchAtHeartbeat
+  ) {
     // Or its answer is: so this asks for one, even if it brings nothing.
     sendAppend(state, progress, message.from, true);
   }
@@ -117,7 +142,10 @@ export function handleHeartbeatReply(state: CoreState, leadership: Leadership, m
   state.flushNeeded = true;
 }
 
-/** The shell's news of a snapshot that arrived. What the receiver has is only probed: an append that does not fit shows if it was refused. */
+/**
+ * The shell's news of a snapshot that arrived. What the receiver has is only probed: an append that does not fit shows
+ * if it was refused.
+ */
 export function noteSnapshotArrival(leadership: Leadership, to: NodeId, index: LogIndex): void {
   const progress = leadership.progress.get(to);
   if (progress?.state === 'snapshot') progress.becomeProbe((index + 1) as LogIndex);
@@ -176,7 +204,10 @@ function sendSnapshot(state: CoreState, progress: Progress, to: NodeId): void {
   state.send(to, { type: 'snapshot', snapshot });
 }
 
-/** Commits what a quorum has on its disks. Entries of older terms only together with one of this term (Raft 5.4.2, figure 8). */
+/**
+ * Commits what a quorum has on its disks. Entries of older terms only together with one of this term (Raft 5.4.2,
+ * figure 8).
+ */
 export function advanceCommit(state: CoreState, leadership: Leadership): void {
   const { log } = state;
   const durableAt = (id: NodeId) => (id === state.id ? log.persisted : (leadership.progress.get(id)?.match ?? 0));
@@ -200,7 +231,9 @@ function settleMembership(state: CoreState, leadership: Leadership): void {
   if (isVoter(log.configuration, state.id)) return;
   // It removed itself: the rest must hear of the commit, and the best of them need not wait for a timeout.
   flush(state, leadership);
-  const heir = log.configuration.voters.reduce((best, id) => (matchOf(leadership, id) > matchOf(leadership, best) ? id : best));
+  const heir = log.configuration.voters.reduce((best, id) =>
+    matchOf(leadership, id) > matchOf(leadership, best) ? id : best,
+  );
   state.send(heir, { type: 'timeoutNow' });
   state.becomeFollower(state.term, null);
 }
@@ -211,12 +244,20 @@ function matchOf(leadership: Leadership, id: NodeId): number {
 
 function handOverIfCaughtUp(state: CoreState, leadership: Leadership): void {
   const target = leadership.transferTarget;
-  if (target !== null && leadership.progress.get(target)?.match === state.log.lastIndex) state.send(target, { type: 'timeoutNow' });
+  if (target !== null && leadership.progress.get(target)?.match === state.log.lastIndex)
+    state.send(target, { type: 'timeoutNow' });
 }
 
 function appendConfiguration(state: CoreState, leadership: Leadership, configuration: Configuration): void {
   append(state, leadership, [
-    { kind: 'configuration', data: encodeConfiguration(configuration), clientId: '', session: 0, sequence: 0, acknowledged: 0 },
+    {
+      kind: 'configuration',
+      data: encodeConfiguration(configuration),
+      clientId: '',
+      session: 0,
+      sequence: 0,
+      acknowledged: 0,
+    },
   ]);
   followMembership(state, leadership);
 }
@@ -237,7 +278,8 @@ function followMembership(state: CoreState, leadership: Leadership): void {
   const others = membersOf(state.log.configuration).filter((id) => id !== state.id);
   for (const id of leadership.progress.keys()) if (!others.includes(id)) leadership.progress.delete(id);
   for (const id of others) {
-    if (!leadership.progress.has(id)) leadership.progress.set(id, new Progress((state.log.lastIndex + 1) as LogIndex, state.options));
+    if (!leadership.progress.has(id))
+      leadership.progress.set(id, new Progress((state.log.lastIndex + 1) as LogIndex, state.options));
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * The log as the core sees it: everything after the base, in memory. It is bounded, because the shell compacts what is applied and the
- * core refuses proposals beyond a bound; so the core never reads a disk.
+ * The log as the core sees it: everything after the base, in memory. It is bounded, because the shell compacts what is
+ * applied and the core refuses proposals beyond a bound; so the core never reads a disk.
  *
  *   base < applied ≤ committed ≤ last      base ≤ persisted ≤ last      handedOut ≤ last
  */
@@ -121,8 +121,8 @@ export class RaftLog {
   }
 
   /**
-   * Takes over a leader's entries, which follow an index at which the logs match. What is here already stays: a late message must not
-   * cut off what a newer one brought. What contradicts is cut off with everything behind it.
+   * Takes over a leader's entries, which follow an index at which the logs match. What is here already stays: a late
+   * message must not cut off what a newer one brought. What contradicts is cut off with everything behind it.
    */
   merge(entries: readonly Entry[]): void {
     for (const [position, entry] of entries.entries()) {
@@ -134,7 +134,8 @@ export class RaftLog {
   }
 
   /**
-   * The last index up to `from` whose term is at most `term`: where two logs may agree, so that a whole term is skipped in one round.
+   * The last index up to `from` whose term is at most `term`: where two logs may agree, so that a whole term is skipped
+   * in one round.
    */
   lastIndexWithTermUpTo(from: LogIndex, term: Term): LogIndex {
     let index = Math.min(from, this.lastIndex);
@@ -146,7 +147,9 @@ export class RaftLog {
   commitTo(index: LogIndex): boolean {
     if (index <= this.committed) return false;
     if (index > this.lastIndex)
-      broken(`commit index ${index} is beyond the end of the log at ${this.lastIndex}: entries that were acknowledged are gone`);
+      broken(
+        `commit index ${index} is beyond the end of the log at ${this.lastIndex}: entries that were acknowledged are gone`,
+      );
     this.committed = index;
     return true;
   }
@@ -200,15 +203,20 @@ export class RaftLog {
 
   private push(entry: Entry): void {
     if (entry.index !== this.lastIndex + 1) broken(`entry ${entry.index} does not follow ${this.lastIndex}`);
-    if (entry.term < this.lastTerm) broken(`terms do not fall along the log: ${entry.term} after ${this.lastTerm} at ${entry.index}`);
+    if (entry.term < this.lastTerm)
+      broken(`terms do not fall along the log: ${entry.term} after ${this.lastTerm} at ${entry.index}`);
     this.entries.push(entry);
     this.bytes += entryBytes(entry);
-    if (entry.kind === 'configuration') this.configurations.push({ index: entry.index, configuration: decodeConfiguration(entry.data) });
+    if (entry.kind === 'configuration')
+      this.configurations.push({ index: entry.index, configuration: decodeConfiguration(entry.data) });
   }
 
   /** Drops `from` and everything behind it. */
   private truncate(from: LogIndex): void {
-    assert(from > this.committed, `entry ${from} is committed and cannot be taken back (commit index ${this.committed})`);
+    assert(
+      from > this.committed,
+      `entry ${from} is committed and cannot be taken back (commit index ${this.committed})`,
+    );
     for (const dropped of this.entries.splice(from - this.base.index - 1)) this.bytes -= entryBytes(dropped);
     while (this.configurationIndex >= from) this.configurations.pop();
     this.handedOut = Math.min(this.handedOut, from - 1) as LogIndex;

@@ -59,7 +59,8 @@ export class Progress {
 
   /** Notes that everything up to `index` is durable there. False for old news. */
   acknowledged(index: LogIndex): boolean {
-    while (this.window.length > 0 && (this.window[0]?.lastIndex as number) <= index) this.windowBytes -= this.window.shift()?.bytes ?? 0;
+    while (this.window.length > 0 && (this.window[0]?.lastIndex as number) <= index)
+      this.windowBytes -= this.window.shift()?.bytes ?? 0;
     if (this.next <= index) this.next = (index + 1) as LogIndex;
     if (index <= this.match) return false;
     this.match = index;

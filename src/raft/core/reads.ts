@@ -1,7 +1,8 @@
 /**
- * ReadIndex (thesis 6.4): a linearizable read without a log entry. The leader notes its commit index, proves with a round of heartbeats
- * that *began after the request* that it still leads, and answers the index. Two traps: before the first commit of its term a leader does
- * not know what is committed; and a late reply to an older round proves nothing about a newer read.
+ * ReadIndex (thesis 6.4): a linearizable read without a log entry. The leader notes its commit index, proves with a
+ * round of heartbeats that *began after the request* that it still leads, and answers the index. Two traps: before the
+ * first commit of its term a leader does not know what is committed; and a late reply to an older round proves nothing
+ * about a newer read.
  */
 import { quorumValue } from './quorum.ts';
 import type { CoreState, Leadership } from './state.ts';
@@ -29,7 +30,9 @@ export function handleReadIndexReply(state: CoreState, message: MessageOf<'readI
 /** Answers the reads whose round a quorum has answered. */
 export function confirmReads(state: CoreState, leadership: Leadership): void {
   if (leadership.reads.length === 0) return;
-  const confirmed = quorumValue(state.log.configuration, (id) => (id === state.id ? leadership.round : (leadership.progress.get(id)?.round ?? 0)));
+  const confirmed = quorumValue(state.log.configuration, (id) =>
+    id === state.id ? leadership.round : (leadership.progress.get(id)?.round ?? 0),
+  );
   const waiting = leadership.reads.findIndex((read) => read.round > confirmed);
   const ready = waiting < 0 ? leadership.reads.splice(0) : leadership.reads.splice(0, waiting);
   for (const read of ready) state.answerRead(read, read.index, false);

@@ -1,12 +1,23 @@
 /**
- * What a member holds in memory, and the changes of role that every part of the core may cause. One `RaftCore` owns it; the functions of
- * `election.ts`, `leader.ts`, `follower.ts` and `reads.ts` work on it one event at a time.
+ * What a member holds in memory, and the changes of role that every part of the core may cause. One `RaftCore` owns it;
+ * the functions of `election.ts`, `leader.ts`, `follower.ts` and `reads.ts` work on it one event at a time.
  */
 import { assert, broken, type Prng } from '../../base/index.ts';
 import { isOnlyVoter, isVoter } from './configuration.ts';
 import { RaftLog } from './log.ts';
 import type { Progress } from './progress.ts';
-import type { CoreOptions, InitialState, LogIndex, Message, MessageBody, NodeId, ReadState, Role, SnapshotMeta, Term } from './types.ts';
+import type {
+  CoreOptions,
+  InitialState,
+  LogIndex,
+  Message,
+  MessageBody,
+  NodeId,
+  ReadState,
+  Role,
+  SnapshotMeta,
+  Term,
+} from './types.ts';
 
 /** A read that waits until a quorum has answered a round that began after it. */
 export interface PendingRead {
@@ -59,22 +70,30 @@ export class CoreState {
 
   constructor(id: NodeId, initial: InitialState, options: CoreOptions, random: Prng) {
     assert(id !== '', 'a member has a name');
-    assert(options.heartbeatTicks >= 1 && options.electionTicks > 2 * options.heartbeatTicks, 'an election timeout outlasts two heartbeats');
+    assert(
+      options.heartbeatTicks >= 1 && options.electionTicks > 2 * options.heartbeatTicks,
+      'an election timeout outlasts two heartbeats',
+    );
     this.id = id;
     this.options = options;
     this.random = random;
     this.log = new RaftLog(initial);
     this.term = initial.hardState.term;
     this.votedFor = initial.hardState.votedFor;
-    assert(this.log.lastTerm <= this.term, `the log has entries of term ${this.log.lastTerm}, newer than the stored term ${this.term}`);
-    // Shorter than later waits: after a restart of the whole group nobody leads, and a living leader is protected by stickiness.
+    assert(
+      this.log.lastTerm <= this.term,
+      `the log has entries of term ${this.log.lastTerm}, newer than the stored term ${this.term}`,
+    );
+    // Shorter than later waits: after a restart of the whole group nobody leads, and a living leader is protected by
+    // stickiness.
     const waitTicks = options.heartbeatTicks + 1 + random.below(options.electionTicks);
     this.electionTimeout = isOnlyVoter(this.log.configuration, id) ? 1 : waitTicks;
   }
 
   /**
-   * Whether an election may begin here. Also where an entry that is not known to be committed takes this node's vote away (thesis 4.2.2): the
-   * remaining voters may lack that entry, and could then not be elected by those who have it. Its own vote does not count then.
+   * Whether an election may begin here. Also where an entry that is not known to be committed takes this node's vote
+   * away (thesis 4.2.2): the remaining voters may lack that entry, and could then not be elected by those who have it.
+   * Its own vote does not count then.
    */
   get mayCampaign(): boolean {
     return this.log.openConfigurations().some((configuration) => isVoter(configuration, this.id));

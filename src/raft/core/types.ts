@@ -1,9 +1,9 @@
 /**
- * The vocabulary of the Raft core: what goes in (messages, ticks, proposals) and what comes out (`Ready`). Everything here is plain
- * data, so that a shell can put it on a disk or a wire and a simulator can reorder it.
+ * The vocabulary of the Raft core: what goes in (messages, ticks, proposals) and what comes out (`Ready`). Everything
+ * here is plain data, so that a shell can put it on a disk or a wire and a simulator can reorder it.
  *
- * Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended version), and Ongaro's thesis
- * (pre-vote 9.6, leadership transfer 3.10, ReadIndex 6.4, joint consensus 4.3, client sessions 6.3).
+ * Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended version), and Ongaro's
+ * thesis (pre-vote 9.6, leadership transfer 3.10, ReadIndex 6.4, joint consensus 4.3, client sessions 6.3).
  */
 
 declare const brand: unique symbol;
@@ -29,8 +29,8 @@ export interface ProposalEntry {
   /** Not changed by anyone after the entry was made. */
   readonly data: Uint8Array;
   /**
-   * Who proposed the entry, in which of its sessions, and its how many-th proposal it is, so that a retry is applied once. Empty and 0
-   * for entries that need no session.
+   * Who proposed the entry, in which of its sessions, and its how many-th proposal it is, so that a retry is applied
+   * once. Empty and 0 for entries that need no session.
    */
   readonly clientId: string;
   readonly session: number;
@@ -44,7 +44,10 @@ export interface Entry extends ProposalEntry {
   readonly term: Term;
 }
 
-/** The members; `outgoing` is not empty while a joint change goes on, and then both majorities decide. Each list is sorted. */
+/**
+ * The members; `outgoing` is not empty while a joint change goes on, and then both majorities decide. Each list is
+ * sorted.
+ */
 export interface Configuration {
   readonly voters: readonly NodeId[];
   readonly outgoing: readonly NodeId[];
@@ -54,8 +57,8 @@ export interface Configuration {
 }
 
 /**
- * What must be durable before any message of the same `Ready` that depends on it is sent. The commit index is not part of it: a restarted
- * node knows what it applied, and learns the rest from the leader.
+ * What must be durable before any message of the same `Ready` that depends on it is sent. The commit index is not part
+ * of it: a restarted node knows what it applied, and learns the rest from the leader.
  */
 export interface HardState {
   readonly term: Term;
@@ -90,7 +93,10 @@ export type MessageBody =
       readonly previousTerm: Term;
       readonly entries: readonly Entry[];
       readonly commit: LogIndex;
-      /** Only tells a commit index: nobody waits for an acceptance. A rejection is sent all the same, since it shows that an append was lost. */
+      /**
+       * Only tells a commit index: nobody waits for an acceptance. A rejection is sent all the same, since it shows
+       * that an append was lost.
+       */
       readonly quiet: boolean;
     }
   | {
@@ -113,7 +119,10 @@ export type MessageBody =
   | { readonly type: 'timeoutNow' }
   /** A proposal passed on to the leader. */
   | { readonly type: 'propose'; readonly entries: readonly ProposalEntry[] }
-  /** A read request passed on to the leader, and its answer. `context` is the asker's own number, never used again, not even after a restart. */
+  /**
+   * A read request passed on to the leader, and its answer. `context` is the asker's own number, never used again, not
+   * even after a restart.
+   */
   | { readonly type: 'readIndex'; readonly context: number }
   | { readonly type: 'readIndexReply'; readonly context: number; readonly index: LogIndex; readonly refused: boolean }
   /** A wish passed on to the leader. */
@@ -124,7 +133,10 @@ export type MessageOf<Type extends Message['type']> = Extract<Message, { readonl
 
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
-/** A read that may be served once the state machine has applied `index`; if refused, ask again: there was no leader, or it is too new. */
+/**
+ * A read that may be served once the state machine has applied `index`; if refused, ask again: there was no leader, or
+ * it is too new.
+ */
 export interface ReadState {
   readonly context: number;
   readonly index: LogIndex;
@@ -140,11 +152,12 @@ export type RefusalReason =
   | 'transferring';
 
 /**
- * One batch of effects. The shell may send `messages` at once. It then makes `hardState`, `snapshot` and `entries` durable (truncating the
- * log from the first entry's index on), and only after that sends `messagesAfterPersist` and calls `persisted(lastIndex, lastTerm)` with
- * index and term of the last entry of this batch (so a write that was overwritten meanwhile is never credited to newer entries).
- * It applies `committed` in order and calls `applied`. Batches are persisted in the order in which they were taken; the next may be
- * taken while the disk is still busy with this one, and a leader's own write then runs in parallel with replication.
+ * One batch of effects. The shell may send `messages` at once. It then makes `hardState`, `snapshot` and `entries`
+ * durable (truncating the log from the first entry's index on), and only after that sends `messagesAfterPersist` and
+ * calls `persisted(lastIndex, lastTerm)` with index and term of the last entry of this batch (so a write that was
+ * overwritten meanwhile is never credited to newer entries). It applies `committed` in order and calls `applied`.
+ * Batches are persisted in the order in which they were taken; the next may be taken while the disk is still busy with
+ * this one, and a leader's own write then runs in parallel with replication.
  *
  * Messages to the node itself (a candidate's own vote) are among `messagesAfterPersist`; the shell steps them back in.
  */
@@ -164,7 +177,10 @@ export interface Ready {
 
 /** The bounds of a group. All but `electionTicks` and `heartbeatTicks` may differ between members. */
 export interface CoreOptions {
-  /** A follower that hears nothing for one to two times this campaigns; a leader that hears from no quorum for this long steps down. */
+  /**
+   * A follower that hears nothing for one to two times this campaigns; a leader that hears from no quorum for this long
+   * steps down.
+   */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   /** Bytes of entries in one append message; a larger entry goes alone. */

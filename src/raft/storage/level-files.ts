@@ -21,7 +21,8 @@ export async function openLevelFiles(directory: string): Promise<LevelFiles> {
   const path = join(directory, 'log');
   const markPath = join(directory, 'watermark');
   const hadMark = existsSync(markPath);
-  if (hadMark && !existsSync(join(path, 'CURRENT'))) throw corrupt('the database is missing, though it was synced before', directory);
+  if (hadMark && !existsSync(join(path, 'CURRENT')))
+    throw corrupt('the database is missing, though it was synced before', directory);
   const database = new Level<string, Uint8Array>(path, { keyEncoding: 'utf8', valueEncoding: 'view' });
   await database.open().catch((error: unknown) => {
     throw openFailure(error, directory);

@@ -1,13 +1,32 @@
 /**
- * Log and state in one LevelDB. Every batch is atomic, synced, and carries the meta record, so that what is found at the start is what one
- * batch left; `recovery.ts` proves that.
+ * Log and state in one LevelDB. Every batch is atomic, synced, and carries the meta record, so that what is found at
+ * the start is what one batch left; `recovery.ts` proves that.
  */
 import { ArchipelagoError, assert, type Log } from '../../base/index.ts';
 import { configurationOf } from '../core/configuration.ts';
 import type { HardState, InitialState, LogIndex, SnapshotMeta, Term } from '../core/types.ts';
 import { type LevelFiles, openLevelFiles } from './level-files.ts';
-import { corrupt, decodeMeta, decodeStateValue, encodeMeta, encodeRun, encodeStateValue, type Meta, newMeta, stateChecksum } from './records.ts';
-import { checkAgainstMark, type Database, entryKey, META_KEY, type Run, readEntries, STATE_PREFIX, statePrefix } from './recovery.ts';
+import {
+  corrupt,
+  decodeMeta,
+  decodeStateValue,
+  encodeMeta,
+  encodeRun,
+  encodeStateValue,
+  type Meta,
+  newMeta,
+  stateChecksum,
+} from './records.ts';
+import {
+  checkAgainstMark,
+  type Database,
+  entryKey,
+  META_KEY,
+  type Run,
+  readEntries,
+  STATE_PREFIX,
+  statePrefix,
+} from './recovery.ts';
 import type { RaftStorage, Staging, StateDigest, StateEntry, StateView, StorageBatch } from './storage.ts';
 import { type Marks, markOf } from './watermark.ts';
 
@@ -56,7 +75,8 @@ export class LevelStorage implements RaftStorage {
     const { id, directory } = options;
     const { database, hadMark } = files;
     const record = await database.get(META_KEY);
-    if (record === undefined && hadMark) throw corrupt('the meta record is missing, though it was synced before', directory);
+    if (record === undefined && hadMark)
+      throw corrupt('the meta record is missing, though it was synced before', directory);
     const meta = record === undefined ? newMeta(id, configurationOf(options.bootstrap)) : decodeMeta(record, directory);
     if (meta.id !== id) {
       throw new ArchipelagoError('conflict', `Raft log in ${directory} belongs to ${meta.id}, not to ${id}`, {
@@ -79,7 +99,14 @@ export class LevelStorage implements RaftStorage {
     }
   }
 
-  private constructor(directory: string, database: Database, watermark: Marks, meta: Meta, runs: Run[], entries: InitialState['entries']) {
+  private constructor(
+    directory: string,
+    database: Database,
+    watermark: Marks,
+    meta: Meta,
+    runs: Run[],
+    entries: InitialState['entries'],
+  ) {
     this.directory = directory;
     this.database = database;
     this.watermark = watermark;
@@ -134,7 +161,10 @@ export class LevelStorage implements RaftStorage {
     if (batch.entries.length > 0) meta = this.addEntries(batch.entries, meta, operations);
     if (batch.applied !== null) meta = this.addChanges(batch.applied, meta, operations);
     if (batch.compactTo !== null) meta = this.addCompaction(batch.compactTo, meta, operations);
-    assert(meta.base.index <= meta.applied.index && meta.applied.index <= meta.last.index, 'base, state and log stay in order');
+    assert(
+      meta.base.index <= meta.applied.index && meta.applied.index <= meta.last.index,
+      'base, state and log stay in order',
+    );
     await this.commit(operations, meta);
   }
 
@@ -151,7 +181,11 @@ export class LevelStorage implements RaftStorage {
       read: async (afterKey, maxBytes) => {
         const entries: StateEntry[] = [];
         let bytes = 0;
-        for await (const [storedKey, stored] of database.iterator({ gt: prefix + (afterKey ?? ''), lt: rangeEnd(prefix), snapshot })) {
+        for await (const [storedKey, stored] of database.iterator({
+          gt: prefix + (afterKey ?? ''),
+          lt: rangeEnd(prefix),
+          snapshot,
+        })) {
           const key = storedKey.slice(prefix.length);
           const { value } = decodeStateValue(key, stored, directory);
           entries.push({ key, value });
@@ -171,7 +205,10 @@ export class LevelStorage implements RaftStorage {
   }
 
   async install(staging: Staging, at: SnapshotMeta, hardState: HardState | null): Promise<void> {
-    assert(staging instanceof LevelStaging && staging.generation === this.meta.state.generation + 1, 'what is installed was staged here');
+    assert(
+      staging instanceof LevelStaging && staging.generation === this.meta.state.generation + 1,
+      'what is installed was staged here',
+    );
     const { count, sum } = staging.digest();
     const operations = this.database.batch();
     for (const { first } of this.runs) operations.del(entryKey(first));
@@ -212,10 +249,18 @@ export class LevelStorage implements RaftStorage {
 
   private addEntries(entries: StorageBatch['entries'], meta: Meta, operations: Batch): Meta {
     const first = entries[0]?.index as number;
-    assert(first > meta.applied.index && first <= meta.last.index + 1, `entries from ${first} on replace none that are applied and leave no hole`);
-    for (const [offset, entry] of entries.entries()) assert(entry.index === first + offset, 'entries to store follow one another');
+    assert(
+      first > meta.applied.index && first <= meta.last.index + 1,
+      `entries from ${first} on replace none that are applied and leave no hole`,
+    );
+    for (const [offset, entry] of entries.entries())
+      assert(entry.index === first + offset, 'entries to store follow one another');
     let chainBefore = meta.last.chain;
-    for (let replaced = this.runs.at(-1); replaced !== undefined && replaced.first >= first; replaced = this.runs.at(-1)) {
+    for (
+      let replaced = this.runs.at(-1);
+      replaced !== undefined && replaced.first >= first;
+      replaced = this.runs.at(-1)
+    ) {
       // What begins earlier stays: its entries from `first` on count no more, since this record begins there.
       if (replaced.first !== first) operations.del(entryKey(replaced.first));
       chainBefore = replaced.chainBefore;
@@ -252,10 +297,14 @@ export class LevelStorage implements RaftStorage {
     assert(to.index > meta.base.index && to.index <= meta.last.index, 'compaction drops a part of the stored log');
     // Records whose last entry that counts is dropped.
     let dropped = 0;
-    while (dropped < this.runs.length && (this.runs[dropped + 1]?.first ?? meta.last.index + 1) <= to.index + 1) dropped++;
+    while (dropped < this.runs.length && (this.runs[dropped + 1]?.first ?? meta.last.index + 1) <= to.index + 1)
+      dropped++;
     for (const { first } of this.runs.splice(0, dropped)) operations.del(entryKey(first));
     const [run] = this.runs;
-    const start = run === undefined ? { index: meta.last.index + 1, chain: meta.last.chain } : { index: run.first, chain: run.chainBefore };
+    const start =
+      run === undefined
+        ? { index: meta.last.index + 1, chain: meta.last.chain }
+        : { index: run.first, chain: run.chainBefore };
     return { ...meta, base: to, first: start };
   }
 

@@ -4,12 +4,13 @@
  * Log, under `e/<index of the first entry as 16 hex digits>`: the entries of one batch.
  *
  *   0  u32 crc       CRC-32 of everything behind it
- *   4  u32 chain     CRC-32 of everything behind it, continued from the chain of the record before: a missing or exchanged record shows
+ *   4  u32 chain     CRC-32 of everything behind it, continued from the chain of the record before: a missing or
+ *                    exchanged record shows
  *   8  u8  version   2; 1 had one entry in each record
  *   9  message Log { repeated Entry entries = 9; }, as in a frame (`wire.ts`)
  *
- * A record's entries count as far as the next record begins: what a new leader replaces stays on the disk, behind what it replaces it by.
- * In the same way the first record may begin before the log does, where that was compacted.
+ * A record's entries count as far as the next record begins: what a new leader replaces stays on the disk, behind what
+ * it replaces it by. In the same way the first record may begin before the log does, where that was compacted.
  *
  * State entry, under `s/<generation as 16 hex digits>/<key>`: u32 CRC-32 of key and value, then the value.
  *
@@ -64,7 +65,10 @@ export function corrupt(what: string, directory: string, cause?: unknown): Archi
   });
 }
 
-/** The record of entries that follow one another, behind one with `previousChain`. It is a view that holds until another record is encoded. */
+/**
+ * The record of entries that follow one another, behind one with `previousChain`. It is a view that holds until another
+ * record is encoded.
+ */
 export function encodeRun(entries: readonly Entry[], previousChain: number): { record: Uint8Array; chain: number } {
   writer.skip(RUN_HEADER_BYTES);
   writeEntries(writer, entries);
@@ -81,7 +85,8 @@ export function encodeRun(entries: readonly Entry[], previousChain: number): { r
 export function decodeRun(record: Uint8Array, first: number, directory: string): Entry[] {
   const view = viewOf(record);
   const what = `the record of entry ${first}`;
-  if (record.byteLength <= RUN_HEADER_BYTES || view.getUint32(0) !== crc32(record.subarray(4))) throw corrupt(`${what} is damaged`, directory);
+  if (record.byteLength <= RUN_HEADER_BYTES || view.getUint32(0) !== crc32(record.subarray(4)))
+    throw corrupt(`${what} is damaged`, directory);
   if (view.getUint8(8) !== RUN_VERSION) throw otherVersion(what, view.getUint8(8), directory);
   const entries: Entry[] = [];
   readMessage(record.subarray(RUN_HEADER_BYTES), what, directory, (reader, field) => {
@@ -195,7 +200,11 @@ export function encodeStateValue(checksum: number, value: Uint8Array): Uint8Arra
 }
 
 /** The value, and its checksum once that has been verified. */
-export function decodeStateValue(key: string, record: Uint8Array, directory: string): { value: Uint8Array; checksum: number } {
+export function decodeStateValue(
+  key: string,
+  record: Uint8Array,
+  directory: string,
+): { value: Uint8Array; checksum: number } {
   const value = new Uint8Array(record.subarray(STATE_HEADER_BYTES));
   const checksum = stateChecksum(key, value);
   if (record.byteLength < STATE_HEADER_BYTES || viewOf(record).getUint32(0) !== checksum)
@@ -204,7 +213,12 @@ export function decodeStateValue(key: string, record: Uint8Array, directory: str
 }
 
 /** Reads all fields of a record whose checksum is right; `read` says whether it knows one. */
-function readMessage(bytes: Uint8Array, what: string, directory: string, read: (reader: ProtobufReader, field: number) => boolean): void {
+function readMessage(
+  bytes: Uint8Array,
+  what: string,
+  directory: string,
+  read: (reader: ProtobufReader, field: number) => boolean,
+): void {
   const reader = new ProtobufReader(bytes);
   try {
     for (let field = reader.next(); field !== 0; field = reader.next()) if (!read(reader, field)) reader.skip();
@@ -217,7 +231,11 @@ function readMessage(bytes: Uint8Array, what: string, directory: string, read: (
 }
 
 function otherVersion(what: string, version: number, directory: string): ArchipelagoError {
-  return new ArchipelagoError('unsupported-version', `Raft log in ${directory}: ${what} has version ${version}, which this program does not know`, {
-    hint: 'run the version that wrote it, or a newer one',
-  });
+  return new ArchipelagoError(
+    'unsupported-version',
+    `Raft log in ${directory}: ${what} has version ${version}, which this program does not know`,
+    {
+      hint: 'run the version that wrote it, or a newer one',
+    },
+  );
 }

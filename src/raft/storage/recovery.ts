@@ -21,7 +21,11 @@ export interface DatabaseBatch {
 export interface Database {
   get(key: string, options?: { readonly snapshot: DatabaseSnapshot }): Promise<Uint8Array | undefined>;
   batch(): DatabaseBatch;
-  iterator(range: { readonly gt: string; readonly lt: string; readonly snapshot?: DatabaseSnapshot }): AsyncIterable<[string, Uint8Array]>;
+  iterator(range: {
+    readonly gt: string;
+    readonly lt: string;
+    readonly snapshot?: DatabaseSnapshot;
+  }): AsyncIterable<[string, Uint8Array]>;
   /** Not synced. */
   clear(range: { readonly gt?: string; readonly gte?: string; readonly lt: string }): Promise<void>;
   snapshot(): DatabaseSnapshot;
@@ -45,12 +49,15 @@ export function statePrefix(generation: number): string {
 }
 
 /**
- * The database is at least as new as the mark says it was synced. A torn last batch is cut by LevelDB itself: the database is then what
- * the batch before left, and the mark is no newer than that.
+ * The database is at least as new as the mark says it was synced. A torn last batch is cut by LevelDB itself: the
+ * database is then what the batch before left, and the mark is no newer than that.
  */
 export function checkAgainstMark(meta: Meta, mark: Mark, directory: string): void {
   if (meta.term < mark.term)
-    throw corrupt(`its term went back from ${mark.term} to ${meta.term}: a vote or entries that were synced are gone`, directory);
+    throw corrupt(
+      `its term went back from ${mark.term} to ${meta.term}: a vote or entries that were synced are gone`,
+      directory,
+    );
   if (meta.batch < mark.batch) {
     throw corrupt(
       `records that were synced are gone: batch ${mark.batch} was, the newest here is ${meta.batch} (log up to ${meta.last.index}, was ${mark.lastIndex})`,
@@ -59,7 +66,12 @@ export function checkAgainstMark(meta: Meta, mark: Mark, directory: string): voi
   }
   if (meta.batch > mark.batch) return;
   const now = markOf(meta);
-  if (now.term !== mark.term || now.vote !== mark.vote || now.lastIndex !== mark.lastIndex || now.chain !== mark.chain) {
+  if (
+    now.term !== mark.term ||
+    now.vote !== mark.vote ||
+    now.lastIndex !== mark.lastIndex ||
+    now.chain !== mark.chain
+  ) {
     throw corrupt(`batch ${meta.batch} is not the one that was synced`, directory);
   }
 }
@@ -70,8 +82,15 @@ export interface Run {
   readonly chainBefore: number;
 }
 
-/** All entries behind the base, in records that are whole, in their places, and linked to the one before, up to the end that the meta record names. */
-export async function readEntries(database: Database, meta: Meta, directory: string): Promise<{ entries: Entry[]; runs: Run[] }> {
+/**
+ * All entries behind the base, in records that are whole, in their places, and linked to the one before, up to the end
+ * that the meta record names.
+ */
+export async function readEntries(
+  database: Database,
+  meta: Meta,
+  directory: string,
+): Promise<{ entries: Entry[]; runs: Run[] }> {
   const { base } = meta;
   const entries: Entry[] = [];
   const runs: Run[] = [];
@@ -91,10 +110,12 @@ export async function readEntries(database: Database, meta: Meta, directory: str
     for (const entry of stored) if (entry.index > base.index) entries.push(entry);
   }
   const lastIndex = base.index + entries.length;
-  if (lastIndex !== meta.last.index) throw corrupt(`the log ends at entry ${lastIndex} and not at ${meta.last.index}`, directory);
+  if (lastIndex !== meta.last.index)
+    throw corrupt(`the log ends at entry ${lastIndex} and not at ${meta.last.index}`, directory);
   if (chain !== meta.last.chain) throw corrupt(`entry ${lastIndex} is not the one that was stored last`, directory);
   const lastTerm = entries.at(-1)?.term ?? base.term;
-  if (lastTerm > meta.term) throw corrupt(`it has entries of term ${lastTerm}, but its stored term went back to ${meta.term}`, directory);
+  if (lastTerm > meta.term)
+    throw corrupt(`it has entries of term ${lastTerm}, but its stored term went back to ${meta.term}`, directory);
   return { entries, runs };
 }
 

@@ -6,7 +6,10 @@ export interface StateEntry {
   readonly value: Uint8Array;
 }
 
-/** What was applied since the last write: the state's changes and the place in the log that they lead to. One batch with all else. */
+/**
+ * What was applied since the last write: the state's changes and the place in the log that they lead to. One batch with
+ * all else.
+ */
 export interface AppliedChanges {
   readonly at: SnapshotMeta;
   /** The last value of each changed key; null deletes. */

@@ -1,14 +1,16 @@
 /**
- * The watermark: a file beside the database that says how far it was synced. LevelDB skips damaged records of its log in silence, so only
- * something outside can tell a torn last write (harmless: nobody was promised it) from a record that was acknowledged and is gone.
+ * The watermark: a file beside the database that says how far it was synced. LevelDB skips damaged records of its log
+ * in silence, so only something outside can tell a torn last write (harmless: nobody was promised it) from a record
+ * that was acknowledged and is gone.
  *
- * The file is written after each sync, by itself unsynced (that would cost a second wait for the disk), and synced about once a
- * second. So after the death of the process it is exact, and after a power failure it may be a second old: then it proves less, never something
- * false.
+ * The file is written after each sync, by itself unsynced (that would cost a second wait for the disk), and synced
+ * about once a second. So after the death of the process it is exact, and after a power failure it may be a second old:
+ * then it proves less, never something false.
  *
  * Layout: two slots, at 0 and 512, written in turn, so that a torn write leaves the other one.
  *
- *   0  u32 crc of what follows    4  u32 version, 1    8  u64 batch    16  u64 term    24  u64 last index    32  u32 chain there
+ *   0  u32 crc of what follows    4  u32 version, 1    8  u64 batch    16  u64 term    24  u64 last index    32  u32
+ *                                                      chain there
  *  36  u32 CRC-32 of the name voted for, 0 for none
  */
 import { closeSync, fdatasync, fsyncSync, openSync, readSync, write } from 'node:fs';
@@ -36,7 +38,10 @@ export function markOf(meta: Meta): Mark {
 }
 
 export interface Marks {
-  /** Notes what the last sync made durable, one at a time. Even the page cache may keep a writer waiting for seconds, and heartbeats go on meanwhile. */
+  /**
+   * Notes what the last sync made durable, one at a time. Even the page cache may keep a writer waiting for seconds,
+   * and heartbeats go on meanwhile.
+   */
   note(mark: Mark): Promise<void>;
   syncNow(): void;
   sync(): Promise<void>;
@@ -90,7 +95,10 @@ export class Watermark implements Marks {
 
   private read(): Mark | null {
     const marks = [0, SLOT_BYTES].map((offset) => this.readSlot(offset)).filter((mark) => mark !== null);
-    return marks.reduce<Mark | null>((newest, mark) => (newest === null || mark.batch > newest.batch ? mark : newest), null);
+    return marks.reduce<Mark | null>(
+      (newest, mark) => (newest === null || mark.batch > newest.batch ? mark : newest),
+      null,
+    );
   }
 
   private readSlot(offset: number): Mark | null {

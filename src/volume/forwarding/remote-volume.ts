@@ -1,8 +1,9 @@
 /**
- * One session with the node that owns a volume: passes I/O on and answers it when the owner has. A session ends for good when its link goes
- * down or the owner refuses it; what was under way is then given back, in the order of submission, to be sent again wherever the volume is.
- * The owner finishes what an older session has in its store before it takes a newer one, so that no first attempt lands over its retry; and a
- * change keeps its number (`sequences.ts`), so that one that was done is answered and not done again.
+ * One session with the node that owns a volume: passes I/O on and answers it when the owner has. A session ends for
+ * good when its link goes down or the owner refuses it; what was under way is then given back, in the order of
+ * submission, to be sent again wherever the volume is. The owner finishes what an older session has in its store before
+ * it takes a newer one, so that no first attempt lands over its retry; and a change keeps its number (`sequences.ts`),
+ * so that one that was done is answered and not done again.
  */
 import { ArchipelagoError, assert, type Epoch, type LivenessEpoch, type VolumeId } from '../../base/index.ts';
 import type { Completion, Link } from '../../net/index.ts';
@@ -62,7 +63,9 @@ export interface RemoteVolumeOptions {
   readonly clients: number;
   /** Of this process for the volume, over all sessions. */
   readonly sequences: SentSequences;
-  /** The session is over; `unanswered` is in the order of submission. Called once, when nothing is under way any more. */
+  /**
+   * The session is over; `unanswered` is in the order of submission. Called once, when nothing is under way any more.
+   */
   readonly ended: (unanswered: VolumeIo[]) => void;
 }
 
@@ -95,14 +98,21 @@ export class RemoteVolume {
     this.unsubscribe = [this.link.onWritable(() => this.sendWaiting()), this.link.onDown(() => this.end())];
   }
 
-  /** Opens the session. Rejects when the owner cannot be reached or does not accept it now; the session is over then. */
+  /**
+   * Opens the session. Rejects when the owner cannot be reached or does not accept it now; the session is over then.
+   */
   async open(): Promise<void> {
     try {
       await this.link.waitUp(ATTACH_TIMEOUT_MS);
       const message = this.attachMessage();
       const reply = await this.link.call(ATTACH, message, null, { timeoutMs: ATTACH_TIMEOUT_MS });
-      if (reply.status !== DONE) throw new ArchipelagoError('stale-epoch', `node ${this.node} does not own the volume under epoch ${this.epoch}`);
-      if (this.state !== 'opening') throw new ArchipelagoError('unavailable', `the link to node ${this.node} went down`);
+      if (reply.status !== DONE)
+        throw new ArchipelagoError(
+          'stale-epoch',
+          `node ${this.node} does not own the volume under epoch ${this.epoch}`,
+        );
+      if (this.state !== 'opening')
+        throw new ArchipelagoError('unavailable', `the link to node ${this.node} went down`);
       this.state = 'open';
     } catch (error) {
       this.end();
@@ -115,14 +125,18 @@ export class RemoteVolume {
     else this.waiting.push(io);
   }
 
-  /** Asks the owner which parts hold data. Rejects with `stale-epoch` or `unavailable` when it has to be asked again elsewhere. */
+  /**
+   * Asks the owner which parts hold data. Rejects with `stale-epoch` or `unavailable` when it has to be asked again
+   * elsewhere.
+   */
   async extents(offset: number, length: number, maxExtents: number): Promise<Extent[]> {
     const message = extentsCodec.encode({ session: this.options.session, offset, length, maxExtents });
     const options = { timeoutMs: EXTENTS_TIMEOUT_MS, replyBytes: maxExtents * EXTENT_BYTES };
     while (this.link.connected && !this.link.canRequest(0, options.replyBytes)) await this.linkChange();
     const reply = await this.link.call(EXTENTS, message, null, options);
     if (reply.status === DONE) return decodeExtents(reply.payload);
-    if (reply.status === MOVED) throw new ArchipelagoError('stale-epoch', `node ${this.node} does not serve the volume now`);
+    if (reply.status === MOVED)
+      throw new ArchipelagoError('stale-epoch', `node ${this.node} does not serve the volume now`);
     throw ArchipelagoError.fromBody(errorCodec.decode(reply.metadata));
   }
 
@@ -167,7 +181,13 @@ export class RemoteVolume {
     remote.io = io;
     remote.order = this.nextOrder++;
     this.outstanding++;
-    this.link.request(IO, ioCodec.encode(request), io.kind === IO_WRITE ? io.data : null, remote, io.kind === IO_READ ? io.length : 0);
+    this.link.request(
+      IO,
+      ioCodec.encode(request),
+      io.kind === IO_WRITE ? io.data : null,
+      remote,
+      io.kind === IO_READ ? io.length : 0,
+    );
   }
 
   private newIo(): RemoteIo {
@@ -246,7 +266,10 @@ export class RemoteVolume {
     if (this.state === 'open') this.tell(CLIENTS);
   }
 
-  /** Tells the owner that the clients are gone, also after the session has ended here: the owner may still have it. Nothing may be under way. */
+  /**
+   * Tells the owner that the clients are gone, also after the session has ended here: the owner may still have it.
+   * Nothing may be under way.
+   */
   close(): void {
     this.clients = 0;
     this.tell(DETACH);
@@ -276,8 +299,9 @@ export class RemoteVolume {
   }
 
   /**
-   * The ownership was taken from the owner, who may be paused for long or have lost the way to the others: waits for no answer. What it still does
-   * is fenced off: what is sent again claims its object first, also from a write whose bytes leave this process only after they were used again.
+   * The ownership was taken from the owner, who may be paused for long or have lost the way to the others: waits for no
+   * answer. What it still does is fenced off: what is sent again claims its object first, also from a write whose bytes
+   * leave this process only after they were used again.
    */
   abandon(): void {
     if (this.state === 'ended') return;

@@ -1,8 +1,9 @@
 /**
- * What keeps a forwarded change from being carried out twice. A node numbers the changes that it forwards for a volume, and a change keeps its
- * number until it is answered, whatever session or owner it is sent to again. The owner remembers which numbers of each node it has done, as
- * far as that node may not have heard of it, and answers those without doing them again: in between, somebody may have read what was written
- * and have written over it. A handover takes this memory along.
+ * What keeps a forwarded change from being carried out twice. A node numbers the changes that it forwards for a volume,
+ * and a change keeps its number until it is answered, whatever session or owner it is sent to again. The owner
+ * remembers which numbers of each node it has done, as far as that node may not have heard of it, and answers those
+ * without doing them again: in between, somebody may have read what was written and have written over it. A handover
+ * takes this memory along.
  *
  * Reads and flushes have no numbers. Who has no answer yet cannot tell whether they were done once or twice.
  */
@@ -61,7 +62,8 @@ export class SentSequences {
     io.sequence = 0;
     assert(sequence >= this.oldestUnanswered && sequence < this.next, 'a number is retired once');
     this.answered[sequence % SEQUENCE_WINDOW] = 1;
-    while (this.oldestUnanswered < this.next && this.answered[this.oldestUnanswered % SEQUENCE_WINDOW] === 1) this.oldestUnanswered++;
+    while (this.oldestUnanswered < this.next && this.answered[this.oldestUnanswered % SEQUENCE_WINDOW] === 1)
+      this.oldestUnanswered++;
   }
 }
 
@@ -80,16 +82,24 @@ export class AnsweredWindow {
     return this.oldestUnheard;
   }
 
-  /** The node has heard the answers of every number below `oldest`. Frames of one session arrive in order, and others are refused. */
+  /**
+   * The node has heard the answers of every number below `oldest`. Frames of one session arrive in order, and others
+   * are refused.
+   */
   heard(oldest: number): void {
     if (oldest - this.oldestUnheard >= SEQUENCE_WINDOW) this.states.fill(UNKNOWN);
-    else for (let sequence = this.oldestUnheard; sequence < oldest; sequence++) this.states[sequence % SEQUENCE_WINDOW] = UNKNOWN;
+    else
+      for (let sequence = this.oldestUnheard; sequence < oldest; sequence++)
+        this.states[sequence % SEQUENCE_WINDOW] = UNKNOWN;
     if (oldest > this.oldestUnheard) this.oldestUnheard = oldest;
   }
 
   /** An attempt is under way from here on. */
   begin(sequence: number): void {
-    assert(this.covers(sequence) && this.states[sequence % SEQUENCE_WINDOW] === UNKNOWN, 'an attempt begins when no other is known');
+    assert(
+      this.covers(sequence) && this.states[sequence % SEQUENCE_WINDOW] === UNKNOWN,
+      'an attempt begins when no other is known',
+    );
     this.states[sequence % SEQUENCE_WINDOW] = UNDER_WAY;
   }
 

@@ -1,8 +1,17 @@
 /**
- * The owner's side of forwarded I/O: sessions of other nodes' data processes. A session belongs to one connection and one epoch of the
- * volume. A node's newer session is accepted only when the store has finished what its older ones had submitted.
+ * The owner's side of forwarded I/O: sessions of other nodes' data processes. A session belongs to one connection and
+ * one epoch of the volume. A node's newer session is accepted only when the store has finished what its older ones had
+ * submitted.
  */
-import { ArchipelagoError, assert, EMPTY, type Epoch, type LivenessEpoch, type Log, type VolumeId } from '../../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  EMPTY,
+  type Epoch,
+  type LivenessEpoch,
+  type Log,
+  type VolumeId,
+} from '../../base/index.ts';
 import type { Handler, Link, Responder } from '../../net/index.ts';
 import { changes, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, MAX_EXTENTS, VolumeIo } from '../device.ts';
 import type { AttemptMessage } from '../preparation.ts';
@@ -127,11 +136,15 @@ export class SessionServer implements Handler {
     this.log = log;
   }
 
-  /** Clients that other nodes have attached to a volume through sessions with this one. Sessions of an earlier ownership are never updated, and do not count. */
+  /**
+   * Clients that other nodes have attached to a volume through sessions with this one. Sessions of an earlier ownership
+   * are never updated, and do not count.
+   */
   clientsOf(volume: Volume): number {
     let clients = 0;
     for (const sessions of this.sessions.values()) {
-      for (const session of sessions.values()) if (session.volume === volume && session.epoch === volume.record.epoch) clients += session.clients;
+      for (const session of sessions.values())
+        if (session.volume === volume && session.epoch === volume.record.epoch) clients += session.clients;
     }
     return clients;
   }
@@ -183,13 +196,16 @@ export class SessionServer implements Handler {
         const { nextPageSequence, answered, placed, ...message } = handOverCodec.decode(metadata);
         const attempt = message as AttemptMessage;
         const told = { nextPageSequence, answered: decodeAnswered(answered), placed };
-        const taken = this.lookup.volumeById(attempt.volume)?.receiveHandOver(attempt, decodeObjectNames(payload), told) ?? false;
+        const taken =
+          this.lookup.volumeById(attempt.volume)?.receiveHandOver(attempt, decodeObjectNames(payload), told) ?? false;
         // An owner that was told nothing could never serve.
         responder.reply(taken ? DONE : MOVED, EMPTY);
         return;
       }
       default:
-        throw new ArchipelagoError('unsupported-version', `request type ${type} is not known here`, { hint: 'run the same version on all nodes' });
+        throw new ArchipelagoError('unsupported-version', `request type ${type} is not known here`, {
+          hint: 'run the same version on all nodes',
+        });
     }
   }
 
@@ -212,26 +228,36 @@ export class SessionServer implements Handler {
     const older = [...this.ending].filter((session) => session.volume === volume && session.peerId === link.peerId);
     this.attaching.set(message, link);
     await Promise.all(older.map((session) => session.whenIdle()));
-    // Whatever the reason, the sender is told to look where the volume is now. It may have heard of this ownership before we have.
+    // Whatever the reason, the sender is told to look where the volume is now. It may have heard of this ownership
+    // before we have.
     const served = await volume.own(SERVE_WAIT_MS, message.epoch as Epoch).catch(() => null);
     // Anything may have happened in between; what counts is how things are now.
     if (!this.attaching.delete(message)) return MOVED;
     const { ownership } = volume;
-    if (!served || ownership?.epoch !== message.epoch || link.incarnation !== incarnation || !link.connected) return MOVED;
+    if (!served || ownership?.epoch !== message.epoch || link.incarnation !== incarnation || !link.connected)
+      return MOVED;
     for (const session of [...sessions.values()]) {
       if (session.volume !== volume) continue;
       // Opened while this one waited: either the sender has given this attach up, or it never used that one.
-      if (session.inFlight > 0 || (session.incarnation === incarnation && session.number > message.session)) return MOVED;
+      if (session.inFlight > 0 || (session.incarnation === incarnation && session.number > message.session))
+        return MOVED;
       this.end(session);
     }
-    sessions.set(message.session, new ForwardingSession(volume, ownership.answered.of(link.name, message.origin), link, message));
+    sessions.set(
+      message.session,
+      new ForwardingSession(volume, ownership.answered.of(link.name, message.origin), link, message),
+    );
     return DONE;
   }
 
-  /** The peer has no client of the volume left. That also ends earlier sessions, which it gave up when their attach timed out. */
+  /**
+   * The peer has no client of the volume left. That also ends earlier sessions, which it gave up when their attach
+   * timed out.
+   */
   private detach(link: Link, { volume, session: newest }: AttachMessage): void {
     for (const [waiting, { peerId }] of this.attaching) {
-      if (peerId === link.peerId && waiting.volume === volume && waiting.session <= newest) this.attaching.delete(waiting);
+      if (peerId === link.peerId && waiting.volume === volume && waiting.session <= newest)
+        this.attaching.delete(waiting);
     }
     for (const session of this.sessions.get(link.peerId)?.values() ?? []) {
       if (session.volume.record.id !== volume || session.number > newest) continue;
@@ -244,7 +270,12 @@ export class SessionServer implements Handler {
   private servedSession(link: Link, number: number): { session: ForwardingSession; served: ServedVolume } | null {
     const session = this.sessions.get(link.peerId)?.get(number);
     const served = session?.volume.served;
-    const here = session && !session.over && session.incarnation === link.incarnation && served?.admits && served.epoch === session.epoch;
+    const here =
+      session &&
+      !session.over &&
+      session.incarnation === link.incarnation &&
+      served?.admits &&
+      served.epoch === session.epoch;
     return here ? { session, served } : null;
   }
 
@@ -262,7 +293,11 @@ export class SessionServer implements Handler {
   }
 
   /** What was found counts for the session's clients because the volume answers it as it answers reads. */
-  private extents(link: Link, { session: number, offset, length, maxExtents }: ExtentsMessage, responder: Responder): void {
+  private extents(
+    link: Link,
+    { session: number, offset, length, maxExtents }: ExtentsMessage,
+    responder: Responder,
+  ): void {
     const found = this.servedSession(link, number);
     if (!found || offset >= found.served.sizeBytes) {
       responder.reply(MOVED, EMPTY);
@@ -288,7 +323,8 @@ export class SessionServer implements Handler {
     const { window } = session;
     if (message.sequence !== 0) {
       window.heard(message.sequence - message.behind);
-      if (!window.covers(message.sequence)) throw new ArchipelagoError('invalid-argument', `change ${message.sequence} was answered before`);
+      if (!window.covers(message.sequence))
+        throw new ArchipelagoError('invalid-argument', `change ${message.sequence} was answered before`);
       if (window.isUnderWay(message.sequence)) {
         // No session sends a change twice, and a new one waits for what those before it have under way.
         responder.reply(MOVED, EMPTY);
@@ -316,7 +352,10 @@ export class SessionServer implements Handler {
     if (refusal !== null) {
       io.session = null;
       this.idle.push(io);
-      responder.reply(FAILED, errorCodec.encode({ code: refusal.code, message: refusal.message, hint: refusal.hint ?? '' }));
+      responder.reply(
+        FAILED,
+        errorCodec.encode({ code: refusal.code, message: refusal.message, hint: refusal.hint ?? '' }),
+      );
       return;
     }
     if (message.sequence !== 0) {
@@ -338,7 +377,8 @@ export class SessionServer implements Handler {
     if (error === null) io.window?.done(io.sequence);
     else io.window?.forget(io.sequence);
     if (error === null) responder.reply(DONE, EMPTY, io.kind === IO_READ ? io.data : undefined);
-    else responder.reply(FAILED, errorCodec.encode({ code: error.code, message: error.message, hint: error.hint ?? '' }));
+    else
+      responder.reply(FAILED, errorCodec.encode({ code: error.code, message: error.message, hint: error.hint ?? '' }));
     this.release(io, session);
   }
 
@@ -372,7 +412,9 @@ export class SessionServer implements Handler {
 
 function checkKind(kind: number): IoKind {
   if (kind !== IO_READ && kind !== IO_WRITE && kind !== IO_FLUSH && kind !== IO_ZERO) {
-    throw new ArchipelagoError('unsupported-version', `I/O kind ${kind} is not known here`, { hint: 'run the same version on all nodes' });
+    throw new ArchipelagoError('unsupported-version', `I/O kind ${kind} is not known here`, {
+      hint: 'run the same version on all nodes',
+    });
   }
   return kind;
 }

@@ -1,8 +1,9 @@
 /**
- * What data processes say to each other. Frames are net's; this is their metadata, in protobuf, and the numbers of the frame types.
+ * What data processes say to each other. Frames are net's; this is their metadata, in protobuf, and the numbers of the
+ * frame types.
  *
- * Wire version 1. A forwarded I/O names the session that its attach opened, so that the owner can refuse what belongs to an older one. A change
- * also has a number, so that one that is sent again is not done again (`sequences.ts`).
+ * Wire version 1. A forwarded I/O names the session that its attach opened, so that the owner can refuse what belongs
+ * to an older one. A change also has a number, so that one that is sent again is not done again (`sequences.ts`).
  */
 import protobuf from 'protobufjs/light.js';
 import { assert, assertCounter, type Generation, readCounter, viewOf, writeCounter } from '../../base/index.ts';
@@ -10,11 +11,14 @@ import type { ObjectName } from '../../blocker/index.ts';
 import type { Extent } from '../device.ts';
 import { type AnsweredChanges, SEQUENCE_WINDOW } from './sequences.ts';
 
-// Without Long, 64-bit fields decode to numbers, which hold all our counters exactly. It has to be done before types are set up.
+// Without Long, 64-bit fields decode to numbers, which hold all our counters exactly. It has to be done before types
+// are set up.
 protobuf.util.Long = undefined as unknown as typeof protobuf.util.Long;
 protobuf.configure();
 
-/** Frame types of requests on bulk links. The payload of a handover, and of what prepares it, is `encodeObjectNames`. */
+/**
+ * Frame types of requests on bulk links. The payload of a handover, and of what prepares it, is `encodeObjectNames`.
+ */
 export const ATTACH = 1;
 export const DETACH = 2;
 export const IO = 3;
@@ -105,14 +109,19 @@ interface Codec<Message> {
   decode(bytes: Uint8Array): Message;
 }
 
-function codec<Message extends object>(name: string, fields: Record<keyof Message & string, FieldRule>): Codec<Message> {
+function codec<Message extends object>(
+  name: string,
+  fields: Record<keyof Message & string, FieldRule>,
+): Codec<Message> {
   const type = new protobuf.Type(name);
   Object.entries<FieldRule>(fields).forEach(([field, rule], place) => {
     type.add(new protobuf.Field(field, place + 1, rule));
   });
   new protobuf.Root().add(type);
   type.setup();
-  const counters = Object.keys(fields).filter((field) => fields[field as keyof Message & string] === 'uint64') as (keyof Message)[];
+  const counters = Object.keys(fields).filter(
+    (field) => fields[field as keyof Message & string] === 'uint64',
+  ) as (keyof Message)[];
   return {
     encode: (message) => type.encode(message as Record<string, unknown>).finish(),
     decode: (bytes) => {
@@ -139,11 +148,25 @@ export const ioCodec = codec<IoMessage>('Io', {
   sequence: 'uint64',
   behind: 'uint32',
 });
-export const extentsCodec = codec<ExtentsMessage>('Extents', { session: 'uint64', offset: 'uint64', length: 'uint64', maxExtents: 'uint32' });
-export const firstWriteCodec = codec<FirstWriteMessage>('FirstWrite', { session: 'uint64', livenessEpoch: 'uint64', attachedEpoch: 'uint64' });
+export const extentsCodec = codec<ExtentsMessage>('Extents', {
+  session: 'uint64',
+  offset: 'uint64',
+  length: 'uint64',
+  maxExtents: 'uint32',
+});
+export const firstWriteCodec = codec<FirstWriteMessage>('FirstWrite', {
+  session: 'uint64',
+  livenessEpoch: 'uint64',
+  attachedEpoch: 'uint64',
+});
 const ATTEMPT = { volume: 'uint64', epoch: 'uint64', attempt: 'uint64', told: 'uint32' } as const;
 export const prepareCodec = codec<PrepareMessage>('Prepare', ATTEMPT);
-export const handOverCodec = codec<HandOverMessage>('HandOver', { ...ATTEMPT, nextPageSequence: 'uint64', answered: 'bytes', placed: 'bool' });
+export const handOverCodec = codec<HandOverMessage>('HandOver', {
+  ...ATTEMPT,
+  nextPageSequence: 'uint64',
+  answered: 'bytes',
+  placed: 'bool',
+});
 export const errorCodec = codec<ErrorMessage>('Error', { code: 'string', message: 'string', hint: 'string' });
 
 const NAME_BYTES = 16;
@@ -170,7 +193,10 @@ export function decodeObjectNames(bytes: Uint8Array): ObjectName[] {
 
 const DONE_BYTES = SEQUENCE_WINDOW / 8;
 
-/** For each node: its name as length (1) and UTF-8, origin (8), oldest (8), and a bit for each number from there on, lowest bit first. Big-endian. */
+/**
+ * For each node: its name as length (1) and UTF-8, origin (8), oldest (8), and a bit for each number from there on,
+ * lowest bit first. Big-endian.
+ */
 export function encodeAnswered(changes: readonly AnsweredChanges[]): Uint8Array {
   return Buffer.concat(
     changes.map(({ node, origin, oldest, sequences }) => {
@@ -200,7 +226,8 @@ export function decodeAnswered(bytes: Uint8Array): AnsweredChanges[] {
     const bits = bytes.subarray(nameEnd + 16, end);
     const [origin, oldest] = [readCounter(view, nameEnd), readCounter(view, nameEnd + 8)];
     const sequences: number[] = [];
-    for (let place = 0; place < SEQUENCE_WINDOW; place++) if (((bits[place >> 3] as number) >> (place & 7)) & 1) sequences.push(oldest + place);
+    for (let place = 0; place < SEQUENCE_WINDOW; place++)
+      if (((bits[place >> 3] as number) >> (place & 7)) & 1) sequences.push(oldest + place);
     changes.push({ node: Buffer.from(bytes.subarray(at + 1, nameEnd)).toString(), origin, oldest, sequences });
     at = end;
   }
@@ -209,7 +236,10 @@ export function decodeAnswered(bytes: Uint8Array): AnsweredChanges[] {
 
 export const EXTENT_BYTES = 8;
 
-/** The payload of an answer to `EXTENTS`: for each extent twice its length, plus one where it holds data (8), big-endian. */
+/**
+ * The payload of an answer to `EXTENTS`: for each extent twice its length, plus one where it holds data (8),
+ * big-endian.
+ */
 export function encodeExtents(extents: readonly Extent[]): Uint8Array {
   const bytes = new Uint8Array(extents.length * EXTENT_BYTES);
   const view = viewOf(bytes);
@@ -220,7 +250,10 @@ export function encodeExtents(extents: readonly Extent[]): Uint8Array {
 }
 
 export function decodeExtents(bytes: Uint8Array): Extent[] {
-  assert(bytes.byteLength > 0 && bytes.byteLength % EXTENT_BYTES === 0, 'extents have one length, and there is at least one');
+  assert(
+    bytes.byteLength > 0 && bytes.byteLength % EXTENT_BYTES === 0,
+    'extents have one length, and there is at least one',
+  );
   const view = viewOf(bytes);
   const extents: Extent[] = [];
   for (let at = 0; at < bytes.byteLength; at += EXTENT_BYTES) {

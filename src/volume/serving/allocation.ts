@@ -1,10 +1,11 @@
 /**
- * Which parts of a volume hold data, exact to sub-blocks. What the map has nothing for is a hole; in the blocks that it names, a sub-block is
- * one when it reads as zeros, which is all that a hole promises and needs no record of what was written. Data tells itself by its first
- * bytes, so a full block costs a read of a few of them; only what begins with zeros is read to its end.
+ * Which parts of a volume hold data, exact to sub-blocks. What the map has nothing for is a hole; in the blocks that it
+ * names, a sub-block is one when it reads as zeros, which is all that a hole promises and needs no record of what was
+ * written. Data tells itself by its first bytes, so a full block costs a read of a few of them; only what begins with
+ * zeros is read to its end.
  *
- * The reads are the volume's own, in order with all others. The last of them is answered only while the ownership still holds, and that
- * vouches for everything that was found before, errors included.
+ * The reads are the volume's own, in order with all others. The last of them is answered only while the ownership still
+ * holds, and that vouches for everything that was found before, errors included.
  */
 import { ArchipelagoError, isZero } from '../../base/index.ts';
 import { END, type PagedTree, SUB_BLOCKS } from '../../mapper/index.ts';
@@ -111,7 +112,12 @@ class Extents {
 }
 
 /** See `Device.extents`. Rejects with `stale-epoch` when the volume is not served here any more. */
-export async function findExtents(volume: ScannedVolume, offsetBytes: number, lengthBytes: number, maxExtents: number): Promise<Extent[]> {
+export async function findExtents(
+  volume: ScannedVolume,
+  offsetBytes: number,
+  lengthBytes: number,
+  maxExtents: number,
+): Promise<Extent[]> {
   const found = new Extents(maxExtents);
   let failure: unknown = null;
   try {

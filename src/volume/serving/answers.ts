@@ -1,6 +1,6 @@
 /**
- * What a served volume has under way, and how that ends: with an answer as long as the lease holds, or given back when the ownership is over. A drain waits here
- * for the last of it.
+ * What a served volume has under way, and how that ends: with an answer as long as the lease holds, or given back when
+ * the ownership is over. A drain waits here for the last of it.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { OpenMap } from '../../mapper/index.ts';
@@ -97,7 +97,8 @@ export class Answers {
     } else {
       io.done(error);
     }
-    // After the answer: an ownership that ends takes back what has none, and a flush that has failed must not succeed at the next owner.
+    // After the answer: an ownership that ends takes back what has none, and a flush that has failed must not succeed
+    // at the next owner.
     if (error !== null && this.owned?.map.failed) this.onFailed?.();
     this.tellDrained();
   }

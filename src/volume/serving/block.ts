@@ -1,6 +1,7 @@
 /**
- * What an open volume remembers of a block it uses: the map's entry, handles to its objects, and which of its operations are under way.
- * Operations that overlap, one of them changing something, run one after the other in the order of their submission.
+ * What an open volume remembers of a block it uses: the map's entry, handles to its objects, and which of its
+ * operations are under way. Operations that overlap, one of them changing something, run one after the other in the
+ * order of their submission.
  */
 import { ArchipelagoError, assert } from '../../base/index.ts';
 import type { BlockObject, WritableBlockObject } from '../../blocker/index.ts';
@@ -26,7 +27,10 @@ export class Block {
   base: BlockObject | null = null;
   /** The same as `object` when its generation is live: it may be written in place. */
   writable: WritableBlockObject | null = null;
-  /** Sub-blocks of a plain block that are known to be zeros, since they were zeroed here: when they are all, the block goes. */
+  /**
+   * Sub-blocks of a plain block that are known to be zeros, since they were zeroed here: when they are all, the block
+   * goes.
+   */
   zeroed: Presence | null = null;
   /** Got a sub-block of its own since the merge last came by. */
   freshlyLayered = false;
@@ -51,7 +55,11 @@ export class Block {
   /** What is told of a store's error: a missing object that the map mentions is damage, never zeros. */
   describe(error: ArchipelagoError | null): ArchipelagoError | null {
     if (error?.code !== 'not-found') return error;
-    return new ArchipelagoError('corrupt', `block ${this.index}: the map names an object that is missing: ${error.message}`, { cause: error });
+    return new ArchipelagoError(
+      'corrupt',
+      `block ${this.index}: the map names an object that is missing: ${error.message}`,
+      { cause: error },
+    );
   }
 
   get idle(): boolean {

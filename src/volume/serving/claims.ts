@@ -1,9 +1,11 @@
 /**
- * Which blocks were claimed under the present ownership, and a walk that claims the others in the background: what an owner before may still
- * be writing, block after block, until nothing of the kind is left. Only then a snapshot may be taken. The walk stops with the admission of I/O and goes on with it, at the next owner as well: a handover passes on what is unclean.
+ * Which blocks were claimed under the present ownership, and a walk that claims the others in the background: what an
+ * owner before may still be writing, block after block, until nothing of the kind is left. Only then a snapshot may be
+ * taken. The walk stops with the admission of I/O and goes on with it, at the next owner as well: a handover passes on
+ * what is unclean.
  *
- * It is one more client of the volume: a read of no bytes makes the block known, and that claims it first. So the order with the guest's I/O,
- * the drain and the loss of the ownership are the volume's own.
+ * It is one more client of the volume: a read of no bytes makes the block known, and that claims it first. So the order
+ * with the guest's I/O, the drain and the loss of the ownership are the volume's own.
  */
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
 import { END, LAYERED, MISSING, type OpenMap, type PagedTree } from '../../mapper/index.ts';
@@ -12,7 +14,9 @@ import { IO_READ, VolumeIo } from '../device.ts';
 /** Claims at a time, and while somebody waits for all of them. */
 const PARALLEL = 2;
 const HURRIED_PARALLEL = 16;
-/** Rests at least so long between claims, and at least as long as they took: a guest has half of the disk for itself. */
+/**
+ * Rests at least so long between claims, and at least as long as they took: a guest has half of the disk for itself.
+ */
 const REST_MS = 10;
 /** Before a claim that failed, on a full disk say, is tried again. */
 const RETRY_MS = 5000;
@@ -103,7 +107,9 @@ export class Claims {
     this.tell(movedAway());
   }
 
-  /** Hurries, and resolves when nothing is unclean any more. Rejects when a claim fails, or the ownership ends first. */
+  /**
+   * Hurries, and resolves when nothing is unclean any more. Rejects when a claim fails, or the ownership ends first.
+   */
   finish(): Promise<void> {
     if (!this.volume.map.hasUnclean) return Promise.resolve();
     if (this.ended) return Promise.reject(movedAway());
@@ -124,7 +130,10 @@ export class Claims {
       } catch (error) {
         const failure = ArchipelagoError.from(error, 'claiming');
         if (failure.code === 'stale-epoch' && (this.ended || !volume.admits)) break;
-        options.log.warn({ code: failure.code, error: failure.message, block: this.position }, 'a claim failed; it is tried again');
+        options.log.warn(
+          { code: failure.code, error: failure.message, block: this.position },
+          'a claim failed; it is tried again',
+        );
         this.tell(failure);
         restMs = RETRY_MS;
       }
@@ -163,7 +172,9 @@ export class Claims {
     const generation = pages.generationOf(index);
     // Evicted since: the claim loads it again, and claims nothing where nothing is to be claimed.
     if (generation === MISSING) return true;
-    return map.isUnclean(generation === LAYERED ? pages.layered(index).generation : (generation as Parameters<OpenMap['isUnclean']>[0]));
+    return map.isUnclean(
+      generation === LAYERED ? pages.layered(index).generation : (generation as Parameters<OpenMap['isUnclean']>[0]),
+    );
   }
 
   private async claimAll(batch: readonly number[]): Promise<void> {
@@ -177,7 +188,8 @@ export class Claims {
     return new Promise((resolve) => {
       const ended = (error: ArchipelagoError | null): void => {
         if (error?.code === 'corrupt') {
-          // It is lost whether it is claimed or not, and whoever reads it is told; it must not keep everything else from a snapshot.
+          // It is lost whether it is claimed or not, and whoever reads it is told; it must not keep everything else
+          // from a snapshot.
           options.log.error({ block: index, error: error.message }, 'a block that should be claimed is damaged');
           resolve(null);
         } else resolve(error);

@@ -1,7 +1,8 @@
 /**
- * Changes of a block that change its map entry: the first write to an empty block, writes to what a snapshot shares, and zeros over a whole
- * block. The block is exclusive meanwhile. The order is always: data into the store, record into the journal, then the answer; so the death
- * of this process loses no write that was answered, and one that was not answered leaves an object that no map mentions.
+ * Changes of a block that change its map entry: the first write to an empty block, writes to what a snapshot shares,
+ * and zeros over a whole block. The block is exclusive meanwhile. The order is always: data into the store, record into
+ * the journal, then the answer; so the death of this process loses no write that was answered, and one that was not
+ * answered leaves an object that no map mentions.
  */
 import { ArchipelagoError, assert, concatBytes, EMPTY, isZero } from '../../base/index.ts';
 import { type BlockObject, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
@@ -30,7 +31,8 @@ export async function changeEntry(volume: ChangingVolume, block: Block, change: 
   const { map } = volume.owned;
   if (map.failed) throw map.failed;
   if (block.object === null) {
-    if (change.data !== null && !isZero(change.data)) await firstWrite(map, block, change.start, change.data, volume.blockSizeBytes);
+    if (change.data !== null && !isZero(change.data))
+      await firstWrite(map, block, change.start, change.data, volume.blockSizeBytes);
   } else if (change.data === null && volume.emptiesBlock(block, change.start, change.length)) {
     await dropBlock(map, block, volume.blockSizeBytes);
   } else if (block.layered !== null && block.writable === null) {
@@ -41,7 +43,13 @@ export async function changeEntry(volume: ChangingVolume, block: Block, change: 
 }
 
 /** Makes an object of the block's name in the present naming generation, with its first data. */
-async function createObject(map: OpenMap, index: number, start: number, data: Uint8Array, blockSizeBytes: number): Promise<WritableBlockObject> {
+async function createObject(
+  map: OpenMap,
+  index: number,
+  start: number,
+  data: Uint8Array,
+  blockSizeBytes: number,
+): Promise<WritableBlockObject> {
   const object = map.store.object(map.naming, index);
   try {
     await createOrReuse(object, start, data, blockSizeBytes);
@@ -52,12 +60,18 @@ async function createObject(map: OpenMap, index: number, start: number, data: Ui
   return object;
 }
 
-async function createOrReuse(object: WritableBlockObject, start: number, data: Uint8Array, blockSizeBytes: number): Promise<void> {
+async function createOrReuse(
+  object: WritableBlockObject,
+  start: number,
+  data: Uint8Array,
+  blockSizeBytes: number,
+): Promise<void> {
   try {
     await storeCall((waiter) => object.create(start, data, waiter));
   } catch (error) {
     if (!(error instanceof ArchipelagoError) || error.code !== 'exists') throw error;
-    // A first write that failed half-way, or a block dropped since: the name is this owner's alone, and nothing refers to what it holds.
+    // A first write that failed half-way, or a block dropped since: the name is this owner's alone, and nothing refers
+    // to what it holds.
     await storeCall((waiter) => object.zero(0, blockSizeBytes, waiter));
     await storeCall((waiter) => object.write(start, data, waiter));
   }
@@ -83,13 +97,22 @@ async function recordOrRelease(map: OpenMap, change: MapChange, created: BlockOb
   }
 }
 
-async function firstWrite(map: OpenMap, block: Block, start: number, data: Uint8Array, blockSizeBytes: number): Promise<void> {
+async function firstWrite(
+  map: OpenMap,
+  block: Block,
+  start: number,
+  data: Uint8Array,
+  blockSizeBytes: number,
+): Promise<void> {
   const object = await createObject(map, block.index, start, data, blockSizeBytes);
   await recordOrRelease(map, { kind: 'plain', index: block.index, generation: object.generation }, object);
   setPlain(block, object);
 }
 
-/** Zeros over the whole block: the entry goes. An object of our own is emptied at once, which is a change in place and gives the room back. */
+/**
+ * Zeros over the whole block: the entry goes. An object of our own is emptied at once, which is a change in place and
+ * gives the room back.
+ */
 async function dropBlock(map: OpenMap, block: Block, blockSizeBytes: number): Promise<void> {
   const { writable } = block;
   if (writable !== null) {
@@ -100,7 +123,10 @@ async function dropBlock(map: OpenMap, block: Block, blockSizeBytes: number): Pr
   setPlain(block, null);
 }
 
-/** A layered block that is shared again is copied whole, so that depth never exceeds one. Sub-blocks of zeros are left out. */
+/**
+ * A layered block that is shared again is copied whole, so that depth never exceeds one. Sub-blocks of zeros are left
+ * out.
+ */
 async function copyWhole(map: OpenMap, block: Block, change: BlockChange, blockSizeBytes: number): Promise<void> {
   const { object, base, layered } = block;
   assert(object !== null && base !== null && layered !== null, 'a layered block has both objects');
@@ -141,7 +167,10 @@ export function dataRuns(bytes: Uint8Array, pieceBytes: number): { start: number
   return runs;
 }
 
-/** Makes whole sub-blocks the block's own, in its own object, made where there is none yet, and adds them to the presence bitmap. */
+/**
+ * Makes whole sub-blocks the block's own, in its own object, made where there is none yet, and adds them to the
+ * presence bitmap.
+ */
 async function addLayer(map: OpenMap, block: Block, change: BlockChange, blockSizeBytes: number): Promise<void> {
   const present = block.layered ?? NO_SUB_BLOCKS;
   const base = block.layered ? block.base : block.object;
@@ -167,7 +196,10 @@ async function readEdge(base: BlockObject, from: number, to: number): Promise<Ui
   return bytes;
 }
 
-/** Data is written in one piece with its edges. Zeros are a hole between them; what lies there of a change that failed goes. */
+/**
+ * Data is written in one piece with its edges. Zeros are a hole between them; what lies there of a change that failed
+ * goes.
+ */
 async function putWithEdges(
   map: OpenMap,
   block: Block,
@@ -196,7 +228,13 @@ async function putWithEdges(
   return own;
 }
 
-async function recordLayer(map: OpenMap, block: Block, own: WritableBlockObject, base: BlockObject, presence: Presence): Promise<void> {
+async function recordLayer(
+  map: OpenMap,
+  block: Block,
+  own: WritableBlockObject,
+  base: BlockObject,
+  presence: Presence,
+): Promise<void> {
   if (isComplete(presence)) {
     await map.recordChange({ kind: 'plain', index: block.index, generation: own.generation });
     if (base === block.object) block.base = base;

@@ -1,4 +1,7 @@
-/** What the store has done while there was no lease: answered when there is one again, or failed when that takes too long. */
+/**
+ * What the store has done while there was no lease: answered when there is one again, or failed when that takes too
+ * long.
+ */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { VolumeIo } from '../device.ts';
 import type { ServingLease } from '../lease.ts';
@@ -34,6 +37,7 @@ export class HeldAnswers {
     const { held } = this;
     this.held = [];
     const hint = 'see `archipelago cluster status`; it may have been done all the same';
-    for (const { io } of held) this.end(io, new ArchipelagoError('unavailable', 'this node has had no lease for too long', { hint }));
+    for (const { io } of held)
+      this.end(io, new ArchipelagoError('unavailable', 'this node has had no lease for too long', { hint }));
   }
 }

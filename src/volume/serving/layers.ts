@@ -1,4 +1,7 @@
-/** Arithmetic of sub-blocks, and reading of layered blocks: an own object that holds some sub-blocks over a base that holds the rest. */
+/**
+ * Arithmetic of sub-blocks, and reading of layered blocks: an own object that holds some sub-blocks over a base that
+ * holds the rest.
+ */
 import { assert } from '../../base/index.ts';
 import { type BlockObject, storeCall } from '../../blocker/index.ts';
 import { type LayeredEntry, SUB_BLOCKS } from '../../mapper/index.ts';
@@ -36,7 +39,10 @@ export function withSubBlocks(presence: Presence, first: number, last: number): 
 /** The set without sub-blocks `first` to `last`. */
 function withoutSubBlocks(presence: Presence, first: number, last: number): Presence {
   const { presenceLow, presenceHigh } = withSubBlocks(NO_SUB_BLOCKS, first, last);
-  return { presenceLow: (presence.presenceLow & ~presenceLow) >>> 0, presenceHigh: (presence.presenceHigh & ~presenceHigh) >>> 0 };
+  return {
+    presenceLow: (presence.presenceLow & ~presenceLow) >>> 0,
+    presenceHigh: (presence.presenceHigh & ~presenceHigh) >>> 0,
+  };
 }
 
 export function isComplete(presence: Presence): boolean {
@@ -44,15 +50,25 @@ export function isComplete(presence: Presence): boolean {
 }
 
 /**
- * A plain block's zeroed sub-blocks with those that zeros from `start` on cover whole. Null: none are known. `end` is the end of the block, or
- * of the volume within it.
+ * A plain block's zeroed sub-blocks with those that zeros from `start` on cover whole. Null: none are known. `end` is
+ * the end of the block, or of the volume within it.
  */
-export function withZeroed(zeroed: Presence | null, start: number, length: number, subBlockBytes: number, end: number): Presence {
+export function withZeroed(
+  zeroed: Presence | null,
+  start: number,
+  length: number,
+  subBlockBytes: number,
+  end: number,
+): Presence {
   const stop = start + length;
   const subBlocks = Math.ceil(end / subBlockBytes);
   // What is behind the end of the volume was never written.
   const known = zeroed ?? withSubBlocks(NO_SUB_BLOCKS, subBlocks, SUB_BLOCKS - 1);
-  return withSubBlocks(known, Math.ceil(start / subBlockBytes), (stop >= end ? subBlocks : Math.floor(stop / subBlockBytes)) - 1);
+  return withSubBlocks(
+    known,
+    Math.ceil(start / subBlockBytes),
+    (stop >= end ? subBlocks : Math.floor(stop / subBlockBytes)) - 1,
+  );
 }
 
 /** The zeroed sub-blocks without those that a write touches. */
@@ -76,7 +92,8 @@ export async function readComposed(
   for (let at = start; at < end; ) {
     const present = hasSubBlock(presence, Math.floor(at / subBlockBytes));
     let to = at;
-    while (to < end && hasSubBlock(presence, Math.floor(to / subBlockBytes)) === present) to = (Math.floor(to / subBlockBytes) + 1) * subBlockBytes;
+    while (to < end && hasSubBlock(presence, Math.floor(to / subBlockBytes)) === present)
+      to = (Math.floor(to / subBlockBytes) + 1) * subBlockBytes;
     to = Math.min(to, end);
     const [from, piece] = [at, into.subarray(at - start, to - start)];
     reads.push(storeCall((waiter) => (present ? own : base).read(from, piece, waiter)));

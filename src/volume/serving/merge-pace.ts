@@ -1,4 +1,7 @@
-/** How fast layered blocks are merged: so many bytes a second for all volumes of a process. Time that nobody used is not saved up. */
+/**
+ * How fast layered blocks are merged: so many bytes a second for all volumes of a process. Time that nobody used is not
+ * saved up.
+ */
 import { type Clock, pause } from '../../base/index.ts';
 import type { MergePace } from './merge.ts';
 

@@ -1,12 +1,13 @@
 /**
- * Completes layered blocks in the background: copies what a block's own object lacks from its base, and then records the entry as plain, so
- * that the base may go. A clone becomes independent of its origin in the blocks that it has written; those that it never wrote it shares for
- * good, and that costs nothing.
+ * Completes layered blocks in the background: copies what a block's own object lacks from its base, and then records
+ * the entry as plain, so that the base may go. A clone becomes independent of its origin in the blocks that it has
+ * written; those that it never wrote it shares for good, and that costs nothing.
  *
- * No block is merged at its first write: a walk over the map's layered entries comes by again and again as long as there are any, and takes
- * a block that got no new sub-block since it came by before, or has half of them. A copy is made a few sub-blocks at a time, each with
- * the block to itself; in between the guest goes on, and what it makes its own is not copied any more, or overwrites what was. The copies of
- * several blocks are made durable together, and only then recorded: a plain entry never outlives the power without its data.
+ * No block is merged at its first write: a walk over the map's layered entries comes by again and again as long as
+ * there are any, and takes a block that got no new sub-block since it came by before, or has half of them. A copy is
+ * made a few sub-blocks at a time, each with the block to itself; in between the guest goes on, and what it makes its
+ * own is not copied any more, or overwrites what was. The copies of several blocks are made durable together, and only
+ * then recorded: a plain entry never outlives the power without its data.
  */
 import { AssertionFailure, assert } from '../../base/index.ts';
 import { storeCall } from '../../blocker/index.ts';
@@ -44,7 +45,10 @@ export interface MergedVolume {
   readonly revoked: boolean;
   /** The block, known from here on. Its page is loaded. */
   blockOf(index: number): Block;
-  /** Runs `work` with the block to itself, as one of the volume's operations; false, and nothing is done, when that is not possible at once. */
+  /**
+   * Runs `work` with the block to itself, as one of the volume's operations; false, and nothing is done, when that is
+   * not possible at once.
+   */
   withBlock(block: Block, work: () => Promise<void>): Promise<boolean>;
 }
 
@@ -77,7 +81,8 @@ export class Merger {
       try {
         await this.walk();
       } catch (error) {
-        // A page that cannot be read, or a failed sync: the guest's own I/O is told of it, and the next walk tries again.
+        // A page that cannot be read, or a failed sync: the guest's own I/O is told of it, and the next walk tries
+        // again.
         if (error instanceof AssertionFailure) throw error;
         this.again = true;
       }
@@ -87,8 +92,13 @@ export class Merger {
 
   private async walk(): Promise<void> {
     const copies: Copy[] = [];
-    for (let index = await this.nextLayered(0); index !== END && this.volume.admits; index = await this.nextLayered(index + 1)) {
-      // One that cannot be read, or finds no room, does not keep the others; whoever uses it is told, and the next walk tries again.
+    for (
+      let index = await this.nextLayered(0);
+      index !== END && this.volume.admits;
+      index = await this.nextLayered(index + 1)
+    ) {
+      // One that cannot be read, or finds no room, does not keep the others; whoever uses it is told, and the next walk
+      // tries again.
       const copy = await this.copy(index).catch((error: unknown) => {
         if (error instanceof AssertionFailure) throw error;
         return null;
@@ -96,7 +106,8 @@ export class Merger {
       if (copy !== null) copies.push(copy);
       if (copies.length === BATCH) await this.record(copies.splice(0));
     }
-    // Stopped for a snapshot's cut or a handover: what is still layered afterwards, and still ours, is found by the next walk.
+    // Stopped for a snapshot's cut or a handover: what is still layered afterwards, and still ours, is found by the
+    // next walk.
     if (!this.volume.admits) this.again = true;
     await this.record(copies);
   }
@@ -151,7 +162,8 @@ export class Merger {
     await storeCall((waiter) => base.read(start, bytes, waiter));
     const runs = dataRuns(bytes, subBlockBytes);
     // Zeros are not copied, but a change that failed may have left something in their place.
-    if (runs[0]?.data.byteLength !== bytes.byteLength) await storeCall((waiter) => writable.zero(start, bytes.byteLength, waiter));
+    if (runs[0]?.data.byteLength !== bytes.byteLength)
+      await storeCall((waiter) => writable.zero(start, bytes.byteLength, waiter));
     for (const { start: at, data } of runs) await storeCall((waiter) => writable.write(start + at, data, waiter));
     merge.copied = withSubBlocks(merge.copied, run.first, run.last);
   }

@@ -1,8 +1,10 @@
 /**
- * A volume or snapshot served by this process: splits I/O into blocks, keeps overlapping operations in order, reads and writes objects.
+ * A volume or snapshot served by this process: splits I/O into blocks, keeps overlapping operations in order, reads and
+ * writes objects.
  *
- * The common cases, a read or an overwrite of up to one block whose object is open, take no promise, closure or allocation. Whatever changes
- * a map entry happens once in a block's life and is written for reading (`entry-change.ts`).
+ * The common cases, a read or an overwrite of up to one block whose object is open, take no promise, closure or
+ * allocation. Whatever changes a map entry happens once in a block's life and is written for reading
+ * (`entry-change.ts`).
  */
 import { ArchipelagoError, assert, type Epoch, type Generation, isZero } from '../../base/index.ts';
 import { type BlockStore, storeCall, type WritableBlockObject } from '../../blocker/index.ts';
@@ -47,7 +49,10 @@ export class ServedVolume implements SplitOwner {
   private readonly blockStore: BlockStore;
   private readonly blocks = new Map<number, Block>();
   private readonly merger: Merger | null;
-  /** Null when no owner before can be writing any more. It is this ownership's: what was claimed under an earlier one says nothing. */
+  /**
+   * Null when no owner before can be writing any more. It is this ownership's: what was claimed under an earlier one
+   * says nothing.
+   */
   private readonly claims: Claims | null;
   /** Null where a change that finds no room may have been done in part: that is told at once. */
   private readonly room: WaitingForRoom | null;
@@ -66,10 +71,14 @@ export class ServedVolume implements SplitOwner {
     this.blockSizeBytes = options.blockSizeBytes;
     this.subBlockBytes = options.blockSizeBytes / SUB_BLOCKS;
     this.merger = options.owned && options.mergePace ? new Merger(this, options.mergePace) : null;
-    assert(!options.owned?.map.hasUnclean || options.claims !== undefined, 'what an owner before may be writing is claimed');
+    assert(
+      !options.owned?.map.hasUnclean || options.claims !== undefined,
+      'what an owner before may be writing is claimed',
+    );
     this.claims = options.owned?.map.hasUnclean && options.claims ? new Claims(this, options.claims) : null;
     this.claims?.go();
-    this.room = options.owned?.map.store.isExact && options.claims ? new WaitingForRoom(this, options.claims.clock) : null;
+    this.room =
+      options.owned?.map.store.isExact && options.claims ? new WaitingForRoom(this, options.claims.clock) : null;
   }
 
   /** Takes an I/O within the volume's bounds, and only while `admits`: otherwise the caller keeps it. */
@@ -109,8 +118,8 @@ export class ServedVolume implements SplitOwner {
   }
 
   /**
-   * Ends service for good, without an answer to what is under way: what was submitted under an epoch is answered only under that epoch.
-   * `takeBack` gets each such I/O when the store is done with it; resolves after the last.
+   * Ends service for good, without an answer to what is under way: what was submitted under an epoch is answered only
+   * under that epoch. `takeBack` gets each such I/O when the store is done with it; resolves after the last.
    */
   async revoke(takeBack: (io: VolumeIo) => void): Promise<void> {
     this.answers.revoke(takeBack);
@@ -172,7 +181,8 @@ export class ServedVolume implements SplitOwner {
     }
     const task = this.takeTask(block, io, start, io.kind !== IO_READ);
     if (io.kind === IO_READ) {
-      if (block.layered !== null && !isPresent(block.layered, start, io.length, this.blockSizeBytes)) this.readLayered(block, io, start, task);
+      if (block.layered !== null && !isPresent(block.layered, start, io.length, this.blockSizeBytes))
+        this.readLayered(block, io, start, task);
       else if (object.read(start, io.data, task)) this.endTask(task, null);
       return;
     }
@@ -181,7 +191,8 @@ export class ServedVolume implements SplitOwner {
       if (block.zeroed !== null) block.zeroed = withoutWritten(block.zeroed, start, io.length, this.subBlockBytes);
       if (writable.write(start, io.data, task)) this.endTask(task, null);
     } else {
-      if (block.layered === null) block.zeroed = withZeroed(block.zeroed, start, io.length, this.subBlockBytes, this.endOfBlock(block.index));
+      if (block.layered === null)
+        block.zeroed = withZeroed(block.zeroed, start, io.length, this.subBlockBytes, this.endOfBlock(block.index));
       if (writable.zero(start, io.length, task)) this.endTask(task, null);
     }
   }
@@ -255,7 +266,8 @@ export class ServedVolume implements SplitOwner {
   }
 
   private runQueue(block: Block): void {
-    // Called from within, when what it has started ended at once: the loop below goes on by itself, however long the queue.
+    // Called from within, when what it has started ended at once: the loop below goes on by itself, however long the
+    // queue.
     if (block.running) return;
     block.running = true;
     this.startQueued(block);
@@ -320,13 +332,17 @@ export class ServedVolume implements SplitOwner {
       block.writable = this.owned.map.store.object(own, block.index);
       block.object = block.writable;
       if (layered) this.merger?.wanted();
-      if (this.claims !== null && this.owned.map.isUnclean(own) && !this.claims.has(block.index)) this.claim(block, block.writable);
+      if (this.claims !== null && this.owned.map.isUnclean(own) && !this.claims.has(block.index))
+        this.claim(block, block.writable);
     } else {
       block.object = this.blockStore.immutableObject(own, block.index);
     }
   }
 
-  /** Before anything else is done with the object: what an owner before has under way would land over it. A drain waits for this too. */
+  /**
+   * Before anything else is done with the object: what an owner before has under way would land over it. A drain waits
+   * for this too.
+   */
   private claim(block: Block, writable: WritableBlockObject): void {
     block.exclusive = true;
     this.answers.underWay++;
@@ -422,7 +438,10 @@ export class ServedVolume implements SplitOwner {
     return this.blocks.get(index) ?? this.remember(index, this.pages.generationOf(index));
   }
 
-  /** Runs a short `work` with the block to itself, as an operation that a drain waits for. False: not at once, so it was not done. */
+  /**
+   * Runs a short `work` with the block to itself, as an operation that a drain waits for. False: not at once, so it was
+   * not done.
+   */
   async withBlock(block: Block, work: () => Promise<void>): Promise<boolean> {
     const known = this.blocks.get(block.index) === block;
     if (!known || !this.answers.admitting || !block.idle || !this.owned?.lease.valid) return false;
@@ -439,7 +458,9 @@ export class ServedVolume implements SplitOwner {
     return true;
   }
 
-  /** As `Device.extents`. Rejects with `stale-epoch` while nothing is admitted, and when the ownership ends meanwhile. */
+  /**
+   * As `Device.extents`. Rejects with `stale-epoch` while nothing is admitted, and when the ownership ends meanwhile.
+   */
   extents(offsetBytes: number, lengthBytes: number, maxExtents: number): Promise<Extent[]> {
     return findExtents(this, offsetBytes, lengthBytes, maxExtents);
   }
@@ -453,10 +474,16 @@ export class ServedVolume implements SplitOwner {
     this.blocks.clear();
   }
 
-  /** Drops everything from `sizeBytes` on, after a shrink: whole blocks by one change, the rest of the last one by zeros. Only while drained. */
+  /**
+   * Drops everything from `sizeBytes` on, after a shrink: whole blocks by one change, the rest of the last one by
+   * zeros. Only while drained.
+   */
   async truncate(sizeBytes: number): Promise<void> {
     const { owned } = this;
-    assert(owned !== null && !this.answers.admitting && this.answers.underWay === 0, 'a volume is truncated by its owner, drained');
+    assert(
+      owned !== null && !this.answers.admitting && this.answers.underWay === 0,
+      'a volume is truncated by its owner, drained',
+    );
     this.forgetBlocks();
     const firstGone = Math.ceil(sizeBytes / this.blockSizeBytes);
     await owned.map.recordChange({ kind: 'truncate', index: firstGone });

@@ -1,4 +1,6 @@
-/** An I/O that touches more than one block, as parts that are served on their own. It is answered when the last part is. */
+/**
+ * An I/O that touches more than one block, as parts that are served on their own. It is answered when the last part is.
+ */
 import { type ArchipelagoError, assert } from '../../base/index.ts';
 import { IO_READ, IO_WRITE, VolumeIo } from '../device.ts';
 
@@ -52,7 +54,8 @@ export class Split {
       part.kind = io.kind;
       part.offset = at;
       part.length = length;
-      if (io.kind === IO_READ || io.kind === IO_WRITE) part.data = io.data.subarray(at - io.offset, at - io.offset + length);
+      if (io.kind === IO_READ || io.kind === IO_WRITE)
+        part.data = io.data.subarray(at - io.offset, at - io.offset + length);
       this.remaining++;
       this.owner.submitToBlock(part, index, start);
       at += length;

@@ -1,4 +1,7 @@
-/** One object operation of a served volume that the store may answer later. Pooled: a volume has as many as it ever had under way at once. */
+/**
+ * One object operation of a served volume that the store may answer later. Pooled: a volume has as many as it ever had
+ * under way at once.
+ */
 import type { ArchipelagoError } from '../../base/index.ts';
 import type { StoreWaiter } from '../../blocker/index.ts';
 import type { VolumeIo } from '../device.ts';

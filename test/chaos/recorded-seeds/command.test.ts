@@ -1,4 +1,7 @@
-/** `npm run sim` in a process of its own: the commands that it prints replay a run, and a run does not depend on its process. */
+/**
+ * `npm run sim` in a process of its own: the commands that it prints replay a run, and a run does not depend on its
+ * process.
+ */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
@@ -7,7 +10,9 @@ import { runClean } from '../seeds.ts';
 
 async function sim(...options: string[]): Promise<string[]> {
   // Exit 1: it was found.
-  const { stdout } = await promisify(execFile)(process.execPath, ['chaos/sim/main.ts', ...options]).catch((error: { stdout: string }) => error);
+  const { stdout } = await promisify(execFile)(process.execPath, ['chaos/sim/main.ts', ...options]).catch(
+    (error: { stdout: string }) => error,
+  );
   return stdout.split('\n');
 }
 
@@ -16,7 +21,16 @@ describe('what is reported', () => {
     ['of a history', 'reads-move-ownership', '7'],
     ['of a world', 'new-leader-expires-at-once', '2'],
   ])('%s is replayed by the command that is printed', async (_what, bug, seed) => {
-    const [text, replay = '', without] = await sim('--scenario', 'ownership', '--bug', bug, '--seed', seed, '--minutes', '8');
+    const [text, replay = '', without] = await sim(
+      '--scenario',
+      'ownership',
+      '--bug',
+      bug,
+      '--seed',
+      seed,
+      '--minutes',
+      '8',
+    );
     expect(without).toContain('is clean');
     expect(replay).toContain('replay: npm run sim -- ');
     const again = await sim(...replay.replace('replay: npm run sim -- ', '').split(' '));

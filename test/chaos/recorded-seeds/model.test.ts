@@ -1,4 +1,6 @@
-/** The model scenario at fixed seeds: clean runs, each planted bug at its recorded seed, and the report of a failure. */
+/**
+ * The model scenario at fixed seeds: clean runs, each planted bug at its recorded seed, and the report of a failure.
+ */
 import { expect, it, onTestFinished } from 'vitest';
 import { BUGS } from '../../../chaos/sim/model/bugs.ts';
 import { MODEL } from '../../../chaos/sim/model/scenario.ts';
@@ -7,13 +9,54 @@ import { itCatchesBugsAtRecordedSeeds, seedRange, sumCleanRuns } from '../seeds.
 
 const EVENTS = [
   ...['write', 'snapshot', 'clone', 'revert', 'grow', 'shrink', 'rename', 'label', 'remove'],
-  ...['upload', 'copy', 'post', 'delete', 'bulk delete', 'delayed request', 'retried request', 'clone from object', 'snapshot to object'],
-  ...['add user', 'change key', 'remove user', 'purge account', 'rotate secret', 'drain', 'gc run that deleted something'],
-  ...['lost majority', 'all nodes lost', 'cluster restore with a file', 'cluster restore from the store', 'lost again before gc adopt'],
-  ...['missing registry backup', 'damaged registry backup', 'store refuses registry backups', 'a newer registry backup turns up'],
-  ...['clients attach before gc adopt', 'interrupted gc adopt', 'gc adopt --i-accept-loss', 'volume found by its log', 'volume accept'],
+  ...[
+    'upload',
+    'copy',
+    'post',
+    'delete',
+    'bulk delete',
+    'delayed request',
+    'retried request',
+    'clone from object',
+    'snapshot to object',
+  ],
+  ...[
+    'add user',
+    'change key',
+    'remove user',
+    'purge account',
+    'rotate secret',
+    'drain',
+    'gc run that deleted something',
+  ],
+  ...[
+    'lost majority',
+    'all nodes lost',
+    'cluster restore with a file',
+    'cluster restore from the store',
+    'lost again before gc adopt',
+  ],
+  ...[
+    'missing registry backup',
+    'damaged registry backup',
+    'store refuses registry backups',
+    'a newer registry backup turns up',
+  ],
+  ...[
+    'clients attach before gc adopt',
+    'interrupted gc adopt',
+    'gc adopt --i-accept-loss',
+    'volume found by its log',
+    'volume accept',
+  ],
   ...['missing log', 'damaged journal', 'damaged log header', 'store is full'],
-  ...['objects check', 'objects repair of a sound index', 'lost index page', 'lost index header', 'objects repair that rewrote the index'],
+  ...[
+    'objects check',
+    'objects repair of a sound index',
+    'lost index page',
+    'lost index header',
+    'objects repair that rewrote the index',
+  ],
   ...['account create without --reuse', 'account create for lost users', 'purge account without users'],
 ];
 

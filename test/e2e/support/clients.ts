@@ -27,7 +27,8 @@ export async function checksum(uri: string): Promise<string> {
 export async function qemuIo(uri: string, ...commands: string[]): Promise<void> {
   const { status, stdout, stderr } = await tryQemuIo(uri, ...commands);
   // It goes on after a failure, and older ones end with 0 all the same.
-  if (status !== 0 || /failed|error/i.test(stdout + stderr)) throw new Error(`qemu-io ${commands.join('; ')}:\n${stdout}${stderr}`);
+  if (status !== 0 || /failed|error/i.test(stdout + stderr))
+    throw new Error(`qemu-io ${commands.join('; ')}:\n${stdout}${stderr}`);
 }
 
 export function tryQemuIo(uri: string, ...commands: string[]): Promise<Ended> {
@@ -43,13 +44,19 @@ export function nbdsh(uri: string, program: string): Promise<string> {
 
 /** Says of each of the images whether qemu-img finds it equal to `file`. */
 export async function compare(file: string, ...uris: string[]): Promise<string[]> {
-  const ends = await Promise.all(uris.map((uri) => runToEnd('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', file, uri])));
+  const ends = await Promise.all(
+    uris.map((uri) => runToEnd('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', file, uri])),
+  );
   return ends.map(({ stdout, stderr }) => (stdout + stderr).trim());
 }
 
 export interface StartedCli {
   readonly child: ChildProcess;
-  readonly ended: Promise<{ readonly status: number | null; readonly signal: NodeJS.Signals | null; readonly stderr: string }>;
+  readonly ended: Promise<{
+    readonly status: number | null;
+    readonly signal: NodeJS.Signals | null;
+    readonly stderr: string;
+  }>;
 }
 
 /** Starts the CLI at node n1, with a pipe at its standard input. The test's end kills it. */
@@ -84,7 +91,9 @@ export function pipeline(cluster: Cluster, script: string, ...args: string[]): P
 export async function nbdkit(...args: string[]): Promise<string> {
   const directory = temporaryDirectory();
   const [socket, pidFile] = [join(directory, 'nbd.sock'), join(directory, 'pid')];
-  const server = spawn('nbdkit', ['--foreground', `--unix=${socket}`, `--pidfile=${pidFile}`, ...args], { stdio: 'ignore' });
+  const server = spawn('nbdkit', ['--foreground', `--unix=${socket}`, `--pidfile=${pidFile}`, ...args], {
+    stdio: 'ignore',
+  });
   const ended = new Promise((resolve) => server.once('close', resolve));
   onTestFinished(async () => {
     server.kill('SIGKILL');

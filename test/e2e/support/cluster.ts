@@ -20,7 +20,10 @@ const UP_TIMEOUT_MS = 120_000;
 
 export interface StartOptions {
   readonly nodes?: number;
-  /** By default what ARCHIPELAGO_TEST_STORE says, else `file`. A story that looks into the store, or damages it, names its own. */
+  /**
+   * By default what ARCHIPELAGO_TEST_STORE says, else `file`. A story that looks into the store, or damages it, names
+   * its own.
+   */
   readonly store?: 'file' | 'memory' | 'rados';
   readonly prepare?: PrepareDirectory;
   /** Another version's program. */

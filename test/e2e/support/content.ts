@@ -1,9 +1,9 @@
 /**
- * Sectors that describe themselves. Each 512 bytes say which write they belong to and where they were meant to go, so that a reader can tell
- * a lost write, an old one, a torn one and one in the wrong place apart.
+ * Sectors that describe themselves. Each 512 bytes say which write they belong to and where they were meant to go, so
+ * that a reader can tell a lost write, an old one, a torn one and one in the wrong place apart.
  *
- * magic (4), byte offset (8), sequence number of the write (4), noise that depends on both, CRC-32 of all before (4); big-endian.
- * A sector of zeros has the sequence number 0: it was never written, or trimmed, or zeroed.
+ * magic (4), byte offset (8), sequence number of the write (4), noise that depends on both, CRC-32 of all before (4);
+ * big-endian. A sector of zeros has the sequence number 0: it was never written, or trimmed, or zeroed.
  */
 import { crc32 } from 'node:zlib';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
@@ -41,7 +41,10 @@ export function sectorsFor(sequence: number, offsetBytes: number, lengthBytes: n
   return bytes;
 }
 
-/** The sequence number in each sector of `bytes`, which were read at `offsetBytes`. Throws on what is no such sector, or a misplaced one. */
+/**
+ * The sequence number in each sector of `bytes`, which were read at `offsetBytes`. Throws on what is no such sector, or
+ * a misplaced one.
+ */
 export function sequencesIn(bytes: Buffer, offsetBytes: number): Uint32Array {
   const sequences = new Uint32Array(bytes.length / SECTOR_BYTES);
   for (let place = 0; place < sequences.length; place++) {

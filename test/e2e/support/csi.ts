@@ -14,7 +14,10 @@ import { atTestEnd, LAUNCHER, run } from './processes.ts';
 
 type Service = keyof typeof SERVICES;
 type Calls<S extends Service> = {
-  readonly [M in keyof (typeof SERVICES)[S]]: (typeof SERVICES)[S][M] extends { request: Message<infer Request>; response: Message<infer Response> }
+  readonly [M in keyof (typeof SERVICES)[S]]: (typeof SERVICES)[S][M] extends {
+    request: Message<infer Request>;
+    response: Message<infer Response>;
+  }
     ? (request?: Partial<Request>) => Promise<Response>
     : never;
 };
@@ -35,14 +38,29 @@ export class Driver {
   private constructor(directory: string, socketPath: string, command: readonly string[]) {
     this.directory = directory;
     this.command = [...command, '--socket', socketPath];
-    this.devices = openHostDevices({ admin: new AdminClient(socketPath, systemClock), clock: systemClock, directory: this.path('mapped') });
+    this.devices = openHostDevices({
+      admin: new AdminClient(socketPath, systemClock),
+      clock: systemClock,
+      directory: this.path('mapped'),
+    });
   }
 
   /** Beside a node of the cluster. All that stands for its host is in `directory`, and goes with the test. */
-  static async start(cluster: Cluster, node: string, directory: string, mode: 'controller' | 'node' | 'both' = 'both'): Promise<Driver> {
+  static async start(
+    cluster: Cluster,
+    node: string,
+    directory: string,
+    mode: 'controller' | 'node' | 'both' = 'both',
+  ): Promise<Driver> {
     mkdirSync(directory, { recursive: true });
     const endpoint = `unix://${join(directory, 'csi.sock')}`;
-    const driver = new Driver(directory, cluster.node(node).adminSocket, ['csi', '--endpoint', endpoint, '--mode', mode]);
+    const driver = new Driver(directory, cluster.node(node).adminSocket, [
+      'csi',
+      '--endpoint',
+      endpoint,
+      '--mode',
+      mode,
+    ]);
     driver.client = new Client(`unix:${join(directory, 'csi.sock')}`, credentials.createInsecure());
     atTestEnd(async () => {
       driver.client.close();
@@ -62,7 +80,10 @@ export class Driver {
 
   async start(): Promise<void> {
     const environment = { ...process.env, ARCHIPELAGO_MAPPED: this.path('mapped') };
-    this.child = spawn(process.execPath, [LAUNCHER, ...this.command], { stdio: ['ignore', 'ignore', 'pipe'], env: environment });
+    this.child = spawn(process.execPath, [LAUNCHER, ...this.command], {
+      stdio: ['ignore', 'ignore', 'pipe'],
+      env: environment,
+    });
     // Its first line says that it serves.
     await once(this.child.stderr!, 'data');
     this.child.stderr!.resume();
@@ -85,7 +106,14 @@ export class Driver {
           new Promise((resolve, reject) => {
             const options = { deadline: Date.now() + DEADLINE_MS, waitForReady: true };
             const answered = (error: ServiceError | null, value: unknown) => (error ? reject(error) : resolve(value));
-            this.client.makeUnaryRequest(`/csi.v1.${name}/${method}`, request.encode, response.decode, given, options, answered);
+            this.client.makeUnaryRequest(
+              `/csi.v1.${name}/${method}`,
+              request.encode,
+              response.decode,
+              given,
+              options,
+              answered,
+            );
           }),
       ]),
     ) as unknown as Calls<S>;

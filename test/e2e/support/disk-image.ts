@@ -22,7 +22,10 @@ export async function makeDiskImage(directory: string): Promise<DiskImage> {
   const tree = join(directory, 'tree');
   mkdirSync(tree);
   // The one that brings the bytes first, then those that bring the files.
-  const packages = [NODE_PROGRAM, ...readdirSync(PACKAGES).filter((name) => name !== NODE_PACKAGE && !name.startsWith('.'))];
+  const packages = [
+    NODE_PROGRAM,
+    ...readdirSync(PACKAGES).filter((name) => name !== NODE_PACKAGE && !name.startsWith('.')),
+  ];
   let bytes = 0;
   for (const name of packages) {
     if (bytes >= TREE_BYTES) break;

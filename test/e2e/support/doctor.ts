@@ -18,7 +18,9 @@ export async function doctor(cluster: Cluster, ...args: readonly string[]): Prom
 
 /** Without notes and the findings about the machine. */
 export async function problems(cluster: Cluster, ...args: readonly string[]): Promise<Finding[]> {
-  return (await doctor(cluster, ...args)).filter(({ severity, check }) => severity !== 'note' && !MACHINE_CHECKS.includes(check));
+  return (await doctor(cluster, ...args)).filter(
+    ({ severity, check }) => severity !== 'note' && !MACHINE_CHECKS.includes(check),
+  );
 }
 
 export function finding(severity: Finding['severity'], check: Finding['check'], text: string | RegExp): unknown {
@@ -30,8 +32,14 @@ export function finding(severity: Finding['severity'], check: Finding['check'], 
 }
 
 /** Runs the commands in a finding's remedy that begin with one of `programs`. */
-export async function applyRemedy({ remedy }: Finding, programs: RegExp, environment: Record<string, string> = {}): Promise<void> {
-  const commands = Array.from(remedy.matchAll(/`([^`]+)`/g), ([, command]) => command!).filter((command) => programs.test(command));
+export async function applyRemedy(
+  { remedy }: Finding,
+  programs: RegExp,
+  environment: Record<string, string> = {},
+): Promise<void> {
+  const commands = Array.from(remedy.matchAll(/`([^`]+)`/g), ([, command]) => command!).filter((command) =>
+    programs.test(command),
+  );
   expect(commands, remedy).not.toEqual([]);
   for (const command of commands) await run('sh', ['-c', command], { environment });
 }

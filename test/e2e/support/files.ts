@@ -18,7 +18,9 @@ export class FileWriter {
 
   constructor(directory: string) {
     this.child = spawn('bash', ['-c', PROGRAM, 'bash', directory], { stdio: ['pipe', 'pipe', 'inherit'] });
-    this.child.stdout.setEncoding('latin1').on('data', (text: string) => void this.lines.push(...text.trim().split('\n')));
+    this.child.stdout
+      .setEncoding('latin1')
+      .on('data', (text: string) => void this.lines.push(...text.trim().split('\n')));
     atTestEnd(() => this.stop());
   }
 
@@ -42,7 +44,9 @@ export class FileWriter {
   /** Of what it was told is written. The file after the last one may be half written. */
   lossesIn(directory: string): string[] {
     const last = this.lines.filter((line) => !line.startsWith('ERROR')).slice(1 - FILES);
-    const lost = last.filter((number) => readFileSync(join(directory, String(Number(number) % FILES)), 'utf8') !== `${number}\n`);
+    const lost = last.filter(
+      (number) => readFileSync(join(directory, String(Number(number) % FILES)), 'utf8') !== `${number}\n`,
+    );
     return lost.map((number) => `number ${number} is lost`);
   }
 }

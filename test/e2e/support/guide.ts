@@ -21,12 +21,16 @@ const COMMAND = /^.*<<'?(\w+)'?\n[\s\S]*?^\1$|^(?:.*[|\\]\n)*.+$/gm;
 
 /** Each command of a section, once for each host that the first line of its block names. */
 export function stepsOf(title: string): Step[] {
-  return Array.from(SECTIONS.get(title)!.matchAll(/^( *)```sh\n([\s\S]*?)^\1```$/gm)).flatMap(([, indent = '', block = '']) => {
-    const [heading = '', ...lines] = block.split('\n').map((line) => line.slice(indent.length));
-    if (!heading.startsWith('# on 10.0.0.')) throw new Error(`a block of '${title}' names no host: ${heading}`);
-    const commands = lines.join('\n').match(COMMAND)!;
-    return Array.from(heading.matchAll(/10\.0\.0\.(\d)/g)).flatMap(([, host]) => commands.map((command) => ({ host: Number(host), command })));
-  });
+  return Array.from(SECTIONS.get(title)!.matchAll(/^( *)```sh\n([\s\S]*?)^\1```$/gm)).flatMap(
+    ([, indent = '', block = '']) => {
+      const [heading = '', ...lines] = block.split('\n').map((line) => line.slice(indent.length));
+      if (!heading.startsWith('# on 10.0.0.')) throw new Error(`a block of '${title}' names no host: ${heading}`);
+      const commands = lines.join('\n').match(COMMAND)!;
+      return Array.from(heading.matchAll(/10\.0\.0\.(\d)/g)).flatMap(([, host]) =>
+        commands.map((command) => ({ host: Number(host), command })),
+      );
+    },
+  );
 }
 
 /** Resolves to what the command printed. A reboot resolves when the host is up again. */

@@ -21,7 +21,10 @@ export function usePackage(): (hosts: Hosts, options?: HostOptions) => Promise<H
   }, 10 * 60_000);
   afterAll(() => rmSync(directory, { recursive: true }));
   return async (hosts, options = {}) => {
-    const host = await hosts.add({ ...options, nspawn: [...(options.nspawn ?? []), `--bind-ro=${directory}:/var/packages`] });
+    const host = await hosts.add({
+      ...options,
+      nspawn: [...(options.nspawn ?? []), `--bind-ro=${directory}:/var/packages`],
+    });
     await host.run('apt-get install -y /var/packages/*.deb');
     return host;
   };
@@ -44,10 +47,14 @@ export const refused = (code: string, message: string, hint = '') => ({
 
 /** The users of all processes in the two units of a node. */
 export function processUsers(host: Host, node: string): Promise<string> {
-  return host.run(`ps -eo user:20,unit:60 | awk '$2 ~ /^archipelago(-front)?@${node}.service$/ { print $1 }' | sort -u`);
+  return host.run(
+    `ps -eo user:20,unit:60 | awk '$2 ~ /^archipelago(-front)?@${node}.service$/ { print $1 }' | sort -u`,
+  );
 }
 
 /** qemu-io, which fails if a `read -P` finds other data. */
 export function qemuIo(host: Host, volume: string, ...commands: readonly string[]): Promise<string> {
-  return host.run(`qemu-io -f raw ${commands.map((command) => `-c '${command}'`).join(' ')} "$(archipelago volume uri ${volume})"`);
+  return host.run(
+    `qemu-io -f raw ${commands.map((command) => `-c '${command}'`).join(' ')} "$(archipelago volume uri ${volume})"`,
+  );
 }

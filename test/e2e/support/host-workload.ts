@@ -1,6 +1,6 @@
 /**
- * Verified writes on one test host: a service that writes files to a mounted volume, and a QEMU guest that writes sectors to another volume. Neither unit has a
- * dependency on Archipelago's units, and QEMU does not reconnect.
+ * Verified writes on one test host: a service that writes files to a mounted volume, and a QEMU guest that writes
+ * sectors to another volume. Neither unit has a dependency on Archipelago's units, and QEMU does not reconnect.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { expect } from 'vitest';
@@ -11,7 +11,10 @@ import { eventually } from './wait.ts';
 const LINES_PER_FILE = 2000;
 const UNSYNCED_AT_STOP = 20;
 
-/** Prints the number of each file that it has closed, and dies at any error. It syncs every fifth file, and none of those that it writes after SIGTERM. */
+/**
+ * Prints the number of each file that it has closed, and dies at any error. It syncs every fifth file, and none of
+ * those that it writes after SIGTERM.
+ */
 const FILE_WRITER = String.raw`
 use IO::Handle;
 $| = 1;
@@ -83,7 +86,8 @@ export class HostWorkload {
     const lost: string[] = [];
     for (let number = 1; number <= files; number++) {
       const path = `/srv/${this.volume}/${name}/${number}`;
-      if ((await readFile(host.path(path), 'utf8').catch(String)) !== `${path}\n`.repeat(LINES_PER_FILE)) lost.push(path);
+      if ((await readFile(host.path(path), 'utf8').catch(String)) !== `${path}\n`.repeat(LINES_PER_FILE))
+        lost.push(path);
     }
     expect(lost, 'lost files').toEqual([]);
     expect((await this.log('files')).at(-1), 'the file writer ran until it was stopped').toBe('stopped');
@@ -101,12 +105,16 @@ export class HostWorkload {
       files.filter((line) => !/^\d+$/.test(line)),
       `errors of the files of ${this.name}`,
     ).toEqual([]);
-    expect(problemsOfReports(sectors.map((text) => ({ text, atMs: 0 }))), `errors of the guest ${this.name}`).toEqual([]);
+    expect(problemsOfReports(sectors.map((text) => ({ text, atMs: 0 }))), `errors of the guest ${this.name}`).toEqual(
+      [],
+    );
     return { files: files.length, sectors: sectors.length };
   }
 
   /** Its complete lines. The logs are on the host's own disk. */
   private async log(kind: 'files' | 'sectors'): Promise<string[]> {
-    return (await readFile(this.host.path(`/var/log/${this.name}.${kind}`), { encoding: 'utf8', flag: 'a+' })).split('\n').slice(0, -1);
+    return (await readFile(this.host.path(`/var/log/${this.name}.${kind}`), { encoding: 'utf8', flag: 'a+' }))
+      .split('\n')
+      .slice(0, -1);
   }
 }

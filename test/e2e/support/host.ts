@@ -7,7 +7,12 @@ import { eventually } from './wait.ts';
 export const SCRIPTS = join(import.meta.dirname, 'hosts');
 const CHECKOUT = resolve(import.meta.dirname, '../../..');
 const MODULES = '/usr/local/lib/node_modules';
-const ENVIRONMENT = ['HOME=/root', 'LANG=C.UTF-8', 'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin', 'DEBIAN_FRONTEND=noninteractive'];
+const ENVIRONMENT = [
+  'HOME=/root',
+  'LANG=C.UTF-8',
+  'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin',
+  'DEBIAN_FRONTEND=noninteractive',
+];
 
 export interface Network {
   readonly folder: string;
@@ -24,7 +29,10 @@ export interface HostOptions {
   readonly directory?: string;
   /** More options of systemd-nspawn, such as `--bind=HERE:THERE` and `--bind-ro=HERE:THERE`. */
   readonly nspawn?: readonly string[];
-  /** `unified`, the default, is cgroup v2 alone. With `all` the host has a cgroup in each hierarchy of this machine, as container runtimes need. */
+  /**
+   * `unified`, the default, is cgroup v2 alone. With `all` the host has a cgroup in each hierarchy of this machine, as
+   * container runtimes need.
+   */
   readonly cgroups?: 'unified' | 'all';
 }
 
@@ -46,7 +54,15 @@ export class Host {
   async boot(): Promise<void> {
     const { folder, root, enter } = this.network;
     const { npm = false, nspawn = [], cgroups = 'unified' } = this.options;
-    const boot = [join(SCRIPTS, 'boot'), folder, String(this.number), root, cgroups, ...(npm ? npmMounts() : []), ...nspawn];
+    const boot = [
+      join(SCRIPTS, 'boot'),
+      folder,
+      String(this.number),
+      root,
+      cgroups,
+      ...(npm ? npmMounts() : []),
+      ...nspawn,
+    ];
     const ended = runToEnd('nsenter', [...enter, 'unshare', '--mount', ...boot]);
     let failure: Ended | null = null;
     void ended.then((result) => {
@@ -76,7 +92,10 @@ export class Host {
     await this.boot();
   }
 
-  /** The link goes down and all processes die. Unsynced data of mapped volumes is lost; that of the host's own disk is not. */
+  /**
+   * The link goes down and all processes die. Unsynced data of mapped volumes is lost; that of the host's own disk is
+   * not.
+   */
   cutPower(): Promise<void> {
     return this.stop(async (init) => {
       await run('nsenter', [...this.network.enter, 'ip', 'link', 'delete', `host${this.number}`]);
@@ -118,7 +137,15 @@ export class Host {
 
   private enter(...command: string[]): Promise<Ended> {
     const unprivileged = ['setpriv', '--bounding-set=-sys_module,-sys_time,-sys_rawio'];
-    return runToEnd('nsenter', ['--all', `--target=${this.init()}`, ...unprivileged, 'env', '--ignore-environment', ...ENVIRONMENT, ...command]);
+    return runToEnd('nsenter', [
+      '--all',
+      `--target=${this.init()}`,
+      ...unprivileged,
+      'env',
+      '--ignore-environment',
+      ...ENVIRONMENT,
+      ...command,
+    ]);
   }
 
   private init(): number {
@@ -143,7 +170,8 @@ export class Host {
     this.running = null;
     await ended;
     for (const [, name, sequence] of devices.stdout.matchAll(/^(loop\d+) (\d+)$/gm)) {
-      if (readIfPresent(`/sys/block/${name}/diskseq`).trim() === sequence) await runToEnd('losetup', ['--detach', `/dev/${name}`]);
+      if (readIfPresent(`/sys/block/${name}/diskseq`).trim() === sequence)
+        await runToEnd('losetup', ['--detach', `/dev/${name}`]);
     }
   }
 }

@@ -1,6 +1,7 @@
 /**
- * Clean Debian hosts under real systemd, in containers of systemd-nspawn. The hosts of a test are 10.0.0.1, 10.0.0.2 and so on, on a bridge with no route out.
- * Root can `ssh` between them, and apt installs from a local directory. hosts/debian lists their packages.
+ * Clean Debian hosts under real systemd, in containers of systemd-nspawn. The hosts of a test are 10.0.0.1, 10.0.0.2
+ * and so on, on a bridge with no route out. Root can `ssh` between them, and apt installs from a local directory.
+ * hosts/debian lists their packages.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -35,7 +36,10 @@ export class Hosts {
     const folder = mkdtempSync(join(tmpdir(), 'hosts-'));
     const ending = new Ending();
     atEnd(() => ending.run());
-    const holder = spawn(join(SCRIPTS, 'network'), [folder], { stdio: ['pipe', 'ignore', 'inherit'], env: { ...process.env, LEAVE_DEVICES } });
+    const holder = spawn(join(SCRIPTS, 'network'), [folder], {
+      stdio: ['pipe', 'ignore', 'inherit'],
+      env: { ...process.env, LEAVE_DEVICES },
+    });
     const closed = once(holder, 'close');
     ending.add(() => {
       holder.stdin.end();
@@ -64,7 +68,9 @@ export class Hosts {
     return path;
   }
 
-  /** Starts a Ceph cluster of chaos/ceph on the bridge. Resolves to its directory, which has `ceph.conf` and `keyring`. */
+  /**
+   * Starts a Ceph cluster of chaos/ceph on the bridge. Resolves to its directory, which has `ceph.conf` and `keyring`.
+   */
   async startCeph(): Promise<string> {
     const options = { directory: this.directory('ceph'), osds: 1, address: BRIDGE_ADDRESS };
     const program = `await (await import(${JSON.stringify(CEPH)})).startCeph(${JSON.stringify(options)})`;

@@ -9,7 +9,12 @@ export async function objectAccount(cluster: Cluster) {
   const started = () => eventually('the object gateway runs', () => answers(authUrl));
   await started();
   const session = (await fetch(authUrl, { headers: { 'x-auth-user': 'demo:admin', 'x-auth-key': key } })).headers;
-  const request = (method: string, path: string, body?: Uint8Array<ArrayBuffer>, headers: Record<string, string> = {}) =>
+  const request = (
+    method: string,
+    path: string,
+    body?: Uint8Array<ArrayBuffer>,
+    headers: Record<string, string> = {},
+  ) =>
     fetch(`${session.get('x-storage-url')}/${path}`, {
       method,
       body: body ?? null,

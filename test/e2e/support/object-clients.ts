@@ -16,12 +16,25 @@ export function answers(authUrl: string): Promise<boolean> {
 
 /** What a script does with curl. */
 export function signIn(authUrl: string, user: string, key: string) {
-  const head = execFileSync('curl', ['-sSi', '-H', `X-Auth-User: ${user}`, '-H', `X-Auth-Key: ${key}`, authUrl]).toString();
+  const head = execFileSync('curl', [
+    '-sSi',
+    '-H',
+    `X-Auth-User: ${user}`,
+    '-H',
+    `X-Auth-Key: ${key}`,
+    authUrl,
+  ]).toString();
   const header = (name: string) => new RegExp(`^${name}: (.*?)\r$`, 'im').exec(head)?.[1] ?? '';
-  const parameters = (path: string) => ['-sS', '-H', `X-Auth-Token: ${header('x-auth-token')}`, new URL(path, `${header('x-storage-url')}/`).href];
+  const parameters = (path: string) => [
+    '-sS',
+    '-H',
+    `X-Auth-Token: ${header('x-auth-token')}`,
+    new URL(path, `${header('x-storage-url')}/`).href,
+  ];
   return {
     arguments: parameters,
-    get: (path: string, ...more: string[]) => execFileSync('curl', ['--fail', ...parameters(path), ...more], { maxBuffer: MOST_OUTPUT_BYTES }),
+    get: (path: string, ...more: string[]) =>
+      execFileSync('curl', ['--fail', ...parameters(path), ...more], { maxBuffer: MOST_OUTPUT_BYTES }),
     status: (path: string, ...more: string[]) =>
       execFileSync('curl', [...parameters(path), ...more, '-o', '/dev/null', '-w', '%{http_code}']).toString(),
   };

@@ -10,6 +10,10 @@ export function atTestEnd(step: () => unknown): void {
 }
 
 /** A program that runs beside the test. The test's end kills it. */
-export function runBeside(program: string, args: readonly string[], options: programs.RunOptions = {}): Promise<programs.Ended> {
+export function runBeside(
+  program: string,
+  args: readonly string[],
+  options: programs.RunOptions = {},
+): Promise<programs.Ended> {
   return programs.runBeside(atTestEnd, program, args, options);
 }

@@ -11,7 +11,16 @@ export type Place = Omit<RadosStoreOptions, 'clock' | 'log' | 'shutOut'>;
 /** A namespace that nobody has used. */
 export function newPlace({ confFile, user, mapsPool, blocksPool }: CephCluster): Place {
   const id = randomUUID();
-  return { user, confFile, mapsPool, blocksPool, namespace: NAMESPACE_PREFIX + id, clusterId: id, mustExist: false, cacheBytes: 1 << 20 };
+  return {
+    user,
+    confFile,
+    mapsPool,
+    blocksPool,
+    namespace: NAMESPACE_PREFIX + id,
+    clusterId: id,
+    mustExist: false,
+    cacheBytes: 1 << 20,
+  };
 }
 
 export function openAt(place: Place, shutOut: () => void = () => undefined): Promise<NodeStore> {

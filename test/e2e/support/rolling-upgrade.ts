@@ -3,7 +3,10 @@ import type { Writer } from './writer.ts';
 
 const OTHER = { n1: 'n2', n2: 'n3', n3: 'n1' } as const;
 
-/** Stops each node in turn, and starts it with another program. A client of its own goes to another node first, as before any upgrade. */
+/**
+ * Stops each node in turn, and starts it with another program. A client of its own goes to another node first, as
+ * before any upgrade.
+ */
 export async function replaceNodes(
   cluster: Cluster,
   launcher: string,

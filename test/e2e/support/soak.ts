@@ -12,7 +12,13 @@ type Run = (options: SoakOptions) => Promise<SoakResult>;
 /** Resolves to the counts of the soak and to its log. */
 export async function runSoak(run: Run, minutes: number, seed = SEED): Promise<{ counts: SoakResult; log: string }> {
   const notes: string[] = [];
-  const counts = await run({ minutes, seed, note: (line) => void notes.push(line), atEnd: atTestEnd, signal: new AbortController().signal });
+  const counts = await run({
+    minutes,
+    seed,
+    note: (line) => void notes.push(line),
+    atEnd: atTestEnd,
+    signal: new AbortController().signal,
+  });
   return { counts, log: notes.join('\n') };
 }
 

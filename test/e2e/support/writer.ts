@@ -1,9 +1,11 @@
 /**
- * A client that writes at random and knows exactly what has to be there: for each sector the newest acknowledged write, or a later one that
- * was submitted and never answered. No two of its requests overlap while both are under way, so there is no third possibility.
+ * A client that writes at random and knows exactly what has to be there: for each sector the newest acknowledged write,
+ * or a later one that was submitted and never answered. No two of its requests overlap while both are under way, so
+ * there is no third possibility.
  *
- * It reads as well: whatever it reads must be what it wrote. After a broken connection, or an error, it reads back what had no answer, and
- * what it finds there is what it goes on from. Every answer is dated, so that a snapshot can be checked to be the volume at one moment.
+ * It reads as well: whatever it reads must be what it wrote. After a broken connection, or an error, it reads back what
+ * had no answer, and what it finds there is what it goes on from. Every answer is dated, so that a snapshot can be
+ * checked to be the volume at one moment.
  */
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
@@ -136,7 +138,9 @@ export class Writer {
     while (this.acknowledged < goal) {
       if (this.failure) throw this.failure;
       if (performance.now() > deadline)
-        throw new Error(`only ${this.acknowledged + count - goal} of ${count} requests were answered within ${timeoutMs} ms`);
+        throw new Error(
+          `only ${this.acknowledged + count - goal} of ${count} requests were answered within ${timeoutMs} ms`,
+        );
       await sleep(10);
     }
   }
@@ -178,7 +182,8 @@ export class Writer {
     if (range === null) return;
     const { sector, sectors } = range;
     this.busy.fill(1, sector, sector + sectors);
-    if (this.prng.chance(0.2)) await this.readBack(client, sector, sectors).finally(() => this.busy.fill(0, sector, sector + sectors));
+    if (this.prng.chance(0.2))
+      await this.readBack(client, sector, sectors).finally(() => this.busy.fill(0, sector, sector + sectors));
     else await this.change(client, sector, sectors);
   }
 
@@ -186,7 +191,10 @@ export class Writer {
   private pick(): { sector: number; sectors: number } | null {
     const most = (this.options.maxBytes ?? 1 << 20) / SECTOR_BYTES;
     for (let attempt = 0; attempt < 20; attempt++) {
-      const sectors = Math.min(this.end - this.first, Math.max(1, Math.floor(8 * (most / 8) ** (this.prng.unit() ** 2))));
+      const sectors = Math.min(
+        this.end - this.first,
+        Math.max(1, Math.floor(8 * (most / 8) ** (this.prng.unit() ** 2))),
+      );
       // Mostly whole 4 KiB, sometimes any sectors.
       const unit = this.prng.chance(0.8) ? 8 : 1;
       const sector = this.first + Math.floor(this.prng.below(this.end - this.first - sectors + 1) / unit) * unit;
@@ -196,7 +204,8 @@ export class Writer {
   }
 
   private async change(client: NbdClient, sector: number, sectors: number): Promise<void> {
-    const kind = this.options.zeroes === true && this.prng.chance(0.15) ? (this.prng.chance(0.5) ? 'zero' : 'trim') : 'write';
+    const kind =
+      this.options.zeroes === true && this.prng.chance(0.15) ? (this.prng.chance(0.5) ? 'zero' : 'trim') : 'write';
     const sequence = this.sequence.next++;
     const change: Change = {
       kind,
@@ -285,7 +294,8 @@ export class Writer {
         this.client = await NbdClient.connect(this.options.uri);
         break;
       } catch (error) {
-        if (performance.now() > deadline) throw new Error(`no connection for ${RECONNECT_TIMEOUT_MS} ms`, { cause: error });
+        if (performance.now() > deadline)
+          throw new Error(`no connection for ${RECONNECT_TIMEOUT_MS} ms`, { cause: error });
         await sleep(RECONNECT_MS);
       }
     }
@@ -348,8 +358,9 @@ export class Writer {
 }
 
 /**
- * Checks that a snapshot is the volume at one moment of a recording: it holds all that was answered before, nothing that was never submitted,
- * and if it holds a write then also every one that was answered before that one was submitted.
+ * Checks that a snapshot is the volume at one moment of a recording: it holds all that was answered before, nothing
+ * that was never submitted, and if it holds a write then also every one that was answered before that one was
+ * submitted.
  */
 export function checkSnapshot(found: Uint32Array, { content, changes }: Recording): void {
   let lastSubmitted = 0;
@@ -364,7 +375,10 @@ export function checkSnapshot(found: Uint32Array, { content, changes }: Recordin
   for (let sector = 0; sector < found.length; sector++) {
     if (found[sector] === content[sector]) continue;
     const change = histories.get(sector)?.find(({ value }) => value === found[sector]);
-    if (!change) throw new Error(`sector ${sector} of the snapshot holds write ${found[sector]}, not ${content[sector]} or one submitted later`);
+    if (!change)
+      throw new Error(
+        `sector ${sector} of the snapshot holds write ${found[sector]}, not ${content[sector]} or one submitted later`,
+      );
     lastSubmitted = Math.max(lastSubmitted, change.submitted);
   }
   for (const [sector, history] of histories) {

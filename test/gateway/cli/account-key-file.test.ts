@@ -8,6 +8,9 @@ it.each([
   ['UTF-16 without a byte order mark', '-', Buffer.from('secret', 'utf16le'), 'is not UTF-8 text'],
   ['Latin-1', '-', Buffer.from('schlüssel\n', 'latin1'), 'is not UTF-8 text'],
 ])('--key-file refuses %s', async (_, file, input, message) => {
-  const { status, stderr } = await cli(['account', 'create', 'demo', '--key-file', file], { input, socket: '/no/such/admin.sock' });
+  const { status, stderr } = await cli(['account', 'create', 'demo', '--key-file', file], {
+    input,
+    socket: '/no/such/admin.sock',
+  });
   expect([status, stderr]).toEqual([2, expect.stringContaining(message)]);
 });

@@ -14,32 +14,56 @@ afterEach(() => node.stop());
 
 it('lists the usage, accounts without users, and counts that are unknown', async () => {
   const [known] = await node.admin.listAccounts();
-  const closed = { account: 'gone', users: 0, volumes: 2, containers: null, objects: null, bytes: null, unpackedBytes: null };
+  const closed = {
+    account: 'gone',
+    users: 0,
+    volumes: 2,
+    containers: null,
+    objects: null,
+    bytes: null,
+    unpackedBytes: null,
+  };
   vi.spyOn(node.admin, 'listAccounts').mockResolvedValue([known!, closed]);
   const { stdout } = await run('account', 'ls');
   expect(stdout).toMatch(/ anna .* 2 +3K +0 +0\ngone +- +- +- +\? +\? +\? +2\n/);
   expect((await run('account', 'ls', '--json')).json).toMatchObject([{ user: 'anna', bytes: 3072 }]);
-  expect((await run('account', 'ls', '--json', '--all')).json).toMatchObject([{ user: 'anna' }, { account: 'gone', user: null }]);
+  expect((await run('account', 'ls', '--json', '--all')).json).toMatchObject([
+    { user: 'anna' },
+    { account: 'gone', user: null },
+  ]);
 });
 
 it('prints the credentials as a line for the shell, whatever the key contains', async () => {
   const key = `it's $HOME "x"`;
-  const { stdout } = await cli(['account', 'key', 'demo:anna', '--key-file', '-'], { socket: node.socketPath, input: key });
+  const { stdout } = await cli(['account', 'key', 'demo:anna', '--key-file', '-'], {
+    socket: node.socketPath,
+    input: key,
+  });
   const script = `${/^export .*/m.exec(stdout)?.[0]}; printenv ST_AUTH ST_USER ST_KEY`;
-  expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(`http://127.0.0.1:8080/auth/v1.0\ndemo:anna\n${key}\n`);
+  expect(execFileSync('sh', ['-c', script], { encoding: 'utf8' })).toBe(
+    `http://127.0.0.1:8080/auth/v1.0\ndemo:anna\n${key}\n`,
+  );
 });
 
 it('purges in steps, and only by the name of an account', async () => {
   const step = await node.admin.purgeAccount('demo', { resume: false });
   const purge = vi.spyOn(node.admin, 'purgeAccount').mockResolvedValueOnce({ ...step, done: false });
-  expect((await run('account', 'rm', 'demo:anna', '--purge', '--json')).json).toMatchObject({ error: { code: 'invalid-argument' } });
+  expect((await run('account', 'rm', 'demo:anna', '--purge', '--json')).json).toMatchObject({
+    error: { code: 'invalid-argument' },
+  });
   expect((await run('account', 'rm', 'demo', '--user', 'anna', '--purge')).status).toBe(2);
-  expect((await run('account', 'rm', 'demo', '--purge', '--json')).json).toMatchObject({ account: 'demo', objects: 4, bytes: 6144 });
+  expect((await run('account', 'rm', 'demo', '--purge', '--json')).json).toMatchObject({
+    account: 'demo',
+    objects: 4,
+    bytes: 6144,
+  });
   expect(purge.mock.calls.map(([, { resume }]) => resume)).toEqual([false, true]);
 });
 
 it('says which account a clone has inherited', async () => {
   await node.admin.createVolume({ name: 'base', size: 512, labels: { 'archipelago/account': 'demo' } });
   expect((await run('volume', 'clone', 'base', 'first')).stdout).toContain("belongs to account 'demo' (inherited");
-  expect((await run('volume', 'clone', 'base', 'second', '--account', 'other')).stdout).toContain("belongs to account 'other'.");
+  expect((await run('volume', 'clone', 'base', 'second', '--account', 'other')).stdout).toContain(
+    "belongs to account 'other'.",
+  );
 });

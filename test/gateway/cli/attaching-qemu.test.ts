@@ -13,7 +13,9 @@ requireTools(['qemu-io'])('QEMU', () => {
     volume.bytes.fill(0x5a);
     const { uri } = await serve({ [NAME]: volume });
     const read = ['-r', '-c', 'read -P 0x5a 0 1M'];
-    expect(await run('qemu-io', [...read, `json:${attachText('qemu', uri(NAME), 300)}`])).toContain('read 1048576/1048576');
+    expect(await run('qemu-io', [...read, `json:${attachText('qemu', uri(NAME), 300)}`])).toContain(
+      'read 1048576/1048576',
+    );
     // Ganeti puts it into a list of options, which takes two commas for one.
     const option = attachText('ganeti', uri(NAME), 300);
     expect(option.replaceAll(',,', '')).not.toContain(',');

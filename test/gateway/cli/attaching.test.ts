@@ -15,7 +15,11 @@ it('gives libvirt a disk whose text cannot break out of it', () => {
 
 it('refuses a name or socket that XML cannot represent, and keeps the characters that it can', () => {
   const disk = (socket: string, name: string) => attachText('libvirt', unixNbdUri(socket, name), 1);
-  const refusal = { code: 'invalid-argument', message: expect.stringContaining('U+FFFF'), hint: expect.stringContaining('id:') };
+  const refusal = {
+    code: 'invalid-argument',
+    message: expect.stringContaining('U+FFFF'),
+    hint: expect.stringContaining('id:'),
+  };
   expect(() => disk('/s', 'a\uffff')).toThrow(expect.objectContaining(refusal));
   expect(() => disk('/s', 'a\ufffe')).toThrow('U+FFFE');
   expect(() => disk('/s\x01', 'a')).toThrow('U+0001');
@@ -23,7 +27,9 @@ it('refuses a name or socket that XML cannot represent, and keeps the characters
 });
 
 it('gives QEMU a node whose name it allows, and no two the same', () => {
-  const names = ['a', 'b', NAME].map((name) => JSON.parse(attachText('qemu', unixNbdUri('/s', name), 1))['node-name'] as string);
+  const names = ['a', 'b', NAME].map(
+    (name) => JSON.parse(attachText('qemu', unixNbdUri('/s', name), 1))['node-name'] as string,
+  );
   for (const name of names) expect(name).toMatch(/^[a-z][a-z0-9-]{0,30}$/);
   expect(new Set(names).size).toBe(3);
 });

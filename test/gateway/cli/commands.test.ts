@@ -22,13 +22,49 @@ const run = (line: string, options: RunOptions = {}) => cli(line.split(' '), { s
 
 describe('a command', () => {
   it.each([
-    ['volume create v --size 1G', 'createVolume', [{ name: 'v', size: GIB }], { name: 'v', kind: 'volume', size: GIB }, "Made volume 'v', 1G."],
-    ['volume create v --size 512 --block-size 64K', 'createVolume', [{ name: 'v', size: 512, blockSize: 65536 }], { blockSize: 65536 }, 'Made'],
+    [
+      'volume create v --size 1G',
+      'createVolume',
+      [{ name: 'v', size: GIB }],
+      { name: 'v', kind: 'volume', size: GIB },
+      "Made volume 'v', 1G.",
+    ],
+    [
+      'volume create v --size 512 --block-size 64K',
+      'createVolume',
+      [{ name: 'v', size: 512, blockSize: 65536 }],
+      { blockSize: 65536 },
+      'Made',
+    ],
     ['volume create --size 1K -- -v', 'createVolume', [{ name: '-v', size: 1024 }], { name: '-v' }, "'-v'"],
-    ['volume clone d@1 c', 'cloneSnapshot', ['d@1', { name: 'c' }], { name: 'c', origin: 'd@1' }, "Made volume 'c', 10G."],
-    ['volume clone d@1 c --size 11G', 'cloneSnapshot', ['d@1', { name: 'c', size: 11 * GIB }], { size: 11 * GIB }, '11G'],
-    ['volume snapshot d s', 'snapshotVolume', ['d', { name: 's' }], { name: 's', kind: 'snapshot' }, "Made snapshot 's', 10G."],
-    ['volume ls --label tier=fast', 'listVolumes', [{ label: { key: 'tier', value: 'fast' } }], [{ name: 'd' }], 'tier=fast'],
+    [
+      'volume clone d@1 c',
+      'cloneSnapshot',
+      ['d@1', { name: 'c' }],
+      { name: 'c', origin: 'd@1' },
+      "Made volume 'c', 10G.",
+    ],
+    [
+      'volume clone d@1 c --size 11G',
+      'cloneSnapshot',
+      ['d@1', { name: 'c', size: 11 * GIB }],
+      { size: 11 * GIB },
+      '11G',
+    ],
+    [
+      'volume snapshot d s',
+      'snapshotVolume',
+      ['d', { name: 's' }],
+      { name: 's', kind: 'snapshot' },
+      "Made snapshot 's', 10G.",
+    ],
+    [
+      'volume ls --label tier=fast',
+      'listVolumes',
+      [{ label: { key: 'tier', value: 'fast' } }],
+      [{ name: 'd' }],
+      'tier=fast',
+    ],
     ['volume info d@1', 'volumeInfo', ['d@1'], { name: 'd@1', origin: 'd' }, 'origin:     d'],
     [
       'volume resize d --size 20G',
@@ -37,10 +73,34 @@ describe('a command', () => {
       { size: 20 * GIB },
       "Resized volume 'd', 20G.",
     ],
-    ['volume resize d --size 1G --shrink', 'resizeVolume', ['d', { size: GIB, shrink: true, force: false }], { size: GIB }, '1G'],
-    ['volume resize d --size 1G --shrink --force', 'resizeVolume', ['d', { size: GIB, shrink: true, force: true }], { size: GIB }, '1G'],
-    ['volume disconnect d', 'disconnectClients', ['d', { client: null }], { name: 'd' }, "Sent away from 'd': n1/1. Nothing that came"],
-    ['volume disconnect d --client 10.0.0.7', 'disconnectClients', ['d', { client: '10.0.0.7' }], { name: 'd' }, '10.0.0.7 at n1'],
+    [
+      'volume resize d --size 1G --shrink',
+      'resizeVolume',
+      ['d', { size: GIB, shrink: true, force: false }],
+      { size: GIB },
+      '1G',
+    ],
+    [
+      'volume resize d --size 1G --shrink --force',
+      'resizeVolume',
+      ['d', { size: GIB, shrink: true, force: true }],
+      { size: GIB },
+      '1G',
+    ],
+    [
+      'volume disconnect d',
+      'disconnectClients',
+      ['d', { client: null }],
+      { name: 'd' },
+      "Sent away from 'd': n1/1. Nothing that came",
+    ],
+    [
+      'volume disconnect d --client 10.0.0.7',
+      'disconnectClients',
+      ['d', { client: '10.0.0.7' }],
+      { name: 'd' },
+      '10.0.0.7 at n1',
+    ],
     [
       'volume open d --sticky --force',
       'openVolume',
@@ -56,9 +116,21 @@ describe('a command', () => {
       { labels: { a: '1', b: 'x=y' } },
       'labels:     a=1 b=x=y',
     ],
-    ['volume revert d d@1', 'revertVolume', ['d', { snapshot: 'd@1' }], { name: 'd' }, "Reverted volume 'd', 10G, to 'd@1'."],
+    [
+      'volume revert d d@1',
+      'revertVolume',
+      ['d', { snapshot: 'd@1' }],
+      { name: 'd' },
+      "Reverted volume 'd', 10G, to 'd@1'.",
+    ],
     ['volume rm d', 'removeVolume', ['d', { ifExists: false }], { name: 'd' }, "Removed volume 'd'"],
-    ['volume uri d', 'volumeUri', ['d', null], { uri: 'nbd+unix:///d?socket=/nowhere/n1/nbd.sock' }, 'nbd+unix:///d?socket=/nowhere/n1/nbd.sock'],
+    [
+      'volume uri d',
+      'volumeUri',
+      ['d', null],
+      { uri: 'nbd+unix:///d?socket=/nowhere/n1/nbd.sock' },
+      'nbd+unix:///d?socket=/nowhere/n1/nbd.sock',
+    ],
     [
       'volume migrate d --to n2',
       'migrateVolume',
@@ -66,7 +138,13 @@ describe('a command', () => {
       { name: 'd', from: 'n1', to: 'n2', epoch: '7', pauseMs: 3.25 },
       'from n1 to n2, epoch 7',
     ],
-    ['volume check d', 'checkVolume', ['d'], { name: 'd', ok: true, blocks: 12, pages: 3, problems: [] }, "'d' is sound"],
+    [
+      'volume check d',
+      'checkVolume',
+      ['d'],
+      { name: 'd', ok: true, blocks: 12, pages: 3, problems: [] },
+      "'d' is sound",
+    ],
     [
       'cluster status',
       'clusterStatus',
@@ -82,13 +160,33 @@ describe('a command', () => {
       'Removed n2. Voters: n1; learners: n3.',
     ],
     ['cluster remove n2 --force', 'removeNode', ['n2', { force: true }], { node: 'n2' }, 'Removed n2.'],
-    ['cluster upgrade --finish', 'finishUpgrade', [], { level: 2 }, 'The cluster is at feature level 2. There is no way back to an older version.'],
-    ['cluster transfer-leader n2', 'transferLeader', [{ to: 'n2' }], { from: 'n1', to: 'n2', term: 4 }, 'n2 leads now, term 4.'],
-    ['gc adopt --dry-run', 'adopt', [{ dryRun: true, acceptLoss: false }], { collects: false }, "taken in; it was 'web'"],
+    [
+      'cluster upgrade --finish',
+      'finishUpgrade',
+      [],
+      { level: 2 },
+      'The cluster is at feature level 2. There is no way back to an older version.',
+    ],
+    [
+      'cluster transfer-leader n2',
+      'transferLeader',
+      [{ to: 'n2' }],
+      { from: 'n1', to: 'n2', term: 4 },
+      'n2 leads now, term 4.',
+    ],
+    [
+      'gc adopt --dry-run',
+      'adopt',
+      [{ dryRun: true, acceptLoss: false }],
+      { collects: false },
+      "taken in; it was 'web'",
+    ],
     ['node drain n2', 'drainNode', ['n2'], { node: 'n2', moved: 2 }, 'Moved 2 volumes off n2.'],
   ])('%s', async (line, method, args, json, text) => {
     const words = line.split(' -- ');
-    const asJson = await cli([...words[0]!.split(' '), '--json', ...(words[1] === undefined ? [] : ['--', words[1]])], { socket: node.socketPath });
+    const asJson = await cli([...words[0]!.split(' '), '--json', ...(words[1] === undefined ? [] : ['--', words[1]])], {
+      socket: node.socketPath,
+    });
     expect([asJson.stderr, asJson.status]).toEqual(['', 0]);
     expect(asJson.json).toMatchObject(json);
     expect(asJson.stdout.trimEnd().split('\n')).toHaveLength(1);
@@ -102,18 +200,27 @@ describe('a command', () => {
   });
 
   it('volume rm --if-exists is content where there is none', async () => {
-    expect((await cli(['volume', 'rm', 'x', '--if-exists', '--json'], { socket: node.socketPath })).stdout).toBe('null\n');
-    expect(await run('volume rm x --if-exists')).toMatchObject({ status: 0, stdout: "There is no volume or snapshot 'x'.\n" });
+    expect((await cli(['volume', 'rm', 'x', '--if-exists', '--json'], { socket: node.socketPath })).stdout).toBe(
+      'null\n',
+    );
+    expect(await run('volume rm x --if-exists')).toMatchObject({
+      status: 0,
+      stdout: "There is no volume or snapshot 'x'.\n",
+    });
   });
 
   it('cluster invite prints the token alone on standard output, and on the other what to do with it', async () => {
     const asJson = await cli(['cluster', 'invite', '--json'], { socket: node.socketPath });
-    expect([asJson.stderr, asJson.json]).toEqual(['', { id: 'i1', token: 'abc', expiresAt: '1970-01-01T01:00:00.000Z' }]);
+    expect([asJson.stderr, asJson.json]).toEqual([
+      '',
+      { id: 'i1', token: 'abc', expiresAt: '1970-01-01T01:00:00.000Z' },
+    ]);
     const forEyes = await run('cluster invite --expires 30m');
     expect([forEyes.status, forEyes.stdout]).toEqual([0, 'abc\n']);
     expect(forEyes.stderr).toContain('Good once, until 1970-01-01T00:30:00.000Z');
     expect(node.admin.calls.map(({ args }) => args)).toEqual([[{ expiresMs: null }], [{ expiresMs: 1_800_000 }]]);
-    for (const time of ['soon', '1', '1y', '-1h']) expect((await run(`cluster invite --expires=${time}`)).status).toBe(2);
+    for (const time of ['soon', '1', '1y', '-1h'])
+      expect((await run(`cluster invite --expires=${time}`)).status).toBe(2);
     expect((await run('cluster invite --expires 8d')).status).toBe(2);
   });
 
@@ -131,9 +238,15 @@ describe('a command', () => {
       const done = await cli(['cluster', 'backup', file, '--json'], { socket: node.socketPath });
       expect(done.json).toMatchObject({ file, volumes: 2, snapshots: 1, index: 9 });
       expect(done.json).not.toHaveProperty('content');
-      expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777, readdirSync(folder)]).toEqual(['all', 0o600, ['backup']]);
+      expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777, readdirSync(folder)]).toEqual([
+        'all',
+        0o600,
+        ['backup'],
+      ]);
       expect((await run('cluster backup -')).stdout).toBe('all');
-      expect((await run(`cluster backup ${file}`)).stdout).toContain('2 volumes and 1 snapshots as of 2026-01-31T12:00:00.000Z');
+      expect((await run(`cluster backup ${file}`)).stdout).toContain(
+        '2 volumes and 1 snapshots as of 2026-01-31T12:00:00.000Z',
+      );
       expect((await run(`cluster backup ${folder}/none/backup`)).status).toBe(3);
     } finally {
       rmSync(folder, { recursive: true });
@@ -144,7 +257,9 @@ describe('a command', () => {
     for (const name of ['50% "of" it', 'a?b#c', 'ä€𝄞', '..', '--', '$(reboot)']) {
       const made = await cli(['volume', 'create', '--size', '512', '--json', '--', name], { socket: node.socketPath });
       expect(made.json).toMatchObject({ name });
-      expect((await cli(['volume', 'rm', '--json', '--', name], { socket: node.socketPath })).json).toMatchObject({ name });
+      expect((await cli(['volume', 'rm', '--json', '--', name], { socket: node.socketPath })).json).toMatchObject({
+        name,
+      });
     }
   });
 
@@ -184,7 +299,9 @@ describe('a command', () => {
 
   it('does not complain when its reader leaves', async () => {
     for (let i = 0; i < 2000; i++) node.admin.volumes.set(`v${i}`, { ...node.admin.volumes.get('d')!, name: `v${i}` });
-    const { stderr } = await run('volume ls', { onStart: (child) => child.stdout?.once('data', () => child.stdout?.destroy()) });
+    const { stderr } = await run('volume ls', {
+      onStart: (child) => child.stdout?.once('data', () => child.stdout?.destroy()),
+    });
     expect(stderr).toBe('');
   });
 });
@@ -219,7 +336,11 @@ describe('exit statuses and errors', () => {
 
   it('are for eyes without --json', async () => {
     const { status, stdout, stderr } = await run('volume info nothing');
-    expect([status, stdout, stderr]).toEqual([3, '', "error: there is no volume 'nothing'\nhint: `archipelago volume ls` lists them\n"]);
+    expect([status, stdout, stderr]).toEqual([
+      3,
+      '',
+      "error: there is no volume 'nothing'\nhint: `archipelago volume ls` lists them\n",
+    ]);
   });
 
   it.each([
@@ -237,7 +358,10 @@ describe('exit statuses and errors', () => {
 
   it('tells a node that is not there from one that leaves', async () => {
     const nowhere = await run('volume ls --json', { socket: '/nowhere/admin.sock' });
-    expect([nowhere.status, nowhere.json.error]).toMatchObject([5, { code: 'unavailable', message: expect.stringContaining('/nowhere/admin.sock') }]);
+    expect([nowhere.status, nowhere.json.error]).toMatchObject([
+      5,
+      { code: 'unavailable', message: expect.stringContaining('/nowhere/admin.sock') },
+    ]);
     let open = () => {};
     node.admin.gate = new Promise((resolve) => {
       open = resolve;

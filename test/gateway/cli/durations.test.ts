@@ -12,7 +12,9 @@ it.each([
 });
 
 it.each(['0', '0m', '-1', '1.5', '10ms', 'soon', '', '1234567890'])("refuses --timeout '%s'", (text) => {
-  expect(() => parseTimeout(text)).toThrow(expect.objectContaining({ code: 'invalid-argument', message: expect.stringContaining('--timeout') }));
+  expect(() => parseTimeout(text)).toThrow(
+    expect.objectContaining({ code: 'invalid-argument', message: expect.stringContaining('--timeout') }),
+  );
 });
 
 it('requires a unit in other durations', () => {

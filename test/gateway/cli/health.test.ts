@@ -19,7 +19,10 @@ const down = { up: false, lease: false };
 function health(fields: Partial<ClusterView>, isService = false): string {
   const nodes = [node('n1'), node('n2'), node('n3')];
   const store = { kind: 'file', location: '/mnt', usedBytes: 80, availableBytes: 20 };
-  return healthLines({ leader: 'n1', term: 1, quorum: true, nodes, level: 3, latestLevel: 3, volumes: 0, store, ...fields }, isService).join('\n');
+  return healthLines(
+    { leader: 'n1', term: 1, quorum: true, nodes, level: 3, latestLevel: 3, volumes: 0, store, ...fields },
+    isService,
+  ).join('\n');
 }
 
 it.each<[string, Partial<ClusterView>, string]>([
@@ -29,8 +32,16 @@ it.each<[string, Partial<ClusterView>, string]>([
     { nodes: [node('n1')] },
     'All is well: 1 node is up. It is the only one that votes, so the cluster stops with it.',
   ],
-  ['one node of three', { nodes: [node('n1'), node('n2'), node('n3', down)] }, 'n3 IS DOWN, AND THE NEXT FAILURE STOPS THE CLUSTER. Start'],
-  ['one of five', { nodes: ['n1', 'n2', 'n3', 'n4'].map((name) => node(name)).concat(node('n5', down)) }, 'n5 IS DOWN. Start'],
+  [
+    'one node of three',
+    { nodes: [node('n1'), node('n2'), node('n3', down)] },
+    'n3 IS DOWN, AND THE NEXT FAILURE STOPS THE CLUSTER. Start',
+  ],
+  [
+    'one of five',
+    { nodes: ['n1', 'n2', 'n3', 'n4'].map((name) => node(name)).concat(node('n5', down)) },
+    'n5 IS DOWN. Start',
+  ],
   [
     'two of three',
     { quorum: false, leader: null, nodes: [node('n1'), node('n2', down), node('n3', down)] },
@@ -43,8 +54,16 @@ it.each<[string, Partial<ClusterView>, string]>([
     { nodes: [node('n1', { clients: { attached: 9, limit: 9 } }), node('n2', { clients: { attached: 8, limit: 9 } })] },
     'n1 TAKES NO MORE',
   ],
-  ['the store', { store: { kind: 'file', location: '', usedBytes: 0, availableBytes: null, silent: true } }, 'THE STORE DOES NOT ANSWER'],
-  ['room', { store: { kind: 'file', location: '', usedBytes: 90_000_000, availableBytes: 10_000_000 } }, 'THE STORE IS NEARLY FULL: 9.5M left.'],
+  [
+    'the store',
+    { store: { kind: 'file', location: '', usedBytes: 0, availableBytes: null, silent: true } },
+    'THE STORE DOES NOT ANSWER',
+  ],
+  [
+    'room',
+    { store: { kind: 'file', location: '', usedBytes: 90_000_000, availableBytes: 10_000_000 } },
+    'THE STORE IS NEARLY FULL: 9.5M left.',
+  ],
   ['the end of an upgrade', { level: 2 }, 'The upgrade is not finished: archipelago cluster upgrade'],
 ])('missing: %s', (_, fields, start) => {
   expect(health(fields).slice(0, start.length)).toBe(start);

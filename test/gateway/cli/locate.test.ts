@@ -23,7 +23,8 @@ afterEach(async () => {
 
 const find = (options: LocateOptions, env: Record<string, string> = {}) =>
   locate(options, { env: { ARCHIPELAGO_RUN_DIR: systemDirectory, ...env }, cwd });
-const paths = (options: LocateOptions, env: Record<string, string> = {}) => find(options, env).map(({ socketPath }) => socketPath);
+const paths = (options: LocateOptions, env: Record<string, string> = {}) =>
+  find(options, env).map(({ socketPath }) => socketPath);
 
 function cluster(directory: string, nodes: Record<string, string>): void {
   mkdirSync(directory, { recursive: true });
@@ -67,7 +68,9 @@ describe('the node is found', () => {
     expect(() => find({ node: 's1' })).toThrow(expect.objectContaining({ code: 'not-found', hint: 'it has n1, n2' }));
     const socket = join(cwd, 'archipelago-data', 'n1', 'admin.sock');
     expect(paths({ node: 'n2' }, { ARCHIPELAGO_SOCKET: socket })).toEqual(['/d/n2/admin.sock']);
-    expect(() => find({ node: 'n2', socket: '/elsewhere/n1/admin.sock' })).toThrow(expect.objectContaining({ code: 'not-found' }));
+    expect(() => find({ node: 'n2', socket: '/elsewhere/n1/admin.sock' })).toThrow(
+      expect.objectContaining({ code: 'not-found' }),
+    );
   });
 });
 
@@ -81,7 +84,9 @@ describe('without cluster.json', () => {
   });
 
   it('no node is an error that says where it looked', () => {
-    expect(() => find({})).toThrow(expect.objectContaining({ code: 'unavailable', message: expect.stringContaining('archipelago-data') }));
+    expect(() => find({})).toThrow(
+      expect.objectContaining({ code: 'unavailable', message: expect.stringContaining('archipelago-data') }),
+    );
     mkdirSync(join(cwd, 'archipelago-data'));
     expect(() => find({})).toThrow(expect.objectContaining({ code: 'unavailable' }));
     writeFileSync(join(cwd, 'archipelago-data', 'cluster.json'), '{"nodes":');
@@ -130,7 +135,8 @@ describe('on a host with a service node', () => {
     expect(startHint(host(), 'npm')).toMatch(/^start the node with `systemctl start archipelago@n1`/);
   });
 
-  it("tests do not see this machine's nodes", () => expect(dataDirectories(surroundings()).slice(1)).toEqual([process.env['ARCHIPELAGO_RUN_DIR']]));
+  it("tests do not see this machine's nodes", () =>
+    expect(dataDirectories(surroundings()).slice(1)).toEqual([process.env['ARCHIPELAGO_RUN_DIR']]));
 });
 
 describe('of several nodes', () => {
@@ -149,6 +155,9 @@ describe('of several nodes', () => {
 
   it('none that answers is an error that names them', async () => {
     cluster(join(cwd, 'archipelago-data'), { n1: '/nowhere/n1.sock', n2: '/nowhere/n2.sock' });
-    await expect(connected()).rejects.toMatchObject({ code: 'unavailable', message: expect.stringContaining('/nowhere/n2.sock') });
+    await expect(connected()).rejects.toMatchObject({
+      code: 'unavailable',
+      message: expect.stringContaining('/nowhere/n2.sock'),
+    });
   });
 });

@@ -1,6 +1,13 @@
 /** docs/cli.md, made of the commands themselves. */
 import type { Command, Option } from 'commander';
-import { describeOption, examplesOf, isCommon, leavesOf, sentence, usageOf } from '../../../scripts/package/command-tree.ts';
+import {
+  describeOption,
+  examplesOf,
+  isCommon,
+  leavesOf,
+  sentence,
+  usageOf,
+} from '../../../scripts/package/command-tree.ts';
 import { makeProgram } from '../../../src/gateway/cli/program.ts';
 
 const INTRODUCTION = `# Commands
@@ -32,7 +39,12 @@ export function renderManual(): string {
 function entryOf(command: Command): string {
   const own = command.options.filter((option) => !option.hidden && !isCommon(option));
   const examples = `\`\`\`sh\n${examplesOf(command)}\n\`\`\``;
-  return [`### \`${usageOf(command)}\``, sentence(command.description()), ...(own.length > 0 ? [tableOf(own)] : []), examples].join('\n\n');
+  return [
+    `### \`${usageOf(command)}\``,
+    sentence(command.description()),
+    ...(own.length > 0 ? [tableOf(own)] : []),
+    examples,
+  ].join('\n\n');
 }
 
 function tableOf(options: readonly Option[]): string {

@@ -26,7 +26,8 @@ beforeEach(async () => {
 afterEach(() => node.stop());
 
 it('exits with 0 for a sound index', async () => {
-  for (const command of ['check', 'repair']) expect(await run(command)).toMatchObject({ status: 0, stdout: expect.stringContaining('is sound') });
+  for (const command of ['check', 'repair'])
+    expect(await run(command)).toMatchObject({ status: 0, stdout: expect.stringContaining('is sound') });
 });
 
 it('exits with 1 on damage, and prints the lost ranges', async () => {
@@ -40,7 +41,13 @@ it('exits with 1 on damage, and prints the lost ranges', async () => {
 });
 
 it('accepts a loss only with the flag', async () => {
-  vi.spyOn(node.admin.objects, 'repair').mockImplementation(async ({ acceptLoss }) => ({ ...DAMAGED, repaired: acceptLoss }));
+  vi.spyOn(node.admin.objects, 'repair').mockImplementation(async ({ acceptLoss }) => ({
+    ...DAMAGED,
+    repaired: acceptLoss,
+  }));
   expect(await run('repair')).toMatchObject({ status: 1, stdout: expect.stringContaining('Nothing was changed') });
-  expect(await run('repair', '--i-accept-loss')).toMatchObject({ status: 0, stdout: expect.stringContaining('are now owner-only') });
+  expect(await run('repair', '--i-accept-loss')).toMatchObject({
+    status: 0,
+    stdout: expect.stringContaining('are now owner-only'),
+  });
 });

@@ -32,14 +32,27 @@ export function cli(args: readonly string[], options: RunOptions = {}): Promise<
   }));
 }
 
-export function bytesOf(args: readonly string[], { socket, cwd = '/', env = {}, input, launcher = LAUNCHER, maxFileKiB, onStart }: RunOptions = {}) {
+export function bytesOf(
+  args: readonly string[],
+  { socket, cwd = '/', env = {}, input, launcher = LAUNCHER, maxFileKiB, onStart }: RunOptions = {},
+) {
   const limits = maxFileKiB === undefined ? '' : `ulimit -f ${maxFileKiB}; `;
   const { PATH, ARCHIPELAGO_RUN_DIR, ARCHIPELAGO_MAPPED } = process.env;
   const inherited = { PATH, ARCHIPELAGO_RUN_DIR, ARCHIPELAGO_MAPPED };
-  const child = spawn('/bin/bash', ['--norc', '-c', `${limits}exec "$@"`, 'bash', process.execPath, launcher, ...args], {
-    cwd,
-    env: { ...inherited, NO_COLOR: '1', COLUMNS: '80', ...(socket === undefined ? {} : { ARCHIPELAGO_SOCKET: socket }), ...env },
-  });
+  const child = spawn(
+    '/bin/bash',
+    ['--norc', '-c', `${limits}exec "$@"`, 'bash', process.execPath, launcher, ...args],
+    {
+      cwd,
+      env: {
+        ...inherited,
+        NO_COLOR: '1',
+        COLUMNS: '80',
+        ...(socket === undefined ? {} : { ARCHIPELAGO_SOCKET: socket }),
+        ...env,
+      },
+    },
+  );
   onStart?.(child);
   const stdout: Buffer[] = [];
   const stderr: Buffer[] = [];
@@ -49,7 +62,9 @@ export function bytesOf(args: readonly string[], { socket, cwd = '/', env = {}, 
   child.stdin.end(input);
   return new Promise<{ status: number | null; stdout: Buffer; stderr: string }>((resolve, reject) => {
     child.once('error', reject);
-    child.once('close', (status) => resolve({ status, stdout: Buffer.concat(stdout), stderr: Buffer.concat(stderr).toString('utf8') }));
+    child.once('close', (status) =>
+      resolve({ status, stdout: Buffer.concat(stdout), stderr: Buffer.concat(stderr).toString('utf8') }),
+    );
   });
 }
 

@@ -1,4 +1,7 @@
-/** The CLI where people and scripts run it: with a full disk behind its output, in a folder that is gone, in other languages, as other users. */
+/**
+ * The CLI where people and scripts run it: with a full disk behind its output, in a folder that is gone, in other
+ * languages, as other users.
+ */
 import { spawn } from 'node:child_process';
 import { chmod } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -85,13 +88,16 @@ describe('in a folder that was removed', () => {
     expect([status, stdout]).toEqual([0, expect.stringContaining('nbd+unix:///disk')]);
   });
 
-  it.each(['volume import image.raw x', 'volume export disk image.raw', 'up'])('%s says that it is gone', async (command) => {
-    const { status, stderr } = await shell(removed, [...command.split(' '), '--json']);
-    expect([status, JSON.parse(stderr.trim().split('\n').at(-1)!)]).toMatchObject([
-      3,
-      { error: { message: expect.stringContaining('current directory') } },
-    ]);
-  });
+  it.each(['volume import image.raw x', 'volume export disk image.raw', 'up'])(
+    '%s says that it is gone',
+    async (command) => {
+      const { status, stderr } = await shell(removed, [...command.split(' '), '--json']);
+      expect([status, JSON.parse(stderr.trim().split('\n').at(-1)!)]).toMatchObject([
+        3,
+        { error: { message: expect.stringContaining('current directory') } },
+      ]);
+    },
+  );
 });
 
 describe('in a terminal of another language', () => {
@@ -105,7 +111,10 @@ describe('in a terminal of another language', () => {
     await node.admin.createVolume({ name: 'caf\ufffd', size: 1024 });
     for (const command of ['volume rm', 'volume info', 'volume export']) {
       const { status, stderr } = await shell(`"$@" "$(printf 'caf\\351')" out`, command.split(' '));
-      expect([status, stderr]).toEqual([2, expect.stringMatching(/^error: the argument 'caf\\xe9' is not valid UTF-8\nhint: /)]);
+      expect([status, stderr]).toEqual([
+        2,
+        expect.stringMatching(/^error: the argument 'caf\\xe9' is not valid UTF-8\nhint: /),
+      ]);
     }
     // One that really has this character.
     expect(await shell('"$@"', ['volume', 'rm', 'caf\ufffd'])).toMatchObject({ status: 0 });
@@ -114,7 +123,10 @@ describe('in a terminal of another language', () => {
 
 it('warns of a new name that looks like another one', async () => {
   const warned = await shell('"$@"', ['volume', 'create', 'disk\u200b', '--size', '1M']);
-  expect(warned).toMatchObject({ status: 0, stderr: "warning: 'disk\\u{200b}' looks like 'disk', which is another volume\n" });
+  expect(warned).toMatchObject({
+    status: 0,
+    stderr: "warning: 'disk\\u{200b}' looks like 'disk', which is another volume\n",
+  });
   expect((await shell('"$@"', ['volume', 'create', 'other', '--size', '1M'])).stderr).toBe('');
 });
 
@@ -123,5 +135,7 @@ it('tells a user without access to the node what is missing', async () => {
   await chmod(node.directory, 0o755);
   const isRoot = process.getuid?.() === 0;
   const { status, stderr } = await shell('"$@"', ['volume', 'ls'], isRoot ? { uid: 65534 } : {});
-  expect([status, stderr]).toEqual(isRoot ? [1, expect.stringMatching(/^error: no permission for .*\nhint: /)] : [0, '']);
+  expect([status, stderr]).toEqual(
+    isRoot ? [1, expect.stringMatching(/^error: no permission for .*\nhint: /)] : [0, ''],
+  );
 });

@@ -1,4 +1,7 @@
-/** A node for the CLI to talk to: the real HTTP and NBD servers before volumes in memory, sparse so that they may be large. */
+/**
+ * A node for the CLI to talk to: the real HTTP and NBD servers before volumes in memory, sparse so that they may be
+ * large.
+ */
 import { join } from 'node:path';
 import { ArchipelagoError, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { NbdServer } from '../../../src/gateway/nbd/server.ts';
@@ -39,7 +42,10 @@ export async function testNode(): Promise<TestNode> {
   const snapshotVolume = admin.snapshotVolume.bind(admin);
   admin.snapshotVolume = async (name, request) => {
     const view = await snapshotVolume(name, request);
-    contents.set(view.id, new Map([...contentOf(volumeOf(name).id)].map(([index, grain]) => [index, Buffer.from(grain)])));
+    contents.set(
+      view.id,
+      new Map([...contentOf(volumeOf(name).id)].map(([index, grain]) => [index, Buffer.from(grain)])),
+    );
     return view;
   };
 

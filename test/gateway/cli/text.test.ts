@@ -24,7 +24,9 @@ describe('text of users', () => {
     ['हिन्दी', 5],
     ['🚀', 2],
   ])('is aligned in a table: %s takes %i columns', (name, columns) => {
-    expect(table(['LONG NAME', 'KIND'], [[name, 'volume']])).toBe(`LONG NAME  KIND\n${name}${' '.repeat(11 - columns)}volume`);
+    expect(table(['LONG NAME', 'KIND'], [[name, 'volume']])).toBe(
+      `LONG NAME  KIND\n${name}${' '.repeat(11 - columns)}volume`,
+    );
   });
 
   it('reaches the terminal without control characters in results and errors, and unchanged in JSON', () => {
@@ -62,7 +64,9 @@ describe('text of users', () => {
   });
 
   it('is one word of a shell, whatever it holds', () => {
-    const words = fc.sample(fc.string({ unit: 'grapheme', maxLength: 30 }), { numRuns: 200, seed: 1 }).map((word) => word.replaceAll('\0', ''));
+    const words = fc
+      .sample(fc.string({ unit: 'grapheme', maxLength: 30 }), { numRuns: 200, seed: 1 })
+      .map((word) => word.replaceAll('\0', ''));
     const all = [...words, "it's", '$(reboot)', '`x`', 'a b', '', '-n', '"', '\\', 'a\nb', '~', '*'];
     const printed = execFileSync('sh', ['-c', `printf '%s\\0' ${all.map(quoted).join(' ')}`], { encoding: 'utf8' });
     expect(printed.split('\0').slice(0, -1)).toEqual(all);

@@ -14,15 +14,20 @@ beforeEach(async () => {
 });
 afterEach(() => node.stop());
 
-const run = (args: readonly string[], options: RunOptions) => cli(args, { socket: node.socketPath, cwd: node.directory, ...options });
+const run = (args: readonly string[], options: RunOptions) =>
+  cli(args, { socket: node.socketPath, cwd: node.directory, ...options });
 
 requireTools(['qemu-img', 'qemu-nbd'])('volume import of qcow2', () => {
   it('reads what qemu-img wrote and stops qemu-nbd', async () => {
     const bytes = image().subarray(0, 3 * MIB);
     await writeFile(join(node.directory, 'disk.raw'), bytes);
-    const convert = spawn('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', 'disk.raw', 'disk.qcow2'], { cwd: node.directory });
+    const convert = spawn('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', 'disk.raw', 'disk.qcow2'], {
+      cwd: node.directory,
+    });
     expect(await new Promise((resolve) => convert.once('close', resolve))).toBe(0);
-    const { status, stderr } = await run(['volume', 'import', 'disk.qcow2', 'd', '--format', 'qcow2'], { env: { TMPDIR: node.directory } });
+    const { status, stderr } = await run(['volume', 'import', 'disk.qcow2', 'd', '--format', 'qcow2'], {
+      env: { TMPDIR: node.directory },
+    });
     expect([status, stderr]).toEqual([0, '']);
     expect(node.read('d', bytes.length).equals(bytes)).toBe(true);
     expect((await readdir(node.directory)).filter((entry) => entry.startsWith('archipelago-'))).toEqual([]);
@@ -30,7 +35,9 @@ requireTools(['qemu-img', 'qemu-nbd'])('volume import of qcow2', () => {
 
   it('hands on what qemu-img says of a broken image', async () => {
     await writeFile(join(node.directory, 'bad.qcow2'), Buffer.from('QFI\xfb\0\0\0\x63 version 99', 'latin1'));
-    const { status, stderr } = await run(['volume', 'import', 'bad.qcow2', 'd', '--format', 'qcow2'], { env: { TMPDIR: node.directory } });
+    const { status, stderr } = await run(['volume', 'import', 'bad.qcow2', 'd', '--format', 'qcow2'], {
+      env: { TMPDIR: node.directory },
+    });
     expect([status, stderr]).toEqual([2, expect.stringContaining('bad.qcow2: Unsupported qcow2 version 99')]);
     expect((await readdir(node.directory)).filter((entry) => entry.startsWith('archipelago-'))).toEqual([]);
   });

@@ -16,7 +16,8 @@ beforeEach(async () => {
 });
 afterEach(() => node.stop());
 
-const run = (args: readonly string[], options: RunOptions = {}) => cli(args, { socket: node.socketPath, cwd: node.directory, ...options });
+const run = (args: readonly string[], options: RunOptions = {}) =>
+  cli(args, { socket: node.socketPath, cwd: node.directory, ...options });
 
 async function writeImage(name: string, bytes: Uint8Array): Promise<string> {
   const path = join(node.directory, name);
@@ -45,7 +46,12 @@ describe('volume import', () => {
     for (const { status, stderr } of [imported, exported]) {
       expect(status).toBe(0);
       const { progress } = JSON.parse(stderr.trim().split('\n').at(-1)!);
-      expect(progress).toEqual({ doneBytes: expect.any(Number), totalBytes: progress.doneBytes, bytesPerSecond: expect.any(Number), secondsLeft: 0 });
+      expect(progress).toEqual({
+        doneBytes: expect.any(Number),
+        totalBytes: progress.doneBytes,
+        bytesPerSecond: expect.any(Number),
+        secondsLeft: 0,
+      });
       expect(progress.doneBytes).toBeGreaterThan(MIB);
     }
   });
@@ -91,7 +97,12 @@ describe('volume import', () => {
     ['an empty file', ['empty.raw', 'd'], 2, 'is empty'],
     ['empty standard input', ['-', 'd'], 2, 'standard input is empty'],
     ['qcow2 that is not said to be', ['magic.img', 'd'], 2, 'looks like qcow2'],
-    ['standard input that is not what it is said to be', ['-', 'd', '--format', 'qcow2'], 2, 'standard input is not in qcow2 format'],
+    [
+      'standard input that is not what it is said to be',
+      ['-', 'd', '--format', 'qcow2'],
+      2,
+      'standard input is not in qcow2 format',
+    ],
     ['an unknown format', ['empty.raw', 'd', '--format', 'iso'], 2, 'iso'],
     ['a bad name', ['disk.raw', 'a/b'], 2, 'has a "/"'],
     ['a broken URI', ['nbd+unix:///x', 'd'], 2, 'socket=PATH'],
@@ -122,7 +133,16 @@ describe('volume import', () => {
     let importer: { kill(signal: NodeJS.Signals): void } | undefined;
     node.onWrite = () => importer?.kill(signal);
     // A pipe that never ends.
-    const child = spawn(process.execPath, [LAUNCHER, 'volume', 'import', '-', 'd', '--json', '--socket', node.socketPath]);
+    const child = spawn(process.execPath, [
+      LAUNCHER,
+      'volume',
+      'import',
+      '-',
+      'd',
+      '--json',
+      '--socket',
+      node.socketPath,
+    ]);
     importer = child;
     let stderr = '';
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
@@ -140,7 +160,10 @@ describe('volume import', () => {
 
   it('says so when the node stops in the middle', async () => {
     node.onWrite = () => void node.server.close();
-    const result = bytesOf(['volume', 'import', '-', 'd', '--json'], { socket: node.socketPath, input: randomBytes(4 * MIB) });
+    const result = bytesOf(['volume', 'import', '-', 'd', '--json'], {
+      socket: node.socketPath,
+      input: randomBytes(4 * MIB),
+    });
     const { status, stderr } = await result;
     expect([status, JSON.parse(stderr).error]).toMatchObject([5, { code: 'unavailable' }]);
   });
@@ -156,7 +179,10 @@ describe('volume export', () => {
 
   it('writes a sparse file from a snapshot of its own, and removes that', async () => {
     const { status, json } = await run(['volume', 'export', 'd', 'out.raw', '--json']);
-    expect([status, json]).toMatchObject([0, { name: 'd', kind: 'volume', destination: 'out.raw', size: bytes.length }]);
+    expect([status, json]).toMatchObject([
+      0,
+      { name: 'd', kind: 'volume', destination: 'out.raw', size: bytes.length },
+    ]);
     const path = join(node.directory, 'out.raw');
     expect((await readFile(path)).equals(bytes)).toBe(true);
     expect((await stat(path)).blocks * 512).toBeLessThan(2 * MIB);
@@ -173,11 +199,16 @@ describe('volume export', () => {
     expect((await readFile(join(node.directory, 'out.raw'))).equals(bytes)).toBe(true);
   });
 
-  it.each(['-', '/dev/stdout', '/dev/fd/1'])('writes the image and nothing else to standard output: %s', async (destination) => {
-    const { status, stdout } = await bytesOf(['volume', 'export', 'd', destination, '--json'], { socket: node.socketPath });
-    expect(status).toBe(0);
-    expect(stdout.equals(bytes)).toBe(true);
-  });
+  it.each(['-', '/dev/stdout', '/dev/fd/1'])(
+    'writes the image and nothing else to standard output: %s',
+    async (destination) => {
+      const { status, stdout } = await bytesOf(['volume', 'export', 'd', destination, '--json'], {
+        socket: node.socketPath,
+      });
+      expect(status).toBe(0);
+      expect(stdout.equals(bytes)).toBe(true);
+    },
+  );
 
   it('follows a symbolic link, and gives nobody else access', async () => {
     await mkdir(join(node.directory, 'backups'));
@@ -220,7 +251,10 @@ describe('volume export', () => {
     const name = 'ä'.repeat(127);
     await node.admin.renameVolume('d', { name });
     expect((await run(['volume', 'export', name, 'out.raw'])).status).toBe(0);
-    const [, request] = node.admin.calls.find(({ method }) => method === 'snapshotVolume')!.args as [string, { name: string }];
+    const [, request] = node.admin.calls.find(({ method }) => method === 'snapshotVolume')!.args as [
+      string,
+      { name: string },
+    ];
     expect(Buffer.byteLength(request.name)).toBeLessThanOrEqual(255);
     expect(request.name).toMatch(/^ä+@export-/);
   });

@@ -86,9 +86,13 @@ describe('the help', () => {
       `import { registerHooks } from 'node:module';
        registerHooks({ load(url, context, next) { process.stderr.write(url + '\\n'); return next(url, context); } });`,
     );
-    const { status, stderr } = spawnSync(process.execPath, ['--import', trace, LAUNCHER, 'volume', 'ls', '--socket', '/nowhere'], {
-      encoding: 'utf8',
-    });
+    const { status, stderr } = spawnSync(
+      process.execPath,
+      ['--import', trace, LAUNCHER, 'volume', 'ls', '--socket', '/nowhere'],
+      {
+        encoding: 'utf8',
+      },
+    );
     rmSync(join(trace, '..'), { recursive: true });
     expect(status).toBe(5);
     const packages = [...stderr.matchAll(/node_modules\/((?:@[^/]+\/)?[^/]+)/g)].map(([, name]) => name);
@@ -162,7 +166,10 @@ describe('completion', () => {
   });
 
   it.each([
-    [[''], ['volume', 'up', 'down', 'cluster', 'node', 'doctor', 'gc', 'account', 'objects', 'ganeti', 'csi', 'completion']],
+    [
+      [''],
+      ['volume', 'up', 'down', 'cluster', 'node', 'doctor', 'gc', 'account', 'objects', 'ganeti', 'csi', 'completion'],
+    ],
     [['vol'], ['volume']],
     [
       ['volume', 're'],
@@ -196,7 +203,20 @@ describe('completion', () => {
     [['cluster', 'transfer-leader', 'n2'], ['n2']],
     [
       ['cluster', ''],
-      ['init', 'status', 'invite', 'invitations', 'revoke', 'join', 'remove', 'upgrade', 'transfer-leader', 'backup', 'restore', 'rotate-secret'],
+      [
+        'init',
+        'status',
+        'invite',
+        'invitations',
+        'revoke',
+        'join',
+        'remove',
+        'upgrade',
+        'transfer-leader',
+        'backup',
+        'restore',
+        'rotate-secret',
+      ],
     ],
     [
       ['up', '--store', ''],
@@ -214,7 +234,11 @@ describe('completion', () => {
   });
 
   it('offers nothing, and no error, where there is no node', async () => {
-    expect(await cli(['_complete', '--', 'volume', 'info', ''], { socket: '/nowhere' })).toMatchObject({ status: 0, stdout: '', stderr: '' });
+    expect(await cli(['_complete', '--', 'volume', 'info', ''], { socket: '/nowhere' })).toMatchObject({
+      status: 0,
+      stdout: '',
+      stderr: '',
+    });
   });
 
   it('works in bash, and runs nothing that a name says', async () => {
@@ -224,7 +248,10 @@ describe('completion', () => {
         COMP_WORDS=(archipelago ${words.map((word) => `'${word}'`).join(' ')}); COMP_CWORD=${words.length}
         compopt() { echo files; }; _archipelago; printf '%s\\n' "\${COMPREPLY[@]}"`;
       const env = { PATH: `${bin}:${process.env['PATH']}`, ARCHIPELAGO_SOCKET: node.socketPath };
-      const { stdout, stderr } = await promisify(execFile)('bash', ['--norc', '-c', script], { cwd: node.directory, env });
+      const { stdout, stderr } = await promisify(execFile)('bash', ['--norc', '-c', script], {
+        cwd: node.directory,
+        env,
+      });
       return (stderr + stdout).split('\n').filter(Boolean);
     };
     expect(await press('volume sn')).toEqual(['snapshot']);

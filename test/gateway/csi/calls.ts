@@ -5,13 +5,18 @@ import type { Message } from '../../../src/gateway/csi/protobuf.ts';
 
 type Service = keyof typeof SERVICES;
 type Calls<S extends Service> = {
-  readonly [M in keyof (typeof SERVICES)[S]]: (typeof SERVICES)[S][M] extends { request: Message<infer Request>; response: Message<infer Response> }
+  readonly [M in keyof (typeof SERVICES)[S]]: (typeof SERVICES)[S][M] extends {
+    request: Message<infer Request>;
+    response: Message<infer Response>;
+  }
     ? (request?: Partial<Request>) => Promise<Response>
     : never;
 };
 
 export function callsOf<S extends Service>(client: Client, service: S): Calls<S> {
-  const calls: [string, { request: Message<unknown>; response: Message<unknown> }][] = Object.entries(SERVICES[service]);
+  const calls: [string, { request: Message<unknown>; response: Message<unknown> }][] = Object.entries(
+    SERVICES[service],
+  );
   const entries = calls.map(([method, { request, response }]) => [
     method,
     (fields: object = {}) =>

@@ -13,10 +13,13 @@ const csi = shareDriver();
 const FOREIGN_CLUSTER = 'f'.repeat(32);
 
 async function create(name: string, request: CreateRequest = {}, { controller }: Driver = csi) {
-  return (await controller.CreateVolume({ name, volumeCapabilities: [fileSystem()], capacityRange: range(MIB), ...request })).volume!;
+  return (
+    await controller.CreateVolume({ name, volumeCapabilities: [fileSystem()], capacityRange: range(MIB), ...request })
+  ).volume!;
 }
 const createId = async (name: string) => (await create(name)).volumeId;
-const snapshot = async (sourceVolumeId: string, name: string) => (await csi.controller.CreateSnapshot({ sourceVolumeId, name })).snapshot!;
+const snapshot = async (sourceVolumeId: string, name: string) =>
+  (await csi.controller.CreateSnapshot({ sourceVolumeId, name })).snapshot!;
 const ofSnapshot = (snapshotId: string) => ({ volumeContentSource: { snapshot: { snapshotId }, volume: null } });
 const ofVolume = (volumeId: string) => ({ volumeContentSource: { snapshot: null, volume: { volumeId } } });
 const publish = (volumeId: string, volumeCapability = fileSystem(), nodeId = 'n1') =>
@@ -45,7 +48,13 @@ it('gives a volume the account of its StorageClass or its source, and reports it
     await create('tenant-3', { ...ofVolume(source.volumeId), ...second }),
     await create('tenant-4'),
   ];
-  expect([source, ...clones].map(({ volumeContext }) => volumeContext.account)).toEqual(['first', 'first', 'second', 'second', undefined]);
+  expect([source, ...clones].map(({ volumeContext }) => volumeContext.account)).toEqual([
+    'first',
+    'first',
+    'second',
+    'second',
+    undefined,
+  ]);
   await fails(create('tenant-3', { ...ofVolume(source.volumeId), ...first }), status.ALREADY_EXISTS, "account 'first'");
   await fails(create('tenant-5', { parameters: { account: 'a:b' } }), status.INVALID_ARGUMENT, 'account name');
 });
@@ -95,7 +104,12 @@ describe('CreateVolume', () => {
   it.each<[string, CreateRequest, status, string]>([
     ['no name', { name: '' }, status.INVALID_ARGUMENT, 'lacks name'],
     ['no capability', { volumeCapabilities: [] }, status.INVALID_ARGUMENT, 'lacks a volume capability'],
-    ['one unsupported capability', { volumeCapabilities: [block(), fileSystem(MODE.multiWriter)] }, status.INVALID_ARGUMENT, 'two nodes'],
+    [
+      'one unsupported capability',
+      { volumeCapabilities: [block(), fileSystem(MODE.multiWriter)] },
+      status.INVALID_ARGUMENT,
+      'two nodes',
+    ],
     ['an unknown parameter', { parameters: { colour: 'red' } }, status.INVALID_ARGUMENT, 'no parameter colour'],
     ['a range without a multiple of 512', { capacityRange: range(1025, 1535) }, status.OUT_OF_RANGE, 'at most 1535'],
     ['more than 4 PiB', { capacityRange: range(2 ** 52 + 512) }, status.OUT_OF_RANGE, '4 PiB'],
@@ -109,26 +123,41 @@ describe('CreateVolume', () => {
   it('rounds a new XFS volume up to 300 MiB, unless the limit forbids that', async () => {
     const volumeCapabilities = [fileSystem(MODE.writer, 'xfs')];
     expect((await create('small xfs', { volumeCapabilities })).capacityBytes).toBe(300 * MIB);
-    await fails(create('limited xfs', { volumeCapabilities, capacityRange: range(MIB, 100 * MIB) }), status.OUT_OF_RANGE);
+    await fails(
+      create('limited xfs', { volumeCapabilities, capacityRange: range(MIB, 100 * MIB) }),
+      status.OUT_OF_RANGE,
+    );
   });
 
   it('is idempotent after its source has been deleted', async () => {
     const volumeId = await createId('deleted source');
     const { snapshotId } = await snapshot(volumeId, 'deleted snapshot');
-    const both = async () => [await create('orphan-1', ofSnapshot(snapshotId)), await create('orphan-2', ofVolume(volumeId))];
+    const both = async () => [
+      await create('orphan-1', ofSnapshot(snapshotId)),
+      await create('orphan-2', ofVolume(volumeId)),
+    ];
     const clones = await both();
     await csi.controller.DeleteSnapshot({ snapshotId });
     await csi.controller.DeleteVolume({ volumeId });
     expect(await both()).toEqual(clones);
     await fails(create('orphan-2', ofSnapshot(snapshotId)), status.NOT_FOUND);
-    await fails(create('orphan-1', { ...ofSnapshot(snapshotId), capacityRange: range(2 * MIB) }), status.ALREADY_EXISTS);
+    await fails(
+      create('orphan-1', { ...ofSnapshot(snapshotId), capacityRange: range(2 * MIB) }),
+      status.ALREADY_EXISTS,
+    );
   });
 
   it('labels the volume with its claim, cut to the length of a label', async () => {
-    const labels = async (name: string, parameters: Record<string, string>) => (await csi.info((await create(name, { parameters })).volumeId)).labels;
-    const claim = (name: string) => ({ 'csi.storage.k8s.io/pvc/namespace': 'shop', 'csi.storage.k8s.io/pvc/name': name });
+    const labels = async (name: string, parameters: Record<string, string>) =>
+      (await csi.info((await create(name, { parameters })).volumeId)).labels;
+    const claim = (name: string) => ({
+      'csi.storage.k8s.io/pvc/namespace': 'shop',
+      'csi.storage.k8s.io/pvc/name': name,
+    });
     expect(await labels('claimed', claim('db'))).toEqual({ 'kubernetes/claim': 'shop/db' });
-    expect(await labels('long claim', claim('x'.repeat(253)))).toEqual({ 'kubernetes/claim': `shop/${'x'.repeat(250)}` });
+    expect(await labels('long claim', claim('x'.repeat(253)))).toEqual({
+      'kubernetes/claim': `shop/${'x'.repeat(250)}`,
+    });
     expect(await labels('half a claim', claim(''))).toEqual({});
   });
 });
@@ -159,7 +188,11 @@ describe('an id', () => {
     const volumeId = own.replace(csi.clusterId, FOREIGN_CLUSTER);
     await fails(csi.controller.DeleteVolume({ volumeId }), status.FAILED_PRECONDITION, 'another cluster');
     await fails(publish(volumeId), status.FAILED_PRECONDITION, 'another cluster');
-    await fails(csi.controller.ListSnapshots({ sourceVolumeId: volumeId }), status.FAILED_PRECONDITION, 'another cluster');
+    await fails(
+      csi.controller.ListSnapshots({ sourceVolumeId: volumeId }),
+      status.FAILED_PRECONDITION,
+      'another cluster',
+    );
     for (const malformed of [`x${own}`, `${own}x`]) await fails(publish(malformed), status.NOT_FOUND);
     expect((await csi.info(own)).hold.nodes).toEqual([]);
   });
@@ -190,7 +223,10 @@ it.each([
   ['CreateSnapshot', 'sourceVolumeId, name'],
   ['DeleteSnapshot', 'snapshotId'],
 ] as const)('%s requires %s', async (method, fields) => {
-  await expect(csi.controller[method]()).rejects.toMatchObject({ code: status.INVALID_ARGUMENT, details: `the request lacks ${fields}` });
+  await expect(csi.controller[method]()).rejects.toMatchObject({
+    code: status.INVALID_ARGUMENT,
+    details: `the request lacks ${fields}`,
+  });
 });
 
 describe('publishing', () => {
@@ -220,7 +256,11 @@ describe('publishing', () => {
       return Promise.reject(new ArchipelagoError('in-use', 'the volume is open at n1'));
     });
     onTestFinished(stop);
-    await fails(controller.ControllerPublishVolume({ volumeId, nodeId: 'n2', volumeCapability: block() }), status.FAILED_PRECONDITION, 'open at n1');
+    await fails(
+      controller.ControllerPublishVolume({ volumeId, nodeId: 'n2', volumeCapability: block() }),
+      status.FAILED_PRECONDITION,
+      'open at n1',
+    );
     expect(opens).toEqual([{ node: 'n2', shared: false, sticky: true }]);
   });
 
@@ -229,7 +269,11 @@ describe('publishing', () => {
     await fails(publish(missingId()), status.NOT_FOUND);
     await fails(publish(volumeId, block(), 'n9'), status.NOT_FOUND, "no node 'n9'");
     await fails(publish(volumeId, fileSystem(MODE.multiWriter)), status.INVALID_ARGUMENT);
-    await fails(csi.controller.ControllerPublishVolume({ volumeId, nodeId: 'n1' }), status.INVALID_ARGUMENT, 'lacks a volume capability');
+    await fails(
+      csi.controller.ControllerPublishVolume({ volumeId, nodeId: 'n1' }),
+      status.INVALID_ARGUMENT,
+      'lacks a volume capability',
+    );
     expect((await csi.info(volumeId)).hold.nodes).toEqual([]);
   });
 
@@ -238,7 +282,8 @@ describe('publishing', () => {
     await publish(volumeId);
     await csi.controller.ControllerUnpublishVolume({ volumeId, nodeId: 'n2' });
     expect((await csi.info(volumeId)).hold.nodes).toEqual(['n1']);
-    for (const id of [volumeId, volumeId, missingId()]) await csi.controller.ControllerUnpublishVolume({ volumeId: id, nodeId });
+    for (const id of [volumeId, volumeId, missingId()])
+      await csi.controller.ControllerUnpublishVolume({ volumeId: id, nodeId });
     expect((await csi.info(volumeId)).hold.nodes).toEqual([]);
   });
 
@@ -263,7 +308,10 @@ describe('ControllerExpandVolume', () => {
     expect(await expand(range(MIB), block())).toEqual({ capacityBytes, nodeExpansionRequired: false });
     await fails(expand(range(MIB, MIB)), status.OUT_OF_RANGE);
     expect((await csi.info(volumeId)).size).toBe(capacityBytes);
-    await fails(csi.controller.ControllerExpandVolume({ volumeId: missingId(), capacityRange: range(MIB) }), status.NOT_FOUND);
+    await fails(
+      csi.controller.ControllerExpandVolume({ volumeId: missingId(), capacityRange: range(MIB) }),
+      status.NOT_FOUND,
+    );
   });
 });
 
@@ -274,7 +322,9 @@ describe('ValidateVolumeCapabilities', () => {
     ['a file system for writers on one node', fileSystem(MODE.singleNodeMultiWriter, 'ext4')],
   ])('confirms %s', async (_, capability) => {
     const request = { volumeCapabilities: [capability], volumeContext: { a: 'b' }, parameters: { c: 'd' } };
-    expect(await csi.controller.ValidateVolumeCapabilities({ volumeId: await createId('validated'), ...request })).toEqual({
+    expect(
+      await csi.controller.ValidateVolumeCapabilities({ volumeId: await createId('validated'), ...request }),
+    ).toEqual({
       confirmed: request,
       message: '',
     });
@@ -296,7 +346,10 @@ describe('ValidateVolumeCapabilities', () => {
   });
 
   it('needs an existing volume', async () => {
-    await fails(csi.controller.ValidateVolumeCapabilities({ volumeId: missingId(), volumeCapabilities: [block()] }), status.NOT_FOUND);
+    await fails(
+      csi.controller.ValidateVolumeCapabilities({ volumeId: missingId(), volumeCapabilities: [block()] }),
+      status.NOT_FOUND,
+    );
   });
 });
 
@@ -323,7 +376,9 @@ describe('a snapshot', () => {
     expect(restored).toMatchObject({ capacityBytes: MIB, contentSource: source.volumeContentSource });
     expect(await firstByte(restored.volumeId)).toBe(1);
     expect(await create('restored', source)).toEqual(restored);
-    expect(await create('restored larger', { ...source, capacityRange: range(2 * MIB) })).toMatchObject({ capacityBytes: 2 * MIB });
+    expect(await create('restored larger', { ...source, capacityRange: range(2 * MIB) })).toMatchObject({
+      capacityBytes: 2 * MIB,
+    });
     await fails(create('restored smaller', { ...source, capacityRange: range(512, 512) }), status.OUT_OF_RANGE);
     await fails(create('saved', source), status.ALREADY_EXISTS);
   });
@@ -341,13 +396,19 @@ describe('a clone of a volume', () => {
     expect(await names('copy')).toEqual(['copy']);
   });
 
-  it.each(['snapshot', 'clone', 'labels'])('is finished by a retry after the response to %s was lost', async (operation) => {
-    const source = ofVolume(await createId('retried original'));
-    const name = `after-${operation}`;
-    await fails(create(name, source, await losingResponse(new RegExp(`^POST .*/${operation}`))), status.DEADLINE_EXCEEDED);
-    const clone = await create(name, source);
-    expect([await create(name, source), await names(name)]).toEqual([clone, [name]]);
-  });
+  it.each(['snapshot', 'clone', 'labels'])(
+    'is finished by a retry after the response to %s was lost',
+    async (operation) => {
+      const source = ofVolume(await createId('retried original'));
+      const name = `after-${operation}`;
+      await fails(
+        create(name, source, await losingResponse(new RegExp(`^POST .*/${operation}`))),
+        status.DEADLINE_EXCEEDED,
+      );
+      const clone = await create(name, source);
+      expect([await create(name, source), await names(name)]).toEqual([clone, [name]]);
+    },
+  );
 
   it('is not attempted when the lookup of an earlier attempt fails', async () => {
     const source = ofVolume(await createId('retried original'));
@@ -360,7 +421,9 @@ describe('lists', () => {
   it('have each volume once across pages, and no snapshot', async () => {
     await snapshot(await createId('listed'), 'listed-snapshot');
     const volumes = (await csi.ask<VolumeView[]>('GET', '/v1/volumes')).filter(({ kind }) => kind === 'volume');
-    const expected = volumes.map(({ id, size }) => ({ volume: { volumeId: `${csi.clusterId}-${id}`, capacityBytes: size } }));
+    const expected = volumes.map(({ id, size }) => ({
+      volume: { volumeId: `${csi.clusterId}-${id}`, capacityBytes: size },
+    }));
     expect(await csi.controller.ListVolumes()).toMatchObject({ entries: expected, nextToken: '' });
     const first = await csi.controller.ListVolumes({ maxEntries: 1 });
     expect(first.entries).toMatchObject(expected.slice(0, 1));
@@ -371,7 +434,10 @@ describe('lists', () => {
 
   it('find snapshots by id and by source, also when the source is deleted', async () => {
     const sourceVolumeId = await createId('history');
-    const entries = [{ snapshot: await snapshot(sourceVolumeId, 'history-1') }, { snapshot: await snapshot(sourceVolumeId, 'history-2') }];
+    const entries = [
+      { snapshot: await snapshot(sourceVolumeId, 'history-1') },
+      { snapshot: await snapshot(sourceVolumeId, 'history-2') },
+    ];
     await snapshot(await createId('unrelated'), 'unrelated-1');
     await csi.controller.DeleteVolume({ volumeId: sourceVolumeId });
     const list = csi.controller.ListSnapshots;
@@ -380,7 +446,11 @@ describe('lists', () => {
     const second = await list({ sourceVolumeId, startingToken: first.nextToken });
     expect([first.entries, second.entries]).toEqual([[entries[0]], [entries[1]]]);
     expect((await list({ snapshotId: entries[1]!.snapshot.snapshotId })).entries).toEqual([entries[1]]);
-    for (const request of [{ snapshotId: missingId() }, { sourceVolumeId: missingId() }, { sourceVolumeId: 'unknown' }]) {
+    for (const request of [
+      { snapshotId: missingId() },
+      { sourceVolumeId: missingId() },
+      { sourceVolumeId: 'unknown' },
+    ]) {
       expect((await list(request)).entries).toEqual([]);
     }
   });
@@ -389,7 +459,9 @@ describe('lists', () => {
 it('reports the free space of the store', async () => {
   const view = await csi.ask<ClusterView>('GET', '/v1/cluster');
   let availableBytes: number | null = 0;
-  const { controller, stop } = await serveDriver(async <Value>() => ({ ...view, store: { ...view.store, availableBytes } }) as Value);
+  const { controller, stop } = await serveDriver(
+    async <Value>() => ({ ...view, store: { ...view.store, availableBytes } }) as Value,
+  );
   onTestFinished(stop);
   for (availableBytes of [0, 2 ** 40, null]) {
     expect(await controller.GetCapacity()).toEqual({ availableCapacity: availableBytes ?? Number.MAX_SAFE_INTEGER });

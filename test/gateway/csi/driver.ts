@@ -20,7 +20,15 @@ import { callsOf } from './calls.ts';
 export const MIB = 2 ** 20;
 
 /** The access modes as the CSI specification numbers them. */
-export const MODE = { writer: 1, reader: 2, multiReader: 3, multiSingleWriter: 4, multiWriter: 5, singleWriter: 6, singleNodeMultiWriter: 7 };
+export const MODE = {
+  writer: 1,
+  reader: 2,
+  multiReader: 3,
+  multiSingleWriter: 4,
+  multiWriter: 5,
+  singleWriter: 6,
+  singleNodeMultiWriter: 7,
+};
 
 export const block = (mode = MODE.writer): VolumeCapability => ({ block: {}, mount: null, accessMode: { mode } });
 export const fileSystem = (mode = MODE.writer, fsType = '', mountFlags: string[] = []): VolumeCapability => ({
@@ -31,7 +39,11 @@ export const fileSystem = (mode = MODE.writer, fsType = '', mountFlags: string[]
 export const range = (requiredBytes: number, limitBytes = 0) => ({ requiredBytes, limitBytes });
 
 /** `ask` stands between the driver and the admin API. */
-export async function serveDriver(ask: Ask, mode: DriverOptions['mode'] = 'both', options: Partial<DriverOptions> = {}) {
+export async function serveDriver(
+  ask: Ask,
+  mode: DriverOptions['mode'] = 'both',
+  options: Partial<DriverOptions> = {},
+) {
   const directory = mkdtempSync(join(tmpdir(), 'arch-csi-'));
   const socket = join(directory, 'csi.sock');
   const notes: string[] = [];
@@ -91,7 +103,11 @@ export function shareDriver(): SharedDriver {
     const { clusterId } = await prepareDirectory(directory, shape, makeIdentity);
     // A lease that expires on a loaded machine would fail the requests in flight.
     appendFileSync(join(directory, 'n1', 'node.toml'), '\n[lease]\ndurationMs = 60000\nrenewMs = 500\n');
-    const { cluster } = await up({ ...shape, directory, keepLevel: false, timeoutMs: null }, environment, new AbortController().signal);
+    const { cluster } = await up(
+      { ...shape, directory, keepLevel: false, timeoutMs: null },
+      environment,
+      new AbortController().signal,
+    );
     const admin = new AdminClient(cluster.nodes[0]!.adminSocket, systemClock);
     const ask: Ask = (...request) => admin.call(...request);
     const info = (id: string) => ask<VolumeInfoView>('GET', volumePath(`id:${id.split('-')[1]}`));

@@ -33,7 +33,17 @@ async function problemsOf(resources: readonly Resource[]): Promise<string> {
   symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
   const program = join(directory, 'manifests.ts');
   writeFileSync(program, programOf(resources));
-  const options = ['--noEmit', '--strict', '--skipLibCheck', '--module', 'esnext', '--moduleResolution', 'bundler', '--types', ''];
+  const options = [
+    '--noEmit',
+    '--strict',
+    '--skipLibCheck',
+    '--module',
+    'esnext',
+    '--moduleResolution',
+    'bundler',
+    '--types',
+    '',
+  ];
   return (await runToEnd(join(ROOT, 'node_modules/.bin/tsc'), [...options, program], { directory })).stdout;
 }
 
@@ -47,17 +57,26 @@ it('are what Kubernetes takes', async () => {
   expect(known.length).toBeGreaterThan(10);
   expect(await problemsOf(known)).toBe('');
   const [driver] = known as [Resource];
-  expect(await problemsOf([{ ...driver, spec: { attachRequired: 'yes' } }])).toContain("Type 'string' is not assignable to type 'boolean");
-  expect(await problemsOf([{ ...driver, spec: { attachRequird: true } }])).toContain(`'"attachRequird"' does not exist`);
+  expect(await problemsOf([{ ...driver, spec: { attachRequired: 'yes' } }])).toContain(
+    "Type 'string' is not assignable to type 'boolean",
+  );
+  expect(await problemsOf([{ ...driver, spec: { attachRequird: true } }])).toContain(
+    `'"attachRequird"' does not exist`,
+  );
 });
 
 it('name the driver as it names itself, and start it with options that it has', async () => {
   const named = resources.map(
-    (each) => each['provisioner'] ?? each['driver'] ?? (each.kind === 'CSIDriver' ? (each as unknown as CSIDriver).metadata?.name : undefined),
+    (each) =>
+      each['provisioner'] ??
+      each['driver'] ??
+      (each.kind === 'CSIDriver' ? (each as unknown as CSIDriver).metadata?.name : undefined),
   );
   expect(new Set(named.filter((name) => name !== undefined))).toEqual(new Set([DRIVER_NAME]));
   const text = readFileSync(join(DIRECTORY, 'driver.yaml'), 'utf8');
-  const lines = [...text.matchAll(/archipelago, csi\]\n\s+args: \[(.*)\]/g)].map((match) => (match[1] as string).split(', '));
+  const lines = [...text.matchAll(/archipelago, csi\]\n\s+args: \[(.*)\]/g)].map((match) =>
+    (match[1] as string).split(', '),
+  );
   expect(lines).toHaveLength(2);
   for (const options of lines) {
     const { stderr } = await runToEnd(process.execPath, [LAUNCHER, 'csi', ...options, '--help']);
@@ -66,7 +85,9 @@ it('name the driver as it names itself, and start it with options that it has', 
 });
 
 it('let the controller be updated without a spare host, and admit privileged pods', () => {
-  expect(resources.find(({ kind }) => kind === 'Deployment')).toMatchObject({ spec: { strategy: { type: 'Recreate' } } });
+  expect(resources.find(({ kind }) => kind === 'Deployment')).toMatchObject({
+    spec: { strategy: { type: 'Recreate' } },
+  });
   const labels = { 'pod-security.kubernetes.io/enforce': 'privileged' };
   expect(resources.find(({ kind }) => kind === 'Namespace')).toMatchObject({ metadata: { labels } });
 });

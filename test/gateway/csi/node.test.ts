@@ -1,4 +1,7 @@
-/** The CSI node service over gRPC, against a real daemon. Block devices and mounts need root, so tables in memory replace the kernel's. */
+/**
+ * The CSI node service over gRPC, against a real daemon. Block devices and mounts need root, so tables in memory
+ * replace the kernel's.
+ */
 import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,13 +25,22 @@ const host = vi.hoisted(() => ({
 }));
 
 vi.mock('../../../src/gateway/host-device/host-devices.ts', () => ({ openHostDevices: () => host }));
-vi.mock('../../../src/gateway/host-device/private-directory.ts', () => ({ makePrivateDirectory: async () => undefined }));
+vi.mock('../../../src/gateway/host-device/private-directory.ts', () => ({
+  makePrivateDirectory: async () => undefined,
+}));
 vi.mock('../../../src/gateway/host-device/file-systems.ts', () => ({
   growFileSystem: host.growFileSystem,
   sizeOf: host.sizeOf,
   async mountVolume(_ask: unknown, request: FileSystemMount) {
     await host.mountVolume(request);
-    host.mounts.push({ path: request.path, source: request.device, device: request.device, root: '/', fileSystem: 'xfs', options: [] });
+    host.mounts.push({
+      path: request.path,
+      source: request.device,
+      device: request.device,
+      root: '/',
+      fileSystem: 'xfs',
+      options: [],
+    });
   },
 }));
 vi.mock('../../../src/gateway/host-device/mounts.ts', () => {
@@ -38,7 +50,12 @@ vi.mock('../../../src/gateway/host-device/mounts.ts', () => {
     mounts: async () => host.mounts,
     realPath: async (path: string) => path,
     async mount(source: string, path: string, options: readonly string[]) {
-      const origin = (await mountAt(source)) ?? { source: 'devtmpfs', device: 'devtmpfs', root: source, fileSystem: 'devtmpfs' };
+      const origin = (await mountAt(source)) ?? {
+        source: 'devtmpfs',
+        device: 'devtmpfs',
+        root: source,
+        fileSystem: 'devtmpfs',
+      };
       host.mounts.push({ ...origin, path, options });
     },
     async unmount(path: string) {
@@ -77,7 +94,11 @@ const fails = (call: Promise<unknown>, code: status, details = '') =>
 /** A new volume that the controller has published to this node. */
 async function published(volumeCapability = fileSystem()) {
   const name = `volume-${++volumes}`;
-  const { volume } = await csi.controller.CreateVolume({ name, volumeCapabilities: [block()], capacityRange: range(MIB) });
+  const { volume } = await csi.controller.CreateVolume({
+    name,
+    volumeCapabilities: [block()],
+    capacityRange: range(MIB),
+  });
   const { volumeId } = volume!;
   await csi.controller.ControllerPublishVolume({ volumeId, nodeId: 'n1', volumeCapability });
   const { id, hold } = await csi.info(volumeId);
@@ -88,13 +109,17 @@ async function published(volumeCapability = fileSystem()) {
     device: `/dev/fake${id}`,
     attaching: { id, name, opening: hold.openings['n1'] },
     stage: () => csi.node.NodeStageVolume(request),
-    publish: (pod: string, readonly = false) => csi.node.NodePublishVolume({ ...request, targetPath: at(pod), readonly }),
+    publish: (pod: string, readonly = false) =>
+      csi.node.NodePublishVolume({ ...request, targetPath: at(pod), readonly }),
     unpublish: (pod: string) => csi.node.NodeUnpublishVolume({ volumeId, targetPath: at(pod) }),
   };
 }
 
 it('names its node and its cluster', async () => {
-  expect(await csi.node.NodeGetInfo()).toEqual({ nodeId: 'n1', accessibleTopology: { segments: { 'csi.archipelago/cluster': csi.clusterId } } });
+  expect(await csi.node.NodeGetInfo()).toEqual({
+    nodeId: 'n1',
+    accessibleTopology: { segments: { 'csi.archipelago/cluster': csi.clusterId } },
+  });
 });
 
 it.each([
@@ -105,7 +130,10 @@ it.each([
   ['NodeGetVolumeStats', 'the path'],
   ['NodeExpandVolume', 'the path'],
 ] as const)('%s requires a volume and %s', async (method, field) => {
-  await expect(csi.node[method]()).rejects.toMatchObject({ code: status.INVALID_ARGUMENT, details: `the request lacks volumeId, ${field}` });
+  await expect(csi.node[method]()).rejects.toMatchObject({
+    code: status.INVALID_ARGUMENT,
+    details: `the request lacks volumeId, ${field}`,
+  });
 });
 
 describe('staging', () => {
@@ -114,10 +142,17 @@ describe('staging', () => {
     ['reader', true],
     ['multiReader', true],
   ] as const)('in access mode %s attaches the current open of the volume, and mounts it', async (access, readOnly) => {
-    const { stage, attaching, device, stagingTargetPath: path } = await published(fileSystem(MODE[access], 'xfs', ['noatime']));
+    const {
+      stage,
+      attaching,
+      device,
+      stagingTargetPath: path,
+    } = await published(fileSystem(MODE[access], 'xfs', ['noatime']));
     await stage();
     expect(host.attach.mock.calls).toEqual([[{ ...attaching, readOnly }]]);
-    expect(host.mountVolume.mock.calls).toMatchObject([[{ device, path, fileSystem: 'xfs', readOnly, options: ['noatime'] }]]);
+    expect(host.mountVolume.mock.calls).toMatchObject([
+      [{ device, path, fileSystem: 'xfs', readOnly, options: ['noatime'] }],
+    ]);
     expect(statSync(path).isDirectory()).toBe(true);
   });
 
@@ -128,7 +163,12 @@ describe('staging', () => {
 
   it('makes no device for a late call, a missing volume or an unsupported capability', async () => {
     const { volumeId, stagingTargetPath, stage, publish } = await published(block());
-    const unsupported = { volumeId, stagingTargetPath, targetPath: at('pod'), volumeCapability: fileSystem(MODE.multiWriter) };
+    const unsupported = {
+      volumeId,
+      stagingTargetPath,
+      targetPath: at('pod'),
+      volumeCapability: fileSystem(MODE.multiWriter),
+    };
     await fails(csi.node.NodeStageVolume(unsupported), status.INVALID_ARGUMENT);
     await fails(csi.node.NodePublishVolume(unsupported), status.INVALID_ARGUMENT);
     await csi.controller.ControllerUnpublishVolume({ volumeId });
@@ -156,7 +196,8 @@ describe('staging', () => {
     const { stage, volumeId, id, stagingTargetPath } = await published();
     await stage();
     host.detach.mockImplementation(async () => void expect(mounted()).toEqual([]));
-    for (const each of [volumeId, volumeId, 'unknown']) await csi.node.NodeUnstageVolume({ volumeId: each, stagingTargetPath });
+    for (const each of [volumeId, volumeId, 'unknown'])
+      await csi.node.NodeUnstageVolume({ volumeId: each, stagingTargetPath });
     expect(host.detach.mock.calls).toEqual([[id], [id]]);
   });
 });
@@ -166,7 +207,11 @@ describe('publishing to a pod', () => {
     const { stage, publish, unpublish, device, stagingTargetPath } = await published();
     await stage();
     for (const pod of ['a', 'a', 'b']) await publish(pod, pod === 'b');
-    expect(host.mounts.slice(1).map(({ path, source, options }) => [path, source, options.includes('bind'), options.includes('ro')])).toEqual([
+    expect(
+      host.mounts
+        .slice(1)
+        .map(({ path, source, options }) => [path, source, options.includes('bind'), options.includes('ro')]),
+    ).toEqual([
       [at('a'), device, true, false],
       [at('b'), device, true, true],
     ]);
@@ -178,7 +223,10 @@ describe('publishing to a pod', () => {
   it('binds a device to a file, and removes that file', async () => {
     const { publish, unpublish, device } = await published(block());
     await publish('pods/a');
-    expect([host.mounts, statSync(at('pods/a')).isFile()]).toMatchObject([[{ path: at('pods/a'), root: device }], true]);
+    expect([host.mounts, statSync(at('pods/a')).isFile()]).toMatchObject([
+      [{ path: at('pods/a'), root: device }],
+      true,
+    ]);
     await unpublish('pods/a');
     expect([mounted(), existsSync(at('pods/a'))]).toEqual([[], false]);
   });
@@ -186,7 +234,11 @@ describe('publishing to a pod', () => {
   it('needs a staged file system', async () => {
     const { publish, volumeId, volumeCapability } = await published();
     await fails(publish('a'), status.FAILED_PRECONDITION, 'nothing is staged');
-    await fails(csi.node.NodePublishVolume({ volumeId, volumeCapability, targetPath: at('a') }), status.INVALID_ARGUMENT, 'the staging path');
+    await fails(
+      csi.node.NodePublishVolume({ volumeId, volumeCapability, targetPath: at('a') }),
+      status.INVALID_ARGUMENT,
+      'the staging path',
+    );
     expect(mounted()).toEqual([]);
   });
 
@@ -194,7 +246,10 @@ describe('publishing to a pod', () => {
     ['file system', fileSystem],
     ['device', block],
   ])('gives a single-writer %s to one pod at a time', async (_, capability) => {
-    const [other, volume] = [await published(capability(MODE.singleWriter)), await published(capability(MODE.singleWriter))];
+    const [other, volume] = [
+      await published(capability(MODE.singleWriter)),
+      await published(capability(MODE.singleWriter)),
+    ];
     await other.stage();
     await other.publish('other');
     await volume.stage();
@@ -219,7 +274,10 @@ describe('a mounted volume', () => {
     await volume.stage();
     await volume.publish('pod');
     host.sizeOf.mockResolvedValue(MIB);
-    return { device: volume.device, request: { volumeId: volume.volumeId, volumePath: at('pod'), capacityRange: range(MIB) } };
+    return {
+      device: volume.device,
+      request: { volumeId: volume.volumeId, volumePath: at('pod'), capacityRange: range(MIB) },
+    };
   }
 
   it('reports the bytes and inodes of its file system', async () => {
@@ -232,7 +290,9 @@ describe('a mounted volume', () => {
 
   it('reports the size of its device, and has no file system to grow', async () => {
     const { request } = await inPod(block());
-    expect((await csi.node.NodeGetVolumeStats(request)).usage).toEqual([{ unit: 1, total: MIB, used: 0, available: 0 }]);
+    expect((await csi.node.NodeGetVolumeStats(request)).usage).toEqual([
+      { unit: 1, total: MIB, used: 0, available: 0 },
+    ]);
     expect(await csi.node.NodeExpandVolume(request)).toEqual({ capacityBytes: MIB });
     expect([host.sizeOf.mock.lastCall, host.growFileSystem.mock.calls]).toEqual([[at('pod')], []]);
   });
@@ -248,7 +308,10 @@ describe('a mounted volume', () => {
     await fails(csi.node.NodeExpandVolume({ ...request, capacityRange: range(MIB + 1) }), status.OUT_OF_RANGE);
     host.sizeOf.mockResolvedValueOnce(512);
     expect(await csi.node.NodeExpandVolume(request)).toEqual({ capacityBytes: MIB });
-    expect([host.sizeOf.mock.calls, host.growFileSystem.mock.calls]).toEqual([[[device], [device]], [[device, at('pod'), 'xfs']]]);
+    expect([host.sizeOf.mock.calls, host.growFileSystem.mock.calls]).toEqual([
+      [[device], [device]],
+      [[device, at('pod'), 'xfs']],
+    ]);
   });
 
   it('is not grown when the device keeps its old size', async () => {
@@ -272,8 +335,10 @@ describe('a mounted volume', () => {
 
 describe('a file system for readers on several nodes', () => {
   const create = async (name: string, capability = fileSystem(MODE.multiReader, 'xfs')) =>
-    (await csi.controller.CreateVolume({ name, volumeCapabilities: [capability], capacityRange: range(MIB) })).volume!.volumeId;
-  const holdOf = async (name: string) => (await csi.ask<Awaited<ReturnType<typeof csi.info>>>('GET', `/v1/volumes/${name}`)).hold;
+    (await csi.controller.CreateVolume({ name, volumeCapabilities: [capability], capacityRange: range(MIB) })).volume!
+      .volumeId;
+  const holdOf = async (name: string) =>
+    (await csi.ask<Awaited<ReturnType<typeof csi.info>>>('GET', `/v1/volumes/${name}`)).hold;
 
   it('is mounted for writing once under an exclusive open, so that its journal is replayed', async () => {
     let hold = null as Awaited<ReturnType<typeof holdOf>> | null;
@@ -283,11 +348,17 @@ describe('a file system for readers on several nodes', () => {
     const volumeId = await create('prepared');
     const { id } = await csi.info(volumeId);
     expect(hold).toMatchObject({ mode: 'exclusive', sticky: ['n1'] });
-    expect(host.attach.mock.calls).toEqual([[{ id, name: 'prepared', readOnly: false, opening: hold?.openings['n1'] }]]);
+    expect(host.attach.mock.calls).toEqual([
+      [{ id, name: 'prepared', readOnly: false, opening: hold?.openings['n1'] }],
+    ]);
     expect(host.mountVolume.mock.calls).toMatchObject([[{ readOnly: false, fileSystem: 'xfs' }]]);
     expect([mounted(), host.detach.mock.calls, (await holdOf('prepared')).nodes]).toEqual([[], [[id]], []]);
 
-    await csi.controller.ControllerPublishVolume({ volumeId, nodeId: 'n1', volumeCapability: fileSystem(MODE.multiReader) });
+    await csi.controller.ControllerPublishVolume({
+      volumeId,
+      nodeId: 'n1',
+      volumeCapability: fileSystem(MODE.multiReader),
+    });
     await create('prepared');
     expect([host.attach.mock.calls.length, (await holdOf('prepared')).mode]).toEqual([1, 'shared']);
   });
@@ -303,13 +374,15 @@ describe('a file system for readers on several nodes', () => {
     host.mountVolume.mockRejectedValueOnce(new ArchipelagoError('unavailable', 'no quorum'));
     await fails(create('retried'), status.UNAVAILABLE);
     host.mountVolume.mockRejectedValue(new ArchipelagoError('conflict', 'it has ext4 on it'));
-    for (const name of ['refused', 'retried', 'existing']) await fails(create(name), status.FAILED_PRECONDITION, 'it has ext4 on it');
+    for (const name of ['refused', 'retried', 'existing'])
+      await fails(create(name), status.FAILED_PRECONDITION, 'it has ext4 on it');
     for (const name of ['refused', 'retried']) await expect(holdOf(name)).rejects.toMatchObject({ code: 'not-found' });
     expect((await holdOf('existing')).nodes).toEqual([]);
   });
 
   it('is the only kind of volume that the controller mounts', async () => {
-    for (const capability of [block(MODE.multiReader), fileSystem(MODE.reader), fileSystem()]) await create('unprepared', capability);
+    for (const capability of [block(MODE.multiReader), fileSystem(MODE.reader), fileSystem()])
+      await create('unprepared', capability);
     expect(host.attach).not.toHaveBeenCalled();
   });
 });

@@ -1,4 +1,7 @@
-/** The parts of the CSI driver that need no daemon: its socket, identity, error codes, call ordering, paging and wire format. */
+/**
+ * The parts of the CSI driver that need no daemon: its socket, identity, error codes, call ordering, paging and wire
+ * format.
+ */
 import { statSync } from 'node:fs';
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
@@ -30,7 +33,14 @@ describe('the socket', () => {
   });
 
   it.each(['tcp://127.0.0.1:1', 'unix:relative.sock', 'csi.sock'])('is not %s', async (endpoint) => {
-    const started = startDriver({ endpoint, mode: 'both', version: '1', clock: systemClock, client: noNode, note: () => undefined });
+    const started = startDriver({
+      endpoint,
+      mode: 'both',
+      version: '1',
+      clock: systemClock,
+      client: noNode,
+      note: () => undefined,
+    });
     await expect(started).rejects.toMatchObject({ code: 'invalid-argument' });
   });
 
@@ -39,7 +49,11 @@ describe('the socket', () => {
     ['node', [status.OK, status.UNIMPLEMENTED, status.OK]],
   ] as const)('serves only the services of mode %s', async (mode, codes) => {
     const { identity, controller, node } = await serve(noNode, mode);
-    const results = await Promise.allSettled([identity.GetPluginInfo(), controller.ControllerGetCapabilities(), node.NodeGetCapabilities()]);
+    const results = await Promise.allSettled([
+      identity.GetPluginInfo(),
+      controller.ControllerGetCapabilities(),
+      node.NodeGetCapabilities(),
+    ]);
     expect(results.map((result) => (result.status === 'fulfilled' ? status.OK : result.reason.code))).toEqual(codes);
   });
 });
@@ -53,13 +67,17 @@ describe('the driver', () => {
       { service: { type: 2 } },
       { volumeExpansion: { type: 1 } },
     ]);
-    expect((await controller.ControllerGetCapabilities()).capabilities.map(({ rpc }) => rpc?.type)).toEqual([1, 2, 3, 4, 5, 6, 7, 9, 13]);
+    expect((await controller.ControllerGetCapabilities()).capabilities.map(({ rpc }) => rpc?.type)).toEqual([
+      1, 2, 3, 4, 5, 6, 7, 9, 13,
+    ]);
     expect((await node.NodeGetCapabilities()).capabilities.map(({ rpc }) => rpc?.type)).toEqual([1, 2, 3, 4, 5]);
   });
 
   it('is ready only while its node is ready', async () => {
     let isReady = false;
-    const { identity } = await serve(async <Value>(_method: string, path: string) => (path === '/readyz' && !isReady ? noNode() : ({} as Value)));
+    const { identity } = await serve(async <Value>(_method: string, path: string) =>
+      path === '/readyz' && !isReady ? noNode() : ({} as Value),
+    );
     expect(await identity.Probe()).toEqual({ ready: { value: false } });
     isReady = true;
     expect(await identity.Probe()).toEqual({ ready: { value: true } });
@@ -69,7 +87,10 @@ describe('the driver', () => {
     const { identity, controller, notes } = await serve();
     await identity.GetPluginInfo();
     await controller.DeleteVolume({ volumeId: 'unknown' });
-    await expect(controller.GetCapacity()).rejects.toMatchObject({ code: status.UNAVAILABLE, details: 'no node (start one)' });
+    await expect(controller.GetCapacity()).rejects.toMatchObject({
+      code: status.UNAVAILABLE,
+      details: 'no node (start one)',
+    });
     expect(notes.map((line) => line.replace(/, after \d+ ms$/, ''))).toEqual([
       'DeleteVolume unknown: done',
       'GetCapacity : failed with 14: no node (start one)',
@@ -104,7 +125,9 @@ describe('a driver whose node is down', () => {
     expect([losses, await identity.Probe()]).toEqual([[], { ready: { value: false } }]);
     await pass(6, false);
     expect(losses).toEqual(['the node has not been ready for 20 seconds']);
-    await expect(identity.Probe()).rejects.toMatchObject({ code: expect.toBeOneOf([status.UNAVAILABLE, status.CANCELLED]) });
+    await expect(identity.Probe()).rejects.toMatchObject({
+      code: expect.toBeOneOf([status.UNAVAILABLE, status.CANCELLED]),
+    });
   });
 
   it("ends as a controller if only a sidecar's Probe has found the node ready", async () => {
@@ -159,7 +182,10 @@ describe('changes to one volume', () => {
     const calls = Promise.allSettled([
       controller.DeleteVolume({ volumeId }),
       controller.ControllerUnpublishVolume({ volumeId }),
-      controller.ValidateVolumeCapabilities({ volumeId, volumeCapabilities: [{ block: {}, mount: null, accessMode: null }] }),
+      controller.ValidateVolumeCapabilities({
+        volumeId,
+        volumeCapabilities: [{ block: {}, mount: null, accessMode: null }],
+      }),
       controller.DeleteVolume({ volumeId: idOf(2) }),
       controller.DeleteSnapshot({ snapshotId: idOf(3) }),
       controller.DeleteSnapshot({ snapshotId: idOf(4) }),
@@ -195,35 +221,90 @@ describe('changes to one volume', () => {
 });
 
 it('lists across the pages of the admin API, also across a page without a match', async () => {
-  const all = Array.from({ length: 2500 }, (_, index) => ({ name: String(index).padStart(4, '0'), kind: index < 1500 ? 'snapshot' : 'volume' }));
+  const all = Array.from({ length: 2500 }, (_, index) => ({
+    name: String(index).padStart(4, '0'),
+    kind: index < 1500 ? 'snapshot' : 'volume',
+  }));
   const ask: Ask = async <Value>(_method: string, path: string) => {
     const query = new URLSearchParams(path.split('?')[1]);
     return all.filter(({ name }) => name > (query.get('after') ?? '')).slice(0, Number(query.get('limit'))) as Value;
   };
-  expect(await list(ask, 'volume', { maxEntries: 0, startingToken: '' })).toEqual({ found: all.slice(1500), nextToken: '' });
+  expect(await list(ask, 'volume', { maxEntries: 0, startingToken: '' })).toEqual({
+    found: all.slice(1500),
+    nextToken: '',
+  });
   const { found, nextToken } = await list(ask, 'snapshot', { maxEntries: 1200, startingToken: '' });
   expect(found).toEqual(all.slice(0, 1200));
-  expect(await list(ask, 'snapshot', { maxEntries: 1200, startingToken: nextToken })).toEqual({ found: all.slice(1200, 1500), nextToken: '' });
+  expect(await list(ask, 'snapshot', { maxEntries: 1200, startingToken: nextToken })).toEqual({
+    found: all.slice(1200, 1500),
+    nextToken: '',
+  });
 });
 
 // The other tests use one set of definitions on both ends, so they cannot notice a wrong field number.
 it('keeps the field numbers of the CSI specification', () => {
   const capability = { mount: { fsType: 'f', mountFlags: ['o'] }, accessMode: { mode: 1 } };
   const topology = { segments: { k: 'v' } };
-  const volume = { capacityBytes: 2, volumeId: 'v', contentSource: { snapshot: { snapshotId: 's' } }, accessibleTopology: [topology] };
-  const snapshot = { sizeBytes: 3, snapshotId: 's', sourceVolumeId: 'o', creationTime: { seconds: 4, nanos: 5 }, readyToUse: true };
+  const volume = {
+    capacityBytes: 2,
+    volumeId: 'v',
+    contentSource: { snapshot: { snapshotId: 's' } },
+    accessibleTopology: [topology],
+  };
+  const snapshot = {
+    sizeBytes: 3,
+    snapshotId: 's',
+    sourceVolumeId: 'o',
+    creationTime: { seconds: 4, nanos: 5 },
+    readyToUse: true,
+  };
   const confirmed = { volumeContext: { c: 'x' }, volumeCapabilities: [{ block: {} }], parameters: { p: 'y' } };
   // Each message takes the fields that it has.
   const fields = {
-    ...{ name: 'n', vendorVersion: 'w', volumeId: 'v', nodeId: 'd', snapshotId: 's', sourceVolumeId: 'o', message: 'm', ...confirmed },
-    ...{ stagingTargetPath: 'g', targetPath: 't', volumePath: 'p', readonly: true, volumeCapability: capability, ready: { value: true } },
-    ...{ capacityRange: { requiredBytes: 6, limitBytes: 7 }, capacityBytes: 8, availableCapacity: 9, nodeExpansionRequired: true },
-    ...{ maxEntries: 10, startingToken: 'a', nextToken: 'z', entries: [{ volume, snapshot }], volume, snapshot, confirmed },
-    ...{ volumeContentSource: { volume: { volumeId: 'v' } }, accessibleTopology: topology, usage: [{ available: 11, total: 12, used: 13, unit: 1 }] },
+    ...{
+      name: 'n',
+      vendorVersion: 'w',
+      volumeId: 'v',
+      nodeId: 'd',
+      snapshotId: 's',
+      sourceVolumeId: 'o',
+      message: 'm',
+      ...confirmed,
+    },
+    ...{
+      stagingTargetPath: 'g',
+      targetPath: 't',
+      volumePath: 'p',
+      readonly: true,
+      volumeCapability: capability,
+      ready: { value: true },
+    },
+    ...{
+      capacityRange: { requiredBytes: 6, limitBytes: 7 },
+      capacityBytes: 8,
+      availableCapacity: 9,
+      nodeExpansionRequired: true,
+    },
+    ...{
+      maxEntries: 10,
+      startingToken: 'a',
+      nextToken: 'z',
+      entries: [{ volume, snapshot }],
+      volume,
+      snapshot,
+      confirmed,
+    },
+    ...{
+      volumeContentSource: { volume: { volumeId: 'v' } },
+      accessibleTopology: topology,
+      usage: [{ available: 11, total: 12, used: 13, unit: 1 }],
+    },
     volumeCondition: { abnormal: true, message: 'c' },
     capabilities: [{ rpc: { type: 1 }, service: { type: 2 } }, { volumeExpansion: { type: 1 } }],
   };
-  const calls = Object.values(SERVICES).flatMap((service): [string, Record<'request' | 'response', Message<unknown>>][] => Object.entries(service));
+  const calls = Object.values(SERVICES).flatMap(
+    (service): [string, Record<'request' | 'response', Message<unknown>>][] => Object.entries(service),
+  );
   const lines = calls.map(([name, { request, response }]) =>
     `${name} ${request.encode(fields).toString('hex')} -> ${response.encode(fields).toString('hex')}`.trimEnd(),
   );

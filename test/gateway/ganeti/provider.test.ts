@@ -21,7 +21,10 @@ requireTools(['python3'])('the provider', () => {
     runToEnd(join(folder, action), [], { environment: { VOL_NAME: 'd', VOL_SIZE: '1', ...environment } });
   const set = (folder: string, name: string, value: string) => {
     const settings = join(folder, 'settings');
-    writeFileSync(settings, readFileSync(settings, 'utf8').replace(new RegExp(`^${name} .*$`, 'm'), `${name} ${value}`));
+    writeFileSync(
+      settings,
+      readFileSync(settings, 'utf8').replace(new RegExp(`^${name} .*$`, 'm'), `${name} ${value}`),
+    );
   };
 
   it('is complete, and can be installed over itself', () => {
@@ -30,7 +33,8 @@ requireTools(['python3'])('the provider', () => {
     expect(installProvider(home, '/other')).toBe(folder);
     expect(readdirSync(folder)).toEqual(written);
     expect(readFileSync(join(folder, 'settings'), 'utf8')).toMatch(/^socket %2Fother$/m);
-    for (const line of readFileSync(join(folder, 'parameters.list'), 'utf8').trim().split('\n')) expect(line).toMatch(/^\w+ \S/);
+    for (const line of readFileSync(join(folder, 'parameters.list'), 'utf8').trim().split('\n'))
+      expect(line).toMatch(/^\w+ \S/);
     for (const script of ['create', 'attach', 'detach', 'remove', 'grow', 'setinfo', 'verify'])
       expect(statSync(join(folder, script)).mode & 0o111).toBe(0o111);
   });
@@ -51,9 +55,16 @@ requireTools(['python3'])('the provider', () => {
       set(folder, 'node', '/bin/false');
       await admin.createVolume({ name: 'd', size: 2 ** 20 });
       const refused = await call(folder, 'attach');
-      expect([refused.status, refused.stdout, refused.stderr]).toEqual([1, '', expect.stringContaining('volume map id:')]);
+      expect([refused.status, refused.stdout, refused.stderr]).toEqual([
+        1,
+        '',
+        expect.stringContaining('volume map id:'),
+      ]);
       const { status, stdout } = await call(folder, 'attach', { EXTP_ACCESS: 'userspace' });
-      expect([status, stdout]).toEqual([0, expect.stringMatching(/^\nkvm:json:\{"driver":"raw",,"file":\{"driver":"nbd",,.*\}\}\n$/)]);
+      expect([status, stdout]).toEqual([
+        0,
+        expect.stringMatching(/^\nkvm:json:\{"driver":"raw",,"file":\{"driver":"nbd",,.*\}\}\n$/),
+      ]);
     } finally {
       await stop();
     }
@@ -66,8 +77,12 @@ requireTools(['python3'])('the provider', () => {
       await admin.createVolume({ name: 'base', size: 2 ** 20, labels: { 'archipelago/account': 'demo' } });
       const cloned = vi.spyOn(admin, 'cloneSnapshot');
       // The admin service in memory does not find volumes by id, so `create` fails after the clone.
-      expect((await call(folder, 'create', { EXTP_ORIGIN: 'base' })).stderr).toContain('disk d belongs to account demo, as its origin does');
-      expect((await call(folder, 'create', { VOL_NAME: 'e', EXTP_ORIGIN: 'base', EXTP_ACCOUNT: 'other' })).stderr).not.toContain('belongs');
+      expect((await call(folder, 'create', { EXTP_ORIGIN: 'base' })).stderr).toContain(
+        'disk d belongs to account demo, as its origin does',
+      );
+      expect(
+        (await call(folder, 'create', { VOL_NAME: 'e', EXTP_ORIGIN: 'base', EXTP_ACCOUNT: 'other' })).stderr,
+      ).not.toContain('belongs');
       expect(cloned.mock.calls.map(([, { account }]) => account)).toEqual([undefined, 'other']);
     } finally {
       await stop();
@@ -98,7 +113,9 @@ requireTools(['python3'])('the provider', () => {
       // A file in place of the directory fails for root too.
       const ended = await call(folder, 'attach', { ARCHIPELAGO_MAPPED: join(folder, 'settings') });
       expect([ended.status, ended.stdout]).toEqual([1, '']);
-      expect(ended.stderr).toMatch(/^archipelago: attach: cannot read the record of the device: .*Not a directory.* \(io-error\)\n/);
+      expect(ended.stderr).toMatch(
+        /^archipelago: attach: cannot read the record of the device: .*Not a directory.* \(io-error\)\n/,
+      );
     } finally {
       await stop();
     }

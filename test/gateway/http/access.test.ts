@@ -15,8 +15,11 @@ const authorization = 'Bearer secret';
 
 it('warns where the token can be read on the way', async () => {
   const { log, lines } = memoryLog();
-  for (const host of ['127.0.0.1', 'localhost', '::ffff:127.0.0.1']) await (await serve({ log, tcp: { ...tcp, host } })).stop();
-  expect(lines).toMatchObject([{ level: 'warn', fields: { host: '::ffff:127.0.0.1' }, message: expect.stringContaining('http.cert') }]);
+  for (const host of ['127.0.0.1', 'localhost', '::ffff:127.0.0.1'])
+    await (await serve({ log, tcp: { ...tcp, host } })).stop();
+  expect(lines).toMatchObject([
+    { level: 'warn', fields: { host: '::ffff:127.0.0.1' }, message: expect.stringContaining('http.cert') },
+  ]);
 });
 
 it('notes each change with who asked and what became of it, and no secret', async () => {
@@ -30,7 +33,14 @@ it('notes each change with who asked and what became of it, and no secret', asyn
   await ask(served.socketPath, 'GET', '/v1/volumes');
   await waitFor(() => expect(lines).toHaveLength(4));
   expect(lines.map(({ fields }) => fields)).toMatchObject([
-    { from: 'admin socket', method: 'POST', url: '/v1/volumes', asked: '{"name":"disk","size":512}', status: 201, answered: true },
+    {
+      from: 'admin socket',
+      method: 'POST',
+      url: '/v1/volumes',
+      asked: '{"name":"disk","size":512}',
+      status: 201,
+      answered: true,
+    },
     { from: expect.stringMatching(/^127\.0\.0\.1:\d+$/), method: 'DELETE', url: '/v1/volumes/disk', status: 200 },
     { from: 'admin socket', method: 'DELETE', status: 404 },
     { method: 'POST', url: '/v1/invitations', status: 201 },
@@ -44,12 +54,16 @@ it('logs backup downloads, and refused tokens without filling the log', async ()
   const served = await serve({ log, tcp });
   onTestFinished(() => served.stop());
   const url = served.server.url ?? '';
-  for (let count = 0; count < 7; count++) await ask(url, 'GET', '/v1/volumes?token=secret', undefined, { authorization: 'Bearer secre' });
+  for (let count = 0; count < 7; count++)
+    await ask(url, 'GET', '/v1/volumes?token=secret', undefined, { authorization: 'Bearer secre' });
   await ask(url, 'GET', '/v1/cluster/backup', undefined, { authorization });
   await waitFor(() => expect(lines).toHaveLength(4));
   expect(lines).toMatchObject([
     ...[1, 2, 4].map((refusals) => ({ level: 'warn', fields: { from: '127.0.0.1', refusals } })),
-    { fields: { from: expect.stringMatching(/^127\.0\.0\.1:/), url: '/v1/cluster/backup' }, message: 'a backup was requested' },
+    {
+      fields: { from: expect.stringMatching(/^127\.0\.0\.1:/), url: '/v1/cluster/backup' },
+      message: 'a backup was requested',
+    },
   ]);
   expect(JSON.stringify(lines)).not.toContain('secre');
 });
@@ -92,7 +106,9 @@ it('limits the length of every error, and keeps its beginning and its end', asyn
   const served = await serve();
   onTestFinished(() => served.stop());
   const long = 'x'.repeat(500_000);
-  vi.spyOn(served.admin, 'createVolume').mockRejectedValue(new ArchipelagoError('not-found', `node '${long}' does not exist`, { hint: long }));
+  vi.spyOn(served.admin, 'createVolume').mockRejectedValue(
+    new ArchipelagoError('not-found', `node '${long}' does not exist`, { hint: long }),
+  );
   const create = (body: object) => ask(served.socketPath, 'POST', '/v1/volumes', body);
   const refused = await create({ name: 'disk', size: 512 });
   expect(refused.json.error.message).toMatch(/^node 'x+…x+' does not exist$/);
@@ -107,12 +123,17 @@ it('limits the length of every error, and keeps its beginning and its end', asyn
 it.each([
   ['nested arrays', `${'['.repeat(10_000)}${']'.repeat(10_000)}`],
   ['nested labels', `{"name":"disk","size":512,"labels":${'{"a":'.repeat(10_000)}1${'}'.repeat(10_001)}`],
-  ['unknown keys', JSON.stringify(Object.fromEntries(Array.from({ length: 10_000 }, (_, index) => [`key${index}`, 1])))],
+  [
+    'unknown keys',
+    JSON.stringify(Object.fromEntries(Array.from({ length: 10_000 }, (_, index) => [`key${index}`, 1]))),
+  ],
 ])('refuses a body of 10,000 %s with a short error', async (_, body) => {
   const { log, lines } = memoryLog();
   const served = await serve({ log });
   onTestFinished(() => served.stop());
-  const { status, text } = await ask(served.socketPath, 'POST', '/v1/volumes', body, { 'content-type': 'application/json' });
+  const { status, text } = await ask(served.socketPath, 'POST', '/v1/volumes', body, {
+    'content-type': 'application/json',
+  });
   expect([status, text.length < 4_000]).toEqual([400, true]);
   await waitFor(() => expect(lines).toMatchObject([{ level: 'info', fields: { status: 400 } }]));
 });

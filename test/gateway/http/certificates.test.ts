@@ -70,7 +70,9 @@ it.each<[string, (started: Started) => void]>([
   expect(await started.presented()).toBe(NEW.cert);
   earlier.write('GET / HTTP/1.1\r\nHost: node\r\n\r\n');
   expect(String(await once(earlier, 'data'))).toContain(' 200 ');
-  expect(started.lines).toMatchObject([{ level: 'info', message: 'reloaded the TLS certificate', fields: { listener: 'http' } }]);
+  expect(started.lines).toMatchObject([
+    { level: 'info', message: 'reloaded the TLS certificate', fields: { listener: 'http' } },
+  ]);
 });
 
 it('detects files that were overwritten with the same size and modification time', async () => {
@@ -87,7 +89,11 @@ it.each<[string, (files: TlsFiles) => void, string]>([
   ['a certificate that comes before its key', ({ certFile }) => writeFileSync(certFile, NEW.cert), 'does not match'],
   ['a key of another algorithm', ({ keyFile }) => writeFileSync(keyFile, EC_KEY), 'does not match'],
   ['an empty certificate', ({ certFile }) => writeFileSync(certFile, ''), 'contains no certificate'],
-  ['a truncated key', ({ keyFile }) => writeFileSync(keyFile, OLD.key.slice(0, 60)), 'contains no unencrypted private key'],
+  [
+    'a truncated key',
+    ({ keyFile }) => writeFileSync(keyFile, OLD.key.slice(0, 60)),
+    'contains no unencrypted private key',
+  ],
   ['a truncated chain', ({ certFile }) => writeFileSync(certFile, OLD.cert + NEW.cert.slice(0, 100)), 'PEM'],
   ['a missing key', ({ keyFile }) => rmSync(keyFile), 'ENOENT'],
 ])('keeps the previous pair, and logs the reason once, for %s', async (_, damage, reason) => {

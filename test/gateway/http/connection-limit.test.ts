@@ -66,7 +66,14 @@ describe.each([
 });
 
 it('the object gateway closes connections without a TLS handshake in favour of other ones', async () => {
-  const server = await startObjectServer({ host, port: 0, tls: files, swift: newWorld().swift, log: silentLog, maxConnections: 3 });
+  const server = await startObjectServer({
+    host,
+    port: 0,
+    tls: files,
+    swift: newWorld().swift,
+    log: silentLog,
+    maxConnections: 3,
+  });
   onTestFinished(() => server.close());
   const info = 'GET /info HTTP/1.1\r\nHost: node\r\n\r\n';
   const established = await open(server.port, { isTls: true });

@@ -1,4 +1,6 @@
-/** An AdminService that keeps everything in a Map: enough to see that the plumbing before it asks for the right things. */
+/**
+ * An AdminService that keeps everything in a Map: enough to see that the plumbing before it asks for the right things.
+ */
 
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { AdminService, ClusterView, VolumeView } from '../../../src/gateway/admin.ts';
@@ -26,7 +28,10 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
   let nextId = 1;
   const find = (name: string): VolumeView => {
     const volume = volumes.get(name);
-    if (volume === undefined) throw new ArchipelagoError('not-found', `there is no volume '${name}'`, { hint: '`archipelago volume ls` lists them' });
+    if (volume === undefined)
+      throw new ArchipelagoError('not-found', `there is no volume '${name}'`, {
+        hint: '`archipelago volume ls` lists them',
+      });
     return volume;
   };
   const add = (name: string, size: number, fields: Partial<VolumeView> = {}): VolumeView => {
@@ -62,8 +67,12 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
     },
     async cloneSnapshot(snapshot, { name, size, account }) {
       const origin = find(snapshot);
-      if (size !== undefined && size < origin.size) throw new ArchipelagoError('invalid-argument', 'a clone cannot be smaller than its snapshot');
-      return { ...add(name, size ?? origin.size, { origin: snapshot }), ...ownership(account, origin.labels['archipelago/account']) };
+      if (size !== undefined && size < origin.size)
+        throw new ArchipelagoError('invalid-argument', 'a clone cannot be smaller than its snapshot');
+      return {
+        ...add(name, size ?? origin.size, { origin: snapshot }),
+        ...ownership(account, origin.labels['archipelago/account']),
+      };
     },
     async cloneFile({ name, size = 0, account }) {
       return { ...add(name, size, {}), ...ownership(account) };
@@ -76,12 +85,18 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
       return label === undefined ? shown : shown.filter(({ labels }) => labels[label.key] === label.value);
     },
     async volumeInfo(name) {
-      return { ...find(name), attached: [], hold: { mode: null, holder: null, nodes: [], sticky: [], openings: {}, fenced: [] }, lostWritesAt: null };
+      return {
+        ...find(name),
+        attached: [],
+        hold: { mode: null, holder: null, nodes: [], sticky: [], openings: {}, fenced: [] },
+        lostWritesAt: null,
+      };
     },
     async resizeVolume(name, { size, shrink }) {
       const volume = find(name);
       if (volume.kind === 'snapshot') throw new ArchipelagoError('read-only', `'${name}' is a snapshot`);
-      if (size < volume.size && !shrink) throw new ArchipelagoError('conflict', `'${name}' would shrink`, { hint: 'add --shrink' });
+      if (size < volume.size && !shrink)
+        throw new ArchipelagoError('conflict', `'${name}' would shrink`, { hint: 'add --shrink' });
       volume.size = size;
       return volume;
     },
@@ -126,7 +141,15 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
     },
     async openVolume(name, { shared, node = nodes[0]! }) {
       find(name);
-      return { name, mode: shared ? 'shared' : 'exclusive', holder: shared ? null : node, nodes: [node], sticky: [], openings: {}, fenced: [] };
+      return {
+        name,
+        mode: shared ? 'shared' : 'exclusive',
+        holder: shared ? null : node,
+        nodes: [node],
+        sticky: [],
+        openings: {},
+        fenced: [],
+      };
     },
     async closeVolume(name) {
       find(name);
@@ -240,15 +263,39 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
       return { level: admin.cluster.level };
     },
     users: {
-      add: async ({ account, user, operator, key }) => ({ ...anna, account, user, operator, key: key ?? 'made', authUrl: null }),
+      add: async ({ account, user, operator, key }) => ({
+        ...anna,
+        account,
+        user,
+        operator,
+        key: key ?? 'made',
+        authUrl: null,
+      }),
       list: async () => [anna],
-      changeKey: async (account, user, key) => ({ ...anna, account, user, key: key ?? 'made', authUrl: 'http://127.0.0.1:8080/auth/v1.0' }),
+      changeKey: async (account, user, key) => ({
+        ...anna,
+        account,
+        user,
+        key: key ?? 'made',
+        authUrl: 'http://127.0.0.1:8080/auth/v1.0',
+      }),
       remove: async (account, user) => ({ ...anna, account, user }),
       rotateSecret: async () => ({ rotated: true }),
     },
-    listAccounts: async () => [{ account: anna.account, users: 1, volumes: 0, containers: 1, objects: 2, bytes: 3072, unpackedBytes: 0 }],
+    listAccounts: async () => [
+      { account: anna.account, users: 1, volumes: 0, containers: 1, objects: 2, bytes: 3072, unpackedBytes: 0 },
+    ],
     objects: { check: async () => NO_INDEX_REPORT, repair: async () => NO_INDEX_REPORT, progress: async () => null },
-    purgeAccount: async (account) => ({ account, users: 1, volumes: 0, containers: 1, objects: 2, bytes: 3072, remainingBytes: 0, done: true }),
+    purgeAccount: async (account) => ({
+      account,
+      users: 1,
+      volumes: 0,
+      containers: 1,
+      objects: 2,
+      bytes: 3072,
+      remainingBytes: 0,
+      done: true,
+    }),
   } satisfies AdminService;
 
   const cluster: ClusterView = {
@@ -279,7 +326,8 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
     checkProblems: [],
     failure: undefined,
     gate: Promise.resolve(),
-    uriOf: (name: string, node: string | null) => `nbd+unix:///${encodeURIComponent(name)}?socket=/nowhere/${node ?? nodes[0]}/nbd.sock`,
+    uriOf: (name: string, node: string | null) =>
+      `nbd+unix:///${encodeURIComponent(name)}?socket=/nowhere/${node ?? nodes[0]}/nbd.sock`,
   });
   return admin;
 
@@ -292,7 +340,10 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
         if (admin.failure !== undefined) throw admin.failure;
         return structuredClone(await call(...args));
       };
-    const members = Object.entries(plain).map(([name, member]) => [name, typeof member === 'function' ? wrap(name, member) : recorded(member)]);
+    const members = Object.entries(plain).map(([name, member]) => [
+      name,
+      typeof member === 'function' ? wrap(name, member) : recorded(member),
+    ]);
     return Object.fromEntries(members) as AdminService;
   }
 }

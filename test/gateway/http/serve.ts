@@ -53,10 +53,19 @@ export interface Answer {
 }
 
 /** `body` goes as it is when it is text, else as JSON. */
-export function ask(where: string, method: string, path: string, body?: unknown, headers: Record<string, string> = {}): Promise<Answer> {
+export function ask(
+  where: string,
+  method: string,
+  path: string,
+  body?: unknown,
+  headers: Record<string, string> = {},
+): Promise<Answer> {
   const text = body === undefined || typeof body === 'string' ? body : JSON.stringify(body);
-  const type: Record<string, string> = body === undefined || typeof body === 'string' ? {} : { 'content-type': 'application/json' };
-  const target = where.startsWith('http') ? { host: new URL(where).hostname, port: new URL(where).port } : { socketPath: where };
+  const type: Record<string, string> =
+    body === undefined || typeof body === 'string' ? {} : { 'content-type': 'application/json' };
+  const target = where.startsWith('http')
+    ? { host: new URL(where).hostname, port: new URL(where).port }
+    : { socketPath: where };
   return new Promise((resolve, reject) => {
     const sent = request({ ...target, method, path, headers: { ...type, ...headers }, agent: false }, (response) => {
       let received = '';
@@ -67,7 +76,12 @@ export function ask(where: string, method: string, path: string, body?: unknown,
       response.once('error', reject);
       response.once('end', () => {
         const isJson = response.headers['content-type']?.includes('json') === true;
-        resolve({ status: response.statusCode!, headers: response.headers, text: received, json: isJson ? JSON.parse(received) : undefined });
+        resolve({
+          status: response.statusCode!,
+          headers: response.headers,
+          text: received,
+          json: isJson ? JSON.parse(received) : undefined,
+        });
       });
     });
     sent.once('error', reject);

@@ -45,15 +45,37 @@ describe('the admin API', () => {
   it('makes, shows, changes and removes a volume', async () => {
     const made = await call('POST', '/v1/volumes', { name: 'd', size: GIB, blockSize: 65536, labels: { a: '1' } });
     expect(made.status).toBe(201);
-    expect(made.json).toMatchObject({ name: 'd', size: GIB, blockSize: 65536, kind: 'volume', labels: { a: '1' }, owner: null });
-    expect((await call('GET', '/v1/volumes/d')).json).toEqual({ ...(made.json as object), attached: [], hold: NOT_OPEN, lostWritesAt: null });
+    expect(made.json).toMatchObject({
+      name: 'd',
+      size: GIB,
+      blockSize: 65536,
+      kind: 'volume',
+      labels: { a: '1' },
+      owner: null,
+    });
+    expect((await call('GET', '/v1/volumes/d')).json).toEqual({
+      ...(made.json as object),
+      attached: [],
+      hold: NOT_OPEN,
+      lostWritesAt: null,
+    });
     expect((await call('POST', '/v1/volumes/d/snapshot', { name: 's' })).status).toBe(201);
-    expect((await call('POST', '/v1/snapshots/s/clone', { name: 'c', size: 2 * GIB })).json).toMatchObject({ name: 'c', size: 2 * GIB, origin: 's' });
+    expect((await call('POST', '/v1/snapshots/s/clone', { name: 'c', size: 2 * GIB })).json).toMatchObject({
+      name: 'c',
+      size: 2 * GIB,
+      origin: 's',
+    });
     expect((await call('POST', '/v1/volumes/d/resize', { size: 512, shrink: true })).json.size).toBe(512);
     expect((await call('POST', '/v1/volumes/d/labels', { a: null, b: '2' })).json.labels).toEqual({ b: '2' });
     expect((await call('POST', '/v1/volumes/d/rename', { name: 'e' })).json.name).toBe('e');
-    expect((await call('GET', '/v1/volumes')).json.map((each: { name: string }) => each.name).sort()).toEqual(['c', 'e', 's']);
-    expect((await call('GET', '/v1/volumes?label=b%3D2')).json.map((each: { name: string }) => each.name)).toEqual(['e']);
+    expect((await call('GET', '/v1/volumes')).json.map((each: { name: string }) => each.name).sort()).toEqual([
+      'c',
+      'e',
+      's',
+    ]);
+    expect((await call('GET', '/v1/volumes?label=b%3D2')).json.map((each: { name: string }) => each.name)).toEqual([
+      'e',
+    ]);
     expect((await call('POST', '/v1/volumes/e/migrate', { to: 'n2' })).json).toMatchObject({ to: 'n2', epoch: '7' });
     expect((await call('POST', '/v1/volumes/e/check')).json).toMatchObject({ ok: true, problems: [] });
     expect((await call('GET', '/v1/volumes/e/uri')).json.uri).toContain('/n1/');
@@ -63,7 +85,10 @@ describe('the admin API', () => {
     expect((await call('GET', '/v1/cluster')).json.leader).toBe('n1');
     expect((await call('POST', '/v1/node/drain')).json).toEqual({ node: 'n1', moved: 2 });
     expect((await call('POST', '/v1/node/drain', { node: 'n2' })).json.node).toBe('n2');
-    expect(await call('POST', '/v1/invitations')).toMatchObject({ status: 201, json: { token: 'abc', expiresAt: '1970-01-01T01:00:00.000Z' } });
+    expect(await call('POST', '/v1/invitations')).toMatchObject({
+      status: 201,
+      json: { token: 'abc', expiresAt: '1970-01-01T01:00:00.000Z' },
+    });
     expect((await call('POST', '/v1/invitations', { expiresMs: 10 })).status).toBe(400);
     expect((await call('DELETE', '/v1/nodes/n2')).json).toEqual({ node: 'n2', voters: ['n1'], learners: ['n3'] });
     expect((await call('DELETE', '/v1/nodes/n2?force=yes')).status).toBe(400);
@@ -76,7 +101,10 @@ describe('the admin API', () => {
     await call('POST', '/v1/volumes', { name: 'd', size: GIB });
     const refused = await call('POST', '/v1/volumes/d/resize', { size: 512 });
     expect(refused.status).toBe(409);
-    expect(served.admin.calls.at(-1)).toEqual({ method: 'resizeVolume', args: ['d', { size: 512, shrink: false, force: false }] });
+    expect(served.admin.calls.at(-1)).toEqual({
+      method: 'resizeVolume',
+      args: ['d', { size: 512, shrink: false, force: false }],
+    });
   });
 
   it.each(ODD_NAMES)('takes %j as a name', async (name) => {
@@ -112,7 +140,13 @@ describe('the admin API', () => {
     ['POST', '/v1/volumes/d/labels', { 'a=b': '1' }, /'a=b' in the body: is not allowed/],
     ['POST', '/v1/volumes/d/check', { x: 1 }, /the body/],
   ])('refuses %s %s with %j', async (method, path, body, message) => {
-    const answer = await ask(served.socketPath, method, path, body, typeof body === 'string' ? { 'content-type': 'application/json' } : {});
+    const answer = await ask(
+      served.socketPath,
+      method,
+      path,
+      body,
+      typeof body === 'string' ? { 'content-type': 'application/json' } : {},
+    );
     expect(answer.status).toBe(400);
     expect(answer.json.error.code).toBe('invalid-argument');
     expect(answer.json.error.message).toMatch(message);
@@ -120,7 +154,9 @@ describe('the admin API', () => {
   });
 
   it('says what it wants instead of a form, a body too large and a path that leads nowhere', async () => {
-    const form = await ask(served.socketPath, 'POST', '/v1/volumes', 'name=d', { 'content-type': 'application/x-www-form-urlencoded' });
+    const form = await ask(served.socketPath, 'POST', '/v1/volumes', 'name=d', {
+      'content-type': 'application/x-www-form-urlencoded',
+    });
     expect([form.status, form.json.error.code, form.json.error.hint]).toEqual([
       400,
       'invalid-argument',
@@ -130,7 +166,10 @@ describe('the admin API', () => {
     expect([large.status, large.json.error.code]).toEqual([400, 'invalid-argument']);
     for (const path of ['/nothing', '/v1/volumes/', '/v1/volumes/a/b', `/v1/volumes/${'x'.repeat(3000)}`]) {
       const answer = await call('GET', path);
-      expect([path.slice(0, 20), answer.json.error.code]).toEqual([path.slice(0, 20), answer.status === 400 ? 'invalid-argument' : 'not-found']);
+      expect([path.slice(0, 20), answer.json.error.code]).toEqual([
+        path.slice(0, 20),
+        answer.status === 400 ? 'invalid-argument' : 'not-found',
+      ]);
     }
   });
 
@@ -151,7 +190,11 @@ describe('the admin API', () => {
     served.admin.failure = new TypeError('x is not a function');
     const answer = await call('GET', '/v1/volumes/d');
     expect(answer.status).toBe(500);
-    expect(answer.json.error).toMatchObject({ code: 'internal', message: expect.stringContaining('x is not a function'), hint: null });
+    expect(answer.json.error).toMatchObject({
+      code: 'internal',
+      message: expect.stringContaining('x is not a function'),
+      hint: null,
+    });
   });
 });
 
@@ -183,7 +226,9 @@ describe('probes, metrics and the OpenAPI document', () => {
     expect(create.requestBody.content['application/json'].schema.required).toEqual(['name', 'size']);
     expect(json.paths['/v1/node/drain'].post.requestBody.required).toBe(false);
     expect(json.paths['/v1/volumes/{name}/check'].post.requestBody).toBeUndefined();
-    expect(json.paths['/v1/volumes/{name}'].get.parameters).toMatchObject([{ name: 'name', in: 'path', required: true }]);
+    expect(json.paths['/v1/volumes/{name}'].get.parameters).toMatchObject([
+      { name: 'name', in: 'path', required: true },
+    ]);
   });
 });
 
@@ -273,7 +318,10 @@ describe('the sockets', () => {
 
   it('take a stale Unix socket over, and leave one in use alone', async () => {
     const stale = join(served.directory, 'stale.sock');
-    spawnSync(process.execPath, ['-e', `require('net').createServer().listen(${JSON.stringify(stale)}, () => process.kill(process.pid, 'SIGKILL'))`]);
+    spawnSync(process.execPath, [
+      '-e',
+      `require('net').createServer().listen(${JSON.stringify(stale)}, () => process.kill(process.pid, 'SIGKILL'))`,
+    ]);
     expect(existsSync(stale)).toBe(true);
     const second = await serve({ socketPath: stale });
     expect((await ask(stale, 'GET', '/healthz')).status).toBe(200);
@@ -286,7 +334,10 @@ describe('the sockets', () => {
   it('refuse a path that the system would cut', async () => {
     const path = join(served.directory, 'x'.repeat(107 - served.directory.length));
     expect(Buffer.byteLength(path)).toBe(108);
-    await expect(serve({ socketPath: path })).rejects.toMatchObject({ code: 'invalid-argument', message: expect.stringContaining('108 bytes') });
+    await expect(serve({ socketPath: path })).rejects.toMatchObject({
+      code: 'invalid-argument',
+      message: expect.stringContaining('108 bytes'),
+    });
     const longest = await serve({ socketPath: path.slice(0, -1) });
     await longest.stop();
   });
@@ -294,7 +345,12 @@ describe('the sockets', () => {
   it('serve TCP to holders of the token only', async () => {
     const tcp = await serve({ tcp: { host: '127.0.0.1', port: 0, token: 'secret' } });
     const url = tcp.server.url!;
-    for (const headers of [{}, { authorization: 'Bearer wrong' }, { authorization: 'secret' }, { authorization: 'Bearer secret ' + 'x' }]) {
+    for (const headers of [
+      {},
+      { authorization: 'Bearer wrong' },
+      { authorization: 'secret' },
+      { authorization: 'Bearer secret ' + 'x' },
+    ]) {
       const answer = await ask(url, 'GET', '/healthz', undefined, headers as Record<string, string>);
       expect(answer.status).toBe(403);
       expect(answer.json.error.code).toBe('forbidden');

@@ -13,17 +13,34 @@ const authorization = 'Bearer secret';
 
 requireTools(['openssl'])('TLS', () => {
   const directory = mkdtempSync(join(tmpdir(), 'arch-tls-'));
-  const [certFile, keyFile, otherKey] = ['cert.pem', 'key.pem', 'other.pem'].map((name) => join(directory, name)) as [string, string, string];
+  const [certFile, keyFile, otherKey] = ['cert.pem', 'key.pem', 'other.pem'].map((name) => join(directory, name)) as [
+    string,
+    string,
+    string,
+  ];
 
   const certify = (key: string, cert: string) => {
     const subject = ['-subj', '/CN=localhost', '-addext', 'subjectAltName=IP:127.0.0.1'];
-    const made = spawnSync('openssl', ['req', '-x509', '-newkey', 'rsa:2048', '-nodes', '-keyout', key, '-out', cert, ...subject]);
+    const made = spawnSync('openssl', [
+      'req',
+      '-x509',
+      '-newkey',
+      'rsa:2048',
+      '-nodes',
+      '-keyout',
+      key,
+      '-out',
+      cert,
+      ...subject,
+    ]);
     expect(made.status, String(made.stderr)).toBe(0);
   };
   /** With this certificate as the only one that is trusted. */
   const statusOf = (url: string, ca: Buffer) =>
     new Promise((resolve, reject) => {
-      get(`${url}/healthz`, { ca, headers: { authorization }, agent: false }, ({ statusCode }) => resolve(statusCode)).on('error', reject);
+      get(`${url}/healthz`, { ca, headers: { authorization }, agent: false }, ({ statusCode }) =>
+        resolve(statusCode),
+      ).on('error', reject);
     });
 
   beforeAll(() => {

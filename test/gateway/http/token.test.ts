@@ -37,19 +37,35 @@ describe.each([
   });
 
   async function request(method: string, path: string, headers: Record<string, string> = {}, body = '') {
-    const sent = protocol.request(`${served.server.url}${path}`, { method, agent, headers: { 'content-type': 'application/json', ...headers } });
-    const response = await new Promise<http.IncomingMessage>((resolve, reject) => sent.once('response', resolve).once('error', reject).end(body));
-    return { status: response.statusCode, headers: response.headers, body: await text(response), isReused: sent.reusedSocket };
+    const sent = protocol.request(`${served.server.url}${path}`, {
+      method,
+      agent,
+      headers: { 'content-type': 'application/json', ...headers },
+    });
+    const response = await new Promise<http.IncomingMessage>((resolve, reject) =>
+      sent.once('response', resolve).once('error', reject).end(body),
+    );
+    return {
+      status: response.statusCode,
+      headers: response.headers,
+      body: await text(response),
+      isReused: sent.reusedSocket,
+    };
   }
 
   it('refuses every route without the token, and calls no operation', async () => {
-    const others = ['/healthz', '/readyz', '/metrics', '/v1/openapi.json', '/unknown'].map((path) => ({ method: 'GET', path }));
+    const others = ['/healthz', '/readyz', '/metrics', '/v1/openapi.json', '/unknown'].map((path) => ({
+      method: 'GET',
+      path,
+    }));
     const calls = served.admin.calls.length;
     for (const { method, path } of [...ROUTES, ...others, { method: 'OPTIONS', path: '/v1/volumes' }]) {
       const { body, ...response } = await request(method, path.replace(/:\w+/g, 'disk'));
       const headers = { 'www-authenticate': 'Bearer', connection: 'close', 'content-type': 'application/json' };
       expect(response, `${method} ${path}`).toMatchObject({ status: 403, headers });
-      expect(JSON.parse(body)).toMatchObject({ error: { code: 'forbidden', hint: expect.stringContaining('Authorization: Bearer') } });
+      expect(JSON.parse(body)).toMatchObject({
+        error: { code: 'forbidden', hint: expect.stringContaining('Authorization: Bearer') },
+      });
       expect(body).not.toContain(TOKEN);
     }
     expect((await request('HEAD', '/v1/volumes')).status).toBe(403);
@@ -59,8 +75,17 @@ describe.each([
   it('creates a volume only with the exact token in the Authorization header', async () => {
     const create = async (headers: Record<string, string>, query = '') =>
       (await request('POST', `/v1/volumes${query}`, headers, JSON.stringify({ name: 'disk', size: 512 }))).status;
-    const wrong = ['', 'Bearer', TOKEN, `Basic ${TOKEN}`, authorization.slice(0, -1), `${authorization}x`, `Bearer x${TOKEN}`];
-    for (const value of [...wrong, `Bearer ${TOKEN.toLowerCase()}`]) expect(await create({ authorization: value }), value).toBe(403);
+    const wrong = [
+      '',
+      'Bearer',
+      TOKEN,
+      `Basic ${TOKEN}`,
+      authorization.slice(0, -1),
+      `${authorization}x`,
+      `Bearer x${TOKEN}`,
+    ];
+    for (const value of [...wrong, `Bearer ${TOKEN.toLowerCase()}`])
+      expect(await create({ authorization: value }), value).toBe(403);
     expect(await create({ 'x-auth-token': TOKEN, 'proxy-authorization': authorization }, `?token=${TOKEN}`)).toBe(403);
     expect([...served.admin.volumes.keys()]).toEqual([]);
     expect(await create({ authorization })).toBe(201);

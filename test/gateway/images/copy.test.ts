@@ -5,7 +5,14 @@ import { PassThrough, Readable, Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import { copyImage, type ImageSink, type ImageSource } from '../../../src/gateway/images/copy.ts';
-import { fileSink, fileSource, nbdSink, nbdSource, streamSink, streamSource } from '../../../src/gateway/images/ends.ts';
+import {
+  fileSink,
+  fileSource,
+  nbdSink,
+  nbdSource,
+  streamSink,
+  streamSource,
+} from '../../../src/gateway/images/ends.ts';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
 import { RamVolume } from '../nbd/ram-device.ts';
 import { noise, scratchDirectory, serve, turns, until } from '../nbd/support.ts';
@@ -127,7 +134,10 @@ it('a size beyond the end of the source means zeros, one within it a part', asyn
 
 it('of nothing is an empty copy', async () => {
   const { stream, bytes } = collectingStream();
-  expect(await copyImage({ source: streamSource(Readable.from([])), sink: streamSink(stream) })).toEqual({ sizeBytes: 0, dataBytes: 0 });
+  expect(await copyImage({ source: streamSource(Readable.from([])), sink: streamSink(stream) })).toEqual({
+    sizeBytes: 0,
+    dataBytes: 0,
+  });
   expect(bytes()).toHaveLength(0);
 });
 
@@ -170,16 +180,22 @@ describe('bounds and failures', () => {
     expect(state).toMatchObject({ written: 100, held: 0, finished: true });
   });
 
-  it.each([true, false])('the first failure ends it, and the sink is not finished (sequential: %s)', async (sequential) => {
-    const { state, source, sink } = observed({ failAt: 10 * MIB, sequential });
-    await expect(copyImage({ source, sink })).rejects.toMatchObject({ code: 'no-space' });
-    expect(state.finished).toBe(false);
-    expect(state.written).toBeLessThan(sequential ? 11 : 40);
-  });
+  it.each([true, false])(
+    'the first failure ends it, and the sink is not finished (sequential: %s)',
+    async (sequential) => {
+      const { state, source, sink } = observed({ failAt: 10 * MIB, sequential });
+      await expect(copyImage({ source, sink })).rejects.toMatchObject({ code: 'no-space' });
+      expect(state.finished).toBe(false);
+      expect(state.written).toBeLessThan(sequential ? 11 : 40);
+    },
+  );
 
   it('a failing source ends it too', async () => {
     const { state, source, sink } = observed();
-    const broken: ImageSource = { ...source, extents: async () => Promise.reject(new ArchipelagoError('corrupt', 'a map')) };
+    const broken: ImageSource = {
+      ...source,
+      extents: async () => Promise.reject(new ArchipelagoError('corrupt', 'a map')),
+    };
     await expect(copyImage({ source: broken, sink })).rejects.toMatchObject({ code: 'corrupt' });
     expect(state.finished).toBe(false);
   });
@@ -195,7 +211,9 @@ describe('bounds and failures', () => {
     await expect(copyImage({ source, sink, signal: abort.signal })).rejects.toThrow('stopped');
 
     const silent = new AbortController();
-    const waiting = copyImage({ source: streamSource(new PassThrough()), sink, signal: silent.signal }).catch((error: unknown) => error);
+    const waiting = copyImage({ source: streamSource(new PassThrough()), sink, signal: silent.signal }).catch(
+      (error: unknown) => error,
+    );
     await turns(3);
     silent.abort();
     expect(await waiting).toMatchObject({ message: 'stopped' });

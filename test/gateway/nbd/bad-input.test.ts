@@ -1,4 +1,6 @@
-/** What clients may do wrong, sent byte by byte: each gets its error or loses its connection, and nobody else notices. */
+/**
+ * What clients may do wrong, sent byte by byte: each gets its error or loses its connection, and nobody else notices.
+ */
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import * as nbd from '../../../src/gateway/nbd/protocol.ts';
@@ -44,20 +46,47 @@ describe('in the handshake', () => {
     ['LIST with data', nbd.OPT_LIST, Buffer.from('x'), nbd.REP_ERR_INVALID],
     ['STRUCTURED_REPLY with data', nbd.OPT_STRUCTURED_REPLY, Buffer.from('x'), nbd.REP_ERR_INVALID],
     ['GO without data', nbd.OPT_GO, Buffer.alloc(0), nbd.REP_ERR_INVALID],
-    ['GO with a name longer than the option', nbd.OPT_GO, Buffer.concat([uint32(500), Buffer.from('v\0\0')]), nbd.REP_ERR_INVALID],
-    ['GO with fewer requests than announced', nbd.OPT_GO, Buffer.concat([lengthAnd('v'), Buffer.from([0, 2, 0, 3])]), nbd.REP_ERR_INVALID],
+    [
+      'GO with a name longer than the option',
+      nbd.OPT_GO,
+      Buffer.concat([uint32(500), Buffer.from('v\0\0')]),
+      nbd.REP_ERR_INVALID,
+    ],
+    [
+      'GO with fewer requests than announced',
+      nbd.OPT_GO,
+      Buffer.concat([lengthAnd('v'), Buffer.from([0, 2, 0, 3])]),
+      nbd.REP_ERR_INVALID,
+    ],
     ['GO for the empty name', nbd.OPT_GO, Buffer.concat([lengthAnd(''), Buffer.alloc(2)]), nbd.REP_ERR_UNKNOWN],
     ['GO for an unknown name', nbd.OPT_GO, Buffer.concat([lengthAnd('w'), Buffer.alloc(2)]), nbd.REP_ERR_UNKNOWN],
-    ['GO for a name over 4096 bytes', nbd.OPT_GO, Buffer.concat([lengthAnd('x'.repeat(5000)), Buffer.alloc(2)]), nbd.REP_ERR_INVALID],
+    [
+      'GO for a name over 4096 bytes',
+      nbd.OPT_GO,
+      Buffer.concat([lengthAnd('x'.repeat(5000)), Buffer.alloc(2)]),
+      nbd.REP_ERR_INVALID,
+    ],
     ['INFO for an unknown name', nbd.OPT_INFO, Buffer.concat([lengthAnd('w'), Buffer.alloc(2)]), nbd.REP_ERR_UNKNOWN],
-    ['a context without structured replies', nbd.OPT_SET_META_CONTEXT, Buffer.concat([lengthAnd('v'), uint32(0)]), nbd.REP_ERR_INVALID],
-    ['more queries than bytes', nbd.OPT_SET_META_CONTEXT, Buffer.concat([lengthAnd('v'), uint32(0xffff_ffff)]), nbd.REP_ERR_INVALID],
+    [
+      'a context without structured replies',
+      nbd.OPT_SET_META_CONTEXT,
+      Buffer.concat([lengthAnd('v'), uint32(0)]),
+      nbd.REP_ERR_INVALID,
+    ],
+    [
+      'more queries than bytes',
+      nbd.OPT_SET_META_CONTEXT,
+      Buffer.concat([lengthAnd('v'), uint32(0xffff_ffff)]),
+      nbd.REP_ERR_INVALID,
+    ],
   ])('%s is answered with its error, and the next option is served', async (_what, option, data, expected) => {
     const { path, volume } = await serveOne();
     const client = new RawClient(path);
     await client.greet();
     expect((await client.ask(option, data)).map(({ type }) => type)).toEqual([expected]);
-    expect((await client.ask(nbd.OPT_GO, Buffer.concat([lengthAnd('v'), Buffer.alloc(2)]))).at(-1)?.type).toBe(nbd.REP_ACK);
+    expect((await client.ask(nbd.OPT_GO, Buffer.concat([lengthAnd('v'), Buffer.alloc(2)]))).at(-1)?.type).toBe(
+      nbd.REP_ACK,
+    );
     expect(volume.attached).toBe(1);
   });
 
@@ -100,7 +129,10 @@ describe('in the transmission phase', () => {
     const { path, volume } = await serveOne();
     const client = new RawClient(path);
     await client.attach('v');
-    client.send(requestHeader({ ...request, cookie: 0xfedc_ba98_7654_3210n }), requestHeader({ command: nbd.CMD_FLUSH, cookie: 2n }));
+    client.send(
+      requestHeader({ ...request, cookie: 0xfedc_ba98_7654_3210n }),
+      requestHeader({ command: nbd.CMD_FLUSH, cookie: 2n }),
+    );
     expect(await client.simpleReply()).toEqual({ errno, cookie: 0xfedc_ba98_7654_3210n });
     expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 2n });
     expect(volume.submitted).toBe(1);
@@ -140,7 +172,11 @@ describe('in the transmission phase', () => {
     const { path, volume, lines } = await serveOne();
     const client = new RawClient(path);
     await client.attach('v');
-    client.send(requestHeader({ command: nbd.CMD_WRITE, offset: 5, length: 3, cookie: 9n }), Buffer.from('abc'), noise(1000, 3));
+    client.send(
+      requestHeader({ command: nbd.CMD_WRITE, offset: 5, length: 3, cookie: 9n }),
+      Buffer.from('abc'),
+      noise(1000, 3),
+    );
     expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 9n });
     expect(await client.closed()).toHaveLength(0);
     expect(Buffer.from(volume.bytes.subarray(5, 8)).toString()).toBe('abc');
@@ -151,8 +187,17 @@ describe('in the transmission phase', () => {
   it.each([
     ['header', requestHeader({ command: nbd.CMD_WRITE, length: 4096 }).subarray(0, 17)],
     ['small payload', Buffer.concat([requestHeader({ command: nbd.CMD_WRITE, length: 4096 }), Buffer.alloc(4095, 1)])],
-    ['large payload', Buffer.concat([requestHeader({ command: nbd.CMD_WRITE, length: 500_000 }), Buffer.alloc(400_000, 1)])],
-    ['refused payload', Buffer.concat([requestHeader({ command: nbd.CMD_WRITE, offset: MIB, length: 500_000 }), Buffer.alloc(400_000, 1)])],
+    [
+      'large payload',
+      Buffer.concat([requestHeader({ command: nbd.CMD_WRITE, length: 500_000 }), Buffer.alloc(400_000, 1)]),
+    ],
+    [
+      'refused payload',
+      Buffer.concat([
+        requestHeader({ command: nbd.CMD_WRITE, offset: MIB, length: 500_000 }),
+        Buffer.alloc(400_000, 1),
+      ]),
+    ],
   ])('a client that goes away within a %s changes nothing', async (_what, bytes) => {
     const { path, volume, lines } = await serveOne();
     const client = new RawClient(path);
@@ -195,20 +240,28 @@ describe('in the transmission phase', () => {
     const structured = new RawClient(path);
     await structured.attach('v', { structured: true });
     volume.failure = new ArchipelagoError(code, 'because');
-    plain.send(requestHeader({ command: nbd.CMD_READ, length: 512, cookie: 1n }), requestHeader({ command: nbd.CMD_FLUSH, cookie: 2n }));
+    plain.send(
+      requestHeader({ command: nbd.CMD_READ, length: 512, cookie: 1n }),
+      requestHeader({ command: nbd.CMD_FLUSH, cookie: 2n }),
+    );
     expect(await plain.simpleReply()).toEqual({ errno, cookie: 1n });
     expect(await plain.simpleReply()).toEqual({ errno, cookie: 2n });
     structured.send(requestHeader({ command: nbd.CMD_READ, length: 512, cookie: 3n }));
     const { flags, type, cookie, payload } = await structured.chunk();
     expect({ flags, type, cookie }).toEqual({ flags: nbd.REPLY_FLAG_DONE, type: nbd.REPLY_ERROR, cookie: 3n });
-    expect({ errno: payload.readUInt32BE(0), message: payload.toString('utf8', 6) }).toEqual({ errno, message: 'because' });
+    expect({ errno: payload.readUInt32BE(0), message: payload.toString('utf8', 6) }).toEqual({
+      errno,
+      message: 'because',
+    });
     volume.failure = null;
     structured.send(requestHeader({ command: nbd.CMD_READ, length: 512, cookie: 4n }));
     expect((await structured.chunk()).type).toBe(nbd.REPLY_OFFSET_DATA);
   });
 
   it('a client that asks for lists and reads none is answered as it reads', async () => {
-    const volumes = Object.fromEntries(Array.from({ length: 500 }, (_, i) => [`${'v'.repeat(200)}${i}`, new RamVolume(4096)]));
+    const volumes = Object.fromEntries(
+      Array.from({ length: 500 }, (_, i) => [`${'v'.repeat(200)}${i}`, new RamVolume(4096)]),
+    );
     const { path, directory } = await serve(volumes);
     let listed = 0;
     const names = directory.names.bind(directory);

@@ -35,9 +35,20 @@ async function actor(answers: readonly Buffer[]): Promise<{ socket: string; expo
 }
 
 const optionReply = (option: number, type: number, data: Uint8Array = new Uint8Array(0)): Buffer =>
-  Buffer.concat([uint32(nbd.OPTION_REPLY_MAGIC_HIGH), uint32(nbd.OPTION_REPLY_MAGIC_LOW), uint32(option), uint32(type), uint32(data.length), data]);
+  Buffer.concat([
+    uint32(nbd.OPTION_REPLY_MAGIC_HIGH),
+    uint32(nbd.OPTION_REPLY_MAGIC_LOW),
+    uint32(option),
+    uint32(type),
+    uint32(data.length),
+    data,
+  ]);
 
-const EXPORT = optionReply(nbd.OPT_GO, nbd.REP_INFO, Buffer.concat([Buffer.alloc(2 + 4), uint32(MIB), Buffer.from([0, nbd.TRANSMIT_HAS_FLAGS])]));
+const EXPORT = optionReply(
+  nbd.OPT_GO,
+  nbd.REP_INFO,
+  Buffer.concat([Buffer.alloc(2 + 4), uint32(MIB), Buffer.from([0, nbd.TRANSMIT_HAS_FLAGS])]),
+);
 const PLAIN = [
   // The client's flags and its first option may come together or apart: this answers the option in both cases.
   optionReply(nbd.OPT_STRUCTURED_REPLY, nbd.REP_ERR_UNSUP),
@@ -46,7 +57,12 @@ const PLAIN = [
 
 it.each([
   ['another protocol', Buffer.from('SSH-2.0-OpenSSH_9.2p1 Debian'), 'unavailable', /is no NBD server/],
-  ['the old handshake', Buffer.from('NBDMAGIC\0\0\x42\x02\x81\x86\x12\x53\0\0'), 'unsupported-version', /older than fixed newstyle/],
+  [
+    'the old handshake',
+    Buffer.from('NBDMAGIC\0\0\x42\x02\x81\x86\x12\x53\0\0'),
+    'unsupported-version',
+    /older than fixed newstyle/,
+  ],
 ] as const)('%s is told apart', async (_what, greeting, code, message) => {
   const socket = join(scratchDirectory(), 's');
   const server = createServer((client) => client.end(greeting));
@@ -72,25 +88,41 @@ it.each([
 
 it.each([
   ['a wrong magic', Buffer.alloc(16), /magic 0/],
-  ['a structured reply that was not agreed on', Buffer.concat([uint32(nbd.STRUCTURED_REPLY_MAGIC), Buffer.alloc(16)]), /magic 668e33ef/],
-  ['an answer to nothing', Buffer.concat([uint32(nbd.SIMPLE_REPLY_MAGIC), Buffer.alloc(4), Buffer.alloc(8, 9)]), /no request/],
+  [
+    'a structured reply that was not agreed on',
+    Buffer.concat([uint32(nbd.STRUCTURED_REPLY_MAGIC), Buffer.alloc(16)]),
+    /magic 668e33ef/,
+  ],
+  [
+    'an answer to nothing',
+    Buffer.concat([uint32(nbd.SIMPLE_REPLY_MAGIC), Buffer.alloc(4), Buffer.alloc(8, 9)]),
+    /no request/,
+  ],
 ])('%s breaks the connection, and all requests fail', async (_what, reply, message) => {
   const client = await NbdClient.connect(await actor([...PLAIN, reply]));
-  const failures = await Promise.all([client.read(0, 10), client.read(10, 10)].map((each) => each.catch((error: unknown) => error)));
-  for (const failure of failures) expect(failure).toMatchObject({ code: 'io-error', message: expect.stringMatching(message) });
+  const failures = await Promise.all(
+    [client.read(0, 10), client.read(10, 10)].map((each) => each.catch((error: unknown) => error)),
+  );
+  for (const failure of failures)
+    expect(failure).toMatchObject({ code: 'io-error', message: expect.stringMatching(message) });
   await expect(client.read(0, 1)).rejects.toMatchObject({ code: 'io-error' });
   await client.close();
 });
 
 it('a server that goes away fails what is under way', async () => {
   const client = await NbdClient.connect(await actor(PLAIN));
-  await expect(client.read(0, 10)).rejects.toMatchObject({ code: 'unavailable', message: expect.stringContaining('closed the connection') });
+  await expect(client.read(0, 10)).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('closed the connection'),
+  });
 });
 
 it('nobody listening, and a signal that aborts, are clear', async () => {
   const socket = join(scratchDirectory(), 'none');
   await expect(NbdClient.connect({ socket, exportName: 'v' })).rejects.toMatchObject({ code: 'unavailable' });
-  await expect(NbdClient.connect({ socket, exportName: 'v' }, { signal: AbortSignal.abort() })).rejects.toMatchObject({ code: 'unavailable' });
+  await expect(NbdClient.connect({ socket, exportName: 'v' }, { signal: AbortSignal.abort() })).rejects.toMatchObject({
+    code: 'unavailable',
+  });
   let answer: () => void = () => undefined;
   const volume = new RamVolume(MIB, {
     schedule: (work) => {
@@ -122,7 +154,10 @@ it('errors of the device come back with their code and its message', async () =>
   const { uri } = await serve({ v: volume });
   const client = await NbdClient.connect(uri('v'));
   volume.failure = new ArchipelagoError('no-space', 'the store is full');
-  await expect(client.read(0, 1)).rejects.toMatchObject({ code: 'no-space', message: expect.stringContaining('the store is full') });
+  await expect(client.read(0, 1)).rejects.toMatchObject({
+    code: 'no-space',
+    message: expect.stringContaining('the store is full'),
+  });
   await expect(client.write(0, Buffer.alloc(1))).rejects.toMatchObject({ code: 'no-space' });
   await expect(client.extents(0, 1)).rejects.toMatchObject({ code: 'no-space' });
   volume.failure = null;

@@ -30,7 +30,11 @@ requireTools(['nbdinfo', 'nbdcopy'])('libnbd', () => {
     const volume = new RamVolume(10 * MIB);
     const { path, uri } = await serve({ v: volume, 'snap ä%/x': new RamVolume(MIB, { readOnly: true }) });
     const listed = JSON.parse(await run('nbdinfo', ['--list', '--json', `nbd+unix://?socket=${path}`]));
-    const shown = listed.exports.map((each: Record<string, unknown>) => [each['export-name'], each['export-size'], each['is_read_only']]);
+    const shown = listed.exports.map((each: Record<string, unknown>) => [
+      each['export-name'],
+      each['export-size'],
+      each['is_read_only'],
+    ]);
     expect(shown).toEqual([
       ['v', 10 * MIB, false],
       ['snap ä%/x', MIB, true],
@@ -165,7 +169,15 @@ requireTools(['qemu-io', 'qemu-img'])('QEMU', () => {
   it('qemu-io writes patterns and sees them again', async () => {
     const volume = new RamVolume(16 * MIB, late);
     const { uri } = await serve({ v: volume });
-    const commands = ['write -P 7 0 4k', 'write -f -P 9 1M 3M', 'write -z -u 2M 1M', 'discard 0 1k', 'flush', 'read -P 9 1M 1M', 'read -P 0 2M 1M'];
+    const commands = [
+      'write -P 7 0 4k',
+      'write -f -P 9 1M 3M',
+      'write -z -u 2M 1M',
+      'discard 0 1k',
+      'flush',
+      'read -P 9 1M 1M',
+      'read -P 0 2M 1M',
+    ];
     const out = await run('qemu-io', ['-f', 'raw', ...commands.flatMap((each) => ['-c', each]), uri('v')]);
     expect(out).not.toMatch(/fail|error/i);
     expect(volume.fuas).toBeGreaterThan(0);
@@ -178,16 +190,22 @@ requireTools(['qemu-io', 'qemu-img'])('QEMU', () => {
     writeFileSync(join(folder, 'raw'), image);
     const { uri } = await serve({ v: new RamVolume(image.length, late) });
     await run('qemu-img', ['convert', '-n', '-f', 'raw', '-O', 'raw', join(folder, 'raw'), uri('v')]);
-    expect(await run('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', join(folder, 'raw'), uri('v')])).toContain('identical');
+    expect(await run('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', join(folder, 'raw'), uri('v')])).toContain(
+      'identical',
+    );
     await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', uri('v'), join(folder, 'qcow2')]);
-    expect(await run('qemu-img', ['compare', '-f', 'qcow2', '-F', 'raw', join(folder, 'qcow2'), uri('v')])).toContain('identical');
+    expect(await run('qemu-img', ['compare', '-f', 'qcow2', '-F', 'raw', join(folder, 'qcow2'), uri('v')])).toContain(
+      'identical',
+    );
     const map = JSON.parse(await run('qemu-img', ['map', '--output', 'json', '-f', 'raw', uri('v')]));
     expect(new Set(map.map((each: { data: boolean }) => each.data))).toEqual(new Set([true, false]));
   });
 
   it('a snapshot opens for reading only', async () => {
     const { uri } = await serve({ s: new RamVolume(MIB, { readOnly: true }) });
-    await expect(run('qemu-io', ['-f', 'raw', '-c', 'write 0 4k', uri('s')])).rejects.toThrow(/Permission denied|read.?only/i);
+    await expect(run('qemu-io', ['-f', 'raw', '-c', 'write 0 4k', uri('s')])).rejects.toThrow(
+      /Permission denied|read.?only/i,
+    );
     await run('qemu-io', ['-r', '-f', 'raw', '-c', 'read -P 0 0 1M', uri('s')]);
   });
 });
@@ -199,8 +217,23 @@ requireTools(['fio'])('fio', () => {
     ['large', 'write', '--bs=1m', late],
   ])('verifies requests that are %s', async (_what, pattern, sizes, options) => {
     const { uri } = await serve({ v: new RamVolume(64 * MIB, options) });
-    const job = ['--name=verify', '--ioengine=nbd', `--uri=${uri('v')}`, `--rw=${pattern}`, sizes, '--iodepth=16', '--size=32m'];
-    await run('fio', [...job, '--verify=crc32c', '--do_verify=1', '--verify_fatal=1', '--fsync=50', '--output-format=terse']);
+    const job = [
+      '--name=verify',
+      '--ioengine=nbd',
+      `--uri=${uri('v')}`,
+      `--rw=${pattern}`,
+      sizes,
+      '--iodepth=16',
+      '--size=32m',
+    ];
+    await run('fio', [
+      ...job,
+      '--verify=crc32c',
+      '--do_verify=1',
+      '--verify_fatal=1',
+      '--fsync=50',
+      '--output-format=terse',
+    ]);
   });
 });
 
@@ -208,16 +241,23 @@ requireTools(['fio'])('fio', () => {
 async function exercise(client: NbdClient): Promise<void> {
   expect(client.sizeBytes).toBe(8 * MIB);
   const data = noise(3 * MIB, 1);
-  await Promise.all(Array.from({ length: 48 }, (_, i) => client.write(i * 65_536, data.subarray(i * 65_536, (i + 1) * 65_536), { fua: i === 7 })));
+  await Promise.all(
+    Array.from({ length: 48 }, (_, i) =>
+      client.write(i * 65_536, data.subarray(i * 65_536, (i + 1) * 65_536), { fua: i === 7 }),
+    ),
+  );
   expect(data.equals(await client.read(0, data.length))).toBe(true);
   await client.zero(MIB, MIB, { fua: true });
   await client.trim(4 * MIB, MIB);
   await client.flush();
   expect((await client.read(MIB, MIB)).every((byte) => byte === 0)).toBe(true);
   let at = 0;
-  while (at < client.sizeBytes) for (const extent of await client.extents(at, client.sizeBytes - at)) at += extent.lengthBytes;
+  while (at < client.sizeBytes)
+    for (const extent of await client.extents(at, client.sizeBytes - at)) at += extent.lengthBytes;
   expect(at).toBe(client.sizeBytes);
-  await expect(client.read(8 * MIB, 512)).rejects.toMatchObject({ code: expect.stringMatching(/invalid-argument|io-error/) });
+  await expect(client.read(8 * MIB, 512)).rejects.toMatchObject({
+    code: expect.stringMatching(/invalid-argument|io-error/),
+  });
   await expect(client.read(0, 0)).rejects.toMatchObject({ code: 'invalid-argument' });
   const target = join(scratchDirectory(), 'copy');
   const sink = await fileSink(target);
@@ -236,7 +276,10 @@ requireTools(['nbdkit'])('our client', () => {
     ['nbdkit', ['memory', '8M']],
     ['nbdkit without structured replies', ['--no-sr', 'memory', '8M']],
     ['nbdkit without zeroes, trim and FUA', ['--filter=nozero', '--filter=fua', 'memory', '8M', 'zeromode=none']],
-    ['nbdkit that takes small requests only', ['--filter=blocksize-policy', 'memory', '8M', 'blocksize-maximum=64k', 'blocksize-error-policy=error']],
+    [
+      'nbdkit that takes small requests only',
+      ['--filter=blocksize-policy', 'memory', '8M', 'blocksize-maximum=64k', 'blocksize-error-policy=error'],
+    ],
   ])('gets on with %s', async (_what, args) => {
     const socket = join(scratchDirectory(), 's');
     await background('nbdkit', ['-f', '-U', socket, ...args], socket);
@@ -255,7 +298,10 @@ requireTools(['qemu-nbd', 'qemu-img'])('our client', () => {
   });
 });
 
-/** Attaches as a client that knows old-style exports only, then closes its socket as a power failure does: nobody is told (TCP_REPAIR). */
+/**
+ * Attaches as a client that knows old-style exports only, then closes its socket as a power failure does: nobody is
+ * told (TCP_REPAIR).
+ */
 const VANISHING_CLIENT = `
 import socket, struct, sys
 client = socket.create_connection(('127.0.0.1', int(sys.argv[1])))
@@ -265,13 +311,16 @@ client.recv(10, socket.MSG_WAITALL)
 client.setsockopt(socket.IPPROTO_TCP, 19, 1)
 client.close()`;
 
-requireTools(process.getuid?.() === 0 ? ['python3'] : ['the right to cut a connection without a word'])('a client whose host loses power', () => {
-  it('is noticed', async () => {
-    const { directory, log } = await serve({ v: new RamVolume(MIB) });
-    const server = await NbdServer.listen({ host: '127.0.0.1', port: 0 }, { directory, log });
-    onTestFinished(() => server.close());
-    await run('python3', ['-c', VANISHING_CLIENT, String(server.port)]);
-    expect(server.clients).toBe(1);
-    await until(() => server.clients === 0);
-  });
-});
+requireTools(process.getuid?.() === 0 ? ['python3'] : ['the right to cut a connection without a word'])(
+  'a client whose host loses power',
+  () => {
+    it('is noticed', async () => {
+      const { directory, log } = await serve({ v: new RamVolume(MIB) });
+      const server = await NbdServer.listen({ host: '127.0.0.1', port: 0 }, { directory, log });
+      onTestFinished(() => server.close());
+      await run('python3', ['-c', VANISHING_CLIENT, String(server.port)]);
+      expect(server.clients).toBe(1);
+      await until(() => server.clients === 0);
+    });
+  },
+);

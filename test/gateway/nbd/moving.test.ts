@@ -1,4 +1,7 @@
-/** A client goes from one server to another, as when its node restarts: it sees no end, no error, and one answer to each request. */
+/**
+ * A client goes from one server to another, as when its node restarts: it sees no end, no error, and one answer to each
+ * request.
+ */
 import { type ChildProcess, fork, type SendHandle } from 'node:child_process';
 import { once } from 'node:events';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -51,25 +54,41 @@ async function twoServers(before: RamVolume, after = before, options: Partial<Nb
 /** Holds I/O back, and lets it go. */
 function gate() {
   const held: (() => void)[] = [];
-  return { schedule: (run: () => void) => void held.push(run), held, open: () => void held.splice(0).map((run) => run()) };
+  return {
+    schedule: (run: () => void) => void held.push(run),
+    held,
+    open: () => void held.splice(0).map((run) => run()),
+  };
 }
 
 it('a client with nothing under way goes on with the options that it had negotiated', async () => {
-  const { path, ...servers } = await twoServers(new RamVolume(MIB)).then((both) => ({ ...both, path: both.first.path }));
+  const { path, ...servers } = await twoServers(new RamVolume(MIB)).then((both) => ({
+    ...both,
+    path: both.first.path,
+  }));
   const client = new RawClient(path);
   await client.attach('v', { structured: true });
   await servers.leave();
-  expect(servers.moved.map(([{ address, exportName, unanswered }]) => [address, exportName, unanswered])).toEqual([['n1/1', 'v', '']]);
+  expect(servers.moved.map(([{ address, exportName, unanswered }]) => [address, exportName, unanswered])).toEqual([
+    ['n1/1', 'v', ''],
+  ]);
   client.send(requestHeader({ command: nbd.CMD_WRITE, length: 512, cookie: 7n }), noise(512, 1));
   await turns(5);
   await servers.arrive();
   expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 7n });
   client.send(requestHeader({ command: nbd.CMD_READ, length: 512, cookie: 8n }));
   const chunk = await client.chunk();
-  expect([chunk.type, chunk.cookie, chunk.payload.subarray(8).equals(noise(512, 1))]).toEqual([nbd.REPLY_OFFSET_DATA, 8n, true]);
+  expect([chunk.type, chunk.cookie, chunk.payload.subarray(8).equals(noise(512, 1))]).toEqual([
+    nbd.REPLY_OFFSET_DATA,
+    8n,
+    true,
+  ]);
   const newcomer = new RawClient(servers.second.path);
   await newcomer.attach('v');
-  expect(servers.second.server.clientsOf({ id: 1 as never, name: 'v' }).map(({ address }) => address)).toEqual(['n1/1', 'n1/2']);
+  expect(servers.second.server.clientsOf({ id: 1 as never, name: 'v' }).map(({ address }) => address)).toEqual([
+    'n1/1',
+    'n1/2',
+  ]);
 });
 
 it('what is under way is answered before the client leaves, and nothing new is begun', async () => {
@@ -106,12 +125,21 @@ it('what has no answer when there is no more time goes along, in its order, and 
   for (let i = 0; i < 3; i++) await client.simpleReply();
   const seeds = [1, 2, 3, 4];
   const writes = seeds.flatMap((seed) => [
-    requestHeader({ command: nbd.CMD_WRITE, length: 4096, cookie: BigInt(seed), flags: seed % 2 === 0 ? nbd.CMD_FLAG_FUA : 0 }),
+    requestHeader({
+      command: nbd.CMD_WRITE,
+      length: 4096,
+      cookie: BigInt(seed),
+      flags: seed % 2 === 0 ? nbd.CMD_FLAG_FUA : 0,
+    }),
     noise(4096, seed),
   ]);
   // And one large write, of which a part is there.
   const large = noise(2 * MIB, 9);
-  client.send(...writes, requestHeader({ command: nbd.CMD_WRITE, length: large.length, cookie: 9n, offset: MIB }), large.subarray(0, MIB));
+  client.send(
+    ...writes,
+    requestHeader({ command: nbd.CMD_WRITE, length: large.length, cookie: 9n, offset: MIB }),
+    large.subarray(0, MIB),
+  );
   await until(() => held.length === 4);
   const left = servers.leave();
   servers.hurry.abort();
@@ -145,7 +173,11 @@ it('the rest of a payload that was refused is not taken for a request', async ()
 
 it('a client that is shaking hands does so first; one that has said goodbye, or is gone, does not travel', async () => {
   const servers = await twoServers(new RamVolume(MIB));
-  const [late, polite, silent] = [new RawClient(servers.first.path), new RawClient(servers.first.path), new RawClient(servers.first.path)];
+  const [late, polite, silent] = [
+    new RawClient(servers.first.path),
+    new RawClient(servers.first.path),
+    new RawClient(servers.first.path),
+  ];
   await Promise.all([late.greet(), polite.attach('v'), silent.greet()]);
   polite.send(requestHeader({ command: nbd.CMD_DISC }));
   await polite.closed();
@@ -170,7 +202,9 @@ it('a volume that is gone ends the connection', async () => {
 
 it('a client that writes without pause between many servers loses nothing and hears everything once', async () => {
   const prng = new Prng(5);
-  const volume = new RamVolume(MIB, { schedule: (run) => (prng.chance(0.5) ? run() : void setTimeout(run, prng.below(3))) });
+  const volume = new RamVolume(MIB, {
+    schedule: (run) => (prng.chance(0.5) ? run() : void setTimeout(run, prng.below(3))),
+  });
   let from = await serve({ v: volume }, { name: 'n1', limits: { maxRequests: 8 } });
   const client = new RawClient(from.path);
   await client.attach('v');

@@ -65,7 +65,11 @@ export class RamVolume {
     } else if (kind === IO_ZERO) {
       this.bytes.fill(0, offset, offset + length);
       const last = Math.floor((offset + length) / PIECE_BYTES);
-      this.allocated.fill(0, Math.ceil(offset / PIECE_BYTES), offset + length === this.bytes.length ? this.allocated.length : last);
+      this.allocated.fill(
+        0,
+        Math.ceil(offset / PIECE_BYTES),
+        offset + length === this.bytes.length ? this.allocated.length : last,
+      );
     }
     return null;
   }

@@ -1,6 +1,7 @@
 /**
- * Random requests of all kinds and sizes, many in flight, against a twin in plain memory: over a device that answers at once, one that
- * answers late and in any order, with what the client sends cut into odd pieces, and for a socket that only has events.
+ * Random requests of all kinds and sizes, many in flight, against a twin in plain memory: over a device that answers at
+ * once, one that answers late and in any order, with what the client sends cut into odd pieces, and for a socket that
+ * only has events.
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
@@ -62,7 +63,8 @@ async function churn(client: NbdClient, volume: RamVolume, prng: Prng, operation
         await client.write(offset, data, { fua: prng.chance(0.1) });
       } else if (draw < 85) {
         const data = await client.read(offset, length);
-        if (!twin.subarray(offset, offset + length).equals(data)) throw new Error(`slot ${slot}: read of ${length} at ${offset} differs`);
+        if (!twin.subarray(offset, offset + length).equals(data))
+          throw new Error(`slot ${slot}: read of ${length} at ${offset} differs`);
       } else if (draw < 92) {
         twin.fill(0, offset, offset + length);
         await (prng.chance(0.5) ? client.zero(offset, length) : client.trim(offset, length));
@@ -109,9 +111,13 @@ describe.each([1, 2, 3])('random requests, seed %i,', (seed) => {
 
 it('several connections to one volume, each in its own part', async () => {
   const prng = new Prng(7);
-  const volumes = Object.fromEntries(['a', 'b', 'c'].map((name) => [name, new RamVolume(SIZE, { schedule: shuffledSchedule(prng.fork()) })]));
+  const volumes = Object.fromEntries(
+    ['a', 'b', 'c'].map((name) => [name, new RamVolume(SIZE, { schedule: shuffledSchedule(prng.fork()) })]),
+  );
   const { uri } = await serve(volumes);
-  const work = Object.entries(volumes).map(async ([name, volume]) => churn(await NbdClient.connect(uri(name)), volume, prng.fork(), 1000));
+  const work = Object.entries(volumes).map(async ([name, volume]) =>
+    churn(await NbdClient.connect(uri(name)), volume, prng.fork(), 1000),
+  );
   await Promise.all(work);
 });
 

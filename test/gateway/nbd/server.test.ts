@@ -9,7 +9,18 @@ import * as nbd from '../../../src/gateway/nbd/protocol.ts';
 import { NbdServer } from '../../../src/gateway/nbd/server.ts';
 import type { VolumeIo } from '../../../src/volume/index.ts';
 import { RamDirectory, RamVolume } from './ram-device.ts';
-import { lengthAnd, noise, optionHeader, RawClient, requestHeader, scratchDirectory, serve, turns, uint32, until } from './support.ts';
+import {
+  lengthAnd,
+  noise,
+  optionHeader,
+  RawClient,
+  requestHeader,
+  scratchDirectory,
+  serve,
+  turns,
+  uint32,
+  until,
+} from './support.ts';
 
 const MIB = 1024 * 1024;
 
@@ -59,7 +70,11 @@ describe('the handshake', () => {
     for (const flags of [nbd.FLAG_FIXED_NEWSTYLE, nbd.FLAG_FIXED_NEWSTYLE | nbd.FLAG_NO_ZEROES]) {
       const client = new RawClient(path);
       await client.greet(flags);
-      client.send(optionHeader(nbd.OPT_EXPORT_NAME, 1), Buffer.from('v'), requestHeader({ command: nbd.CMD_FLUSH, cookie: 3n }));
+      client.send(
+        optionHeader(nbd.OPT_EXPORT_NAME, 1),
+        Buffer.from('v'),
+        requestHeader({ command: nbd.CMD_FLUSH, cookie: 3n }),
+      );
       const reply = await client.read((flags & nbd.FLAG_NO_ZEROES) === 0 ? 134 : 10);
       expect(reply.readBigUInt64BE(0)).toBe(BigInt(MIB));
       expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 3n });
@@ -76,7 +91,9 @@ describe('the handshake', () => {
       return info?.data.readUInt16BE(10);
     };
     const both = nbd.TRANSMIT_HAS_FLAGS | nbd.TRANSMIT_SEND_FLUSH | nbd.TRANSMIT_SEND_FUA | nbd.TRANSMIT_CAN_MULTI_CONN;
-    expect(await flagsOf('v', true)).toBe(both | nbd.TRANSMIT_SEND_TRIM | nbd.TRANSMIT_SEND_WRITE_ZEROES | nbd.TRANSMIT_SEND_DF);
+    expect(await flagsOf('v', true)).toBe(
+      both | nbd.TRANSMIT_SEND_TRIM | nbd.TRANSMIT_SEND_WRITE_ZEROES | nbd.TRANSMIT_SEND_DF,
+    );
     expect(await flagsOf('s', false)).toBe(both | nbd.TRANSMIT_READ_ONLY);
   });
 
@@ -87,7 +104,10 @@ describe('the handshake', () => {
       await client.greet();
       await client.ask(nbd.OPT_STRUCTURED_REPLY);
       const query = Buffer.concat([lengthAnd('v'), uint32(2), lengthAnd('other:thing'), lengthAnd('base:allocation')]);
-      expect((await client.ask(nbd.OPT_SET_META_CONTEXT, query)).map(({ type }) => type)).toEqual([nbd.REP_META_CONTEXT, nbd.REP_ACK]);
+      expect((await client.ask(nbd.OPT_SET_META_CONTEXT, query)).map(({ type }) => type)).toEqual([
+        nbd.REP_META_CONTEXT,
+        nbd.REP_ACK,
+      ]);
       await client.ask(nbd.OPT_GO, Buffer.concat([lengthAnd(name), Buffer.alloc(2)]));
       client.send(requestHeader({ command: nbd.CMD_BLOCK_STATUS, length: MIB }));
       return (await client.chunk()).type;
@@ -150,32 +170,35 @@ describe('the handshake', () => {
 });
 
 describe('requests', () => {
-  it.each(['end', 'destroy'] as const)('what a client has left behind is known as such: its socket %ss', async (how) => {
-    const later: (() => void)[] = [];
-    const volume = new RamVolume(MIB, { schedule: (work) => later.push(work) });
-    const { path, directory, server } = await serve({ v: volume });
-    const attach = directory.attach.bind(directory);
-    const ios: VolumeIo[] = [];
-    directory.attach = async (name) => {
-      const device = await attach(name);
-      const submit = device.submit.bind(device);
-      device.submit = (io) => {
-        ios.push(io);
-        submit(io);
+  it.each(['end', 'destroy'] as const)(
+    'what a client has left behind is known as such: its socket %ss',
+    async (how) => {
+      const later: (() => void)[] = [];
+      const volume = new RamVolume(MIB, { schedule: (work) => later.push(work) });
+      const { path, directory, server } = await serve({ v: volume });
+      const attach = directory.attach.bind(directory);
+      const ios: VolumeIo[] = [];
+      directory.attach = async (name) => {
+        const device = await attach(name);
+        const submit = device.submit.bind(device);
+        device.submit = (io) => {
+          ios.push(io);
+          submit(io);
+        };
+        return device;
       };
-      return device;
-    };
-    const client = new RawClient(path);
-    await client.attach('v');
-    client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1 }), Buffer.from('x'));
-    await until(() => ios.length > 0);
-    expect(ios[0]?.isAbandoned()).toBe(false);
-    client.socket[how]();
-    await until(() => ios[0]?.isAbandoned() === true);
-    for (const work of later.splice(0)) work();
-    await server.close();
-    expect(volume.attached).toBe(0);
-  });
+      const client = new RawClient(path);
+      await client.attach('v');
+      client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1 }), Buffer.from('x'));
+      await until(() => ios.length > 0);
+      expect(ios[0]?.isAbandoned()).toBe(false);
+      client.socket[how]();
+      await until(() => ios[0]?.isAbandoned() === true);
+      for (const work of later.splice(0)) work();
+      await server.close();
+      expect(volume.attached).toBe(0);
+    },
+  );
 
   it('FUA reaches the device with writes and zeros', async () => {
     const volume = new RamVolume(MIB);
@@ -185,7 +208,10 @@ describe('requests', () => {
     const flags = nbd.CMD_FLAG_FUA;
     client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1, flags }), Buffer.from('x'));
     client.send(requestHeader({ command: nbd.CMD_WRITE_ZEROES, length: 1, flags: flags | nbd.CMD_FLAG_NO_HOLE }));
-    client.send(requestHeader({ command: nbd.CMD_TRIM, length: 1, flags }), requestHeader({ command: nbd.CMD_FLUSH, flags }));
+    client.send(
+      requestHeader({ command: nbd.CMD_TRIM, length: 1, flags }),
+      requestHeader({ command: nbd.CMD_FLUSH, flags }),
+    );
     client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1 }), Buffer.from('x'));
     for (let i = 0; i < 5; i++) expect((await client.simpleReply()).errno).toBe(0);
     expect({ fuas: volume.fuas, flushes: volume.flushes }).toEqual({ fuas: 4, flushes: 1 });
@@ -197,7 +223,9 @@ describe('requests', () => {
     const { path } = await serve({ v: volume });
     const client = new RawClient(path);
     await client.attach('v', { structured: true });
-    client.send(requestHeader({ command: nbd.CMD_READ, offset: 777, length: 200_000, cookie: 8n, flags: nbd.CMD_FLAG_DF }));
+    client.send(
+      requestHeader({ command: nbd.CMD_READ, offset: 777, length: 200_000, cookie: 8n, flags: nbd.CMD_FLAG_DF }),
+    );
     const { flags, type, cookie, payload } = await client.chunk();
     expect({ flags, type, cookie }).toEqual({ flags: nbd.REPLY_FLAG_DONE, type: nbd.REPLY_OFFSET_DATA, cookie: 8n });
     expect(payload.readBigUInt64BE(0)).toBe(777n);
@@ -229,7 +257,9 @@ describe('bounds', () => {
     const { path } = await serve({ v: volume }, { limits: { maxRequests: 10 } });
     const client = new RawClient(path);
     await client.attach('v');
-    const all = Array.from({ length: 40_000 }, (_, i) => requestHeader({ command: nbd.CMD_READ, length: 1, offset: i, cookie: BigInt(i) }));
+    const all = Array.from({ length: 40_000 }, (_, i) =>
+      requestHeader({ command: nbd.CMD_READ, length: 1, offset: i, cookie: BigInt(i) }),
+    );
     client.send(...all);
     await until(() => volume.underWay === 10);
     await turns(20);
@@ -248,7 +278,10 @@ describe('bounds', () => {
     const client = new RawClient(path);
     await client.attach('v');
     for (let i = 0; i < 8; i++)
-      client.send(requestHeader({ command: nbd.CMD_WRITE, offset: i * MIB, length: MIB, cookie: BigInt(i) }), noise(MIB, i));
+      client.send(
+        requestHeader({ command: nbd.CMD_WRITE, offset: i * MIB, length: MIB, cookie: BigInt(i) }),
+        noise(MIB, i),
+      );
     await until(() => volume.underWay === 3);
     await turns(20);
     expect(volume.underWay).toBe(3);
@@ -263,7 +296,9 @@ describe('bounds', () => {
     const { path } = await serve({ v: volume }, { limits: { maxBytes: 4 * MIB } });
     const client = new RawClient(path, { paused: true });
     client.send(uint32(3), optionHeader(nbd.OPT_GO, 7), lengthAnd('v'), Buffer.alloc(2));
-    client.send(...Array.from({ length: 60 }, (_, i) => requestHeader({ command: nbd.CMD_READ, length: MIB, cookie: BigInt(i) })));
+    client.send(
+      ...Array.from({ length: 60 }, (_, i) => requestHeader({ command: nbd.CMD_READ, length: MIB, cookie: BigInt(i) })),
+    );
     await until(() => volume.submitted >= 4);
     await turns(50);
     expect(volume.submitted).toBeLessThan(10);
@@ -369,7 +404,11 @@ describe('the end', () => {
     const { path } = await serve({ v: volume });
     const client = new RawClient(path);
     await client.attach('v');
-    client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1 }), Buffer.from('x'), requestHeader({ command: nbd.CMD_DISC }));
+    client.send(
+      requestHeader({ command: nbd.CMD_WRITE, length: 1 }),
+      Buffer.from('x'),
+      requestHeader({ command: nbd.CMD_DISC }),
+    );
     await until(() => volume.underWay === 1);
     open();
     expect((await client.closed()).length).toBe(nbd.SIMPLE_REPLY_BYTES);
@@ -382,7 +421,11 @@ describe('the end', () => {
     const { path, server } = await serve({ v: volume });
     const client = new RawClient(path);
     await client.attach('v');
-    client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1 }), Buffer.from('x'), requestHeader({ command: nbd.CMD_READ, length: 9 }));
+    client.send(
+      requestHeader({ command: nbd.CMD_WRITE, length: 1 }),
+      Buffer.from('x'),
+      requestHeader({ command: nbd.CMD_READ, length: 9 }),
+    );
     await until(() => volume.underWay === 2);
     client.socket.destroy();
     await turns(5);
@@ -437,7 +480,11 @@ describe('the end', () => {
     const { path, server } = await serve({ v: volume });
     const client = new RawClient(path);
     await client.attach('v');
-    client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1 }), Buffer.from('x'), requestHeader({ command: nbd.CMD_READ, length: MIB }));
+    client.send(
+      requestHeader({ command: nbd.CMD_WRITE, length: 1 }),
+      Buffer.from('x'),
+      requestHeader({ command: nbd.CMD_READ, length: MIB }),
+    );
     await until(() => volume.underWay === 2);
     const closing = server.close({ signal: AbortSignal.abort() });
     await client.closed();
@@ -479,7 +526,9 @@ describe('listening', () => {
     await leaveSocketFile(stale);
     const server = await NbdServer.listen({ path: stale }, options);
     await server.close();
-    await expect(NbdServer.listen({ path: join(scratchDirectory(), 'x'.repeat(108)) }, options)).rejects.toMatchObject({ code: 'invalid-argument' });
+    await expect(NbdServer.listen({ path: join(scratchDirectory(), 'x'.repeat(108)) }, options)).rejects.toMatchObject({
+      code: 'invalid-argument',
+    });
     await expect(NbdServer.listen({ path: '/dev/null/such' }, options)).rejects.toMatchObject({ code: 'io-error' });
   });
 
@@ -499,12 +548,20 @@ describe('listening', () => {
   });
 
   it('serves TCP, and says which port', async () => {
-    const server = await NbdServer.listen({ host: '127.0.0.1', port: 0 }, { directory: new RamDirectory({ v: new RamVolume(MIB) }), log: silentLog });
+    const server = await NbdServer.listen(
+      { host: '127.0.0.1', port: 0 },
+      { directory: new RamDirectory({ v: new RamVolume(MIB) }), log: silentLog },
+    );
     onTestFinished(() => server.close({ signal: AbortSignal.abort() }));
     await expect(
-      NbdServer.listen({ host: '127.0.0.1', port: server.port ?? 0 }, { directory: new RamDirectory(), log: silentLog }),
+      NbdServer.listen(
+        { host: '127.0.0.1', port: server.port ?? 0 },
+        { directory: new RamDirectory(), log: silentLog },
+      ),
     ).rejects.toMatchObject({ code: 'in-use' });
-    const greeting = await new Promise<Buffer>((resolve) => connect(server.port ?? 0, '127.0.0.1').once('data', resolve));
+    const greeting = await new Promise<Buffer>((resolve) =>
+      connect(server.port ?? 0, '127.0.0.1').once('data', resolve),
+    );
     expect(greeting.toString('latin1', 0, 16)).toBe('NBDMAGICIHAVEOPT');
   });
 });

@@ -20,7 +20,10 @@ const hurried: Clock = {
   },
 };
 
-/** Attaches and asks for data that it does not read. If told so, it first drops every packet that comes, as a host without power does. */
+/**
+ * Attaches and asks for data that it does not read. If told so, it first drops every packet that comes, as a host
+ * without power does.
+ */
 const CLIENT = `
 import ctypes, socket, struct, sys, time
 client = socket.create_connection(('127.0.0.1', int(sys.argv[1])))

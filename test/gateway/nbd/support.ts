@@ -22,7 +22,13 @@ function keepingLog(): { log: Log; lines: LogLine[] } {
   const keep = (level: LogLine['level']) => (_context: object, message: string) => {
     lines.push({ level, message });
   };
-  const log: Log = { debug: keep('debug'), info: keep('info'), warn: keep('warn'), error: keep('error'), child: () => log };
+  const log: Log = {
+    debug: keep('debug'),
+    info: keep('info'),
+    warn: keep('warn'),
+    error: keep('error'),
+    child: () => log,
+  };
   return { log, lines };
 }
 
@@ -43,7 +49,10 @@ export interface Served {
 }
 
 /** Serves volumes until the test ends. */
-export async function serve(volumes: Readonly<Record<string, RamVolume>>, options: Partial<NbdServerOptions> = {}): Promise<Served> {
+export async function serve(
+  volumes: Readonly<Record<string, RamVolume>>,
+  options: Partial<NbdServerOptions> = {},
+): Promise<Served> {
   const path = join(scratchDirectory(), 's');
   const directory = new RamDirectory(volumes);
   const { log, lines } = keepingLog();
@@ -95,7 +104,10 @@ export class RawClient {
 
   async read(length: number): Promise<Buffer> {
     while (this.received.length < length) {
-      if (this.isClosed) throw new Error(`closed after ${this.received.length} of ${length} bytes: ${this.received.toString('hex', 0, 100)}`);
+      if (this.isClosed)
+        throw new Error(
+          `closed after ${this.received.length} of ${length} bytes: ${this.received.toString('hex', 0, 100)}`,
+        );
       await new Promise<void>((resolve) => {
         this.wake = resolve;
       });
@@ -153,7 +165,8 @@ export class RawClient {
 
   async chunk(): Promise<{ flags: number; type: number; cookie: bigint; payload: Buffer }> {
     const header = await this.read(nbd.CHUNK_HEADER_BYTES);
-    if (header.readUInt32BE(0) !== nbd.STRUCTURED_REPLY_MAGIC) throw new Error(`no structured reply: ${header.toString('hex')}`);
+    if (header.readUInt32BE(0) !== nbd.STRUCTURED_REPLY_MAGIC)
+      throw new Error(`no structured reply: ${header.toString('hex')}`);
     const payload = await this.read(header.readUInt32BE(16));
     return { flags: header.readUInt16BE(4), type: header.readUInt16BE(6), cookie: header.readBigUInt64BE(8), payload };
   }

@@ -31,7 +31,8 @@ describe('NBD URIs', () => {
 
   it('of any name and path come back as they were', () => {
     for (const exportName of ['v', 'a b', 'ä/ö?&#%+', "it's"]) {
-      for (const socket of ['/run/s', '/tmp/a b/ü?#&=%/s+']) expect(parseNbdUri(unixNbdUri(socket, exportName))).toEqual({ socket, exportName });
+      for (const socket of ['/run/s', '/tmp/a b/ü?#&=%/s+'])
+        expect(parseNbdUri(unixNbdUri(socket, exportName))).toEqual({ socket, exportName });
     }
   });
 });

@@ -2,7 +2,13 @@
 import { describe, expect, it } from 'vitest';
 import { type Asked, accessList, mayDo, type Verdict } from '../../../src/gateway/objects/access.ts';
 
-const user = (account: string, name: string, rest: object = {}) => ({ account, user: name, isOperator: false, isMember: false, ...rest });
+const user = (account: string, name: string, rest: object = {}) => ({
+  account,
+  user: name,
+  isOperator: false,
+  isMember: false,
+  ...rest,
+});
 const WHO = {
   anna: user('demo', 'anna'),
   carl: user('demo', 'carl', { isMember: true }),
@@ -14,7 +20,14 @@ const WHO = {
 /** What is asked for: nothing but the account, `box/`, or an object in it. */
 const WHERE = { account: [null, null], container: ['box', null], object: ['box', 'x'] } as const;
 
-type Row = readonly [who: keyof typeof WHO, method: string, where: keyof typeof WHERE, read: string, write: string, verdict: Verdict];
+type Row = readonly [
+  who: keyof typeof WHO,
+  method: string,
+  where: keyof typeof WHERE,
+  read: string,
+  write: string,
+  verdict: Verdict,
+];
 
 const ALL = '.r:*,.rlistings';
 const CASES: readonly Row[] = [
@@ -65,7 +78,13 @@ const CASES: readonly Row[] = [
   ['stranger', 'GET', 'object', '.r:-.example.org,.r:*', '', 'yes'],
 ];
 
-const asked = (who: keyof typeof WHO, method: string, where: keyof typeof WHERE, read: string, write: string): Asked => ({
+const asked = (
+  who: keyof typeof WHO,
+  method: string,
+  where: keyof typeof WHERE,
+  read: string,
+  write: string,
+): Asked => ({
   method,
   identity: WHO[who],
   pass: null,

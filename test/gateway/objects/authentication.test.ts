@@ -26,14 +26,18 @@ beforeEach(async () => {
   anna = await users.add('demo:anna', 'owner');
 });
 
-const request = (method: string, url: string, headers: RequestHeaders) => swift.answer({ method, url, origin: 'http://files.example', headers });
-const authenticate = (user: string, key: string) => request('GET', '/auth/v1.0', { 'x-auth-user': user, 'x-auth-key': key });
-const statusWith = async (headers: RequestHeaders, url = '/v1/AUTH_demo') => (await request('HEAD', url, headers)).status;
+const request = (method: string, url: string, headers: RequestHeaders) =>
+  swift.answer({ method, url, origin: 'http://files.example', headers });
+const authenticate = (user: string, key: string) =>
+  request('GET', '/auth/v1.0', { 'x-auth-user': user, 'x-auth-key': key });
+const statusWith = async (headers: RequestHeaders, url = '/v1/AUTH_demo') =>
+  (await request('HEAD', url, headers)).status;
 
 describe('authentication', () => {
   it('accepts both pairs of headers and each form of the URL, by GET and HEAD only', async () => {
     const headers = { 'x-storage-user': 'demo:anna', 'x-storage-pass': 'key' };
-    for (const url of ['/auth/v1', '/auth/v1/', '/auth/v1.0', '/auth/v1.0/']) expect(await statusWith(headers, url), url).toBe(200);
+    for (const url of ['/auth/v1', '/auth/v1/', '/auth/v1.0', '/auth/v1.0/'])
+      expect(await statusWith(headers, url), url).toBe(200);
     for (const url of ['/x/auth/v1.0', '/auth/v1.0/x']) expect(await statusWith(headers, url), url).toBe(404);
     expect((await request('POST', '/auth/v1.0', headers)).status).toBe(405);
   });
@@ -52,13 +56,19 @@ describe('authentication', () => {
     ] as const)
       for (const attempt of [1, 2]) {
         const { status, headers } = await authenticate(user, key);
-        expect([status, headers['x-auth-token']], `${user} with '${key}', attempt ${attempt}`).toEqual([401, undefined]);
+        expect([status, headers['x-auth-token']], `${user} with '${key}', attempt ${attempt}`).toEqual([
+          401,
+          undefined,
+        ]);
       }
   });
 
   it('rejects a cached key as soon as the key is changed or the user is removed', async () => {
     users.set('demo:anna', 'owner', 'new key');
-    expect([(await authenticate('demo:anna', 'key')).status, (await authenticate('demo:anna', 'new key')).status]).toEqual([401, 200]);
+    expect([
+      (await authenticate('demo:anna', 'key')).status,
+      (await authenticate('demo:anna', 'new key')).status,
+    ]).toEqual([401, 200]);
     users.remove('demo:anna');
     expect((await authenticate('demo:anna', 'new key')).status).toBe(401);
   });
@@ -66,7 +76,10 @@ describe('authentication', () => {
   it('limits concurrent key checks, and exempts a key that was verified in the last minute', async () => {
     const duringFlood = async () => {
       const flood = Array.from({ length: MAX_CHECKS }, (_, count) => authenticate('demo:anna', `guess ${count}`));
-      const further = await Promise.all([authenticate('demo:anna', 'one more guess'), authenticate('demo:anna', 'key')]);
+      const further = await Promise.all([
+        authenticate('demo:anna', 'one more guess'),
+        authenticate('demo:anna', 'key'),
+      ]);
       expect(new Set((await Promise.all(flood)).map(({ status }) => status))).toEqual(new Set([401]));
       expect(further[0]).toMatchObject({ status: 503, headers: { 'retry-after': 1 } });
       return further[1].status;
@@ -82,7 +95,11 @@ describe('authentication', () => {
 
 describe('a token', () => {
   it('is accepted in X-Auth-Token or X-Storage-Token', async () => {
-    expect([await statusWith(anna), await statusWith({ 'x-storage-token': anna['x-auth-token']! }), await statusWith({})]).toEqual([204, 204, 401]);
+    expect([
+      await statusWith(anna),
+      await statusWith({ 'x-storage-token': anna['x-auth-token']! }),
+      await statusWith({}),
+    ]).toEqual([204, 204, 401]);
   });
 
   it('expires after 24 hours', async () => {
@@ -127,7 +144,8 @@ describe('a token', () => {
     expect(await isCached()).toBe(false);
     for (let count = 0; count < 10_000; count++) await users.authentication.identify(`invalid ${count}`);
     expect(await isCached()).toBe(true);
-    for (let count = 0; count < 10_000; count++) await users.authentication.identify(signToken(TOKEN_SECRET, { ...claims, issuedAtMs: count }));
+    for (let count = 0; count < 10_000; count++)
+      await users.authentication.identify(signToken(TOKEN_SECRET, { ...claims, issuedAtMs: count }));
     expect(await isCached()).toBe(false);
   });
 
@@ -136,15 +154,31 @@ describe('a token', () => {
     const [claims, signature] = token.split('.');
     const [memberClaims, memberSignature] = (await users.add('demo:carl', 'member'))['x-auth-token']!.split('.');
     expect(await statusWith(anna)).toBe(204);
-    const altered = [`${claims}.${memberSignature}`, `${memberClaims}.${signature}`, `${claims}.`, `${claims}`, `${token}x`, `${token}.`, ''];
+    const altered = [
+      `${claims}.${memberSignature}`,
+      `${memberClaims}.${signature}`,
+      `${claims}.`,
+      `${claims}`,
+      `${token}x`,
+      `${token}.`,
+      '',
+    ];
     // The last one has a signature of the right length in characters, but not in bytes.
-    for (const each of [...altered, `${token.slice(0, -1)}é`]) expect(await statusWith({ 'x-auth-token': each }), each).toBe(401);
+    for (const each of [...altered, `${token.slice(0, -1)}é`])
+      expect(await statusWith({ 'x-auth-token': each }), each).toBe(401);
   });
 
   it('is rejected while the cluster has no token secret', async () => {
     users.remove('demo:anna');
-    const claims = { account: 'demo', user: 'anna', issuedAtMs: clock.wallMs(), expiresAtMs: clock.wallMs() + DAY_MS, keySign: null };
-    for (const secret of [TOKEN_SECRET, '']) expect(await statusWith({ 'x-auth-token': signToken(secret, claims) })).toBe(401);
+    const claims = {
+      account: 'demo',
+      user: 'anna',
+      issuedAtMs: clock.wallMs(),
+      expiresAtMs: clock.wallMs() + DAY_MS,
+      keySign: null,
+    };
+    for (const secret of [TOKEN_SECRET, ''])
+      expect(await statusWith({ 'x-auth-token': signToken(secret, claims) })).toBe(401);
   });
 
   it('gives no access while the registry is unavailable', async () => {
@@ -157,7 +191,9 @@ describe('a token', () => {
   it('gives no access to an account URL without the prefix AUTH_', async () => {
     const operator = await users.add('ops:root', 'operator');
     for (const url of ['/v1/demo', '/v1/KEYS_demo', '/v1/auth_demo', '/v1/demo/snapshots'])
-      expect([await statusWith(anna, url), await statusWith(operator, url), await statusWith({}, url)], url).toEqual([403, 403, 401]);
+      expect([await statusWith(anna, url), await statusWith(operator, url), await statusWith({}, url)], url).toEqual([
+        403, 403, 401,
+      ]);
   });
 });
 
@@ -172,7 +208,8 @@ describe('a key hash', () => {
   });
 
   it('that is damaged accepts no key', async () => {
-    for (const hash of ['', 'scrypt:2:c2FsdA:', 'scrypt:2:c2FsdA', 'scrypt:3:c2FsdA:AAAA']) await expect(isKey('key', hash), hash).rejects.toThrow();
+    for (const hash of ['', 'scrypt:2:c2FsdA:', 'scrypt:2:c2FsdA', 'scrypt:3:c2FsdA:AAAA'])
+      await expect(isKey('key', hash), hash).rejects.toThrow();
   });
 });
 

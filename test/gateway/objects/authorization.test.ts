@@ -1,11 +1,20 @@
 /**
- * Authorization through the real Swift handler, as a matrix of operation, principal and container ACL. The expectations are tables taken from
- * docs/objects.md and Swift's TempAuth: they share no code with the implementation. Temporary URLs have their own file.
+ * Authorization through the real Swift handler, as a matrix of operation, principal and container ACL. The expectations
+ * are tables taken from docs/objects.md and Swift's TempAuth: they share no code with the implementation. Temporary
+ * URLs have their own file.
  */
 import { describe, expect, it } from 'vitest';
 import { signToken } from '../../../src/gateway/objects/tokens.ts';
 import type { Request, RequestHeaders } from './client.ts';
-import { type Acl, contentOf, type Disclosure, newTenants, SNAPSHOT_CONTENT, summaryOf, type Tenants } from './tenants.ts';
+import {
+  type Acl,
+  contentOf,
+  type Disclosure,
+  newTenants,
+  SNAPSHOT_CONTENT,
+  summaryOf,
+  type Tenants,
+} from './tenants.ts';
 
 /** `demo2:anna` and `other:carl` have the user names of `demo`, so that a check of only a part of the name fails. */
 const ROLES = {
@@ -22,13 +31,19 @@ const USERS = Object.keys(ROLES) as User[];
 
 /** Clients without a token. The last two send a Referer header with that host. */
 const ANONYMOUS = ['anonymous', 'www.example.org', 'bad.example.org'] as const;
-/** Each of these tokens is, or claims to be, that of an owner of `demo`. None gives any right, not even those of anonymous clients. */
+/**
+ * Each of these tokens is, or claims to be, that of an owner of `demo`. None gives any right, not even those of
+ * anonymous clients.
+ */
 const INVALID = ['forged token', 'expired token', 'token of a changed key', 'token of a removed user'] as const;
 
 type Principal = User | (typeof ANONYMOUS)[number] | (typeof INVALID)[number];
 const EVERYONE: readonly Principal[] = [...USERS, ...ANONYMOUS];
 
-const OWNERS: Readonly<Record<string, readonly Principal[]>> = { demo: ['demo:anna', 'ops:root'], other: ['other:bob', 'ops:root'] };
+const OWNERS: Readonly<Record<string, readonly Principal[]>> = {
+  demo: ['demo:anna', 'ops:root'],
+  other: ['other:bob', 'ops:root'],
+};
 
 /** The principals that an ACL admits in addition to the owners. */
 interface Grants {
@@ -57,7 +72,10 @@ const ACLS: readonly (readonly [Acl, Grants])[] = [
     { ...readAndList('other:bob', 'demo:carl'), writers: ['demo:carl', 'demo:dora'] },
   ],
   // Near misses: a user name alone, a lone wildcard, parts of names, another case, and `.rlistings` without a referrer.
-  [{ read: 'bob,*,othe,other2,other:bo,other:bobby,other:,:bob,OTHER,.rlistings', write: 'carl,*,dem,demo:car,*:' }, {}],
+  [
+    { read: 'bob,*,othe,other2,other:bo,other:bobby,other:,:bob,OTHER,.rlistings', write: 'carl,*,dem,demo:car,*:' },
+    {},
+  ],
   // `team.r` is a valid account name, and no referrer entry.
   [{ read: 'team.r:*,team.r:www.example.org' }, {}],
   [{ read: '.r:*' }, { readers: EVERYONE }],
@@ -87,10 +105,22 @@ function accountOperations(account: string): Operation[] {
   return [
     { ...base, method: 'HEAD', status: 204, discloses: shown },
     ...['', '?format=json', '?format=xml', '/', '//report'].map(
-      (suffix): Operation => ({ ...base, method: 'GET', path: account + suffix, status: 200, discloses: [...shown, 'names'] }),
+      (suffix): Operation => ({
+        ...base,
+        method: 'GET',
+        path: account + suffix,
+        status: 200,
+        discloses: [...shown, 'names'],
+      }),
     ),
     { ...base, method: 'POST', headers: { 'x-account-meta-temp-url-key': 'mine' }, status: 204, changesState: true },
-    { ...base, method: 'POST', headers: { 'x-remove-account-meta-temp-url-key-2': 'x' }, status: 204, changesState: true },
+    {
+      ...base,
+      method: 'POST',
+      headers: { 'x-remove-account-meta-temp-url-key-2': 'x' },
+      status: 204,
+      changesState: true,
+    },
     ...['PUT', 'DELETE', 'COPY', 'OPTIONS'].map((method) => ({ ...base, method, status: 405 })),
   ];
 }
@@ -121,7 +151,13 @@ function containerOperations(path: string): Operation[] {
   return [
     { ...listing, method: 'HEAD', status: 204, discloses: ['counts', 'metadata'] },
     ...['', '/', '?format=json&prefix=l', '?path='].map(
-      (suffix): Operation => ({ ...listing, method: 'GET', path: path + suffix, status: 200, discloses: ['counts', 'metadata', 'names'] }),
+      (suffix): Operation => ({
+        ...listing,
+        method: 'GET',
+        path: path + suffix,
+        status: 200,
+        discloses: ['counts', 'metadata', 'names'],
+      }),
     ),
     ...changes.map((headers) => ({ ...owned, method: 'POST', headers, status: 204, changesState: true })),
     { ...owned, method: 'PUT', headers: { 'x-container-write': '*:*' }, body: '', status: 202, changesState: true },
@@ -136,11 +172,27 @@ function objectOperations(container: string): Operation[] {
   const writing = { path: `${container}/report`, needs: [['writers', container]] } as const;
   const upload = (name: string, headers: RequestHeaders): Operation => {
     const path = `${container}/${name}`;
-    return { ...writing, method: 'PUT', path, headers, body: 'new', status: 201, changesState: true, discloses: ['etag'], writes: [path, 'new'] };
+    return {
+      ...writing,
+      method: 'PUT',
+      path,
+      headers,
+      body: 'new',
+      status: 201,
+      changesState: true,
+      discloses: ['etag'],
+      writes: [path, 'new'],
+    };
   };
   return [
     { ...reading, method: 'GET', status: 200, discloses: ['content', 'etag', 'metadata'] },
-    { ...reading, method: 'GET', headers: { range: 'bytes=0-9' }, status: 206, discloses: ['content', 'etag', 'metadata'] },
+    {
+      ...reading,
+      method: 'GET',
+      headers: { range: 'bytes=0-9' },
+      status: 206,
+      discloses: ['content', 'etag', 'metadata'],
+    },
     { ...reading, method: 'GET', headers: { 'if-none-match': '*' }, status: 304, discloses: ['etag', 'metadata'] },
     { ...reading, method: 'HEAD', status: 200, discloses: ['etag', 'metadata'] },
     { ...reading, method: 'GET', path: `${container}/missing`, status: 404 },
@@ -162,10 +214,19 @@ function objectOperations(container: string): Operation[] {
 function missingContainerOperations(path: string): Operation[] {
   const needs = [['owners', path]] as const;
   return [
-    ...['GET', 'HEAD', 'POST', 'DELETE'].flatMap((method) => [path, `${path}/report`].map((each) => ({ method, path: each, needs, status: 404 }))),
+    ...['GET', 'HEAD', 'POST', 'DELETE'].flatMap((method) =>
+      [path, `${path}/report`].map((each) => ({ method, path: each, needs, status: 404 })),
+    ),
     { method: 'PUT', path: `${path}/report`, headers: { expect: '100-continue' }, body: 'new', needs, status: 404 },
     // The ACL in the request must not authorize the request itself.
-    { method: 'PUT', path, headers: { 'x-container-read': '.r:*', 'x-container-write': '*:*' }, needs, status: 201, changesState: true },
+    {
+      method: 'PUT',
+      path,
+      headers: { 'x-container-read': '.r:*', 'x-container-write': '*:*' },
+      needs,
+      status: 201,
+      changesState: true,
+    },
   ];
 }
 
@@ -177,7 +238,9 @@ function snapshotOperations(account: string): Operation[] {
     { method: 'GET', path: object, needs, status: 200, discloses: ['content', 'etag'] },
     { method: 'HEAD', path: object, headers: { 'if-none-match': '*' }, needs, status: 304, discloses: ['etag'] },
     { method: 'GET', path: `${container}/${account === 'demo' ? 'other' : 'demo'}-disk`, needs, status: 404 },
-    ...['PUT', 'POST', 'DELETE'].flatMap((method) => [container, object].map((path) => ({ method, path, body: '', needs, status: 405 }))),
+    ...['PUT', 'POST', 'DELETE'].flatMap((method) =>
+      [container, object].map((path) => ({ method, path, body: '', needs, status: 405 })),
+    ),
   ];
 }
 
@@ -186,7 +249,8 @@ function copies(source: string, target: string): Operation[] {
   const [[sourceAccount, sourceContainer], [targetAccount, targetContainer]] = [source.split('/'), target.split('/')];
   const isSnapshot = sourceContainer === 'snapshots';
   const name = isSnapshot ? `${sourceAccount}-disk` : 'report';
-  const account = (header: string, value = '') => (sourceAccount === targetAccount ? {} : { [header]: `AUTH_${value}` });
+  const account = (header: string, value = '') =>
+    sourceAccount === targetAccount ? {} : { [header]: `AUTH_${value}` };
   const result = {
     needs: [
       ['readers', source],
@@ -220,10 +284,15 @@ const CONTAINERS = ['demo/box', 'demo/private', 'other/box', 'other/open'];
 const ELSEWHERE: Readonly<Record<string, readonly Operation[]>> = {
   accounts: [...accountOperations('demo'), ...accountOperations('other')],
   'bulk delete': ['demo', 'demo/box', 'demo/private/report', 'other', 'other/open/report'].flatMap(bulkDeletes),
-  'containers without an ACL': ['demo/private', 'other/box'].flatMap((path) => [...containerOperations(path), ...objectOperations(path)]),
+  'containers without an ACL': ['demo/private', 'other/box'].flatMap((path) => [
+    ...containerOperations(path),
+    ...objectOperations(path),
+  ]),
   'a missing container': missingContainerOperations('demo/missing'),
   snapshots: [...snapshotOperations('demo'), ...snapshotOperations('other')],
-  copies: [...CONTAINERS, 'demo/snapshots', 'other/snapshots'].flatMap((source) => CONTAINERS.flatMap((target) => copies(source, target))),
+  copies: [...CONTAINERS, 'demo/snapshots', 'other/snapshots'].flatMap((source) =>
+    CONTAINERS.flatMap((target) => copies(source, target)),
+  ),
 };
 
 async function credentialsIn({ users, clock }: Tenants): Promise<Map<Principal, RequestHeaders>> {
@@ -234,17 +303,25 @@ async function credentialsIn({ users, clock }: Tenants): Promise<Map<Principal, 
   users.set('demo:changed', 'owner', 'another key');
   credentials.set('token of a removed user', await users.add('demo:removed', 'owner'));
   users.remove('demo:removed');
-  const claims = { account: 'demo', user: 'anna', issuedAtMs: clock.wallMs(), expiresAtMs: clock.wallMs() + 60_000, keySign: null };
+  const claims = {
+    account: 'demo',
+    user: 'anna',
+    issuedAtMs: clock.wallMs(),
+    expiresAtMs: clock.wallMs() + 60_000,
+    keySign: null,
+  };
   credentials.set('forged token', { 'x-auth-token': signToken('cd'.repeat(32), claims) });
   for (const user of USERS) credentials.set(user, await users.add(user, ROLES[user]));
-  for (const host of ANONYMOUS) credentials.set(host, host === 'anonymous' ? {} : { referer: `https://${host}:8443/page` });
+  for (const host of ANONYMOUS)
+    credentials.set(host, host === 'anonymous' ? {} : { referer: `https://${host}:8443/page` });
   return credentials;
 }
 
 function expectedSummary(operation: Operation, principal: Principal, acl: Acl, grants: Grants): string {
   const grantsOn: Record<string, Grants> = { 'demo/box': grants, 'other/open': OPEN };
   const isOwnerOf = (path: string) => OWNERS[path.split('/')[0]!]!.includes(principal);
-  const has = ([right, path]: Right) => isOwnerOf(path) || (right !== 'owners' && grantsOn[path]?.[right]?.includes(principal) === true);
+  const has = ([right, path]: Right) =>
+    isOwnerOf(path) || (right !== 'owners' && grantsOn[path]?.[right]?.includes(principal) === true);
   if (!operation.needs.every(has)) return principal in ROLES ? '403' : '401';
   const { status, changesState, discloses = [], needs } = operation;
   // Only owners see the ACL and the temporary URL keys of a container.
@@ -255,7 +332,12 @@ function expectedSummary(operation: Operation, principal: Principal, acl: Acl, g
 }
 
 /** One line for each cell of the matrix that differs from its expectation. */
-async function violations(acl: Acl, grants: Grants, operations: readonly Operation[], principals: readonly Principal[]): Promise<string[]> {
+async function violations(
+  acl: Acl,
+  grants: Grants,
+  operations: readonly Operation[],
+  principals: readonly Principal[],
+): Promise<string[]> {
   const tenants = await newTenants(acl);
   const credentials = await credentialsIn(tenants);
   const found: string[] = [];
@@ -264,9 +346,11 @@ async function violations(acl: Acl, grants: Grants, operations: readonly Operati
     for (const principal of principals) {
       const outcome = await tenants.attempt(operation, credentials.get(principal));
       const [actual, expected] = [summaryOf(outcome), expectedSummary(operation, principal, acl, grants)];
-      const report = (problem: string) => found.push(`${principal}: ${method} ${path} ${JSON.stringify(headers)}: ${problem}`);
+      const report = (problem: string) =>
+        found.push(`${principal}: ${method} ${path} ${JSON.stringify(headers)}: ${problem}`);
       if (actual !== expected) report(`expected ${expected}; got ${actual}`);
-      else if (outcome.status === 401 && outcome.headers['www-authenticate'] === undefined) report('WWW-Authenticate is missing');
+      else if (outcome.status === 401 && outcome.headers['www-authenticate'] === undefined)
+        report('WWW-Authenticate is missing');
       else if (writes !== undefined && outcome.hasChanged) {
         const { body } = await tenants.asOperator({ method: 'GET', path: writes[0] });
         if (String(body) !== writes[1]) report(`${writes[0]} contains ${body}`);
@@ -304,23 +388,32 @@ describe('a change of an ACL', () => {
     },
   );
 
-  it.each([{ 'x-container-write': '.r:*' }, { 'x-container-write': 'other,.rlistings' }, { 'x-container-read': 'other,.r:' }])(
-    'to the invalid value %j is rejected',
-    async (headers) => {
-      const { users, attempt } = await newTenants();
-      expect(summaryOf(await attempt({ method: 'POST', path: 'demo/box', headers }, await users.add('demo:anna', 'owner')))).toMatch(/^400(, acl)?$/);
-    },
-  );
+  it.each([
+    { 'x-container-write': '.r:*' },
+    { 'x-container-write': 'other,.rlistings' },
+    { 'x-container-read': 'other,.r:' },
+  ])('to the invalid value %j is rejected', async (headers) => {
+    const { users, attempt } = await newTenants();
+    expect(
+      summaryOf(await attempt({ method: 'POST', path: 'demo/box', headers }, await users.add('demo:anna', 'owner'))),
+    ).toMatch(/^400(, acl)?$/);
+  });
 
   it('is not possible through the headers of an object or an account', async () => {
     const { users, attempt, asOperator } = await newTenants({ write: 'other:bob' });
     const bob = await users.add('other:bob', 'owner');
-    const headers = { 'x-container-read': '*:*', 'x-container-meta-temp-url-key': 'mine', 'x-account-access-control': '{"admin":["other:bob"]}' };
+    const headers = {
+      'x-container-read': '*:*',
+      'x-container-meta-temp-url-key': 'mine',
+      'x-account-access-control': '{"admin":["other:bob"]}',
+    };
     expect((await attempt({ method: 'PUT', path: 'demo/box/new', headers, body: 'new' }, bob)).status).toBe(201);
     expect((await asOperator({ method: 'POST', path: 'demo', headers })).status).toBe(204);
     for (const path of ['demo', 'demo/box', 'demo/box/new']) {
       expect((await asOperator({ method: 'GET', path, headers: bob })).status, path).toBe(403);
-      expect(JSON.stringify((await asOperator({ method: 'HEAD', path })).headers), path).not.toMatch(/x-container-read|mine|access-control/);
+      expect(JSON.stringify((await asOperator({ method: 'HEAD', path })).headers), path).not.toMatch(
+        /x-container-read|mine|access-control/,
+      );
     }
   });
 });
@@ -340,7 +433,8 @@ describe('the snapshots container', () => {
   it('is no source for a copy of the snapshot of another account, and no target of any copy', async () => {
     const { users, attempt } = await newTenants();
     const anna = await users.add('demo:anna', 'owner');
-    const summary = async (method: string, path: string, headers: RequestHeaders) => summaryOf(await attempt({ method, path, headers }, anna));
+    const summary = async (method: string, path: string, headers: RequestHeaders) =>
+      summaryOf(await attempt({ method, path, headers }, anna));
     expect(await summary('COPY', 'demo/snapshots/other-disk', { destination: 'box/new' })).toBe('404');
     expect(await summary('PUT', 'demo/box/new', { 'x-copy-from': 'snapshots/other-disk' })).toBe('404');
     expect(await summary('COPY', 'demo/box/report', { destination: 'snapshots/new' })).toBe('405');

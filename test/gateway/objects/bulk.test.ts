@@ -17,21 +17,31 @@ const list = async (path: string) =>
   String((await tenants.asOperator({ method: 'GET', path })).body)
     .split('\n')
     .slice(0, -1);
-const create = (name: string) => tenants.asOperator({ method: 'PUT', path: `demo/empty/${encodeURIComponent(name)}`, body: '' });
+const create = (name: string) =>
+  tenants.asOperator({ method: 'PUT', path: `demo/empty/${encodeURIComponent(name)}`, body: '' });
 
 describe('a line that cannot be decoded', () => {
-  it.each(['empty/100%.jpg', 'empty/%', '/empty/%zz', 'empty/%ff', 'empty/%c3', 'empty/a%00b', 'empty/\0', 'empty%/report', '%ff', '/', '//empty'])(
-    '%j is reported, and deletes nothing',
-    async (line) => {
-      expect(await resultOf(line)).toMatchObject({
-        'Number Deleted': 0,
-        'Number Not Found': 0,
-        'Response Status': '400 Bad Request',
-        Errors: [[line, '412 Precondition Failed']],
-      });
-      expect(await list('demo')).toContain('empty');
-    },
-  );
+  it.each([
+    'empty/100%.jpg',
+    'empty/%',
+    '/empty/%zz',
+    'empty/%ff',
+    'empty/%c3',
+    'empty/a%00b',
+    'empty/\0',
+    'empty%/report',
+    '%ff',
+    '/',
+    '//empty',
+  ])('%j is reported, and deletes nothing', async (line) => {
+    expect(await resultOf(line)).toMatchObject({
+      'Number Deleted': 0,
+      'Number Not Found': 0,
+      'Response Status': '400 Bad Request',
+      Errors: [[line, '412 Precondition Failed']],
+    });
+    expect(await list('demo')).toContain('empty');
+  });
 
   it('because of raw bytes that are not UTF-8 does not delete the object with a replacement character in its name', async () => {
     await create('\ufffd');
@@ -90,7 +100,10 @@ describe('a bulk delete', () => {
     lines.fill('box/missing', 0, REMOVED_AT_ONCE + 1);
     lines[REMOVED_AT_ONCE - 1] = 'box/report';
     lines[9_999] = 'box/listed-name';
-    expect(await resultOf(lines.join('\n'))).toMatchObject({ 'Number Deleted': 2, 'Number Not Found': REMOVED_AT_ONCE });
+    expect(await resultOf(lines.join('\n'))).toMatchObject({
+      'Number Deleted': 2,
+      'Number Not Found': REMOVED_AT_ONCE,
+    });
   });
 
   it('accepts the longest encoded name, and rejects a longer line', async () => {

@@ -23,13 +23,19 @@ export interface Response extends Pick<Answer, 'status' | 'headers'> {
 
 const PIECE_BYTES = 1 << 20;
 
-export async function send(swift: Swift, { path, headers = {}, body, ...request }: Request, credentials: RequestHeaders = {}): Promise<Response> {
+export async function send(
+  swift: Swift,
+  { path, headers = {}, body, ...request }: Request,
+  credentials: RequestHeaders = {},
+): Promise<Response> {
   const bytes = typeof body === 'string' ? Buffer.from(body) : body;
-  const length = bytes === undefined || 'transfer-encoding' in headers ? {} : { 'content-length': String(bytes.byteLength) };
+  const length =
+    bytes === undefined || 'transfer-encoding' in headers ? {} : { 'content-length': String(bytes.byteLength) };
   let wasBodyRead = false;
   async function* pieces() {
     wasBodyRead = true;
-    for (let at = 0; bytes !== undefined && at < bytes.byteLength; at += PIECE_BYTES) yield bytes.subarray(at, at + PIECE_BYTES);
+    for (let at = 0; bytes !== undefined && at < bytes.byteLength; at += PIECE_BYTES)
+      yield bytes.subarray(at, at + PIECE_BYTES);
   }
   const answer = await swift.answer({
     ...request,

@@ -9,7 +9,8 @@ const users = new Users(systemClock);
 const token = await users.add('demo:anna', 'owner');
 let world: World;
 
-const request = (method: string, path: string, headers: RequestHeaders = {}) => send(world.swift, { method, path, headers }, token);
+const request = (method: string, path: string, headers: RequestHeaders = {}) =>
+  send(world.swift, { method, path, headers }, token);
 const put = (path: string, body = 'content') => send(world.swift, { method: 'PUT', path, body }, token);
 const textOf = async (path: string) => String((await request('GET', path)).body);
 
@@ -34,19 +35,25 @@ describe('the format of a listing', () => {
     ['text/*', 'text/plain'],
     ['', 'text/plain'],
   ])('for Accept: %s is %s', async (accept, type) => {
-    for (const path of ['demo', 'demo/box']) expect((await request('GET', path, { accept })).headers['content-type']).toBe(`${type}; charset=utf-8`);
+    for (const path of ['demo', 'demo/box'])
+      expect((await request('GET', path, { accept })).headers['content-type']).toBe(`${type}; charset=utf-8`);
   });
 
-  it.each(['application/json;q=0', 'application/json-seq', 'image/*'])('for Accept: %s is not acceptable', async (accept) => {
-    expect((await request('GET', 'demo/box', { accept })).status).toBe(406);
-  });
+  it.each(['application/json;q=0', 'application/json-seq', 'image/*'])(
+    'for Accept: %s is not acceptable',
+    async (accept) => {
+      expect((await request('GET', 'demo/box', { accept })).status).toBe(406);
+    },
+  );
 
   it.each([
     ['JSON', 'application/json'],
     ['', 'application/xml'],
     ['unknown', 'text/plain'],
   ])('for ?format=%s with Accept: application/xml is %s', async (format, type) => {
-    expect((await request('GET', `demo/box?format=${format}`, { accept: 'application/xml' })).headers['content-type']).toBe(`${type}; charset=utf-8`);
+    expect(
+      (await request('GET', `demo/box?format=${format}`, { accept: 'application/xml' })).headers['content-type'],
+    ).toBe(`${type}; charset=utf-8`);
   });
 });
 
@@ -73,7 +80,11 @@ describe('an encoded slash', () => {
   it('still reaches a container that 0.3.0 created with a slash, until it is deleted', async () => {
     await world.objects.changeContainer({ account: 'demo', container: 'box/old', headers: {}, mayCreate: true });
     await put('demo/box%2Fold/b', 'kept');
-    expect([await textOf('demo/box%2Fold'), await textOf('demo/box%2Fold/b'), await textOf('demo/box')]).toEqual(['b\n', 'kept', 'a\n']);
+    expect([await textOf('demo/box%2Fold'), await textOf('demo/box%2Fold/b'), await textOf('demo/box')]).toEqual([
+      'b\n',
+      'kept',
+      'a\n',
+    ]);
     for (const path of ['demo/box%2Fold/b', 'demo/box%2Fold']) expect((await request('DELETE', path)).status).toBe(204);
     await put('demo/box%2Fold');
     expect(await textOf('demo/box')).toBe('a\nold\n');

@@ -23,7 +23,8 @@ describe.each([
   ['a whole snapshot', 'demo/snapshots/demo-disk', {}, SNAPSHOT_CONTENT],
   ['the start of a snapshot', 'demo/snapshots/demo-disk', { range: 'bytes=0-3' }, SNAPSHOT_CONTENT.slice(0, 4)],
 ])('a copy of %s', (_, source, range, content) => {
-  const copyTo = async (destination: string, headers: RequestHeaders = {}) => (await copy(source, { destination, ...range, ...headers })).status;
+  const copyTo = async (destination: string, headers: RequestHeaders = {}) =>
+    (await copy(source, { destination, ...range, ...headers })).status;
 
   it('applies If-None-Match: * to the target and all other conditions to the source', async () => {
     const etag = String((await get(source)).headers['etag']);
@@ -47,8 +48,16 @@ describe.each([
       const target = (await get(TARGET)).headers;
       return [target['content-type'], target['x-object-meta-note'], target['x-object-meta-added']];
     };
-    expect(await copied({ 'x-object-meta-added': '1' })).toEqual([headers['content-type'], headers['x-object-meta-note'], '1']);
-    expect(await copied({ 'content-type': 'text/x-own', 'x-fresh-metadata': 'true' })).toEqual(['text/x-own', undefined, undefined]);
+    expect(await copied({ 'x-object-meta-added': '1' })).toEqual([
+      headers['content-type'],
+      headers['x-object-meta-note'],
+      '1',
+    ]);
+    expect(await copied({ 'content-type': 'text/x-own', 'x-fresh-metadata': 'true' })).toEqual([
+      'text/x-own',
+      undefined,
+      undefined,
+    ]);
   });
 });
 
@@ -63,7 +72,10 @@ describe('a copy', () => {
     [{ 'destination-account': 'AUTH_' }, 412],
   ])('with invalid headers is refused and changes nothing (%#)', async (headers, status) => {
     const request = { method: 'COPY', path: 'demo/box/report', headers: { destination: 'private/report', ...headers } };
-    expect(await tenants.attempt(request, await tenants.users.add('demo:anna', 'owner'))).toMatchObject({ status, hasChanged: false });
+    expect(await tenants.attempt(request, await tenants.users.add('demo:anna', 'owner'))).toMatchObject({
+      status,
+      hasChanged: false,
+    });
   });
 
   it('of a whole object or snapshot writes no block', async () => {
@@ -88,7 +100,10 @@ describe.each([
 
   beforeEach(async () => {
     await copy('demo/snapshots/demo-disk', { destination: 'box/image' });
-    const spy = vi.spyOn(ObjectService.prototype, call).mockImplementationOnce(async function (this: ObjectService, request: unknown) {
+    const spy = vi.spyOn(ObjectService.prototype, call).mockImplementationOnce(async function (
+      this: ObjectService,
+      request: unknown,
+    ) {
       expect((await tenants.asOperator({ method: 'PUT', path: IMAGE, body: 'newer' })).status).toBe(201);
       return this[call](request as never);
     });
@@ -113,14 +128,18 @@ describe.each([
 ] as const)('a copy of %s', (_, call, range) => {
   const IMAGE = 'demo/box/image';
   const post = (headers: RequestHeaders) => tenants.asOperator({ method: 'POST', path: IMAGE, headers });
-  const copyInPlace = async (headers: RequestHeaders = {}) => (await copy(IMAGE, { destination: 'box/image', ...range, ...headers })).status;
+  const copyInPlace = async (headers: RequestHeaders = {}) =>
+    (await copy(IMAGE, { destination: 'box/image', ...range, ...headers })).status;
   const metadata = (prefix: string, count: number) =>
     Object.fromEntries(Array.from({ length: count }, (_, at) => [`x-object-meta-${prefix}${at}`, '1']));
 
   /** Runs `meanwhile` before each commit reaches the owner. */
   function beforeCommit(meanwhile: () => Promise<unknown>): void {
     const original = ObjectService.prototype[call];
-    const spy = vi.spyOn(ObjectService.prototype, call).mockImplementation(async function (this: ObjectService, request: unknown) {
+    const spy = vi.spyOn(ObjectService.prototype, call).mockImplementation(async function (
+      this: ObjectService,
+      request: unknown,
+    ) {
       await meanwhile();
       return original.call(this, request as never);
     });
@@ -142,7 +161,10 @@ describe.each([
 
   it('onto itself keeps a POST of the same second below feature level 4', async () => {
     const original = ObjectService.prototype[call];
-    const spy = vi.spyOn(ObjectService.prototype, call).mockImplementationOnce(async function (this: ObjectService, request: unknown) {
+    const spy = vi.spyOn(ObjectService.prototype, call).mockImplementationOnce(async function (
+      this: ObjectService,
+      request: unknown,
+    ) {
       tenants.clock.advance(1);
       await post({ 'x-object-meta-posted': '1' });
       const ask = async (name: string, sent: never) => {
@@ -177,7 +199,10 @@ describe.each([
 });
 
 it('a copy starts again if its source has become a copy of a snapshot', async () => {
-  const spy = vi.spyOn(ObjectService.prototype, 'copy').mockImplementationOnce(async function (this: ObjectService, request) {
+  const spy = vi.spyOn(ObjectService.prototype, 'copy').mockImplementationOnce(async function (
+    this: ObjectService,
+    request,
+  ) {
     await copy('demo/snapshots/demo-disk', { destination: 'box/report' });
     return this.copy(request);
   });

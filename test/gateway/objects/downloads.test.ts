@@ -29,13 +29,15 @@ describe('If-Range', () => {
     tenants.clock.advance(1000);
     await tenants.asOperator({ method: 'PUT', path, body: 'NEW' });
     for (const validator of validators)
-      for (const range of ['bytes=1-', 'bytes=0-0,2-2', 'bytes=5-']) expect(await resume(path, validator, range)).toEqual([200, 'NEW']);
+      for (const range of ['bytes=1-', 'bytes=0-0,2-2', 'bytes=5-'])
+        expect(await resume(path, validator, range)).toEqual([200, 'NEW']);
   });
 
   it('does not match a weak ETag, a wildcard, a later date or an empty value', async () => {
     const { headers } = await get(OBJECT);
     const later = new Date(Date.parse(String(headers['last-modified'])) + 1000).toUTCString();
-    for (const validator of [`W/"${headers['etag']}"`, '*', later, '']) expect(await resume(OBJECT, validator)).toEqual([200, contentOf('demo/box')]);
+    for (const validator of [`W/"${headers['etag']}"`, '*', later, ''])
+      expect(await resume(OBJECT, validator)).toEqual([200, contentOf('demo/box')]);
   });
 
   it('applies to snapshots', async () => {
@@ -75,7 +77,9 @@ describe('?multipart-manifest', () => {
 
   it('=delete deletes a copy of a snapshot', async () => {
     await copySnapshot();
-    expect((await tenants.asOperator({ method: 'DELETE', path: `${COPY}?multipart-manifest=delete` })).status).toBe(204);
+    expect((await tenants.asOperator({ method: 'DELETE', path: `${COPY}?multipart-manifest=delete` })).status).toBe(
+      204,
+    );
     expect([(await get(COPY)).status, (await get(SNAPSHOT)).status]).toEqual([404, 200]);
   });
 });

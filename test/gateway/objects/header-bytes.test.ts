@@ -1,4 +1,7 @@
-/** Header values beyond ASCII, on a real socket. In `fetch` as in the server, each character of a header value is one byte. */
+/**
+ * Header values beyond ASCII, on a real socket. In `fetch` as in the server, each character of a header value is one
+ * byte.
+ */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import { type ObjectServer, startObjectServer } from '../../../src/gateway/objects/server.ts';
@@ -15,7 +18,11 @@ let server: ObjectServer;
 let token: RequestHeaders;
 
 async function request(method: string, path: string, headers: RequestHeaders = {}, body: string | null = null) {
-  const response = await fetch(`http://127.0.0.1:${server.port}${path}`, { method, headers: { ...token, ...headers }, body });
+  const response = await fetch(`http://127.0.0.1:${server.port}${path}`, {
+    method,
+    headers: { ...token, ...headers },
+    body,
+  });
   return { status: response.status, headers: response.headers, body: Buffer.from(await response.arrayBuffer()) };
 }
 

@@ -21,7 +21,11 @@ function run(account: string, key: string | number): Promise<boolean | 'busy'> {
 }
 
 it('runs two checks at a time, and takes turns between accounts', async () => {
-  const results = Promise.allSettled([...[1, 2, 3, 4, 5].map((key) => run('storm', key)), run('calm', 1), run('calm', 2)]);
+  const results = Promise.allSettled([
+    ...[1, 2, 3, 4, 5].map((key) => run('storm', key)),
+    run('calm', 1),
+    run('calm', 2),
+  ]);
   for (let ended = 0; ended < 7; ended++) {
     await settle();
     expect(started).toHaveLength(Math.min(7, ended + 2));
@@ -51,11 +55,18 @@ it('puts invented accounts and wrong generated keys in one queue, and needs no q
   const hashes: Record<string, string> = { generated: hashGeneratedKey('key'), chosen: await hashKey('key') };
   const user = async (account: string, name: string) => {
     const keyHash = hashes[account];
-    return keyHash === undefined ? null : { user: { account, name, role: 'owner', keyHash, changedAtMs: 0 } as KnownUser, tokenSecret: 'ab' };
+    return keyHash === undefined
+      ? null
+      : { user: { account, name, role: 'owner', keyHash, changedAtMs: 0 } as KnownUser, tokenSecret: 'ab' };
   };
-  const authentication = new Authentication({ user, hasUsers: async () => true, tokenSecret: async () => 'ab' }, new TestClock());
+  const authentication = new Authentication(
+    { user, hasUsers: async () => true, tokenSecret: async () => 'ab' },
+    new TestClock(),
+  );
   const queued = vi.spyOn(KeyChecks.prototype, 'run');
-  const attempts = ['invented:key', 'other:key', 'generated:wrong', 'generated:key', 'chosen:key'].map((attempt) => attempt.split(':'));
+  const attempts = ['invented:key', 'other:key', 'generated:wrong', 'generated:key', 'chosen:key'].map((attempt) =>
+    attempt.split(':'),
+  );
   const tokens = await Promise.all(attempts.map(([account, key]) => authentication.signIn(account!, 'anna', key!)));
   expect(tokens.map((token) => token !== null)).toEqual([false, false, false, true, true]);
   expect(queued.mock.calls.map(([queue]) => queue)).toEqual(['', '', '', 'chosen']);

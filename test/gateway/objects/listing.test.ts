@@ -3,7 +3,13 @@ import { describe, expect, it } from 'vitest';
 import { formatContainers, formatObjects } from '../../../src/gateway/objects/listing.ts';
 
 describe('the forms of a list', () => {
-  const object = { name: 'a&b', bytes: 5, etag: 'e', contentType: 'text/plain', modifiedAtMs: Date.UTC(2026, 0, 2, 3, 4, 5, 678) };
+  const object = {
+    name: 'a&b',
+    bytes: 5,
+    etag: 'e',
+    contentType: 'text/plain',
+    modifiedAtMs: Date.UTC(2026, 0, 2, 3, 4, 5, 678),
+  };
 
   it('are lines, JSON and XML', () => {
     const found = [object, { subdir: 'c/' }];
@@ -24,6 +30,8 @@ describe('the forms of a list', () => {
     expect(JSON.parse(formatContainers('AUTH_demo', [container], 'json'))).toEqual([
       { name: 'box', count: 2, bytes: 7, last_modified: '1970-01-01T00:00:00.000000' },
     ]);
-    expect(formatContainers('AUTH_demo', [container], 'xml')).toContain('<account name="AUTH_demo"><container><name>box</name><count>2</count>');
+    expect(formatContainers('AUTH_demo', [container], 'xml')).toContain(
+      '<account name="AUTH_demo"><container><name>box</name><count>2</count>',
+    );
   });
 });

@@ -20,20 +20,33 @@ store = { kind = "memory" }
 `;
 const configOf = (keys: string) => parseConfig(`${NODE}listen = "127.0.0.1:0"\n${keys}`, 'node.toml').objects!;
 const PROXIES = 'trustedProxies = ["10.0.0.0/24", "192.0.2.1", "fd00::/8"]';
-const FORWARDED = { 'x-forwarded-proto': 'https', 'x-forwarded-host': 'files.example.org', 'x-forwarded-for': '198.51.100.7' };
+const FORWARDED = {
+  'x-forwarded-proto': 'https',
+  'x-forwarded-host': 'files.example.org',
+  'x-forwarded-for': '198.51.100.7',
+};
 
 const resolve = (keys: string, peer: string, headers: RequestHeaders) =>
   createClientResolver(configOf(keys))({ scheme: 'http', host: 'node:8080', peer }, headers);
 
 describe('forwarding headers', () => {
-  it.each(['10.0.0.9', '::ffff:10.0.0.9', '192.0.2.1', 'fd00::1'])('of the listed proxy %s set the origin and the client address', (peer) => {
-    expect(resolve(PROXIES, peer, FORWARDED)).toEqual({ origin: 'https://files.example.org', address: '198.51.100.7' });
-    expect(resolve(PROXIES, peer, {})).toEqual({ origin: 'http://node:8080', address: peer });
-  });
+  it.each(['10.0.0.9', '::ffff:10.0.0.9', '192.0.2.1', 'fd00::1'])(
+    'of the listed proxy %s set the origin and the client address',
+    (peer) => {
+      expect(resolve(PROXIES, peer, FORWARDED)).toEqual({
+        origin: 'https://files.example.org',
+        address: '198.51.100.7',
+      });
+      expect(resolve(PROXIES, peer, {})).toEqual({ origin: 'http://node:8080', address: peer });
+    },
+  );
 
-  it.each(['127.0.0.1', '::ffff:127.0.0.1', '::1'])('of the loopback peer %s set only the origin by default', (peer) => {
-    expect(resolve('', peer, FORWARDED)).toEqual({ origin: 'https://files.example.org', address: peer });
-  });
+  it.each(['127.0.0.1', '::ffff:127.0.0.1', '::1'])(
+    'of the loopback peer %s set only the origin by default',
+    (peer) => {
+      expect(resolve('', peer, FORWARDED)).toEqual({ origin: 'https://files.example.org', address: peer });
+    },
+  );
 
   it.each([
     ['10.0.0.9', ''],
@@ -68,11 +81,16 @@ describe('the server', () => {
     const users = new Users(systemClock);
     const token = await users.add('demo:anna', 'owner');
     const { swift } = newWorld(systemClock, { authentication: users.authentication });
-    await send(swift, { method: 'PUT', path: 'demo/box', headers: { 'x-container-meta-temp-url-key': 'secret' } }, token);
+    await send(
+      swift,
+      { method: 'PUT', path: 'demo/box', headers: { 'x-container-meta-temp-url-key': 'secret' } },
+      token,
+    );
     await send(swift, { method: 'PUT', path: 'demo/box/a', body: '' }, token);
     const server = await startObjectServer({ ...configOf(keys), swift, log: silentLog });
     onTestFinished(() => server.close());
-    return (path: string, headers: RequestHeaders) => fetch(`http://127.0.0.1:${server.port}${path}`, { method: 'HEAD', headers });
+    return (path: string, headers: RequestHeaders) =>
+      fetch(`http://127.0.0.1:${server.port}${path}`, { method: 'HEAD', headers });
   }
 
   it.each([
@@ -111,11 +129,16 @@ describe('node.toml', () => {
     expect(() => configOf(`publicUrl = "${url}"`)).toThrow('objects.publicUrl');
   });
 
-  it.each(['proxy.example.org', '10.0.0.0/', '10.0.0.0/33', 'fd00::/129', ''])('rejects the trusted proxy %j', (range) => {
-    expect(() => configOf(`trustedProxies = ["${range}"]`)).toThrow('objects.trustedProxies');
-  });
+  it.each(['proxy.example.org', '10.0.0.0/', '10.0.0.0/33', 'fd00::/129', ''])(
+    'rejects the trusted proxy %j',
+    (range) => {
+      expect(() => configOf(`trustedProxies = ["${range}"]`)).toThrow('objects.trustedProxies');
+    },
+  );
 
   it('rejects a public URL on a node that serves no objects', () => {
-    expect(() => parseConfig(`${NODE}publicUrl = "https://example.org"`, 'node.toml')).toThrow("needs 'objects.listen'");
+    expect(() => parseConfig(`${NODE}publicUrl = "https://example.org"`, 'node.toml')).toThrow(
+      "needs 'objects.listen'",
+    );
   });
 });

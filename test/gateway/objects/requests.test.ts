@@ -1,4 +1,7 @@
-/** How the Swift handler parses and validates a request before it acts: URLs, limits, listing parameters and the fast path for short uploads. */
+/**
+ * How the Swift handler parses and validates a request before it acts: URLs, limits, listing parameters and the fast
+ * path for short uploads.
+ */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Request, RequestHeaders } from './client.ts';
 import { newTenants, type Tenants } from './tenants.ts';
@@ -10,7 +13,8 @@ beforeEach(async () => {
   tenants = await newTenants();
 });
 
-const send = (method: string, path: string, rest: Partial<Request> = {}) => tenants.asOperator({ method, path, ...rest });
+const send = (method: string, path: string, rest: Partial<Request> = {}) =>
+  tenants.asOperator({ method, path, ...rest });
 const list = async (path: string) => String((await send('GET', path)).body);
 
 describe('a URL', () => {
@@ -18,7 +22,10 @@ describe('a URL', () => {
     const anna = await tenants.users.add('demo:anna', 'owner');
     for (const path of ['demo%ff', 'demo/%c3', 'demo/%ff/report', 'demo/a%00', 'demo/empty/%ff.jpg', 'demo/empty/%00'])
       for (const method of ['GET', 'PUT', 'POST', 'DELETE'])
-        expect(await tenants.attempt({ method, path, body: '' }, anna), `${method} ${path}`).toMatchObject({ status: 412, hasChanged: false });
+        expect(await tenants.attempt({ method, path, body: '' }, anna), `${method} ${path}`).toMatchObject({
+          status: 412,
+          hasChanged: false,
+        });
   });
 
   it.each([
@@ -36,7 +43,10 @@ describe('a limit', () => {
   it('on names counts bytes, and includes the last one', async () => {
     const name = (bytes: number) => encodeURIComponent('é'.repeat(bytes / 2));
     for (const path of [`demo/${name(256)}`, `demo/box/${name(1024)}`])
-      expect([(await send('PUT', path, { body: '' })).status, (await send('PUT', `${path}x`, { body: '' })).status]).toEqual([201, 400]);
+      expect([
+        (await send('PUT', path, { body: '' })).status,
+        (await send('PUT', `${path}x`, { body: '' })).status,
+      ]).toEqual([201, 400]);
   });
 
   it('on the size of an object includes exactly 5 TiB', async () => {
@@ -54,18 +64,25 @@ describe('an upload to a missing container', () => {
     ['Expect', 1, { expect: '100-continue' }, false],
     ['a wrong ETag', 1, { etag: 'wrong' }, false],
   ])('with %s gets 404, and only a short body is read first', async (_, bytes, headers, wasBodyRead) => {
-    expect(await send('PUT', 'demo/missing/new', { headers, body: Buffer.alloc(bytes) })).toMatchObject({ status: 404, wasBodyRead });
+    expect(await send('PUT', 'demo/missing/new', { headers, body: Buffer.alloc(bytes) })).toMatchObject({
+      status: 404,
+      wasBodyRead,
+    });
   });
 });
 
 it('an upload whose condition does not hold is refused before its body is read', async () => {
   const headers = { expect: '100-continue', 'if-none-match': '*' };
-  expect(await send('PUT', 'demo/box/report', { headers, body: 'new' })).toMatchObject({ status: 412, wasBodyRead: false });
+  expect(await send('PUT', 'demo/box/report', { headers, body: 'new' })).toMatchObject({
+    status: 412,
+    wasBodyRead: false,
+  });
 });
 
 it('a request with Content-Length: 0 is an upload only if its method is PUT', async () => {
   const statuses: number[] = [];
-  for (const method of ['GET', 'POST', 'DELETE']) statuses.push((await send(method, 'demo/box/report', { body: '' })).status);
+  for (const method of ['GET', 'POST', 'DELETE'])
+    statuses.push((await send(method, 'demo/box/report', { body: '' })).status);
   expect(statuses).toEqual([200, 202, 204]);
 });
 
@@ -81,7 +98,9 @@ describe('a listing', () => {
 
   it('by path has the direct children of that directory', async () => {
     for (const name of ['a', 'a/1', 'a/b/2', 'ab/3']) await send('PUT', `demo/empty/${name}`, { body: '' });
-    expect([await list('demo/empty?path='), await list('demo/empty?path=a'), await list('demo/empty?path=a/')]).toEqual(['a\n', 'a/1\n', 'a/1\n']);
+    expect([await list('demo/empty?path='), await list('demo/empty?path=a'), await list('demo/empty?path=a/')]).toEqual(
+      ['a\n', 'a/1\n', 'a/1\n'],
+    );
   });
 
   it('of an account without snapshots has no snapshots container', async () => {
@@ -98,7 +117,10 @@ describe('a listing', () => {
     await send('POST', 'demo/box');
     const created = { 'x-timestamp': '1767225600.00000' };
     expect((await send('HEAD', 'demo')).headers).toMatchObject(created);
-    expect((await send('HEAD', 'demo/box')).headers).toMatchObject({ ...created, 'last-modified': 'Thu, 01 Jan 2026 00:00:02 GMT' });
+    expect((await send('HEAD', 'demo/box')).headers).toMatchObject({
+      ...created,
+      'last-modified': 'Thu, 01 Jan 2026 00:00:02 GMT',
+    });
     expect((await send('GET', 'demo/snapshots')).headers).toMatchObject({ 'x-container-bytes-used': 512 });
   });
 });
@@ -106,7 +128,8 @@ describe('a listing', () => {
 it('an expiry is a whole number of seconds in the future', async () => {
   const now = tenants.clock.wallMs() / 1000;
   const upload = async (headers: RequestHeaders) => (await send('PUT', 'demo/box/new', { headers, body: '' })).status;
-  for (const at of ['soon', `${now + 9}x`, `+${now + 9}`, `${now}`]) expect(await upload({ 'x-delete-at': at }), at).toBe(400);
+  for (const at of ['soon', `${now + 9}x`, `+${now + 9}`, `${now}`])
+    expect(await upload({ 'x-delete-at': at }), at).toBe(400);
   for (const after of ['9x', '+9', '0']) expect(await upload({ 'x-delete-after': after }), after).toBe(400);
   expect(await upload({ 'x-delete-at': `${now + 9}` })).toBe(201);
   expect((await send('HEAD', 'demo/box/new')).headers['x-delete-at']).toBe(`${now + 9}`);

@@ -19,7 +19,8 @@ async function withObject(body: string | Uint8Array = 'content') {
   await request({ method: 'PUT', path: 'demo/box' });
   expect((await request({ method: 'PUT', path: OBJECT, body })).status).toBe(201);
   const failIndex = (error: Error) => {
-    for (const method of ['get', 'scanValues', 'change'] as const) vi.spyOn(world.table, method).mockRejectedValue(error);
+    for (const method of ['get', 'scanValues', 'change'] as const)
+      vi.spyOn(world.table, method).mockRejectedValue(error);
   };
   const removeBlock = async (offset: number) => {
     const { object } = await world.objects.look({ account: 'demo', container: 'box', name: 'report' });
@@ -38,7 +39,9 @@ const REQUESTS: Request[] = [
 
 describe('a failure of the object index', () => {
   const statuses: Record<string, number> = { unavailable: 503, timeout: 503, 'no-space': 507 };
-  const errors = ERROR_CODES.filter((code) => code !== 'invalid-argument').map((code) => new ArchipelagoError(code, `cannot read ${HOST_PATH}`));
+  const errors = ERROR_CODES.filter((code) => code !== 'invalid-argument').map(
+    (code) => new ArchipelagoError(code, `cannot read ${HOST_PATH}`),
+  );
 
   it.each([...errors, Object.assign(new Error(`open '${HOST_PATH}'`), { code: 'ENOENT' })])(
     'with the code $code is a server error that names no path',
@@ -56,14 +59,28 @@ describe('a failure of the object index', () => {
   it('is logged with its cause and transaction id, and without the query', async () => {
     const { world, token, failIndex } = await withObject();
     const warn = vi.fn();
-    const server = await startObjectServer({ host: '127.0.0.1', port: 0, tls: null, swift: world.swift, log: { ...silentLog, warn } });
+    const server = await startObjectServer({
+      host: '127.0.0.1',
+      port: 0,
+      tls: null,
+      swift: world.swift,
+      log: { ...silentLog, warn },
+    });
     onTestFinished(() => server.close());
     failIndex(new ArchipelagoError('not-found', HOST_PATH));
-    const response = await fetch(`http://127.0.0.1:${server.port}/v1/AUTH_${OBJECT}?temp_url_sig=secret`, { headers: token });
-    expect([response.status, await response.text()]).toEqual([500, 'Stored data is missing or damaged. The log of the node has the cause.\n']);
+    const response = await fetch(`http://127.0.0.1:${server.port}/v1/AUTH_${OBJECT}?temp_url_sig=secret`, {
+      headers: token,
+    });
+    expect([response.status, await response.text()]).toEqual([
+      500,
+      'Stored data is missing or damaged. The log of the node has the cause.\n',
+    ]);
     const transaction = response.headers.get('x-trans-id');
     expect(warn.mock.calls).toEqual([
-      [{ method: 'GET', path: `/v1/AUTH_${OBJECT}`, transaction, code: 'not-found', error: HOST_PATH }, 'a request failed'],
+      [
+        { method: 'GET', path: `/v1/AUTH_${OBJECT}`, transaction, code: 'not-found', error: HOST_PATH },
+        'a request failed',
+      ],
     ]);
   });
 });
@@ -86,6 +103,8 @@ describe('a missing block', () => {
     expect((await request({ method: 'HEAD', path: OBJECT })).status).toBe(200);
     expect(String((await request({ method: 'GET', path: OBJECT, headers: { range: 'bytes=0-2' } })).body)).toBe('xxx');
     expect((await request({ method: 'GET', path: OBJECT, headers: { range: 'bytes=-1' } })).status).toBe(500);
-    await expect(request({ method: 'GET', path: OBJECT }), 'the download has begun').rejects.toMatchObject({ code: 'not-found' });
+    await expect(request({ method: 'GET', path: OBJECT }), 'the download has begun').rejects.toMatchObject({
+      code: 'not-found',
+    });
   });
 });

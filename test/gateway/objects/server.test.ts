@@ -36,7 +36,8 @@ function open() {
   });
   // A broken connection is what some of the stories are about.
   socket.on('error', () => undefined);
-  const happened = (...events: string[]) => new Promise<void>((resolve) => events.forEach((event) => void socket.once(event, () => resolve())));
+  const happened = (...events: string[]) =>
+    new Promise<void>((resolve) => events.forEach((event) => void socket.once(event, () => resolve())));
   const client = {
     socket,
     send(line: string, ...headers: string[]) {
@@ -69,7 +70,14 @@ const send = (line: string, ...headers: string[]) => open().send(line, ...header
 describe('where there are too many connections', () => {
   it('those who ask for nothing make room, and nobody else', async () => {
     await server.close();
-    server = await startObjectServer({ host: '127.0.0.1', port: 0, tls: null, swift: world.swift, log: silentLog, maxConnections: 3 });
+    server = await startObjectServer({
+      host: '127.0.0.1',
+      port: 0,
+      tls: null,
+      swift: world.swift,
+      log: silentLog,
+      maxConnections: 3,
+    });
     const uploading = send('PUT /v1/AUTH_demo/box/x', 'Content-Length: 6').write('abc');
     const slow = [open().write('GE'), open().write('GE')];
     await send('HEAD /v1/AUTH_demo/box').answer(/ 204 /);
@@ -117,7 +125,9 @@ describe('an upload', () => {
   });
 
   it('does not say two things about its length', async () => {
-    const client = send('PUT /v1/AUTH_demo/box/x', 'Content-Length: 3', 'Transfer-Encoding: chunked').write('0\r\n\r\n');
+    const client = send('PUT /v1/AUTH_demo/box/x', 'Content-Length: 3', 'Transfer-Encoding: chunked').write(
+      '0\r\n\r\n',
+    );
     expect(await client.end()).toMatch(/^HTTP\/1.1 400 /);
   });
 });
@@ -142,7 +152,9 @@ describe('requests', () => {
     const answer = await send('HEAD /v1/AUTH_demo/box').answer(/\r\n\r\n/);
     expect(answer).toContain('\r\nX-Container-Object-Count: 0\r\n');
     expect(answer).not.toMatch(/^connection/im);
-    expect(await send('HEAD /v1/AUTH_demo/box', 'Connection: keep-alive').answer(/\r\n\r\n/)).toMatch(/^connection: keep-alive/im);
+    expect(await send('HEAD /v1/AUTH_demo/box', 'Connection: keep-alive').answer(/\r\n\r\n/)).toMatch(
+      /^connection: keep-alive/im,
+    );
   });
 
   it('of methods that nobody knows are refused as such', async () => {

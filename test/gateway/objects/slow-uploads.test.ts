@@ -20,7 +20,11 @@ beforeEach(async () => {
   world = newWorld(clock, { authentication: users.authentication, uploadBytes: 2 * BLOCK_BYTES });
   tokens = { demo: await users.add('demo:anna', 'owner'), other: await users.add('other:bob', 'owner') };
   for (const account of ['demo', 'other'])
-    await send(world.swift, { method: 'PUT', path: `${account}/box`, headers: { 'x-container-write': 'demo' } }, tokens[account]);
+    await send(
+      world.swift,
+      { method: 'PUT', path: `${account}/box`, headers: { 'x-container-write': 'demo' } },
+      tokens[account],
+    );
   server = null;
 });
 afterEach(() => server?.close());
@@ -44,13 +48,27 @@ async function stallUploads(target: string): Promise<() => Promise<unknown>> {
 }
 
 async function listen(options: Partial<ObjectServerOptions>): Promise<void> {
-  server = await startObjectServer({ host: '127.0.0.1', port: 0, tls: null, swift: world.swift, log: silentLog, ...options });
+  server = await startObjectServer({
+    host: '127.0.0.1',
+    port: 0,
+    tls: null,
+    swift: world.swift,
+    log: silentLog,
+    ...options,
+  });
 }
 
 /** Sends the first of two bytes. The outcome is the status, or the code of the connection's error. */
 function beginUpload(account: string): { request: ClientRequest; outcome: Promise<number | string | undefined> } {
   const headers = { ...tokens[account], 'content-length': 2 };
-  const request = httpRequest({ host: '127.0.0.1', port: server!.port, method: 'PUT', path: `/v1/AUTH_${account}/box/x`, headers, agent: false });
+  const request = httpRequest({
+    host: '127.0.0.1',
+    port: server!.port,
+    method: 'PUT',
+    path: `/v1/AUTH_${account}/box/x`,
+    headers,
+    agent: false,
+  });
   const outcome = new Promise<number | string | undefined>((resolve) => {
     request.on('response', (response) => resolve(response.resume().statusCode));
     request.on('error', (error: NodeJS.ErrnoException) => resolve(error.code));
@@ -59,15 +77,18 @@ function beginUpload(account: string): { request: ClientRequest; outcome: Promis
   return { request, outcome };
 }
 
-it.each(['demo', 'other'])("uploads to %s that hold all memory do not delay another account's upload", async (target) => {
-  const finish = await stallUploads(target);
-  const own = send(world.swift, { method: 'PUT', path: 'demo/box/small', body: 'hi' }, tokens.demo);
-  for (const body of ['hi', Buffer.alloc(2 * BLOCK_BYTES + 1)])
-    expect((await send(world.swift, { method: 'PUT', path: 'other/box/x', body }, tokens.other)).status).toBe(201);
-  expect(await stateOf(own)).toBe('pending');
-  await finish();
-  expect((await own).status).toBe(201);
-});
+it.each(['demo', 'other'])(
+  "uploads to %s that hold all memory do not delay another account's upload",
+  async (target) => {
+    const finish = await stallUploads(target);
+    const own = send(world.swift, { method: 'PUT', path: 'demo/box/small', body: 'hi' }, tokens.demo);
+    for (const body of ['hi', Buffer.alloc(2 * BLOCK_BYTES + 1)])
+      expect((await send(world.swift, { method: 'PUT', path: 'other/box/x', body }, tokens.other)).status).toBe(201);
+    expect(await stateOf(own)).toBe('pending');
+    await finish();
+    expect((await own).status).toBe(201);
+  },
+);
 
 it('one account cannot take all connections', async () => {
   await listen({ maxConnections: 16 });

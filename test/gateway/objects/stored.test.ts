@@ -28,7 +28,11 @@ interface Asked {
   readonly body?: string;
 }
 
-async function ask(method: string, path: string, { user = 'anna', account = 'demo', headers = {}, body }: Asked = {}): Promise<Answer> {
+async function ask(
+  method: string,
+  path: string,
+  { user = 'anna', account = 'demo', headers = {}, body }: Asked = {},
+): Promise<Answer> {
   const token = user === null ? {} : { 'x-auth-token': tokens[user]! };
   const content = body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) };
   async function* pieces() {
@@ -45,7 +49,8 @@ async function ask(method: string, path: string, { user = 'anna', account = 'dem
   });
 }
 
-const put = (path: string, body: string, headers: Record<string, string> = {}, rest: Asked = {}) => ask('PUT', path, { ...rest, body, headers });
+const put = (path: string, body: string, headers: Record<string, string> = {}, rest: Asked = {}) =>
+  ask('PUT', path, { ...rest, body, headers });
 
 async function textOf({ body = '' }: Answer): Promise<string> {
   if (typeof body === 'string') return body;
@@ -59,15 +64,25 @@ const status = async (answer: Promise<Answer>) => (await answer).status;
 describe('an upload', () => {
   it('comes back as it was, with what the client set', async () => {
     const sum = '900150983cd24fb0d6963f7d28e17f72';
-    const set = { 'x-object-meta-colour': 'blå', 'content-disposition': 'inline', 'content-type': 'text/x-own', etag: `"${sum}"` };
+    const set = {
+      'x-object-meta-colour': 'blå',
+      'content-disposition': 'inline',
+      'content-type': 'text/x-own',
+      etag: `"${sum}"`,
+    };
     expect(await put('box/a/b%20c', 'abc', set)).toMatchObject({ status: 201, headers: { etag: sum } });
     const found = await ask('GET', 'box/a/b%20c');
     expect(found).toMatchObject({ status: 200, headers: { ...set, etag: sum, 'content-length': 3 } });
     expect(await textOf(found)).toBe('abc');
     expect(await textOf(await ask('GET', 'box/a/b%20c', { headers: { range: 'bytes = 1 - 9' } }))).toBe('bc');
     expect(await textOf(await ask('GET', 'box/a/b%20c', { headers: { range: 'bytes=-9' } }))).toBe('abc');
-    expect(await ask('HEAD', 'box')).toMatchObject({ status: 204, headers: { 'x-container-object-count': 1, 'x-container-bytes-used': 3 } });
-    expect(await ask('HEAD', '')).toMatchObject({ headers: { 'x-account-object-count': 2, 'x-account-bytes-used': 12 } });
+    expect(await ask('HEAD', 'box')).toMatchObject({
+      status: 204,
+      headers: { 'x-container-object-count': 1, 'x-container-bytes-used': 3 },
+    });
+    expect(await ask('HEAD', '')).toMatchObject({
+      headers: { 'x-account-object-count': 2, 'x-account-bytes-used': 12 },
+    });
   });
 
   it('is refused for what is wrong with it, and leaves nothing', async () => {
@@ -97,7 +112,10 @@ describe('an upload', () => {
 
   it('may have no length, and a type by its name', async () => {
     expect(await status(ask('PUT', 'box/x.txt', { headers: { 'transfer-encoding': 'chunked' } }))).toBe(201);
-    expect((await ask('HEAD', 'box/x.txt')).headers).toMatchObject({ 'content-type': 'text/plain', 'content-length': 0 });
+    expect((await ask('HEAD', 'box/x.txt')).headers).toMatchObject({
+      'content-type': 'text/plain',
+      'content-length': 0,
+    });
   });
 
   it('is told to come again when its answer is lost, and is there', async () => {
@@ -130,7 +148,9 @@ describe('metadata', () => {
       expect(await post({ [`x-remove-${level}-meta-0`]: 'x', [`x-${level}-meta-1`]: '' })).toBe(204);
       const { headers } = await ask('HEAD', path);
       expect(Object.keys(headers).filter((name) => name.includes('-meta-'))).toHaveLength(43);
-      expect(await post(Object.fromEntries(Array.from({ length: 48 }, (_, at) => [`x-${level}-meta-more-${at}`, 'v'])))).toBe(400);
+      expect(
+        await post(Object.fromEntries(Array.from({ length: 48 }, (_, at) => [`x-${level}-meta-more-${at}`, 'v']))),
+      ).toBe(400);
     }
   });
 
@@ -170,7 +190,10 @@ describe('a container', () => {
     await put('box/f/sub/deep', '');
     expect((await read('box')).split('\n').filter(Boolean)).toEqual([...names, 'f/sub/', 'f/sub/deep']);
     expect(await read('box?delimiter=/')).toBe('f/\n');
-    expect((await read('box?path=f&reverse=true')).split('\n').filter(Boolean)).toEqual(['f/sub/', ...names.toReversed()]);
+    expect((await read('box?path=f&reverse=true')).split('\n').filter(Boolean)).toEqual([
+      'f/sub/',
+      ...names.toReversed(),
+    ]);
     expect((await read('box?limit=700&marker=f/0100')).split('\n').filter(Boolean)).toEqual(names.slice(101, 801));
   });
 
@@ -181,7 +204,11 @@ describe('a container', () => {
     expect(await status(ask('GET', 'none/x', bob)), 'alike for what is not there').toBe(403);
     expect(await status(ask('POST', 'box', { headers: { 'x-container-read': '.r:' } }))).toBe(400);
     await ask('POST', 'box', {
-      headers: { 'x-container-read': 'other:bob', 'x-container-write': 'demo:carl', 'x-container-meta-temp-url-key': 'k' },
+      headers: {
+        'x-container-read': 'other:bob',
+        'x-container-write': 'demo:carl',
+        'x-container-meta-temp-url-key': 'k',
+      },
     });
     expect(await read('box/x', bob)).toBe('abc');
     expect(await status(put('box/x', 'new', {}, bob))).toBe(403);
@@ -199,8 +226,15 @@ describe('a copy', () => {
   it('is made from either end, with what the source has and the request adds', async () => {
     await put('box/a b', 'abcdef', { 'x-object-meta-a': '1', 'content-type': 'text/x-own' });
     const made = await ask('COPY', 'box/a%20b', { headers: { destination: 'box/to', 'x-object-meta-b': '2' } });
-    expect(made).toMatchObject({ status: 201, headers: { 'x-copied-from': 'box/a%20b', 'x-copied-from-account': 'AUTH_demo' } });
-    expect((await ask('HEAD', 'box/to')).headers).toMatchObject({ 'x-object-meta-a': '1', 'x-object-meta-b': '2', 'content-type': 'text/x-own' });
+    expect(made).toMatchObject({
+      status: 201,
+      headers: { 'x-copied-from': 'box/a%20b', 'x-copied-from-account': 'AUTH_demo' },
+    });
+    expect((await ask('HEAD', 'box/to')).headers).toMatchObject({
+      'x-object-meta-a': '1',
+      'x-object-meta-b': '2',
+      'content-type': 'text/x-own',
+    });
     await put('box/fresh', '', { 'x-copy-from': '/box/a%20b', 'x-fresh-metadata': 'true' });
     expect((await ask('HEAD', 'box/fresh')).headers).not.toHaveProperty('x-object-meta-a');
     await put('box/part', '', { 'x-copy-from': 'box/a%20b', range: 'bytes=1-2' });
@@ -211,7 +245,8 @@ describe('a copy', () => {
 
   it('is refused for what is not there, or not to be seen', async () => {
     await put('box/x', 'abc');
-    const copy = (headers: Record<string, string>, path = 'box/x', rest: Asked = {}) => status(ask('COPY', path, { ...rest, headers }));
+    const copy = (headers: Record<string, string>, path = 'box/x', rest: Asked = {}) =>
+      status(ask('COPY', path, { ...rest, headers }));
     expect(await copy({})).toBe(412);
     expect(await copy({ destination: '//x' })).toBe(412);
     expect(await copy({ destination: 'none/x' })).toBe(404);
@@ -219,7 +254,9 @@ describe('a copy', () => {
     expect(await copy({ destination: 'box/y', 'if-match': 'other' })).toBe(412);
     expect(await copy({ destination: 'box/x', 'if-none-match': '*' })).toBe(412);
     expect(await copy({ destination: 'box/y', 'destination-account': 'AUTH_other' })).toBe(403);
-    expect(await copy({ destination: 'box/y', 'destination-account': 'AUTH_other' }, 'box/x', { user: 'bob' })).toBe(403);
+    expect(await copy({ destination: 'box/y', 'destination-account': 'AUTH_other' }, 'box/x', { user: 'bob' })).toBe(
+      403,
+    );
     expect(await status(put('box/y', 'body', { 'x-copy-from': 'box/x' }))).toBe(400);
   });
 
@@ -236,14 +273,16 @@ describe('snapshots', () => {
     expect(await read('?reverse=1&limit=1')).toBe('snapshots\n');
     expect(await read('?marker=box')).toBe('snapshots\n');
     expect(await read('snapshots')).toBe('monday\n');
-    for (const method of ['PUT', 'DELETE', 'POST']) expect(await status(ask(method, 'snapshots/monday')), method).toBe(405);
+    for (const method of ['PUT', 'DELETE', 'POST'])
+      expect(await status(ask(method, 'snapshots/monday')), method).toBe(405);
     expect(await status(ask('DELETE', 'snapshots'))).toBe(405);
     expect(await status(ask('GET', 'snapshots/monday', { user: 'carl' }))).toBe(403);
   });
 });
 
 describe('a signed address', () => {
-  const sign = (text: string, { digest = 'sha256', key = 'secret' } = {}) => createHmac(digest, key).update(text).digest('hex');
+  const sign = (text: string, { digest = 'sha256', key = 'secret' } = {}) =>
+    createHmac(digest, key).update(text).digest('hex');
   const visit = (method: string, query: string, path = 'box/x') => ask(method, `${path}?${query}`, { user: null });
   let expires: number;
 
@@ -257,7 +296,10 @@ describe('a signed address', () => {
   it('is good for its method, object and time', async () => {
     const signed = `temp_url_sig=${sign(`GET\n${expires}\n/v1/AUTH_demo/box/x`)}&temp_url_expires=${expires}`;
     const found = await visit('GET', signed);
-    expect(found).toMatchObject({ status: 200, headers: { 'content-disposition': `attachment; filename="x"; filename*=UTF-8''x` } });
+    expect(found).toMatchObject({
+      status: 200,
+      headers: { 'content-disposition': `attachment; filename="x"; filename*=UTF-8''x` },
+    });
     expect(found.headers).toMatchObject({ 'x-object-meta-public-b': '2' });
     expect(found.headers).not.toHaveProperty('x-object-meta-a');
     expect(await textOf(found)).toBe('abc');
@@ -312,7 +354,9 @@ describe('removing many at once', () => {
     });
     expect(await read('box')).toBe('b\n');
     const rest = await ask('DELETE', '?bulk-delete', { body: 'box/b\nbox', headers: { accept: 'text/plain' } });
-    expect(await textOf(rest)).toBe('Number Deleted: 2\nNumber Not Found: 0\nResponse Body: \nResponse Status: 200 OK\nErrors:\n');
+    expect(await textOf(rest)).toBe(
+      'Number Deleted: 2\nNumber Not Found: 0\nResponse Body: \nResponse Status: 200 OK\nErrors:\n',
+    );
     expect(await read('')).toBe('snapshots\n');
     expect(await status(ask('POST', '?bulk-delete', { user: 'carl', body: 'box' }))).toBe(403);
     expect(await status(ask('POST', '?bulk-delete', { body: 'x\n'.repeat(10_001) }))).toBe(413);

@@ -48,16 +48,26 @@ beforeAll(async () => {
       return [{ name: 'box', objects: 2, bytes: 40, modifiedAtMs: MODIFIED }];
     },
     objects: async (_account: string, container: string) => (container === 'box' ? files : null),
-    object: async (_account: string, container: string, name: string) => (container === 'box' && files.find((file) => file.name === name)) || null,
+    object: async (_account: string, container: string, name: string) =>
+      (container === 'box' && files.find((file) => file.name === name)) || null,
   };
-  swift = new Swift({ authentication: new Authentication(directory, systemClock), reader, store: null, clock: systemClock, version: '1.2.3' });
+  swift = new Swift({
+    authentication: new Authentication(directory, systemClock),
+    reader,
+    store: null,
+    clock: systemClock,
+    version: '1.2.3',
+  });
 });
 
 const ask = (method: string, url: string, headers: Record<string, string> = {}) =>
   swift.answer({ method, url, origin: 'http://files.example:8080', headers });
 
 async function signedIn(user: string): Promise<Record<string, string>> {
-  const { status, headers } = await ask('GET', '/auth/v1.0', { 'x-auth-user': user, 'x-auth-key': `key of ${user.split(':')[1]}` });
+  const { status, headers } = await ask('GET', '/auth/v1.0', {
+    'x-auth-user': user,
+    'x-auth-key': `key of ${user.split(':')[1]}`,
+  });
   expect(status).toBe(200);
   return { 'x-auth-token': String(headers['x-auth-token']) };
 }
@@ -71,15 +81,27 @@ async function textOf({ body = '' }: Answer): Promise<string> {
 
 describe('signing in', () => {
   it('gives a token and the address of the account', async () => {
-    const { status, headers } = await ask('GET', '/auth/v1.0', { 'x-auth-user': 'demo:anna', 'x-auth-key': 'key of anna' });
+    const { status, headers } = await ask('GET', '/auth/v1.0', {
+      'x-auth-user': 'demo:anna',
+      'x-auth-key': 'key of anna',
+    });
     expect(status).toBe(200);
-    expect(headers).toMatchObject({ 'x-storage-url': 'http://files.example:8080/v1/AUTH_demo', 'x-auth-token-expires': 86_400 });
+    expect(headers).toMatchObject({
+      'x-storage-url': 'http://files.example:8080/v1/AUTH_demo',
+      'x-auth-token-expires': 86_400,
+    });
     expect(headers['x-storage-token']).toBe(headers['x-auth-token']);
   });
 
   it('is refused alike for a wrong key, an unknown user and none', async () => {
-    const refused = [{ 'x-auth-user': 'demo:anna', 'x-auth-key': 'no' }, { 'x-auth-user': 'demo:nobody', 'x-auth-key': 'no' }, {}];
-    const answers = await Promise.all(refused.map((headers) => ask('GET', '/auth/v1.0', headers as Record<string, string>)));
+    const refused = [
+      { 'x-auth-user': 'demo:anna', 'x-auth-key': 'no' },
+      { 'x-auth-user': 'demo:nobody', 'x-auth-key': 'no' },
+      {},
+    ];
+    const answers = await Promise.all(
+      refused.map((headers) => ask('GET', '/auth/v1.0', headers as Record<string, string>)),
+    );
     for (const answer of answers) expect(answer).toMatchObject({ status: 401, body: answers[0]!.body });
     expect(answers[0]!.headers['www-authenticate']).toBe('Swift realm="demo"');
   });
@@ -94,7 +116,8 @@ describe('signing in', () => {
     users[place] = before;
   });
 
-  // Counterexample: a user is made at a host whose clock is ahead. Where he signs in, his token would not count before that time has come.
+  // Counterexample: a user is made at a host whose clock is ahead. Where he signs in, his token would not count before
+  // that time has come.
   it('counts at once, whatever the clock says where the key was made', async () => {
     const place = users.findIndex(({ name }) => name === 'bob');
     const before = users[place]!;
@@ -110,7 +133,8 @@ describe('signing in', () => {
     const place = users.findIndex(({ name }) => name === 'bob');
     const before = users[place]!;
     users[place] = { ...before, changedAtMs: nowMs };
-    const statusWith = async (issuedAtMs: number) => (await ask('GET', '/v1/AUTH_other', { 'x-auth-token': tokenOf(issuedAtMs) })).status;
+    const statusWith = async (issuedAtMs: number) =>
+      (await ask('GET', '/v1/AUTH_other', { 'x-auth-token': tokenOf(issuedAtMs) })).status;
     expect([await statusWith(nowMs), await statusWith(nowMs - 1)]).toEqual([200, 401]);
     users[place] = before;
   });
@@ -164,7 +188,10 @@ describe('reading', () => {
       headers: { 'x-container-object-count': 2 },
     });
     expect(await ask('GET', '/v1/AUTH_demo/box?prefix=none', anna)).toMatchObject({ status: 204, body: '' });
-    expect(await ask('GET', '/v1/AUTH_demo/box?prefix=none&format=json', anna)).toMatchObject({ status: 200, body: '[]' });
+    expect(await ask('GET', '/v1/AUTH_demo/box?prefix=none&format=json', anna)).toMatchObject({
+      status: 200,
+      body: '[]',
+    });
     expect((await ask('GET', '/v1/AUTH_demo/box?limit=10001', anna)).status).toBe(412);
     expect((await ask('GET', '/v1/AUTH_demo/box', { ...anna, accept: 'image/png' })).status).toBe(406);
     expect((await ask('GET', '/v1/AUTH_demo/none', anna)).status).toBe(404);
@@ -175,7 +202,8 @@ describe('reading', () => {
     expect(await textOf(await ask('GET', '/v1/AUTH_demo/box/a%2F%2Fb', anna))).toBe(CONTENT.toString());
     expect(await textOf(await ask('GET', '/v1/AUTH_demo/box/a//b', anna))).toBe(CONTENT.toString());
     expect((await ask('GET', '/v1/AUTH_demo/box/a%252F%252Fb', anna)).status).toBe(404);
-    for (const path of ['%ff', 'a%00']) expect((await ask('GET', `/v1/AUTH_demo/box/${path}`, anna)).status, path).toBe(412);
+    for (const path of ['%ff', 'a%00'])
+      expect((await ask('GET', `/v1/AUTH_demo/box/${path}`, anna)).status, path).toBe(412);
   });
 
   it('gives out parts', async () => {
@@ -193,13 +221,23 @@ describe('reading', () => {
     const text = await textOf(several);
     expect(several).toMatchObject({ status: 206, headers: { 'content-length': text.length } });
     const boundary = String(several.headers['content-type']).split('boundary=')[1]!;
-    expect(text.split(`--${boundary}`).map((piece) => piece.split('\r\n\r\n')[1])).toEqual([undefined, '01\r\n', 'ij\r\n', undefined]);
+    expect(text.split(`--${boundary}`).map((piece) => piece.split('\r\n\r\n')[1])).toEqual([
+      undefined,
+      '01\r\n',
+      'ij\r\n',
+      undefined,
+    ]);
   });
 
   it('keeps to the conditions of the client', async () => {
     const anna = await signedIn('demo:anna');
-    const when = async (headers: Record<string, string>) => (await ask('GET', '/v1/AUTH_demo/box/x', { ...anna, ...headers })).status;
-    const [before, at, after] = [-1000, 0, 1000].map((ms) => new Date(MODIFIED + ms).toUTCString()) as [string, string, string];
+    const when = async (headers: Record<string, string>) =>
+      (await ask('GET', '/v1/AUTH_demo/box/x', { ...anna, ...headers })).status;
+    const [before, at, after] = [-1000, 0, 1000].map((ms) => new Date(MODIFIED + ms).toUTCString()) as [
+      string,
+      string,
+      string,
+    ];
     expect(await when({ 'if-match': '"sum-of-x"' })).toBe(200);
     expect(await when({ 'if-match': 'old, sum-of-x' })).toBe(200);
     expect(await when({ 'if-match': '"old"' })).toBe(412);
@@ -220,8 +258,13 @@ describe('reading', () => {
       body: 'The cluster is unavailable. Send the request again.\n',
     });
     nobodyCanTell = false;
-    expect(await ask('PUT', '/v1/AUTH_demo/box/x', anna)).toMatchObject({ status: 405, headers: { allow: 'GET, HEAD' } });
+    expect(await ask('PUT', '/v1/AUTH_demo/box/x', anna)).toMatchObject({
+      status: 405,
+      headers: { allow: 'GET, HEAD' },
+    });
     expect((await ask('GET', '/elsewhere')).status).toBe(404);
-    expect(JSON.parse(String((await ask('GET', '/info')).body))).toMatchObject({ swift: { version: '1.2.3', container_listing_limit: 10_000 } });
+    expect(JSON.parse(String((await ask('GET', '/info')).body))).toMatchObject({
+      swift: { version: '1.2.3', container_listing_limit: 10_000 },
+    });
   });
 });

@@ -38,7 +38,15 @@ interface Signing {
 
 type Query = Readonly<Record<string, string>>;
 
-function sign({ method = 'GET', path = OBJECT, key = keyOf('demo'), expires = expiry, prefix, range, ...format }: Signing = {}): Query {
+function sign({
+  method = 'GET',
+  path = OBJECT,
+  key = keyOf('demo'),
+  expires = expiry,
+  prefix,
+  range,
+  ...format
+}: Signing = {}): Query {
   const { digest = 'sha256', encoding = 'hex' } = format;
   const lines = [method, expires, prefix === undefined ? `/v1/AUTH_${path}` : `prefix:/v1/AUTH_${path}/${prefix}`];
   const signature = createHmac(digest, key)
@@ -56,8 +64,10 @@ function requestWith(query: Query, { method = 'GET', path = OBJECT, ...rest }: P
   return { method, path: `${path}?${new URLSearchParams(query)}`, ...(method === 'PUT' && { body: 'new' }), ...rest };
 }
 
-const use = async (query: Query, request?: Partial<Request>) => summaryOf(await tenants.attempt(requestWith(query, request)));
-const without = (query: Query, name: string): Query => Object.fromEntries(Object.entries(query).filter(([each]) => each !== name));
+const use = async (query: Query, request?: Partial<Request>) =>
+  summaryOf(await tenants.attempt(requestWith(query, request)));
+const without = (query: Query, name: string): Query =>
+  Object.fromEntries(Object.entries(query).filter(([each]) => each !== name));
 
 describe('the method of a temporary URL', () => {
   it.each([
@@ -82,9 +92,12 @@ describe('the key of a temporary URL', () => {
     expect(await use(sign({ key }))).toBe(GRANTED.GET);
   });
 
-  it.each([keyOf('other'), keyOf('other/box'), keyOf('demo/private'), 'private note', 'undefined', ''])('may not be %j', async (key) => {
-    expect(await use(sign({ key }))).toBe(DENIED);
-  });
+  it.each([keyOf('other'), keyOf('other/box'), keyOf('demo/private'), 'private note', 'undefined', ''])(
+    'may not be %j',
+    async (key) => {
+      expect(await use(sign({ key }))).toBe(DENIED);
+    },
+  );
 
   it.each([
     ['account', 'demo'],
@@ -92,7 +105,9 @@ describe('the key of a temporary URL', () => {
   ])('is revoked when the %s removes it, and no empty key takes its place', async (level, path) => {
     await tenants.asOperator({ method: 'POST', path, headers: { [`x-${level}-meta-temp-url-key`]: '' } });
     const statusWith = async (key: string) => (await tenants.asOperator(requestWith(sign({ key })))).status;
-    expect([await statusWith(keyOf(path)), await statusWith(''), await statusWith(keyOf(path, 2))]).toEqual([401, 401, 200]);
+    expect([await statusWith(keyOf(path)), await statusWith(''), await statusWith(keyOf(path, 2))]).toEqual([
+      401, 401, 200,
+    ]);
   });
 
   it('does not exist for a missing account or container', async () => {
@@ -110,7 +125,15 @@ describe('the key of a temporary URL', () => {
 
 describe('the path of a temporary URL', () => {
   it('is one object', async () => {
-    for (const path of ['demo/box/listed-name', 'demo/box/report2', 'demo/box/repor', 'demo/private/report', 'other/box/report', 'demo/box', 'demo'])
+    for (const path of [
+      'demo/box/listed-name',
+      'demo/box/report2',
+      'demo/box/repor',
+      'demo/private/report',
+      'other/box/report',
+      'demo/box',
+      'demo',
+    ])
       expect(await use(sign(), { path }), path).toBe(DENIED);
   });
 
@@ -119,7 +142,9 @@ describe('the path of a temporary URL', () => {
       for (const path of ['demo', 'demo/', 'demo/empty', 'demo/empty/', 'demo//report']) {
         for (const signed of [path, `${path}/null`, 'demo/null/report'])
           expect(await use(sign({ method, path: signed }), { method, path })).toBe(DENIED);
-        expect(await use(sign({ method, path: 'demo/empty', prefix: '' }), { method, path }), `${method} ${path}`).toBe(DENIED);
+        expect(await use(sign({ method, path: 'demo/empty', prefix: '' }), { method, path }), `${method} ${path}`).toBe(
+          DENIED,
+        );
       }
   });
 
@@ -160,14 +185,21 @@ describe('the expiry of a temporary URL', () => {
   it('may be an ISO 8601 time in UTC', async () => {
     const query = { ...sign(), temp_url_expires: '2026-01-01T00:01:00Z' };
     expect(await use(query)).toBe(GRANTED.GET);
-    for (const time of ['2026-01-01T00:01:00+00:00', '2026-01-01T00:01:00.000Z', '+002026-01-01T00:01:00Z', `${expiry}.0`, ` ${expiry}`])
+    for (const time of [
+      '2026-01-01T00:01:00+00:00',
+      '2026-01-01T00:01:00.000Z',
+      '+002026-01-01T00:01:00Z',
+      `${expiry}.0`,
+      ` ${expiry}`,
+    ])
       expect(await use({ ...query, temp_url_expires: time }), time).toBe(DENIED);
     tenants.clock.advance(60_001);
     expect(await use(query)).toBe(DENIED);
   });
 
   it.each(['NaN', 'Infinity', '2026-13-45T00:00:00Z', 'x1', '1x'])('%j does not mean never', async (text) => {
-    for (const expires of [Number.NaN, Number.POSITIVE_INFINITY, 0]) expect(await use({ ...sign({ expires }), temp_url_expires: text })).toBe(DENIED);
+    for (const expires of [Number.NaN, Number.POSITIVE_INFINITY, 0])
+      expect(await use({ ...sign({ expires }), temp_url_expires: text })).toBe(DENIED);
   });
 });
 
@@ -212,14 +244,33 @@ describe('the signature of a temporary URL', () => {
   it('must be complete and exact', async () => {
     const [hex, base64] = [sign()['temp_url_sig']!, sign({ encoding: 'base64url' })['temp_url_sig']!];
     const flipped = (at: number) => hex.slice(0, at) + (hex[at] === '0' ? '1' : '0') + hex.slice(at + 1);
-    const wrong = ['', flipped(0), flipped(63), hex.slice(0, 62), `${hex}00`, 'z'.repeat(64), hex.slice(0, 2).padEnd(64, 'z')];
-    for (const signature of [...wrong, 'sha256:', 'sha256:=', base64.slice(0, 11), `x${base64}`, base64.replace('sha256', 'sha512')])
+    const wrong = [
+      '',
+      flipped(0),
+      flipped(63),
+      hex.slice(0, 62),
+      `${hex}00`,
+      'z'.repeat(64),
+      hex.slice(0, 2).padEnd(64, 'z'),
+    ];
+    for (const signature of [
+      ...wrong,
+      'sha256:',
+      'sha256:=',
+      base64.slice(0, 11),
+      `x${base64}`,
+      base64.replace('sha256', 'sha512'),
+    ])
       expect(await use({ ...sign(), temp_url_sig: signature }), signature).toBe(DENIED);
   });
 
   it('is checked even where a token or a public ACL would allow the request', async () => {
     const headers = await tenants.users.add('demo:anna', 'owner');
-    for (const query of [sign({ key: 'wrong' }), without(sign(), 'temp_url_sig'), without(sign(), 'temp_url_expires')]) {
+    for (const query of [
+      sign({ key: 'wrong' }),
+      without(sign(), 'temp_url_sig'),
+      without(sign(), 'temp_url_expires'),
+    ]) {
       expect(await use(query, { path: 'demo/open/report' })).toBe(DENIED);
       for (const method of ['GET', 'PUT']) expect(await use(query, { method, headers })).toBe(DENIED);
     }
@@ -239,19 +290,24 @@ describe('the scope of a temporary URL', () => {
     ['demo', 'demo', 'snapshots/demo-disk', false],
   ])('with the key of %s includes the copy source %s/%s: %s', async (scope, account, source, isIncluded) => {
     const headers = { 'x-copy-from': source, 'x-copy-from-account': `AUTH_${account}` };
-    expect(await use(sign({ method: 'PUT', key: keyOf(scope) }), { method: 'PUT', headers, body: '' })).toBe(isIncluded ? GRANTED.PUT : DENIED);
+    expect(await use(sign({ method: 'PUT', key: keyOf(scope) }), { method: 'PUT', headers, body: '' })).toBe(
+      isIncluded ? GRANTED.PUT : DENIED,
+    );
     const { body } = await tenants.asOperator({ method: 'GET', path: OBJECT });
     expect(String(body)).toBe(contentOf(isIncluded ? `${account}/${source.split('/')[0]}` : 'demo/box'));
   });
 
   it.each(['POST', 'DELETE'])('does not include a bulk delete by %s', async (method) => {
     for (const key of [keyOf('demo'), keyOf('demo/box')])
-      expect(await use({ ...sign({ method, key }), 'bulk-delete': '' }, { method, body: 'private/report\nbox/report' })).toBe('403');
+      expect(
+        await use({ ...sign({ method, key }), 'bulk-delete': '' }, { method, body: 'private/report\nbox/report' }),
+      ).toBe('403');
   });
 });
 
 describe('the response to a temporary URL', () => {
-  const headersOf = async (query: Query, request?: Partial<Request>) => (await tenants.asOperator(requestWith(query, request))).headers;
+  const headersOf = async (query: Query, request?: Partial<Request>) =>
+    (await tenants.asOperator(requestWith(query, request))).headers;
 
   it.each([200, 206, 304, 412, 416])('with status %i has only the public metadata', async (status) => {
     const causes: Record<number, RequestHeaders> = {
@@ -278,9 +334,17 @@ describe('the response to a temporary URL', () => {
 
   it('has the stored disposition, or else the last part of the object name', async () => {
     const path = 'demo/box/a/b/c//';
-    expect(await headersOf(sign({ method: 'PUT', path }), { method: 'PUT', path })).not.toHaveProperty('content-disposition');
-    expect((await headersOf(sign({ path }), { path }))['content-disposition']).toBe(`attachment; filename="c"; filename*=UTF-8''c`);
-    await tenants.asOperator({ method: 'POST', path, headers: { 'content-disposition': 'attachment; filename=stored' } });
+    expect(await headersOf(sign({ method: 'PUT', path }), { method: 'PUT', path })).not.toHaveProperty(
+      'content-disposition',
+    );
+    expect((await headersOf(sign({ path }), { path }))['content-disposition']).toBe(
+      `attachment; filename="c"; filename*=UTF-8''c`,
+    );
+    await tenants.asOperator({
+      method: 'POST',
+      path,
+      headers: { 'content-disposition': 'attachment; filename=stored' },
+    });
     expect((await headersOf(sign({ path }), { path }))['content-disposition']).toBe('attachment; filename=stored');
   });
 });

@@ -1,5 +1,6 @@
 /**
- * Two accounts with the same layout, for tests of authorization. Every stored value is recognizable, so a test can see what a response discloses.
+ * Two accounts with the same layout, for tests of authorization. Every stored value is recognizable, so a test can see
+ * what a response discloses.
  *
  *     box       objects `report` and `listed-name`; the ACL under test in `demo`, none in `other`
  *     empty     no objects; the same ACL as `box`
@@ -79,11 +80,20 @@ function setupOf(account: string, acl: Acl): Request[] {
     [`x-${level}-meta-temp-url-key`]: keyOf(path),
     [`x-${level}-meta-temp-url-key-2`]: keyOf(path, 2),
   });
-  const acls: Record<string, Acl> = { box: acl, empty: acl, private: {}, open: { read: '.r:*,.rlistings', write: '*:*' } };
+  const acls: Record<string, Acl> = {
+    box: acl,
+    empty: acl,
+    private: {},
+    open: { read: '.r:*,.rlistings', write: '*:*' },
+  };
   const requests: Request[] = [{ method: 'POST', path: account, headers: metadata('account', account) }];
   for (const [container, { read = '', write = '' }] of Object.entries(acls)) {
     const path = `${account}/${container}`;
-    requests.push({ method: 'PUT', path, headers: { ...metadata('container', path), 'x-container-read': read, 'x-container-write': write } });
+    requests.push({
+      method: 'PUT',
+      path,
+      headers: { ...metadata('container', path), 'x-container-read': read, 'x-container-write': write },
+    });
     for (const name of container === 'empty' ? [] : ['report', 'listed-name']) {
       const headers = { 'x-object-meta-note': 'private note', 'x-object-meta-public-title': 'public title' };
       requests.push({ method: 'PUT', path: `${path}/${name}`, headers, body: contentOf(path) });
@@ -92,7 +102,9 @@ function setupOf(account: string, acl: Acl): Request[] {
   return requests;
 }
 
-/** Stands in for the control process, which returns the snapshots of one account, or with null those of all accounts. */
+/**
+ * Stands in for the control process, which returns the snapshots of one account, or with null those of all accounts.
+ */
 function registryWith(snapshots: SnapshotsInMemory): SnapshotFilesOptions['ask'] {
   const rows = ACCOUNTS.map((account) => {
     const snapshot = snapshots.present.get(snapshots.add(SNAPSHOT_CONTENT.length));
@@ -126,6 +138,9 @@ function disclosuresOf({ headers, body }: Response): Disclosure[] {
 /** The status, side effects and disclosures in one line. For a correct denial the line is the status alone. */
 export function summaryOf(outcome: Outcome): string {
   const isDenial = outcome.status === 401 || outcome.status === 403;
-  const flags = [...(outcome.hasChanged ? ['changes state'] : []), ...(isDenial && outcome.wasBodyRead ? ['reads the body'] : [])];
+  const flags = [
+    ...(outcome.hasChanged ? ['changes state'] : []),
+    ...(isDenial && outcome.wasBodyRead ? ['reads the body'] : []),
+  ];
   return [outcome.status, ...flags, ...disclosuresOf(outcome)].join(', ');
 }

@@ -36,7 +36,10 @@ describe('an unsupported request', () => {
     ['x-object-manifest', { method: 'PUT', path: OBJECT, headers: { 'x-object-manifest': 'box/segment' }, body: '' }],
     ['x-symlink-target', { method: 'PUT', path: OBJECT, headers: { 'x-symlink-target': 'box/listed-name' }, body: '' }],
     ['content-range', { method: 'PUT', path: OBJECT, headers: { 'content-range': 'bytes 5-8/9' }, body: 'rest' }],
-    ['content-range', { method: 'POST', path: OBJECT, headers: { ...BINARY, 'content-range': 'bytes */*' }, body: 'more' }],
+    [
+      'content-range',
+      { method: 'POST', path: OBJECT, headers: { ...BINARY, 'content-range': 'bytes */*' }, body: 'more' },
+    ],
     ['x-source-object', { method: 'POST', path: OBJECT, headers: { 'x-source-object': '/box/listed-name' } }],
     ['x-object-bytes', { method: 'POST', path: OBJECT, headers: { 'x-object-bytes': '0' } }],
     ['x-source-account', { method: 'PUT', path: OBJECT, headers: { ...COPY, 'x-source-account': 'other' }, body: '' }],
@@ -46,11 +49,20 @@ describe('an unsupported request', () => {
     ['x-versions-enabled', { method: 'POST', path: 'demo/box', headers: { 'x-versions-enabled': 'true' } }],
     ['x-versions-location', { method: 'POST', path: 'demo/box', headers: { 'x-versions-location': 'empty' } }],
     ['x-history-location', { method: 'POST', path: 'demo/box', headers: { 'x-history-location': 'empty' } }],
-    ['x-container-sync-to', { method: 'POST', path: 'demo/box', headers: { 'x-container-sync-to': '//realm/cluster/a/c' } }],
-    ['x-container-policy-versioning', { method: 'PUT', path: 'demo/new', headers: { 'x-container-policy-versioning': 'auto' } }],
+    [
+      'x-container-sync-to',
+      { method: 'POST', path: 'demo/box', headers: { 'x-container-sync-to': '//realm/cluster/a/c' } },
+    ],
+    [
+      'x-container-policy-versioning',
+      { method: 'PUT', path: 'demo/new', headers: { 'x-container-policy-versioning': 'auto' } },
+    ],
     ['x-account-group-staff', { method: 'POST', path: 'demo', headers: { 'x-account-group-staff': 'other' } }],
     ['POST with data', { method: 'POST', path: 'demo/box?update', headers: BINARY, body: 'block' }],
-    ['POST with data', { method: 'POST', path: OBJECT, headers: { 'content-type': 'multipart/form-data; boundary=x' }, body: '--x--' }],
+    [
+      'POST with data',
+      { method: 'POST', path: OBJECT, headers: { 'content-type': 'multipart/form-data; boundary=x' }, body: '--x--' },
+    ],
   ])('with %s is refused and changes nothing (%#)', async (cause, request) => {
     const outcome = await tenants.attempt(request, owner);
     expect(outcome).toMatchObject({ status: 400, hasChanged: false, wasBodyRead: false });
@@ -64,7 +76,15 @@ describe('an unsupported request', () => {
 
 describe('a similar supported request', () => {
   it.each<[number, Request]>([
-    [201, { method: 'PUT', path: `${OBJECT}?format=json&unknown`, headers: { 'x-object-manifest': '', 'x-object-public': 'false' }, body: 'new' }],
+    [
+      201,
+      {
+        method: 'PUT',
+        path: `${OBJECT}?format=json&unknown`,
+        headers: { 'x-object-manifest': '', 'x-object-public': 'false' },
+        body: 'new',
+      },
+    ],
     [202, { method: 'POST', path: OBJECT, headers: BINARY, body: '' }],
     [204, { method: 'POST', path: 'demo/box?update', headers: { 'x-container-meta-more': '1' } }],
     [204, { method: 'DELETE', path: `${OBJECT}?version-id=null` }],
@@ -74,6 +94,8 @@ describe('a similar supported request', () => {
   });
 
   it('may add ?version to the URL of a public object', async () => {
-    expect(String((await tenants.attempt({ method: 'GET', path: 'demo/open/report?version=1.2' })).body)).toBe(contentOf('demo/open'));
+    expect(String((await tenants.attempt({ method: 'GET', path: 'demo/open/report?version=1.2' })).body)).toBe(
+      contentOf('demo/open'),
+    );
   });
 });

@@ -1,6 +1,6 @@
 /**
- * Fails each store call of an upload or a copy in turn, through the real Swift handler. A run without a fault records the calls, so a call that the
- * handler gains later is covered too.
+ * Fails each store call of an upload or a copy in turn, through the real Swift handler. A run without a fault records
+ * the calls, so a call that the handler gains later is covered too.
  */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -28,7 +28,10 @@ interface Fault {
   readonly isApplied: boolean;
 }
 
-/** Records calls and fails one. Each call completes in a later turn, so a handler that does not wait for one is detected. */
+/**
+ * Records calls and fails one. Each call completes in a later turn, so a handler that does not wait for one is
+ * detected.
+ */
 class FaultInjector {
   calls: string[] = [];
   fault: Fault | null = null;
@@ -86,7 +89,10 @@ async function newGateway() {
   const [clock, injector] = [new ManualClock(), new FaultInjector()];
   const users = new Users(clock);
   const token = await users.add('demo:anna', 'owner');
-  /** The generations that the gateway has received and not released, and those that the index owner has closed all the same. */
+  /**
+   * The generations that the gateway has received and not released, and those that the index owner has closed all the
+   * same.
+   */
   const [held, closed] = [new Set<Generation>(), new Set<Generation>()];
   let last = 0;
   const names = {
@@ -107,7 +113,10 @@ async function newGateway() {
   });
   const request = (each: Request) => send(swift, each, token);
 
-  /** Counts the blocks of the memory budget that are free: each stalled chunked upload takes one before it reads a second piece. */
+  /**
+   * Counts the blocks of the memory budget that are free: each stalled chunked upload takes one before it reads a
+   * second piece.
+   */
   async function freeBlocks(): Promise<number> {
     const disconnect = Promise.withResolvers<void>();
     let admitted = 0;
@@ -135,7 +144,12 @@ async function newGateway() {
     const listing = await request({ method: 'GET', path: 'demo/box?prefix=target&format=json' });
     const rows = JSON.parse(String(listing.body)) as { hash: string; bytes: number }[];
     const [count, used] = [listing.headers['x-container-object-count'], listing.headers['x-container-bytes-used']];
-    return { md5: object.status === 404 ? null : md5(object.body), listed: rows.map(({ hash, bytes }) => ({ hash, bytes })), count, used };
+    return {
+      md5: object.status === 404 ? null : md5(object.body),
+      listed: rows.map(({ hash, bytes }) => ({ hash, bytes })),
+      count,
+      used,
+    };
   }
 
   await request({ method: 'PUT', path: 'demo/box' });
@@ -158,7 +172,11 @@ interface Scenario {
 
 function upload(bytes: number, headers: Request['headers'] = {}): Scenario {
   const content = dataOf(bytes);
-  return { request: { method: 'PUT', path: TARGET, headers, body: content }, content, writes: Math.ceil(bytes / BLOCK_BYTES) };
+  return {
+    request: { method: 'PUT', path: TARGET, headers, body: content },
+    content,
+    writes: Math.ceil(bytes / BLOCK_BYTES),
+  };
 }
 
 const CHUNKED = { 'transfer-encoding': 'chunked' };
@@ -189,7 +207,11 @@ const SCENARIOS: Readonly<Record<string, Scenario>> = {
     content: source.subarray(1),
     writes: 1,
   },
-  'a COPY of a snapshot by its bytes': { request: { ...copy, path: 'demo/snapshots/monday' }, content: Buffer.from('of monday'), writes: 1 },
+  'a COPY of a snapshot by its bytes': {
+    request: { ...copy, path: 'demo/snapshots/monday' },
+    content: Buffer.from('of monday'),
+    writes: 1,
+  },
 };
 
 /** Returns a gateway that holds no generation and has recorded no call. */
@@ -216,13 +238,17 @@ describe.each(Object.entries(SCENARIOS))('%s', (_, scenario) => {
     expect((await clean.request(scenario.request)).status).toBe(201);
     const { calls } = clean.injector;
     expect(calls.filter((name) => name === 'blocks.writeBlock')).toHaveLength(scenario.writes);
-    expect([calls.at(-1), clean.injector.overtaking], 'the commit follows the last block write').toEqual(['index.change', []]);
+    expect([calls.at(-1), clean.injector.overtaking], 'the commit follows the last block write').toEqual([
+      'index.change',
+      [],
+    ]);
 
     for (const [call, name] of calls.entries()) {
       const isCommit = call === calls.length - 1;
       const faults: [Fault, number][] = [[{ call, code: 'unavailable', isApplied: false }, 503]];
       if (isCommit || name === 'blocks.writeBlock') faults.push([{ call, code: 'timeout', isApplied: true }, 503]);
-      if (name === 'blocks.writeBlock' && scenario.writes === 1) faults.push([{ call, code: 'no-space', isApplied: false }, 507]);
+      if (name === 'blocks.writeBlock' && scenario.writes === 1)
+        faults.push([{ call, code: 'no-space', isApplied: false }, 507]);
       for (const [fault, status] of faults) {
         const label = `${name}: ${JSON.stringify(fault)}`;
         const { clock, injector, held, request, freeBlocks, visibleState } = await prepared(scenario);
@@ -257,7 +283,8 @@ it('uploads that hold the whole memory budget all fail when their block writes f
   const { injector, request, freeBlocks } = await newGateway();
   injector.fault = { call: 'blocks.writeBlock', code: 'no-space', isApplied: false };
   const statuses: number[] = [];
-  for (let count = 0; count < BUDGET_BLOCKS; count++) void request(upload(BLOCK_BYTES + 1).request).then(({ status }) => statuses.push(status));
+  for (let count = 0; count < BUDGET_BLOCKS; count++)
+    void request(upload(BLOCK_BYTES + 1).request).then(({ status }) => statuses.push(status));
   do await nextTurn();
   while (injector.inFlight > 0);
   expect(statuses).toEqual(Array(BUDGET_BLOCKS).fill(507));

@@ -36,7 +36,12 @@ export class Users implements UserDirectory {
   set(user: string, role: KnownUser['role'], key = 'key'): void {
     const [account = '', name = ''] = user.split(':');
     const salt = Buffer.from(`salt ${++this.salts}`);
-    const keyHash = ['scrypt', COST, salt.toString('base64url'), scryptSync(key, salt, 32, { cost: COST }).toString('base64url')].join(':');
+    const keyHash = [
+      'scrypt',
+      COST,
+      salt.toString('base64url'),
+      scryptSync(key, salt, 32, { cost: COST }).toString('base64url'),
+    ].join(':');
     this.users.set(user, { account, name, role, keyHash, changedAtMs: 0 });
   }
 

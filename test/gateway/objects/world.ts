@@ -1,4 +1,7 @@
-/** The Object Storage API over a table that is a sorted array and a store in memory, with a snapshot beside what is stored. */
+/**
+ * The Object Storage API over a table that is a sorted array and a store in memory, with a snapshot beside what is
+ * stored.
+ */
 
 import type { Clock, Generation } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
@@ -37,7 +40,14 @@ export async function signedIn(): Promise<Record<string, string>> {
   return tokens;
 }
 
-const snapshot = { name: 'monday', bytes: 9, etag: 'snapshot-1', contentType: 'application/octet-stream', modifiedAtMs: 1000, hasSum: false };
+const snapshot = {
+  name: 'monday',
+  bytes: 9,
+  etag: 'snapshot-1',
+  contentType: 'application/octet-stream',
+  modifiedAtMs: 1000,
+  hasSum: false,
+};
 const reader = {
   has: (container: string) => container === 'snapshots',
   containers: async () => [{ name: 'snapshots', objects: 1, bytes: 9, modifiedAtMs: 1000 }],
@@ -72,10 +82,23 @@ export interface WorldParts {
 let lastGeneration = 0;
 
 export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> = {}): World {
-  const { table = new SortedTable(), blockStore = openMemoryStore(), snapshots = new SnapshotsInMemory().of(1) } = parts;
-  const { names = { take: async () => ++lastGeneration as Generation, release: () => undefined }, isOpen = () => true } = parts;
+  const {
+    table = new SortedTable(),
+    blockStore = openMemoryStore(),
+    snapshots = new SnapshotsInMemory().of(1),
+  } = parts;
+  const {
+    names = { take: async () => ++lastGeneration as Generation, release: () => undefined },
+    isOpen = () => true,
+  } = parts;
   const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots });
-  const data = new ObjectData({ blockStore, names, clock, uploadBytes: parts.uploadBytes ?? 64 << 20, pageCache: new PageCache() });
+  const data = new ObjectData({
+    blockStore,
+    names,
+    clock,
+    uploadBytes: parts.uploadBytes ?? 64 << 20,
+    pageCache: new PageCache(),
+  });
   const swift = new Swift({
     authentication: parts.authentication ?? authentication,
     reader: parts.reader ?? reader,

@@ -1,10 +1,16 @@
-/** What a cycle of collection removes and what it leaves alone: each rule, and the history that it is there for, as a short story. */
+/**
+ * What a cycle of collection removes and what it leaves alone: each rule, and the history that it is there for, as a
+ * short story.
+ */
 import { describe, expect, it } from 'vitest';
 import type { Generation, VolumeId } from '../../../src/base/index.ts';
 import { NAME_SET_MIN_BYTES } from '../../../src/mapper/core/name-set.ts';
 import { CollectionStory } from './story.ts';
 
-/** Volume `disk` with blocks 1, 2, 3 of generation 1, snapshot `base` of it, and block 2 written again under generation 2. */
+/**
+ * Volume `disk` with blocks 1, 2, 3 of generation 1, snapshot `base` of it, and block 2 written again under generation
+ * 2.
+ */
 async function sharedDisk(): Promise<{ story: CollectionStory; disk: VolumeId; base: VolumeId }> {
   const story = new CollectionStory();
   const disk = story.create('disk');
@@ -180,7 +186,14 @@ describe('a cycle', () => {
   it('keeps both objects of a layered block, in the tree and in the journal', async () => {
     const { story, disk, base } = await sharedDisk();
     await story.createObject(disk, 3);
-    const entry = { kind: 'layered', index: 3, generation: 2 as Generation, base: 1 as Generation, presenceLow: 1, presenceHigh: 0 } as const;
+    const entry = {
+      kind: 'layered',
+      index: 3,
+      generation: 2 as Generation,
+      base: 1 as Generation,
+      presenceLow: 1,
+      presenceHigh: 0,
+    } as const;
     await story.record(disk, entry);
     story.remove(base);
     await story.collect();
@@ -229,7 +242,8 @@ describe('a cycle', () => {
     const places = Array.from({ length: 1000 }, (_, place) => place * 65_536);
     await story.write(disk, ...places);
     const base = await story.snapshot(disk, 'base');
-    for (const [place, index] of places.entries()) if (place % 10 === 0) await story.record(disk, { kind: 'absent', index });
+    for (const [place, index] of places.entries())
+      if (place % 10 === 0) await story.record(disk, { kind: 'absent', index });
     await story.map(disk).fold();
     story.remove(base);
     const collection = story.collection({ memoryBytes: 4 * NAME_SET_MIN_BYTES });
@@ -322,7 +336,13 @@ describe('a cycle leaves alone', () => {
     await story.record(disk, { kind: 'absent', index: 1 });
     await story.map(disk).fold();
     story.onLook = async (look) => {
-      if (look === 3) story.registry.do({ type: 'cancelReservation', id: disk, epoch: story.registry.volume(disk).epoch, generation });
+      if (look === 3)
+        story.registry.do({
+          type: 'cancelReservation',
+          id: disk,
+          epoch: story.registry.volume(disk).epoch,
+          generation,
+        });
     };
     await story.collect();
     expect(await story.stored()).toEqual(['1/3', '2/2']);
@@ -332,7 +352,8 @@ describe('a cycle leaves alone', () => {
     const { story, disk, base } = await sharedDisk();
     story.remove(base);
     await story.map(disk).fold();
-    // The former owner, only paused, drops a block from its log; the new one had copied it before, and is slow to show its copy.
+    // The former owner, only paused, drops a block from its log; the new one had copied it before, and is slow to show
+    // its copy.
     story.registry.startNode('a');
     const { record } = story.registry.acquire(disk, 'b');
     const log = await story.store.readLog(disk);
@@ -354,7 +375,10 @@ describe('a cycle leaves alone', () => {
     const { root } = story.registry.volume(base);
     await story.store.remove('page', [{ generation: root?.generation as Generation, index: root?.sequence as number }]);
     const before = await story.stored();
-    await expect(story.collect()).rejects.toMatchObject({ code: 'corrupt', message: expect.stringContaining("snapshot 'base'") });
+    await expect(story.collect()).rejects.toMatchObject({
+      code: 'corrupt',
+      message: expect.stringContaining("snapshot 'base'"),
+    });
     expect(await story.stored()).toEqual(before);
     story.remove(base);
   });

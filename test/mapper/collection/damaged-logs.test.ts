@@ -20,7 +20,12 @@ async function openDisk(): Promise<{ story: CollectionStory; disk: VolumeId }> {
 }
 
 /** Makes the store show the logs of `disk` changed, for `reads` reads. */
-function distort(story: CollectionStory, disk: VolumeId, change: (log: VolumeLog) => VolumeLog, reads = Number.POSITIVE_INFINITY): () => void {
+function distort(
+  story: CollectionStory,
+  disk: VolumeId,
+  change: (log: VolumeLog) => VolumeLog,
+  reads = Number.POSITIVE_INFINITY,
+): () => void {
   const readLog = story.store.readLog.bind(story.store);
   let left = reads;
   story.store.readLog = async (id) => {
@@ -54,7 +59,10 @@ it('a flipped bit in any byte before the last frame stops the cycle until the jo
   const end = await lastFrameOf(story, disk);
   for (let at = 0; at < end; at++) {
     const restore = distort(story, disk, flipJournal(at));
-    await expect(story.collect(), `byte ${at}`).rejects.toMatchObject({ code: 'corrupt', message: expect.stringContaining("volume 'disk'") });
+    await expect(story.collect(), `byte ${at}`).rejects.toMatchObject({
+      code: 'corrupt',
+      message: expect.stringContaining("volume 'disk'"),
+    });
     restore();
   }
   expect(await story.stored()).toEqual(before);

@@ -1,4 +1,7 @@
-/** A small vocabulary for stories about collection: real maps over a store in memory, and a real registry, moved one step at a time. */
+/**
+ * A small vocabulary for stories about collection: real maps over a store in memory, and a real registry, moved one
+ * step at a time.
+ */
 import { ArchipelagoError, type Clock, type Generation, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { type BlockStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { Collection, type CollectionOptions } from '../../../src/mapper/collection/collector.ts';
@@ -81,7 +84,8 @@ export class CollectionStory {
     const map = this.map(id);
     await new Promise<void>((resolve, reject) => {
       const object = map.store.object(map.naming, index);
-      if (object.create(0, new Uint8Array(512).fill(1), { storeDone: (error) => (error ? reject(error) : resolve()) })) resolve();
+      if (object.create(0, new Uint8Array(512).fill(1), { storeDone: (error) => (error ? reject(error) : resolve()) }))
+        resolve();
     });
   }
 
@@ -126,7 +130,12 @@ export class CollectionStory {
   }
 
   begin() {
-    return this.registry.do({ type: 'beginCollection', node: 'a', livenessEpoch: this.registry.lifeOf('a'), startedAt: NOON });
+    return this.registry.do({
+      type: 'beginCollection',
+      node: 'a',
+      livenessEpoch: this.registry.lifeOf('a'),
+      startedAt: NOON,
+    });
   }
 
   collection(options: Partial<CollectionOptions> = {}): Collection {
@@ -168,7 +177,8 @@ export class CollectionStory {
 
   async stored(kind: 'object' | 'page' = 'object'): Promise<string[]> {
     const names: string[] = [];
-    for await (const batch of this.store.list(kind, () => true)) names.push(...batch.map(({ generation, index }) => `${generation}/${index}`));
+    for await (const batch of this.store.list(kind, () => true))
+      names.push(...batch.map(({ generation, index }) => `${generation}/${index}`));
     return names.sort();
   }
 

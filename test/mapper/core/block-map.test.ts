@@ -290,7 +290,9 @@ describe('the page cache', () => {
     store.load(map, rootMissing);
     const leaf = map.missing(0);
     const other = map.missing(1024);
-    expect(codeOf(() => map.install({ ...other, level: leaf.level, first: leaf.first }, store.read(other)))).toBe('corrupt');
+    expect(codeOf(() => map.install({ ...other, level: leaf.level, first: leaf.first }, store.read(other)))).toBe(
+      'corrupt',
+    );
     store.load(map, leaf);
     store.load(map, leaf);
     store.apply(map, truncate(1024));
@@ -309,16 +311,36 @@ const indexes = fc.oneof(
     .map(([border, offset]) => border + offset),
 );
 const changes: fc.Arbitrary<EntryChange> = fc.oneof(
-  { weight: 6, arbitrary: fc.tuple(indexes, fc.integer({ min: 1, max: 9 })).map(([index, value]) => plain(index, value)) },
-  { weight: 3, arbitrary: fc.tuple(indexes, fc.nat(9), fc.nat(3)).map(([index, base, presence]) => layered(index, 9, base, presence)) },
+  {
+    weight: 6,
+    arbitrary: fc.tuple(indexes, fc.integer({ min: 1, max: 9 })).map(([index, value]) => plain(index, value)),
+  },
+  {
+    weight: 3,
+    arbitrary: fc
+      .tuple(indexes, fc.nat(9), fc.nat(3))
+      .map(([index, base, presence]) => layered(index, 9, base, presence)),
+  },
   { weight: 3, arbitrary: indexes.map(absent) },
   { weight: 1, arbitrary: indexes.map(truncate) },
 );
-type Step = { do: 'change'; change: EntryChange } | { do: 'fold' | 'evict' | 'reload' | 'startFold' | 'endFold' } | { do: 'read'; index: number };
+type Step =
+  | { do: 'change'; change: EntryChange }
+  | { do: 'fold' | 'evict' | 'reload' | 'startFold' | 'endFold' }
+  | { do: 'read'; index: number };
 const steps: fc.Arbitrary<Step> = fc.oneof(
   { weight: 12, arbitrary: changes.map((change): Step => ({ do: 'change', change })) },
   { weight: 4, arbitrary: indexes.map((index): Step => ({ do: 'read', index })) },
-  { weight: 4, arbitrary: fc.constantFrom<Step>({ do: 'fold' }, { do: 'evict' }, { do: 'reload' }, { do: 'startFold' }, { do: 'endFold' }) },
+  {
+    weight: 4,
+    arbitrary: fc.constantFrom<Step>(
+      { do: 'fold' },
+      { do: 'evict' },
+      { do: 'reload' },
+      { do: 'startFold' },
+      { do: 'endFold' },
+    ),
+  },
 );
 
 describe('a map and its naive twin', () => {
@@ -372,23 +394,27 @@ describe('a map and its naive twin', () => {
 
   it('agree on leaves that fill up and empty', () => {
     fc.assert(
-      fc.property(fc.array(fc.tuple(fc.nat(1023), fc.nat(5), fc.boolean()), { minLength: 200, maxLength: 1500 }), fc.nat(1023), (writes, cut) => {
-        const store = new PageStore();
-        const twin = new NaiveMap();
-        const map = new BlockMap(null);
-        for (const [index, value, deep] of writes) {
-          const change = value === 0 ? absent(index) : deep ? layered(index, 1, 1, 7, value) : plain(index, value);
-          store.apply(map, change);
-          twin.apply(change);
-        }
-        expect(store.entries(map)).toEqual(twin.sorted());
-        const { root } = store.fold(map);
-        expect(store.entries(new BlockMap(root))).toEqual(twin.sorted());
-        store.apply(map, truncate(cut));
-        twin.apply(truncate(cut));
-        expect(store.entries(map)).toEqual(twin.sorted());
-        expect(map.blocks).toBe(twin.entries.size);
-      }),
+      fc.property(
+        fc.array(fc.tuple(fc.nat(1023), fc.nat(5), fc.boolean()), { minLength: 200, maxLength: 1500 }),
+        fc.nat(1023),
+        (writes, cut) => {
+          const store = new PageStore();
+          const twin = new NaiveMap();
+          const map = new BlockMap(null);
+          for (const [index, value, deep] of writes) {
+            const change = value === 0 ? absent(index) : deep ? layered(index, 1, 1, 7, value) : plain(index, value);
+            store.apply(map, change);
+            twin.apply(change);
+          }
+          expect(store.entries(map)).toEqual(twin.sorted());
+          const { root } = store.fold(map);
+          expect(store.entries(new BlockMap(root))).toEqual(twin.sorted());
+          store.apply(map, truncate(cut));
+          twin.apply(truncate(cut));
+          expect(store.entries(map)).toEqual(twin.sorted());
+          expect(map.blocks).toBe(twin.entries.size);
+        },
+      ),
       { numRuns: 40 },
     );
   });

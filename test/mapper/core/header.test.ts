@@ -31,9 +31,20 @@ describe('the header of a volume', () => {
 
   it('gives back what was put in', () => {
     const counter = fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER });
-    const list = (minLength: number) => fc.uniqueArray(counter, { minLength, maxLength: 9 }).map((of) => of.sort((a, b) => a - b).map(generation));
-    const root = fc.record({ generation: counter.map(generation), sequence: counter, checksum: fc.nat(0xffff_ffff), blocks: counter });
-    const rest = fc.record({ root: fc.option(root), segment: counter, uncleanGenerations: list(0), nextPageSequence: counter });
+    const list = (minLength: number) =>
+      fc.uniqueArray(counter, { minLength, maxLength: 9 }).map((of) => of.sort((a, b) => a - b).map(generation));
+    const root = fc.record({
+      generation: counter.map(generation),
+      sequence: counter,
+      checksum: fc.nat(0xffff_ffff),
+      blocks: counter,
+    });
+    const rest = fc.record({
+      root: fc.option(root),
+      segment: counter,
+      uncleanGenerations: list(0),
+      nextPageSequence: counter,
+    });
     fc.assert(
       fc.property(rest, list(1), fc.nat(8), (fields, liveGenerations, place) => {
         const namingGeneration = liveGenerations[place % liveGenerations.length] ?? generation(1);
@@ -50,7 +61,8 @@ describe('the header of a volume', () => {
       copy[bit >>> 3] = (copy[bit >>> 3] as number) ^ (1 << (bit & 7));
       expect(codeOf(() => decodeHeader(copy, volume))).toBe('corrupt');
     }
-    for (let length = 0; length < bytes.byteLength; length++) expect(codeOf(() => decodeHeader(bytes.subarray(0, length), volume))).toBe('corrupt');
+    for (let length = 0; length < bytes.byteLength; length++)
+      expect(codeOf(() => decodeHeader(bytes.subarray(0, length), volume))).toBe('corrupt');
     expect(codeOf(() => decodeHeader(bytes, 13 as VolumeId))).toBe('corrupt');
   });
 
@@ -66,10 +78,12 @@ describe('the header of a volume', () => {
 });
 
 describe('live generations', () => {
-  const naming = (value: number, closeOthers = false) => ({ kind: 'naming', generation: generation(value), closeOthers }) as const;
+  const naming = (value: number, closeOthers = false) =>
+    ({ kind: 'naming', generation: generation(value), closeOthers }) as const;
   const takeover = (value: number) => ({ kind: 'takeover', generation: generation(value) }) as const;
   const claimed = { kind: 'claimed' } as const;
-  const stateAfter = (...changes: GenerationChange[]): LiveState => changes.reduce(applyGenerations<LiveState>, NO_GENERATIONS);
+  const stateAfter = (...changes: GenerationChange[]): LiveState =>
+    changes.reduce(applyGenerations<LiveState>, NO_GENERATIONS);
   const state = (live: number[], unclean: number[], namingGeneration: number): LiveState => ({
     namingGeneration: generation(namingGeneration),
     liveGenerations: live.map(generation),
@@ -82,12 +96,28 @@ describe('live generations', () => {
     ['begin with a takeover where nobody was', stateAfter(takeover(3)), state([3], [], 3)],
     ['a cut leaves one', stateAfter(naming(3), naming(7, true)), state([7], [], 7)],
     ['a clean takeover adds one', stateAfter(naming(3), naming(7)), state([3, 7], [], 7)],
-    ['a takeover adds one and makes the others unclean', stateAfter(naming(3), takeover(7), takeover(5)), state([3, 5, 7], [3, 7], 5)],
+    [
+      'a takeover adds one and makes the others unclean',
+      stateAfter(naming(3), takeover(7), takeover(5)),
+      state([3, 5, 7], [3, 7], 5),
+    ],
     ['a handover passes on what is unclean', stateAfter(naming(3), takeover(7), naming(7)), state([3, 7], [3], 7)],
     ['claimed, nothing is unclean', stateAfter(naming(3), takeover(7), claimed), state([3, 7], [], 7)],
-    ['a further takeover makes it all unclean again', stateAfter(naming(3), takeover(7), claimed, takeover(9)), state([3, 7, 9], [3, 7], 9)],
-    ['a cut is the proof that nothing was unclean', stateAfter(naming(3), takeover(7), naming(8, true)), state([8], [], 8)],
-    ['the same takeover again changes nothing', stateAfter(naming(3), takeover(7), claimed, takeover(7)), state([3, 7], [], 7)],
+    [
+      'a further takeover makes it all unclean again',
+      stateAfter(naming(3), takeover(7), claimed, takeover(9)),
+      state([3, 7, 9], [3, 7], 9),
+    ],
+    [
+      'a cut is the proof that nothing was unclean',
+      stateAfter(naming(3), takeover(7), naming(8, true)),
+      state([8], [], 8),
+    ],
+    [
+      'the same takeover again changes nothing',
+      stateAfter(naming(3), takeover(7), claimed, takeover(7)),
+      state([3, 7], [], 7),
+    ],
     [
       'the same naming again changes nothing',
       applyGenerations({ ...stateAfter(naming(3)), nextPageSequence: 9 }, naming(3)),

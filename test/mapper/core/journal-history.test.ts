@@ -1,7 +1,8 @@
 /**
- * Owners come and go: they append, flush, switch segments, are killed, and lose power; each new one goes on from what it read. Verified:
- * after a kill everything that was appended is there; after a power failure everything that was flushed; what comes out is always a
- * prefix of what went in; and what was decided once (kept or dropped) stays so. Not verified: damage, which `journal.test.ts` does.
+ * Owners come and go: they append, flush, switch segments, are killed, and lose power; each new one goes on from what
+ * it read. Verified: after a kill everything that was appended is there; after a power failure everything that was
+ * flushed; what comes out is always a prefix of what went in; and what was decided once (kept or dropped) stays so. Not
+ * verified: damage, which `journal.test.ts` does.
  */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
@@ -45,7 +46,10 @@ class Host {
     this.flushed = this.marked;
   }
 
-  /** FLUSH: everything is made durable, while more is appended; then the mark is set for what was there before, and made durable. */
+  /**
+   * FLUSH: everything is made durable, while more is appended; then the mark is set for what was there before, and made
+   * durable.
+   */
   flush(meanwhile: readonly (readonly MapChange[])[], stopBefore: 'mark' | 'sync' | null): void {
     const covered = this.segment.writer.frames;
     const changes = this.history.length;
@@ -81,7 +85,8 @@ class Host {
     const fate = () => fates[place++ % fates.length] as number;
     for (const [number, stored] of this.disk) {
       const bytes = stored.bytes.slice();
-      for (let at = stored.synced; at < bytes.byteLength; at += 16) if (fate() % 3 === 0) bytes.fill(0, at, Math.min(at + 16, bytes.byteLength));
+      for (let at = stored.synced; at < bytes.byteLength; at += 16)
+        if (fate() % 3 === 0) bytes.fill(0, at, Math.min(at + 16, bytes.byteLength));
       const length = fate() % 2 === 0 ? bytes.byteLength : Math.max(stored.synced, bytes.byteLength - fate());
       this.disk.set(number, { bytes: bytes.subarray(0, length), synced: length });
       if (stored.synced === 0 && fate() % 3 === 0) this.disk.delete(number);
@@ -125,11 +130,13 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   // One that stops before its last sync leaves a mark of which nobody knows whether it is there for good.
   {
     weight: 4,
-    arbitrary: fc.tuple(fc.array(changes, { maxLength: 2 }), fc.constantFrom(null, null, 'mark' as const, 'sync' as const)).map(
-      ([meanwhile, stopBefore]): Step =>
-        (host) =>
-          host.flush(meanwhile, stopBefore),
-    ),
+    arbitrary: fc
+      .tuple(fc.array(changes, { maxLength: 2 }), fc.constantFrom(null, null, 'mark' as const, 'sync' as const))
+      .map(
+        ([meanwhile, stopBefore]): Step =>
+          (host) =>
+            host.flush(meanwhile, stopBefore),
+      ),
   },
   { weight: 1, arbitrary: fc.constant<Step>((host) => host.sync()) },
   { weight: 3, arbitrary: fc.constant<Step>((host) => host.switchSegment()) },

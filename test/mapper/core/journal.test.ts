@@ -4,7 +4,18 @@ import { concatBytes, crc32, type Epoch, type VolumeId, viewOf } from '../../../
 import { frameSeed, type JournalTail } from '../../../src/mapper/core/journal.ts';
 import { decodeSegments, type Replay } from '../../../src/mapper/core/replay.ts';
 import type { MapChange } from '../../../src/mapper/core/types.ts';
-import { anyChange, cut, type Found, flip, lose, naming, read, readSelfContained, Segment, volume } from './segments.ts';
+import {
+  anyChange,
+  cut,
+  type Found,
+  flip,
+  lose,
+  naming,
+  read,
+  readSelfContained,
+  Segment,
+  volume,
+} from './segments.ts';
 import { absent, codeOf, generation, layered, plain, truncate } from './support.ts';
 
 describe('a journal', () => {
@@ -22,7 +33,13 @@ describe('a journal', () => {
     const segment = new Segment(1).append(changes.slice(0, 2)).append([]).append(changes.slice(2), true);
     const replay = read([segment.found]);
     expect(replay.changes).toEqual(changes);
-    expect(replay).toMatchObject({ nextSegment: 2, torn: false, cutAt: null, droppedRecords: 0, tail: segment.writer.tail });
+    expect(replay).toMatchObject({
+      nextSegment: 2,
+      torn: false,
+      cutAt: null,
+      droppedRecords: 0,
+      tail: segment.writer.tail,
+    });
   });
 
   it('begins empty', () => {
@@ -36,12 +53,17 @@ describe('a journal', () => {
       cutAt: null,
       droppedRecords: 0,
     });
-    expect(read([new Segment(3).append([absent(1)]).found], 'boot-a', 5)).toMatchObject({ changes: [], nextSegment: 5 });
+    expect(read([new Segment(3).append([absent(1)]).found], 'boot-a', 5)).toMatchObject({
+      changes: [],
+      nextSegment: 5,
+    });
   });
 
   it('tells the epoch of the last owner that wrote what counts', () => {
     const one = new Segment(1, null, { epoch: 3 as Epoch }).append([plain(1, 1)], true);
-    const two = new Segment(2, one.writer.tail, { epoch: 5 as Epoch }).append([{ kind: 'takeover', generation: generation(9) }]);
+    const two = new Segment(2, one.writer.tail, { epoch: 5 as Epoch }).append([
+      { kind: 'takeover', generation: generation(9) },
+    ]);
     expect(read([one.found, two.found]).epoch).toBe(5);
     // Begun, and no more: of that one nothing is known.
     expect(read([one.found, cut(two.found, two.bytes.byteLength - 1)]).epoch).toBe(3);
@@ -96,7 +118,8 @@ describe('a journal', () => {
         expect(replay.changes.length).toBe(count);
         const whole = length === 0 || length === first || length === second;
         if (length > first) expect(replay.torn).toBe(!whole);
-        if (length > first && !whole) expect(replay.cutAt).toEqual({ segment: 1, position: count === 2 ? second : first });
+        if (length > first && !whole)
+          expect(replay.cutAt).toEqual({ segment: 1, position: count === 2 ? second : first });
       }
     });
 
@@ -140,7 +163,12 @@ describe('a journal', () => {
         .append([plain(4, 1)])
         .append([], true)
         .append([plain(5, 1)]);
-      expect(read([one.found, two.found], 'boot-b').changes).toEqual([plain(1, 1), plain(2, 1), plain(3, 1), plain(4, 1)]);
+      expect(read([one.found, two.found], 'boot-b').changes).toEqual([
+        plain(1, 1),
+        plain(2, 1),
+        plain(3, 1),
+        plain(4, 1),
+      ]);
       const unmarked = new Segment(2, one.writer.tail).append([plain(4, 1)]);
       expect(read([one.found, unmarked.found], 'boot-b')).toMatchObject({ changes: [plain(1, 1)], droppedRecords: 3 });
     });
@@ -163,7 +191,11 @@ describe('a journal', () => {
       const [first = 0, second = 0] = one.ends;
       expect(read([one.found], 'boot-b')).toMatchObject({ changes: [plain(1, 1)], droppedRecords: 2 });
       const holed = lose(one.found, first, second);
-      expect(read([holed], 'boot-b')).toMatchObject({ changes: [plain(1, 1)], torn: true, tail: { segment: 1, length: first } });
+      expect(read([holed], 'boot-b')).toMatchObject({
+        changes: [plain(1, 1)],
+        torn: true,
+        tail: { segment: 1, length: first },
+      });
       expect(codeOf(() => read([holed], 'boot-a'))).toBe('corrupt');
       expect(codeOf(() => read([lose(one.found, first - 20, second)], 'boot-b'))).toBe('corrupt');
       // Even a mark for none of its own segment's frames is one for the segments before.
@@ -189,14 +221,25 @@ describe('a journal', () => {
       expect(codeOf(() => read([lose(one.found, first - 20, first - 10)], 'boot-b'))).toBe('corrupt');
       expect(codeOf(() => read([lose(one.found, 0, 40)], 'boot-b'))).toBe('corrupt');
       const unmarked = new Segment(1).append([plain(1, 1)]).append([plain(2, 1)]);
-      expect(read([lose(unmarked.found, 0, 40)], 'boot-b')).toMatchObject({ changes: [], torn: true, tail: null, nextSegment: 2 });
+      expect(read([lose(unmarked.found, 0, 40)], 'boot-b')).toMatchObject({
+        changes: [],
+        torn: true,
+        tail: null,
+        nextSegment: 2,
+      });
     });
 
     it('ends where a whole segment was lost that nothing vouches for', () => {
       const one = new Segment(1).append([plain(1, 1)]).append([], true);
       const two = new Segment(2, one.writer.tail).append([plain(2, 1)]);
       const three = new Segment(3, two.writer.tail).append([plain(3, 1)]);
-      for (const lost of [[], [cut(two.found, 0)], [cut(two.found, 20)], [lose(two.found, 0)], [lose(two.found, 100)]]) {
+      for (const lost of [
+        [],
+        [cut(two.found, 0)],
+        [cut(two.found, 20)],
+        [lose(two.found, 0)],
+        [lose(two.found, 100)],
+      ]) {
         const replay = read([one.found, ...lost, three.found], 'boot-b');
         expect(replay.changes).toEqual([plain(1, 1)]);
         expect(replay).toMatchObject({ torn: true, nextSegment: 4, tail: { segment: 1 }, droppedRecords: 1 });
@@ -206,7 +249,10 @@ describe('a journal', () => {
         expect(codeOf(() => read([one.found, ...lost, resumed.found], 'boot-c'))).toBe('corrupt');
         // What goes on from here does not fall over what was lost.
         const four = new Segment(4, replay.tail, { bootId: 'boot-b' }).append([plain(4, 1)], true);
-        expect(read([one.found, ...lost, three.found, four.found], 'boot-b').changes).toEqual([plain(1, 1), plain(4, 1)]);
+        expect(read([one.found, ...lost, three.found, four.found], 'boot-b').changes).toEqual([
+          plain(1, 1),
+          plain(4, 1),
+        ]);
       }
     });
   });
@@ -214,9 +260,15 @@ describe('a journal', () => {
   it('refuses what belongs to another segment, volume or epoch', () => {
     const one = new Segment(1).append([plain(1, 1)]);
     expect(codeOf(() => read([{ number: 2, bytes: one.bytes }]))).toBe('corrupt');
-    expect(codeOf(() => decodeSegments([one.found], { volume: 8 as VolumeId, bootId: 'boot-a', fromSegment: 1 }))).toBe('corrupt');
+    expect(codeOf(() => decodeSegments([one.found], { volume: 8 as VolumeId, bootId: 'boot-a', fromSegment: 1 }))).toBe(
+      'corrupt',
+    );
     const later = new Segment(2, one.writer.tail, { epoch: 3 as Epoch }).append([plain(2, 1)]);
-    expect(codeOf(() => decodeSegments([one.found, later.found], { volume, bootId: 'boot-a', fromSegment: 1, epoch: 2 as Epoch }))).toBe('corrupt');
+    expect(
+      codeOf(() =>
+        decodeSegments([one.found, later.found], { volume, bootId: 'boot-a', fromSegment: 1, epoch: 2 as Epoch }),
+      ),
+    ).toBe('corrupt');
     const newer = new Segment(1, null, { epoch: 3 as Epoch }).append([plain(1, 1)]);
     const older = new Segment(2, newer.writer.tail).append([plain(2, 1)]);
     expect(codeOf(() => read([newer.found, older.found]))).toBe('corrupt');
@@ -276,10 +328,13 @@ describe('a journal', () => {
   });
 });
 
-const frames = fc.array(fc.record({ changes: fc.array(anyChange, { maxLength: 4 }), lag: fc.constantFrom(null, null, 0, 1, 2) }), {
-  minLength: 1,
-  maxLength: 6,
-});
+const frames = fc.array(
+  fc.record({ changes: fc.array(anyChange, { maxLength: 4 }), lag: fc.constantFrom(null, null, 0, 1, 2) }),
+  {
+    minLength: 1,
+    maxLength: 6,
+  },
+);
 const journals = fc.array(frames, { minLength: 1, maxLength: 4 });
 
 interface Written {
@@ -403,7 +458,9 @@ describe('a journal and chance', () => {
         const replay = readPrefix(written, found, 'boot-b');
         expect(replay?.changes.length).toBe(written.marked);
         // Going on from there, everything stays as it was decided, whatever the next reader finds behind.
-        const next = new Segment(replay?.nextSegment ?? 0, replay?.tail ?? null, { bootId: 'boot-b' }).append([plain(1, 77)]).append([], true);
+        const next = new Segment(replay?.nextSegment ?? 0, replay?.tail ?? null, { bootId: 'boot-b' })
+          .append([plain(1, 77)])
+          .append([], true);
         const again = read([...found, next.found], 'boot-c');
         expect(again.changes).toEqual([...written.changes.slice(0, written.marked), plain(1, 77)]);
       }),
@@ -412,7 +469,10 @@ describe('a journal and chance', () => {
   });
 
   it('after a power failure that took any ranges behind the last sync, all that was synced comes out of a self-contained one', () => {
-    const steps = fc.array(fc.record({ changes: fc.array(anyChange, { maxLength: 4 }), syncs: fc.boolean(), cuts: fc.boolean() }), { minLength: 1 });
+    const steps = fc.array(
+      fc.record({ changes: fc.array(anyChange, { maxLength: 4 }), syncs: fc.boolean(), cuts: fc.boolean() }),
+      { minLength: 1 },
+    );
     const losses = fc.array(fc.tuple(fc.nat(), fc.nat(200)), { maxLength: 5 });
     fc.assert(
       fc.property(steps, losses, (list, ranges) => {
@@ -421,12 +481,19 @@ describe('a journal and chance', () => {
         let synced = { changes: 0, segment: 0, bytes: 0, frames: 0 };
         for (const { changes, syncs, cuts } of list) {
           const before = segments.at(-1) as Segment;
-          const segment = cuts && before.ends.length > 0 ? new Segment(segments.length + 1, before.writer.tail) : before;
+          const segment =
+            cuts && before.ends.length > 0 ? new Segment(segments.length + 1, before.writer.tail) : before;
           if (segment !== before) segments.push(segment);
           const known = synced.segment === segments.length - 1 ? synced.frames : 0;
           segment.append(changes, known > 0 && known);
           all.push(...changes);
-          if (syncs) synced = { changes: all.length, segment: segments.length - 1, bytes: segment.bytes.byteLength, frames: segment.ends.length };
+          if (syncs)
+            synced = {
+              changes: all.length,
+              segment: segments.length - 1,
+              bytes: segment.bytes.byteLength,
+              frames: segment.ends.length,
+            };
         }
         const found = segments.map(({ found: left }, place) => {
           const from = place < synced.segment ? left.bytes.byteLength : place === synced.segment ? synced.bytes : 0;

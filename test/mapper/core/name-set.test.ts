@@ -4,7 +4,8 @@ import { type Generation, Prng } from '../../../src/base/index.ts';
 import { NAME_SET_MIN_BYTES, type Name, NameSet } from '../../../src/mapper/core/name-set.ts';
 
 const generationOf = (value: number) => value as Generation;
-const isBefore = (a: Name, b: Name) => a.generation < b.generation || (a.generation === b.generation && a.index < b.index);
+const isBefore = (a: Name, b: Name) =>
+  a.generation < b.generation || (a.generation === b.generation && a.index < b.index);
 
 /** What the set must say, from a list of all that was added. */
 class NaiveNames {
@@ -28,7 +29,9 @@ const name = fc.record({
   index: fc.oneof(
     fc.nat(200),
     fc.nat(300_000),
-    fc.tuple(fc.constantFrom(65_536, 131_072, 2 ** 32, 2 ** 42 - 3), fc.integer({ min: -2, max: 2 })).map(([border, offset]) => border + offset),
+    fc
+      .tuple(fc.constantFrom(65_536, 131_072, 2 ** 32, 2 ** 42 - 3), fc.integer({ min: -2, max: 2 }))
+      .map(([border, offset]) => border + offset),
   ),
 });
 
@@ -55,42 +58,48 @@ describe('a set of names', () => {
       expect(set.add(generationOf(1), index)).toBe(!twin.has(index));
       twin.add(index);
     }
-    for (let index = 0; index < 65_536; index++) if (set.has(generationOf(1), index) !== twin.has(index)) throw new Error(`wrong about ${index}`);
+    for (let index = 0; index < 65_536; index++)
+      if (set.has(generationOf(1), index) !== twin.has(index)) throw new Error(`wrong about ${index}`);
     expect(set.bytes).toBeLessThan(10_000);
   });
 
-  it.each([1, 2, 3, 4])('forgets only the highest names when it is full, and says so; passes cover everything (seed %d)', (seed) => {
-    const prng = new Prng(seed);
-    const names = Array.from({ length: 20_000 }, () => ({
-      generation: generationOf(1 + prng.below(seed % 2 === 0 ? 40 : 400)),
-      index: prng.below(seed % 2 === 0 ? 5_000_000 : 2_000),
-    }));
-    const covered = new Set<string>();
-    let from: Name | null = null;
-    let passes = 0;
-    for (;;) {
-      passes++;
-      const set: NameSet = new NameSet(NAME_SET_MIN_BYTES, from);
-      for (const { generation, index } of names) set.add(generation, index);
-      expect(set.bytes).toBeLessThanOrEqual(NAME_SET_MIN_BYTES);
-      for (const one of names) {
-        const inside: boolean = (from === null || !isBefore(one, from)) && (set.limit === null || isBefore(one, set.limit));
-        expect(set.covers(one.generation, one.index)).toBe(inside);
-        if (!inside) continue;
-        expect(set.has(one.generation, one.index)).toBe(true);
-        covered.add(`${one.generation}/${one.index}`);
+  it.each([1, 2, 3, 4])(
+    'forgets only the highest names when it is full, and says so; passes cover everything (seed %d)',
+    (seed) => {
+      const prng = new Prng(seed);
+      const names = Array.from({ length: 20_000 }, () => ({
+        generation: generationOf(1 + prng.below(seed % 2 === 0 ? 40 : 400)),
+        index: prng.below(seed % 2 === 0 ? 5_000_000 : 2_000),
+      }));
+      const covered = new Set<string>();
+      let from: Name | null = null;
+      let passes = 0;
+      for (;;) {
+        passes++;
+        const set: NameSet = new NameSet(NAME_SET_MIN_BYTES, from);
+        for (const { generation, index } of names) set.add(generation, index);
+        expect(set.bytes).toBeLessThanOrEqual(NAME_SET_MIN_BYTES);
+        for (const one of names) {
+          const inside: boolean =
+            (from === null || !isBefore(one, from)) && (set.limit === null || isBefore(one, set.limit));
+          expect(set.covers(one.generation, one.index)).toBe(inside);
+          if (!inside) continue;
+          expect(set.has(one.generation, one.index)).toBe(true);
+          covered.add(`${one.generation}/${one.index}`);
+        }
+        if (set.limit === null) break;
+        if (from !== null) expect(isBefore(from, set.limit)).toBe(true);
+        from = set.limit;
       }
-      if (set.limit === null) break;
-      if (from !== null) expect(isBefore(from, set.limit)).toBe(true);
-      from = set.limit;
-    }
-    expect(covered.size).toBe(new Set(names.map(({ generation, index }) => `${generation}/${index}`)).size);
-    expect(passes).toBeGreaterThan(1);
-  });
+      expect(covered.size).toBe(new Set(names.map(({ generation, index }) => `${generation}/${index}`)).size);
+      expect(passes).toBeGreaterThan(1);
+    },
+  );
 
   it('holds ten million objects of full volumes in little memory', () => {
     const set = new NameSet(64 << 20);
-    for (let generation = 1; generation <= 100; generation++) for (let index = 0; index < 100_000; index++) set.add(generationOf(generation), index);
+    for (let generation = 1; generation <= 100; generation++)
+      for (let index = 0; index < 100_000; index++) set.add(generationOf(generation), index);
     expect(set.limit).toBeNull();
     expect(set.bytes).toBeLessThan(2 << 20);
   });

@@ -5,7 +5,12 @@ import { Leaf } from '../../../src/mapper/core/leaf.ts';
 import { decodePage, encodeInner, encodeLeaf, Inner } from '../../../src/mapper/core/page.ts';
 import { codeOf, generation, layeredEntry } from './support.ts';
 
-const refOf = (bytes: Uint8Array, blocks: number): PageRef => ({ generation: generation(1), sequence: 1, checksum: crc32(bytes), blocks });
+const refOf = (bytes: Uint8Array, blocks: number): PageRef => ({
+  generation: generation(1),
+  sequence: 1,
+  checksum: crc32(bytes),
+  blocks,
+});
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');
 
 function leafOf(entries: Record<number, number>, layered: number[] = [], first = 0): Leaf {
@@ -79,11 +84,14 @@ describe('a page', () => {
   });
 
   it('gives back what was put in, whatever its form', () => {
-    const slots = fc.uniqueArray(fc.tuple(fc.nat(1023), fc.oneof(fc.constant(0), fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }))), {
-      selector: ([slot]) => slot,
-      minLength: 1,
-      maxLength: 1024,
-    });
+    const slots = fc.uniqueArray(
+      fc.tuple(fc.nat(1023), fc.oneof(fc.constant(0), fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }))),
+      {
+        selector: ([slot]) => slot,
+        minLength: 1,
+        maxLength: 1024,
+      },
+    );
     fc.assert(
       fc.property(slots, fc.nat(1000), (entries, place) => {
         const leaf = new Leaf(place * 1024);
@@ -107,7 +115,8 @@ describe('a page', () => {
 
   it('with any byte changed and a checksum to match, is a page or a typed error', () => {
     const inner = new Inner(2, 0);
-    for (const slot of [0, 3, 255]) inner.children[slot] = { generation: generation(6), sequence: slot, checksum: slot, blocks: 4 };
+    for (const slot of [0, 3, 255])
+      inner.children[slot] = { generation: generation(6), sequence: slot, checksum: slot, blocks: 4 };
     const samples = [
       { bytes: encodeLeaf(leafOf({ 1: 1, 3: 3, 1000: 9 }, [2, 700])), blocks: 5 },
       { bytes: encodeInner(inner), blocks: 12 },

@@ -8,9 +8,16 @@ import type { MapChange } from '../../../src/mapper/core/types.ts';
 import { absent, generation, layered, plain, truncate } from './support.ts';
 
 export const volume = 7 as VolumeId;
-export const naming = (value: number, closeOthers: boolean): MapChange => ({ kind: 'naming', generation: generation(value), closeOthers });
+export const naming = (value: number, closeOthers: boolean): MapChange => ({
+  kind: 'naming',
+  generation: generation(value),
+  closeOthers,
+});
 
-/** A segment as it grows: each append is a list of changes, with a mark for all frames before or for so many, or without. */
+/**
+ * A segment as it grows: each append is a list of changes, with a mark for all frames before or for so many, or
+ * without.
+ */
 export class Segment {
   readonly writer: FrameWriter;
   bytes = new Uint8Array(0);
@@ -62,7 +69,9 @@ const index = fc.nat(2000);
 /** Any change that a journal can record. */
 export const anyChange: fc.Arbitrary<MapChange> = fc.oneof(
   fc.tuple(index, fc.integer({ min: 1, max: 2 ** 40 })).map(([at, value]) => plain(at, value)),
-  fc.tuple(index, fc.integer({ min: 1, max: 99 }), fc.nat(99), fc.nat()).map(([at, value, base, presence]) => layered(at, value, base, presence)),
+  fc
+    .tuple(index, fc.integer({ min: 1, max: 99 }), fc.nat(99), fc.nat())
+    .map(([at, value, base, presence]) => layered(at, value, base, presence)),
   index.map(absent),
   index.map(truncate),
   fc.tuple(fc.integer({ min: 1, max: 99 }), fc.boolean()).map(([value, closeOthers]) => naming(value, closeOthers)),

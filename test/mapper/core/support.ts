@@ -6,7 +6,11 @@ import type { Fold } from '../../../src/mapper/core/fold.ts';
 import type { EntryChange, LayeredEntry } from '../../../src/mapper/core/types.ts';
 
 export const generation = (value: number): Generation => value as Generation;
-export const plain = (index: number, value: number): EntryChange => ({ kind: 'plain', index, generation: generation(value) });
+export const plain = (index: number, value: number): EntryChange => ({
+  kind: 'plain',
+  index,
+  generation: generation(value),
+});
 export const absent = (index: number): EntryChange => ({ kind: 'absent', index });
 export const truncate = (index: number): EntryChange => ({ kind: 'truncate', index });
 
@@ -80,7 +84,8 @@ export class PageStore {
   /** All entries, by what the map says. */
   entries(map: BlockMap): Map<number, number | LayeredEntry> {
     const entries = new Map<number, number | LayeredEntry>();
-    for (let index = this.next(map, 0); index !== END; index = this.next(map, index + 1)) entries.set(index, this.get(map, index));
+    for (let index = this.next(map, 0); index !== END; index = this.next(map, index + 1))
+      entries.set(index, this.get(map, index));
     return entries;
   }
 }

@@ -20,7 +20,10 @@ function diff(store: PageStore, older: PageRef | null, newer: PageRef | null, st
 }
 
 /** Pages and objects that the roots lead to, with how often a page was read. */
-function walk(store: PageStore, roots: readonly (PageRef | null)[]): { pages: string[]; objects: Set<string>; walk: PageWalk } {
+function walk(
+  store: PageStore,
+  roots: readonly (PageRef | null)[],
+): { pages: string[]; objects: Set<string>; walk: PageWalk } {
   const pages: string[] = [];
   const objects = new Set<string>();
   const walked = new PageWalk({
@@ -45,16 +48,27 @@ function sourceOf(entry: number | LayeredEntry | undefined, sub: number): number
   return ((word >>> (sub & 31)) & 1) === 1 ? entry.generation : entry.base;
 }
 
-const subBlocksOf = ({ first, end, zero }: DiffRange) => Array.from({ length: end - first }, (_, at): [number, boolean] => [first + at, zero]);
+const subBlocksOf = ({ first, end, zero }: DiffRange) =>
+  Array.from({ length: end - first }, (_, at): [number, boolean] => [first + at, zero]);
 
 const indexes = fc.oneof(
   fc.nat(20),
   fc.nat(3000),
-  fc.tuple(fc.constantFrom(1024, 2 ** 18, 2 ** 26, 2 ** 41), fc.integer({ min: -2, max: 2 })).map(([border, offset]) => border + offset),
+  fc
+    .tuple(fc.constantFrom(1024, 2 ** 18, 2 ** 26, 2 ** 41), fc.integer({ min: -2, max: 2 }))
+    .map(([border, offset]) => border + offset),
 );
 const change: fc.Arbitrary<EntryChange> = fc.oneof(
-  { weight: 5, arbitrary: fc.tuple(indexes, fc.integer({ min: 1, max: 4 })).map(([index, value]) => plain(index, value)) },
-  { weight: 2, arbitrary: fc.tuple(indexes, fc.nat(2), fc.nat(2)).map(([index, base, presence]) => layered(index, 9, base, presence)) },
+  {
+    weight: 5,
+    arbitrary: fc.tuple(indexes, fc.integer({ min: 1, max: 4 })).map(([index, value]) => plain(index, value)),
+  },
+  {
+    weight: 2,
+    arbitrary: fc
+      .tuple(indexes, fc.nat(2), fc.nat(2))
+      .map(([index, base, presence]) => layered(index, 9, base, presence)),
+  },
   { weight: 2, arbitrary: indexes.map(absent) },
   { weight: 1, arbitrary: indexes.map(truncate) },
 );
@@ -86,9 +100,14 @@ describe('a diff', () => {
         for (const older of built) {
           for (const newer of built) {
             const expected: [number, boolean][] = [];
-            for (const index of [...new Set([...older.entries.keys(), ...newer.entries.keys()])].sort((a, b) => a - b)) {
+            for (const index of [...new Set([...older.entries.keys(), ...newer.entries.keys()])].sort(
+              (a, b) => a - b,
+            )) {
               for (let sub = 0; sub < SUB_BLOCKS; sub++) {
-                const [before, after] = [sourceOf(older.entries.get(index), sub), sourceOf(newer.entries.get(index), sub)];
+                const [before, after] = [
+                  sourceOf(older.entries.get(index), sub),
+                  sourceOf(newer.entries.get(index), sub),
+                ];
                 if (before !== after) expected.push([index * SUB_BLOCKS + sub, after === 0]);
               }
             }
@@ -97,7 +116,9 @@ describe('a diff', () => {
             expect(got).toEqual(expected);
             // Going on from the middle gives the rest.
             const [start] = expected[Math.floor(expected.length / 2)] ?? [0];
-            expect(diff(store, older.root, newer.root, start).flatMap(subBlocksOf)).toEqual(expected.filter(([at]) => at >= start));
+            expect(diff(store, older.root, newer.root, start).flatMap(subBlocksOf)).toEqual(
+              expected.filter(([at]) => at >= start),
+            );
             for (const [place, range] of ranges.entries()) {
               const before = ranges[place - 1];
               if (before?.end === range.first) expect(before.zero).not.toBe(range.zero);
@@ -126,7 +147,9 @@ describe('a diff', () => {
     store.reads = 0;
     store.apply(map, plain(2 ** 30, 1));
     const grown = store.fold(map).root;
-    expect(diff(store, newer, grown)).toEqual([{ kind: 'range', first: 2 ** 36, end: 2 ** 36 + SUB_BLOCKS, zero: false }]);
+    expect(diff(store, newer, grown)).toEqual([
+      { kind: 'range', first: 2 ** 36, end: 2 ** 36 + SUB_BLOCKS, zero: false },
+    ]);
     // Both roots, one page between the new root and the shared one, and the new path.
     expect(store.reads).toBeLessThanOrEqual(6);
   });
@@ -138,7 +161,11 @@ describe('a walk', () => {
       fc.property(versions, (changes) => {
         const store = new PageStore();
         const built = build(store, changes);
-        const { pages, objects, walk: walked } = walk(store, [...built.map(({ root }) => root), built[0]?.root ?? null]);
+        const {
+          pages,
+          objects,
+          walk: walked,
+        } = walk(store, [...built.map(({ root }) => root), built[0]?.root ?? null]);
         expect(new Set(pages).size).toBe(pages.length);
         expect(pages.length).toBe(store.reads);
         expect(pages.length).toBe(store.pages.size);

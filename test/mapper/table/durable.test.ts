@@ -1,4 +1,6 @@
-/** Nobody hears of a change that a power failure could take back, and none is decided on what has been changed since. */
+/**
+ * Nobody hears of a change that a power failure could take back, and none is decided on what has been changed since.
+ */
 import { beforeEach, expect, test } from 'vitest';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
 import { SimStore } from '../../../chaos/sim/volume/store.ts';
@@ -73,9 +75,17 @@ beforeEach(async () => {
 
 const key = (name: string) => new Uint8Array(Buffer.from(name));
 const put = (name: string, value: string): Promise<void> =>
-  table.change([key(name)], () => ({ put: [{ key: key(name), value: key(value), blocks: [] }], remove: [], result: undefined }));
+  table.change([key(name)], () => ({
+    put: [{ key: key(name), value: key(value), blocks: [] }],
+    remove: [],
+    result: undefined,
+  }));
 const textOf = (entry: TableEntry | null | undefined) => entry && Buffer.from(entry.value).toString();
-const look = (found: readonly (TableEntry | null)[]): Decision<TableEntry | null> => ({ put: [], remove: [], result: found[0] ?? null });
+const look = (found: readonly (TableEntry | null)[]): Decision<TableEntry | null> => ({
+  put: [],
+  remove: [],
+  result: found[0] ?? null,
+});
 const everything = { from: key('a'), to: key('z'), limit: 10 };
 
 /** What has been told so far. */
@@ -134,7 +144,8 @@ test('a list waits for the last change in it, whichever name that has', async ()
   expect(list.value?.entries.map(textOf)).toEqual(['new', 'one']);
 });
 
-// Counterexample: one of two names is looked up at once, the other one takes long. Meanwhile the first is changed, and folded.
+// Counterexample: one of two names is looked up at once, the other one takes long. Meanwhile the first is changed, and
+// folded.
 test('a change is decided on what is there when it is decided', async () => {
   for (let number = 0; number < 100; number++) await put(`m${String(number).padStart(3, '0')}`, 'old');
   await table.fold();

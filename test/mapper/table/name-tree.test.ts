@@ -7,25 +7,28 @@ import { TableFold } from '../../../src/mapper/table/table-fold.ts';
 
 const NAMES = Array.from({ length: 2000 }, (_, place) => `photos/${place}\xe4`);
 
-it.each(['has written', 'has read'])('reads hardly any leaf for new names once it %s them, and finds all that are there', async (how) => {
-  const pages = new Map<number, Uint8Array>();
-  let reads = 0;
-  const readPage = async (_: Generation, sequence: number) => {
-    reads++;
-    return pages.get(sequence)!;
-  };
-  const empty = () => new NameTree({ readPage }, new PageCache(0), null);
-  const writer = empty();
-  const changes = new SortedMap<string | null>();
-  for (const name of NAMES) changes.set(name, name);
-  const fold = new TableFold(writer, changes, 4096, 1 as Generation, 0);
-  for await (const { sequence, bytes } of fold.pages) pages.set(sequence, bytes);
-  const tree = (how === 'has written' ? writer : empty()).at(fold.root);
-  if (how === 'has read') for (const name of NAMES) await tree.find(name);
+it.each(['has written', 'has read'])(
+  'reads hardly any leaf for new names once it %s them, and finds all that are there',
+  async (how) => {
+    const pages = new Map<number, Uint8Array>();
+    let reads = 0;
+    const readPage = async (_: Generation, sequence: number) => {
+      reads++;
+      return pages.get(sequence)!;
+    };
+    const empty = () => new NameTree({ readPage }, new PageCache(0), null);
+    const writer = empty();
+    const changes = new SortedMap<string | null>();
+    for (const name of NAMES) changes.set(name, name);
+    const fold = new TableFold(writer, changes, 4096, 1 as Generation, 0);
+    for await (const { sequence, bytes } of fold.pages) pages.set(sequence, bytes);
+    const tree = (how === 'has written' ? writer : empty()).at(fold.root);
+    if (how === 'has read') for (const name of NAMES) await tree.find(name);
 
-  reads = 0;
-  for (const name of NAMES) expect(await tree.find(`${name}.new`)).toBeNull();
-  // Without a cache each reads the root.
-  expect(reads - NAMES.length).toBeLessThan(NAMES.length / 100);
-  for (const name of NAMES) expect(await tree.find(name)).toBe(name);
-});
+    reads = 0;
+    for (const name of NAMES) expect(await tree.find(`${name}.new`)).toBeNull();
+    // Without a cache each reads the root.
+    expect(reads - NAMES.length).toBeLessThan(NAMES.length / 100);
+    for (const name of NAMES) expect(await tree.find(name)).toBe(name);
+  },
+);

@@ -1,4 +1,7 @@
-/** A table's tree and what is not folded yet, as one ordered map; `chaos/sim/table` has what happens when processes and disks fail. */
+/**
+ * A table's tree and what is not folded yet, as one ordered map; `chaos/sim/table` has what happens when processes and
+ * disks fail.
+ */
 import { expect, test } from 'vitest';
 import { SimDisk } from '../../../chaos/sim/volume/disk.ts';
 import { SimStore } from '../../../chaos/sim/volume/store.ts';
@@ -39,7 +42,11 @@ function drawKey(prng: Prng): Uint8Array {
 
 function drawEntry(prng: Prng, key: Uint8Array): TableEntry {
   const value = Buffer.alloc(prng.below(50) === 0 ? prng.below(2_000) : prng.below(60), prng.next32());
-  const run = () => ({ generation: (1 + prng.below(2 ** 31) * 2 ** 21) as Generation, first: prng.below(2 ** 31), count: 1 + prng.below(1000) });
+  const run = () => ({
+    generation: (1 + prng.below(2 ** 31) * 2 ** 21) as Generation,
+    first: prng.below(2 ** 31),
+    count: 1 + prng.below(1000),
+  });
   return { key, value, blocks: Array.from({ length: prng.below(3) }, run) };
 }
 
@@ -55,7 +62,14 @@ async function all(table: Table, query: ScanQuery): Promise<TableEntry[]> {
 }
 
 const plain = (entries: readonly (TableEntry | null)[]) =>
-  entries.map((entry) => entry && { ...entry, key: Buffer.from(entry.key).toString('hex'), value: Buffer.from(entry.value).toString('hex') });
+  entries.map(
+    (entry) =>
+      entry && {
+        ...entry,
+        key: Buffer.from(entry.key).toString('hex'),
+        value: Buffer.from(entry.value).toString('hex'),
+      },
+  );
 
 async function change(table: Table, seed: number): Promise<unknown> {
   const prng = new Prng(seed);
@@ -102,7 +116,8 @@ test('records of any size, also in the journal of an earlier owner, do not stop 
       blocks: Array.from({ length: 30_000 }, (_, at) => ({ generation: 1 as Generation, first: 2 * at, count: 1 })),
     },
   ];
-  const digest = (entry: TableEntry | null) => entry && JSON.stringify([Buffer.from(entry.value).toString('base64'), entry.blocks]);
+  const digest = (entry: TableEntry | null) =>
+    entry && JSON.stringify([Buffer.from(entry.value).toString('base64'), entry.blocks]);
   const first = await open(disk, 1);
   await first.change([], () => ({ result: null, put: entries, remove: [] }));
   await first.close();
@@ -110,7 +125,8 @@ test('records of any size, also in the journal of an earlier owner, do not stop 
     const table = await open(disk, number);
     await table.fold();
     expect(table.hasChanges).toBe(false);
-    for (const entry of entries) expect(digest(await table.get(entry.key)) === digest(entry), `owner ${number}, ${entry.key}`).toBe(true);
+    for (const entry of entries)
+      expect(digest(await table.get(entry.key)) === digest(entry), `owner ${number}, ${entry.key}`).toBe(true);
     await table.close();
   }
 });

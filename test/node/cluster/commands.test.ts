@@ -49,7 +49,9 @@ describe('up --detach', () => {
   it('returns, says what to type next, and down stops it', async () => {
     const { status, stdout, stderr } = await run('up --detach');
     expect([status, withoutProgress(stderr)]).toEqual([0, '']);
-    expect(stdout).toMatch(/^3 nodes are up in archipelago-data, store file, leader n1\.\nMade the volume 'first' of 10G\.\n/);
+    expect(stdout).toMatch(
+      /^3 nodes are up in archipelago-data, store file, leader n1\.\nMade the volume 'first' of 10G\.\n/,
+    );
     expect(stdout).toContain('npx archipelago cluster status');
     expect(stdout).not.toContain('ARCHIPELAGO_SOCKET');
     const again = await run('up --detach --json');
@@ -58,13 +60,20 @@ describe('up --detach', () => {
     const running = pids();
     expect(running.every(isAlive)).toBe(true);
     const stopped = await run('down --json');
-    expect([stopped.status, stopped.json]).toEqual([0, { stopped: running.map((pid, index) => ({ name: `n${index + 1}`, pid, killed: false })) }]);
+    expect([stopped.status, stopped.json]).toEqual([
+      0,
+      { stopped: running.map((pid, index) => ({ name: `n${index + 1}`, pid, killed: false })) },
+    ]);
     expect(running.some(isAlive)).toBe(false);
   });
 
   it('prints cluster.json with --json, and names the socket where the directory is not the usual one', async () => {
     const asJson = await run('up --detach --nodes 1 --json');
-    expect([asJson.status, asJson.stderr, asJson.json]).toEqual([0, '', JSON.parse(readFileSync(clusterFile(), 'utf8'))]);
+    expect([asJson.status, asJson.stderr, asJson.json]).toEqual([
+      0,
+      '',
+      JSON.parse(readFileSync(clusterFile(), 'utf8')),
+    ]);
     const elsewhere = await run('up --detach --nodes 1 --data other');
     expect(elsewhere.stdout).toContain(`export ARCHIPELAGO_SOCKET=${join(directory, 'other', 'n1', 'admin.sock')}`);
     expect((await run('down --data other')).stdout).toBe('Stopped n1.\n');
@@ -74,7 +83,11 @@ describe('up --detach', () => {
 describe('up --timeout', () => {
   it('refuses an invalid value before it creates anything', async () => {
     const { status, json } = await run('up --json --timeout soon');
-    expect([status, json.error.code, json.error.message]).toEqual([2, 'invalid-argument', expect.stringContaining('--timeout')]);
+    expect([status, json.error.code, json.error.message]).toEqual([
+      2,
+      'invalid-argument',
+      expect.stringContaining('--timeout'),
+    ]);
     expect(existsSync(data())).toBe(false);
   });
 
@@ -87,7 +100,9 @@ describe('up --timeout', () => {
     expect([status === 0, json.error.code, stdout]).toEqual([false, 'timeout', '']);
     expect(json.error.message).toMatch(/^the cluster is not ready after \d+ s: n1 does not respond yet$/);
     rmSync(join(data(), 'n1', 'unresponsive'));
-    expect((await run('up --detach')).stdout).toContain('The nodes were already running; finished the interrupted setup.\nMade the volume');
+    expect((await run('up --detach')).stdout).toContain(
+      'The nodes were already running; finished the interrupted setup.\nMade the volume',
+    );
   });
 });
 
@@ -144,7 +159,11 @@ describe('up in the foreground', () => {
     await run('down');
     writeFileSync(join(data(), 'n1', 'no-leader'), '');
     let child: ChildProcess | undefined;
-    const result = cli(['up', '--json'], { cwd: directory, launcher: LAUNCHER, onStart: (started) => (child = started) });
+    const result = cli(['up', '--json'], {
+      cwd: directory,
+      launcher: LAUNCHER,
+      onStart: (started) => (child = started),
+    });
     await waitFor(() => expect(existsSync(join(data(), 'n1', 'admin.sock'))).toBe(true));
     const started = readPidFile(join(data(), 'n1', 'node.pid'))!;
     child!.kill('SIGINT');

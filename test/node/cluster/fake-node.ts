@@ -1,9 +1,11 @@
 /**
- * A daemon as `up` sees one: takes `node start --config FILE`, answers what `up` asks on the admin socket, and ends at SIGTERM. It imports
- * nothing, because the tests start many. Files beside its node.toml make it misbehave: `refuse` (ends at once, with that text in its log),
- * `leave` (was removed from its cluster), `no-leader`, `stubborn` (ignores SIGTERM), `child` (leaves a process behind that ends by itself a moment later),
- * `no-quorum`, `unresponsive`, `other-member` (of another host), `version` and `stale-level` (it reports their content), and `fail-upgrade`, `fail-volume`
- * and `fail-readyz` (the request fails with their content as the error code). It records its `arguments` and `requests`; the nodes share the file `level`.
+ * A daemon as `up` sees one: takes `node start --config FILE`, answers what `up` asks on the admin socket, and ends at
+ * SIGTERM. It imports nothing, because the tests start many. Files beside its node.toml make it misbehave: `refuse`
+ * (ends at once, with that text in its log), `leave` (was removed from its cluster), `no-leader`, `stubborn` (ignores
+ * SIGTERM), `child` (leaves a process behind that ends by itself a moment later), `no-quorum`, `unresponsive`,
+ * `other-member` (of another host), `version` and `stale-level` (it reports their content), and `fail-upgrade`,
+ * `fail-volume` and `fail-readyz` (the request fails with their content as the error code). It records its `arguments`
+ * and `requests`; the nodes share the file `level`.
  */
 import { spawn } from 'node:child_process';
 import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -30,16 +32,30 @@ const level = () => Number(textOf('stale-level') ?? (existsSync(levelFile) ? rea
 const volumes: object[] = [];
 
 function clusterView() {
-  const peers = readdirSync(dirname(home)).filter((entry) => entry !== name && existsSync(join(home, '..', entry, 'node.toml')));
+  const peers = readdirSync(dirname(home)).filter(
+    (entry) => entry !== name && existsSync(join(home, '..', entry, 'node.toml')),
+  );
   // As on a slow host, the status of the peers has timed out.
-  const down = [...peers, ...(wants('other-member') ? ['far'] : [])].map((peer) => ({ name: peer, up: false, version: '' }));
+  const down = [...peers, ...(wants('other-member') ? ['far'] : [])].map((peer) => ({
+    name: peer,
+    up: false,
+    version: '',
+  }));
   const nodes = [{ name, up: true, version: textOf('version') ?? '0.3.0' }, ...down];
-  return { leader: wants('no-leader') ? null : 'n1', quorum: !wants('no-quorum'), nodes, level: level(), latestLevel: 2 };
+  return {
+    leader: wants('no-leader') ? null : 'n1',
+    quorum: !wants('no-quorum'),
+    nodes,
+    level: level(),
+    latestLevel: 2,
+  };
 }
 
 function respond(request: string, body: string): object {
   const failure = textOf(
-    { 'POST /v1/cluster/upgrade': 'fail-upgrade', 'POST /v1/volumes': 'fail-volume', 'GET /readyz': 'fail-readyz' }[request] ?? 'none',
+    { 'POST /v1/cluster/upgrade': 'fail-upgrade', 'POST /v1/volumes': 'fail-volume', 'GET /readyz': 'fail-readyz' }[
+      request
+    ] ?? 'none',
   );
   if (failure !== null) return { error: { code: failure, message: `failed with ${failure}` } };
   if (request === 'GET /v1/cluster') return clusterView();

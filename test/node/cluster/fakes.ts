@@ -9,7 +9,8 @@ export const fakeExecutable = {
   version: '0.3.0',
   command: [process.execPath, join(import.meta.dirname, 'fake-node.ts')],
   async makeIdentity(path: string) {
-    if (!existsSync(path)) writeFileSync(path, `peer-${basename(dirname(path))}-${randomBytes(4).toString('hex')}`, { mode: 0o600 });
+    if (!existsSync(path))
+      writeFileSync(path, `peer-${basename(dirname(path))}-${randomBytes(4).toString('hex')}`, { mode: 0o600 });
     return readFileSync(path, 'utf8');
   },
 };

@@ -33,8 +33,11 @@ afterEach(async () => {
   rmSync(directory, { recursive: true });
 });
 
-const level = async () => (await new AdminClient(join(directory, 'n1', 'admin.sock'), systemClock).call<ClusterView>('GET', '/v1/cluster')).level;
-const runUp = (keepLevel: boolean) => up({ ...SHAPE, directory, keepLevel, timeoutMs: null }, environment, new AbortController().signal);
+const level = async () =>
+  (await new AdminClient(join(directory, 'n1', 'admin.sock'), systemClock).call<ClusterView>('GET', '/v1/cluster'))
+    .level;
+const runUp = (keepLevel: boolean) =>
+  up({ ...SHAPE, directory, keepLevel, timeoutMs: null }, environment, new AbortController().signal);
 
 it('is the newest for a node that is started without `up`', async () => {
   const [node] = inspect(directory, await prepareDirectory(directory, SHAPE, environment.makeIdentity));

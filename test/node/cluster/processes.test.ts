@@ -5,7 +5,15 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { lockDirectory } from '../../../src/node/cluster/lock.ts';
 import { freePorts, isFree } from '../../../src/node/cluster/ports.ts';
-import { groupActivity, groupMembers, identityOf, isRunning, readPidFile, tailOf, writePidFile } from '../../../src/node/cluster/processes.ts';
+import {
+  groupActivity,
+  groupMembers,
+  identityOf,
+  isRunning,
+  readPidFile,
+  tailOf,
+  writePidFile,
+} from '../../../src/node/cluster/processes.ts';
 import { waitFor } from '../../support/wait.ts';
 
 const scratch = () => mkdtempSync(join(tmpdir(), 'arch-proc-'));
@@ -81,7 +89,9 @@ describe('the lock of a directory', () => {
   it('is held by one at a time, by whatever path', async () => {
     const directory = scratch();
     const unlock = await lockDirectory(directory);
-    await expect(lockDirectory(join(directory, '..', directory.split('/').at(-1)!))).rejects.toMatchObject({ code: 'in-use' });
+    await expect(lockDirectory(join(directory, '..', directory.split('/').at(-1)!))).rejects.toMatchObject({
+      code: 'in-use',
+    });
     await unlock();
     await (await lockDirectory(directory))();
     rmSync(directory, { recursive: true });
@@ -102,7 +112,8 @@ describe('the lock of a directory', () => {
 
 describe('the activity of a process', () => {
   it('is sleeping, busy in any thread with growing CPU time, or paused', async () => {
-    const code = "process.stdin.on('data', () => new (require('node:worker_threads').Worker)('for (;;);', { eval: true }))";
+    const code =
+      "process.stdin.on('data', () => new (require('node:worker_threads').Worker)('for (;;);', { eval: true }))";
     const child = spawn(process.execPath, ['-e', code], { detached: true });
     onTestFinished(() => void child.kill('SIGKILL'));
     const identity = identityOf(child.pid!)!;

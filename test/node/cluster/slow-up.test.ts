@@ -45,7 +45,8 @@ const environment = () => ({
   note: (line: string) => void notes.push(line),
   progress: (line: string) => void progress.push(line),
 });
-const read = (...path: string[]) => (existsSync(join(directory, ...path)) ? readFileSync(join(directory, ...path), 'utf8') : '');
+const read = (...path: string[]) =>
+  existsSync(join(directory, ...path)) ? readFileSync(join(directory, ...path), 'utf8') : '';
 const put = (node: string, flag: string, text = '') => writeFileSync(join(directory, node, flag), text);
 const clear = (node: string, flag: string) => rmSync(join(directory, node, flag));
 const processOf = (node: string) => readPidFile(join(directory, node, 'node.pid'));
@@ -70,7 +71,11 @@ function until(expectation: () => void): Promise<void> {
 
 function start(request: Partial<UpRequest> = {}) {
   const interrupt = new AbortController();
-  const result = up({ ...SHAPE, directory, nodes: null, keepLevel: false, timeoutMs: null, ...request }, environment(), interrupt.signal);
+  const result = up(
+    { ...SHAPE, directory, nodes: null, keepLevel: false, timeoutMs: null, ...request },
+    environment(),
+    interrupt.signal,
+  );
   let hasEnded = false;
   const end = () => {
     hasEnded = true;
@@ -121,15 +126,18 @@ describe('a new cluster', () => {
     await started.ended();
   });
 
-  it.each(['fail-upgrade', 'fail-volume'])('fails on %s with a final error, and the next run finishes the setup', async (flag) => {
-    await prepare(1, 'new');
-    put('n1', flag, 'no-space');
-    await expect(start().ended()).rejects.toMatchObject({ code: 'no-space' });
-    expect([running(), isSetUp(), read('cluster.json')]).toEqual([0, false, '']);
-    clear('n1', flag);
-    expect(await start().ended()).toMatchObject({ madeFirstVolume: true, raisedTo: null });
-    expect(level()).toBe(2);
-  });
+  it.each(['fail-upgrade', 'fail-volume'])(
+    'fails on %s with a final error, and the next run finishes the setup',
+    async (flag) => {
+      await prepare(1, 'new');
+      put('n1', flag, 'no-space');
+      await expect(start().ended()).rejects.toMatchObject({ code: 'no-space' });
+      expect([running(), isSetUp(), read('cluster.json')]).toEqual([0, false, '']);
+      clear('n1', flag);
+      expect(await start().ended()).toMatchObject({ madeFirstVolume: true, raisedTo: null });
+      expect(level()).toBe(2);
+    },
+  );
 
   it('accepts a first volume that an earlier attempt created', async () => {
     await prepare(1, 'new');
@@ -150,7 +158,10 @@ describe('a new cluster', () => {
   it('fails instead of staying below the newest level when a node has another version', async () => {
     await prepare(1, 'new');
     put('n1', 'version', '0.2.0');
-    await expect(start().ended()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('node n1 runs 0.2.0') });
+    await expect(start().ended()).rejects.toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('node n1 runs 0.2.0'),
+    });
     expect([level(), isSetUp()]).toEqual([1, false]);
   });
 
@@ -171,7 +182,13 @@ describe('an existing cluster', () => {
     ['with --keep-level', 'existing', 1, (): void => undefined, true],
     ['while a member is older', 'existing', 3, () => put('n3', 'version', '0.2.0'), false],
     ['while it has a member on another host', 'existing', 1, () => put('n1', 'other-member'), false],
-    ['when a member on another host has joined after an interrupted setup', 'new', 1, () => put('n1', 'other-member'), false],
+    [
+      'when a member on another host has joined after an interrupted setup',
+      'new',
+      1,
+      () => put('n1', 'other-member'),
+      false,
+    ],
     ['when it is at the newest level', 'existing', 1, () => put('', 'level', '2'), false],
   ] as const)('is not raised %s', async (_, age, nodeCount, arrange, keepLevel) => {
     await prepare(nodeCount, age);
@@ -225,7 +242,10 @@ describe('waiting for the nodes', () => {
   it('ends when a node stays paused, and stops that node without killing it', async () => {
     const { started, pid } = await pauseWithoutLeader();
     clock.advance(121_000);
-    await expect(started.ended()).rejects.toMatchObject({ code: 'timeout', hint: expect.stringContaining(`process ${pid} has not run`) });
+    await expect(started.ended()).rejects.toMatchObject({
+      code: 'timeout',
+      hint: expect.stringContaining(`process ${pid} has not run`),
+    });
     expect([running(), notes]).toEqual([0, []]);
   });
 
@@ -235,9 +255,12 @@ describe('waiting for the nodes', () => {
     put('n2', 'no-quorum');
     put('n3', 'fail-readyz', 'internal');
     const started = start({ timeoutMs: 90_000 });
-    await until(() => expect(Math.min(...['n1', 'n2', 'n3'].map((name) => count(name, 'GET /readyz')))).toBeGreaterThan(1));
+    await until(() =>
+      expect(Math.min(...['n1', 'n2', 'n3'].map((name) => count(name, 'GET /readyz')))).toBeGreaterThan(1),
+    );
     clock.advance(90_000);
-    const message = 'the cluster is not ready after 90 s: n1 has no lease; n2 has no quorum; n3 does not respond yet (failed with internal)';
+    const message =
+      'the cluster is not ready after 90 s: n1 has no lease; n2 has no quorum; n3 does not respond yet (failed with internal)';
     await expect(started.ended()).rejects.toMatchObject({ code: 'timeout', message });
     expect(running()).toBe(0);
   });
@@ -259,6 +282,9 @@ describe('waiting for the nodes', () => {
     const started = start();
     await until(() => expect(count('n1', CREATE)).toBeGreaterThan(0));
     process.kill(processOf('n1')!.pid, 'SIGKILL');
-    await expect(started.ended()).rejects.toMatchObject({ code: 'io-error', message: expect.stringContaining('node n1 was ended by SIGKILL') });
+    await expect(started.ended()).rejects.toMatchObject({
+      code: 'io-error',
+      message: expect.stringContaining('node n1 was ended by SIGKILL'),
+    });
   });
 });

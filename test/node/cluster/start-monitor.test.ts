@@ -24,7 +24,10 @@ function follow(scripts: Record<string, Script>, timeoutMs: number | null = null
   const lines: string[] = [];
   const nodes = Object.keys(scripts);
   const activity = (name: string) =>
-    scripts[name]!(manual.nowMs() / 1000).map((each, index) => ({ pid: 100 * (nodes.indexOf(name) + 1) + index, ...each }));
+    scripts[name]!(manual.nowMs() / 1000).map((each, index) => ({
+      pid: 100 * (nodes.indexOf(name) + 1) + index,
+      ...each,
+    }));
   const monitor = new StartMonitor({ nodes, activity, timeoutMs, clock, report: (line) => lines.push(line) });
   return {
     monitor,
@@ -78,7 +81,10 @@ describe('a slow start continues', () => {
     expect(advance(599)).toBeUndefined();
     monitor.setStage('n1', 'noLeader');
     expect(advance(599)).toBeUndefined();
-    expect(advance(1)).toMatchObject({ code: 'timeout', hint: expect.stringContaining('no node has made progress for 600 s') });
+    expect(advance(1)).toMatchObject({
+      code: 'timeout',
+      hint: expect.stringContaining('no node has made progress for 600 s'),
+    });
   });
 
   it.each([
@@ -138,7 +144,9 @@ describe('a hung start ends', () => {
   });
 
   it('although an idle node is sometimes seen running', () => {
-    const { advance } = follow({ n1: (second) => [{ state: second % 10 === 0 ? 'busy' : 'sleeping', cpuTicks: second }] });
+    const { advance } = follow({
+      n1: (second) => [{ state: second % 10 === 0 ? 'busy' : 'sleeping', cpuTicks: second }],
+    });
     expect(advance(140)).toMatchObject({ code: 'timeout' });
   });
 
@@ -157,7 +165,10 @@ describe('--timeout', () => {
     const { monitor, advance } = follow({ n1: starved }, 10_000);
     expect(advance(9)).toBeUndefined();
     monitor.setStage('n1', 'noLeader');
-    expect(advance(1)).toMatchObject({ code: 'timeout', message: 'the cluster is not ready after 10 s: n1 knows no leader' });
+    expect(advance(1)).toMatchObject({
+      code: 'timeout',
+      message: 'the cluster is not ready after 10 s: n1 knows no leader',
+    });
   });
 
   it('replaces the limits for a start without progress', () => {

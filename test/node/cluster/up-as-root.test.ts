@@ -21,7 +21,10 @@ requireTools(['root'])('the first up of root', () => {
     mkdirSync(elsewhere);
     symlinkSync(elsewhere, store);
     lchownSync(store, 65534, 65534);
-    await expect(start()).rejects.toMatchObject({ code: 'conflict', message: `${store} is a link that another user has made` });
+    await expect(start()).rejects.toMatchObject({
+      code: 'conflict',
+      message: `${store} is a link that another user has made`,
+    });
     expect([readdirSync(elsewhere), existsSync(join(directory, 'n1'))]).toEqual([[], false]);
     lchownSync(store, 0, 0);
     atTestEnd(() => down(directory, environment));

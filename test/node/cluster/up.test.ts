@@ -32,7 +32,17 @@ const environment = { ...fakeExecutable, note: (line: string) => void notes.push
 const noCeph = { conf: null, user: null, mapsPool: null, blocksPool: null, namespace: null };
 const start = (request: Partial<UpRequest> = {}) =>
   up(
-    { directory, nodes: null, store: null, ceph: noCeph, listen: null, storeDirectory: null, keepLevel: false, timeoutMs: null, ...request },
+    {
+      directory,
+      nodes: null,
+      store: null,
+      ceph: noCeph,
+      listen: null,
+      storeDirectory: null,
+      keepLevel: false,
+      timeoutMs: null,
+      ...request,
+    },
     environment,
     new AbortController().signal,
   );
@@ -42,7 +52,8 @@ const pids = () => cluster().nodes.map(({ pid }) => pid);
 const isAlive = (pid: number) => identityOf(pid) !== null;
 const running = () => inspect(directory, { nodes: 3, joined: [] }).filter((node) => node.running !== null).length;
 const put = (node: string, flag: string, text = '') => writeFileSync(join(directory, node, flag), text);
-const edit = (path: string, from: string | RegExp, to: string) => writeFileSync(path, readFileSync(path, 'utf8').replace(from, to));
+const edit = (path: string, from: string | RegExp, to: string) =>
+  writeFileSync(path, readFileSync(path, 'utf8').replace(from, to));
 
 function volumesOf(adminSocket: string): Promise<unknown> {
   return new Promise((resolve, reject) => {
@@ -58,7 +69,12 @@ function volumesOf(adminSocket: string): Promise<unknown> {
 describe('the first up', () => {
   it('makes three nodes, a first volume, and cluster.json', async () => {
     const result = await start();
-    expect(result).toMatchObject({ leader: 'n1', started: ['n1', 'n2', 'n3'], madeFirstVolume: true, cluster: cluster() });
+    expect(result).toMatchObject({
+      leader: 'n1',
+      started: ['n1', 'n2', 'n3'],
+      madeFirstVolume: true,
+      cluster: cluster(),
+    });
     expect(cluster().nodes.map((node: object) => Object.keys(node))).toEqual(
       Array(3).fill(['name', 'peerId', 'pid', 'adminSocket', 'nbdSocket', 'httpUrl', 'listen']),
     );
@@ -69,9 +85,17 @@ describe('the first up', () => {
       const config = loadConfig(join(home, 'node.toml'));
       expect(config).toMatchObject({ name, listen, store: { kind: 'file', directory: join(directory, 'store') } });
       expect(config.bootstrap!.members).toHaveLength(3);
-      expect(config.bootstrap!.members.find((member) => member.name === name)).toEqual({ name, peerId, control: listen, data: config.dataListen });
+      expect(config.bootstrap!.members.find((member) => member.name === name)).toEqual({
+        name,
+        peerId,
+        control: listen,
+        data: config.dataListen,
+      });
     }
-    const addresses = inspect(directory, { nodes: 3, joined: [] }).flatMap(({ config }) => [config.listen, config.dataListen]);
+    const addresses = inspect(directory, { nodes: 3, joined: [] }).flatMap(({ config }) => [
+      config.listen,
+      config.dataListen,
+    ]);
     expect(new Set(addresses).size).toBe(6);
     expect(new Set(cluster().nodes.map(({ peerId }) => peerId)).size).toBe(3);
     expect(await volumesOf(cluster().nodes[0]!.adminSocket)).toEqual([{ name: 'first', size: 10 * 1024 ** 3 }]);
@@ -87,7 +111,10 @@ describe('the first up', () => {
     [{ nodes: 1, listen: '/ip4/0.0.0.0/tcp/7001' }, /no address that others could dial/],
     [{ store: 'memory', storeDirectory: '/mnt' }, /the store memory has no --store-directory/],
   ])('refuses %j and makes nothing', async (wanted, message) => {
-    await expect(start(wanted)).rejects.toMatchObject({ code: 'invalid-argument', message: expect.stringMatching(message) });
+    await expect(start(wanted)).rejects.toMatchObject({
+      code: 'invalid-argument',
+      message: expect.stringMatching(message),
+    });
     expect(existsSync(join(wanted.directory ?? directory, 'archipelago.json'))).toBe(false);
     expect(existsSync(join(wanted.directory ?? directory, 'n1'))).toBe(false);
   });
@@ -131,14 +158,19 @@ describe('the first up', () => {
       [{ listen: '/ip4/127.0.0.9/tcp/1' }, 'has --listen /ip4/127.0.0.9/tcp/7001'],
       [{ storeDirectory: directory }, `has --store-directory ${places.storeDirectory}`],
     ] as const) {
-      await expect(start(other)).rejects.toMatchObject({ code: 'invalid-argument', message: expect.stringContaining(message) });
+      await expect(start(other)).rejects.toMatchObject({
+        code: 'invalid-argument',
+        message: expect.stringContaining(message),
+      });
     }
     await start(places);
   });
 
   it('leaves what is not said of Ceph to the defaults', async () => {
     await start({ store: 'rados', nodes: 1, ceph: { ...noCeph, conf: '/c' } });
-    expect(readFileSync(join(directory, 'n1', 'node.toml'), 'utf8')).toMatch(/\[store\]\nkind = "rados"\ncephConf = "\/c"\n\n/);
+    expect(readFileSync(join(directory, 'n1', 'node.toml'), 'utf8')).toMatch(
+      /\[store\]\nkind = "rados"\ncephConf = "\/c"\n\n/,
+    );
   });
 
   it('is done again where it was interrupted, but never over the data of a node', async () => {
@@ -148,7 +180,10 @@ describe('the first up', () => {
     await stop();
     rmSync(join(directory, 'archipelago.json'));
     mkdirSync(join(directory, 'n1', 'raft'));
-    await expect(start()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('has the node n1, but no archipelago.json') });
+    await expect(start()).rejects.toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('has the node n1, but no archipelago.json'),
+    });
   });
 });
 
@@ -161,7 +196,9 @@ describe('up on a directory that is there', () => {
     expect(before.nodes.some(({ pid }) => isAlive(pid))).toBe(false);
     const after = await start();
     expect(after.madeFirstVolume).toBe(false);
-    expect(after.cluster.nodes.map(({ pid: _, ...rest }) => rest)).toEqual(before.nodes.map(({ pid: _, ...rest }) => rest));
+    expect(after.cluster.nodes.map(({ pid: _, ...rest }) => rest)).toEqual(
+      before.nodes.map(({ pid: _, ...rest }) => rest),
+    );
     expect(readFileSync(join(directory, 'archipelago.json'), 'utf8')).toBe(id);
     expect(await volumesOf(after.cluster.nodes[0]!.adminSocket)).toEqual([]);
   });
@@ -175,7 +212,10 @@ describe('up on a directory that is there', () => {
     expect(pids()).toEqual(before);
     await expect(start({ nodes: 3, store: 'file' })).rejects.toMatchObject({ code: 'already-running' });
     for (const wanted of [{ nodes: 5 }, { nodes: 1 }, { store: 'memory' }] as const) {
-      await expect(start(wanted)).rejects.toMatchObject({ code: 'invalid-argument', message: expect.stringContaining('not ') });
+      await expect(start(wanted)).rejects.toMatchObject({
+        code: 'invalid-argument',
+        message: expect.stringContaining('not '),
+      });
     }
     expect(pids().every(isAlive)).toBe(true);
   });
@@ -207,7 +247,10 @@ describe('up on a directory that is there', () => {
     expect((await again).started).toEqual(['n1']);
     await stop();
     await hold();
-    await expect(start()).rejects.toMatchObject({ code: 'in-use', message: expect.stringContaining(`port ${port} of node n1`) });
+    await expect(start()).rejects.toMatchObject({
+      code: 'in-use',
+      message: expect.stringContaining(`port ${port} of node n1`),
+    });
     holder.close();
   });
 
@@ -248,7 +291,10 @@ describe('up on a directory that is there', () => {
     for (const name of ['n1', 'n2']) rmSync(join(directory, name), { recursive: true });
     expect((await start()).started).toEqual(['n3']);
     expect(await stop()).toMatchObject([{ name: 'n3' }]);
-    await expect(start({ nodes: 1 })).rejects.toMatchObject({ code: 'invalid-argument', message: expect.stringMatching(/--nodes 3, not 1/) });
+    await expect(start({ nodes: 1 })).rejects.toMatchObject({
+      code: 'invalid-argument',
+      message: expect.stringMatching(/--nodes 3, not 1/),
+    });
     rmSync(join(directory, 'n3'), { recursive: true });
     await expect(start()).rejects.toMatchObject({ code: 'not-found' });
   });
@@ -256,11 +302,18 @@ describe('up on a directory that is there', () => {
   it('starts and stops nodes that joined later', async () => {
     await start({ nodes: 1 });
     const path = join(directory, 'archipelago.json');
-    cpSync(join(directory, 'n1'), join(directory, 'web'), { recursive: true, filter: (from) => !/\.(sock|pid|log)$/.test(from) });
+    cpSync(join(directory, 'n1'), join(directory, 'web'), {
+      recursive: true,
+      filter: (from) => !/\.(sock|pid|log)$/.test(from),
+    });
     edit(join(directory, 'web', 'node.toml'), /"n1"/g, '"web"');
     edit(join(directory, 'web', 'node.toml'), '[[bootstrap', '[[join');
     edit(join(directory, 'web', 'node.toml'), /^(listen|dataListen) = .*\n/gm, '');
-    edit(join(directory, 'web', 'node.toml'), /^/, 'listen = "/ip4/127.0.0.1/tcp/0"\ndataListen = "/ip4/127.0.0.1/tcp/0"\n');
+    edit(
+      join(directory, 'web', 'node.toml'),
+      /^/,
+      'listen = "/ip4/127.0.0.1/tcp/0"\ndataListen = "/ip4/127.0.0.1/tcp/0"\n',
+    );
     edit(path, '"joined": []', '"joined": ["web"]');
     const { cluster: file, started } = await start();
     expect(started).toEqual(['web']);
@@ -287,7 +340,10 @@ describe('up on a directory that is there', () => {
     await stop();
     const file = join(directory, 'n2', 'node.toml');
     edit(file, /^/, 'colour = 1\n');
-    await expect(start()).rejects.toMatchObject({ code: 'invalid-argument', message: expect.stringContaining(`${file}: unknown key 'colour'`) });
+    await expect(start()).rejects.toMatchObject({
+      code: 'invalid-argument',
+      message: expect.stringContaining(`${file}: unknown key 'colour'`),
+    });
     expect(existsSync(join(directory, 'n1', 'node.pid'))).toBe(false);
   });
 
@@ -306,12 +362,17 @@ describe('an up that fails', () => {
     put('n2', 'refuse', 'first line\nError: listen EADDRINUSE: 127.0.0.1:7001');
     await expect(start()).rejects.toMatchObject({
       code: 'in-use',
-      message: 'node n2 exited with status 1; the end of its log:\nfirst line\nError: listen EADDRINUSE: 127.0.0.1:7001',
+      message:
+        'node n2 exited with status 1; the end of its log:\nfirst line\nError: listen EADDRINUSE: 127.0.0.1:7001',
       hint: `see ${join(directory, 'n2', 'node.log')}`,
     });
     expect(running()).toBe(0);
     expect(existsSync(join(directory, 'cluster.json'))).toBe(false);
-    put('n2', 'refuse', '{"level":50,"node":"n2","error":"no luck","tries":2,"msg":"stopping"}\n{"level":50,"hint":null,"msg":"stopped"}');
+    put(
+      'n2',
+      'refuse',
+      '{"level":50,"node":"n2","error":"no luck","tries":2,"msg":"stopping"}\n{"level":50,"hint":null,"msg":"stopped"}',
+    );
     await expect(start()).rejects.toMatchObject({
       code: 'io-error',
       message: expect.stringMatching(/ log:\nstopping; error: no luck; tries: 2\nstopped$/),
@@ -369,7 +430,9 @@ describe('down', () => {
     put('n1', 'stubborn');
     await start();
     const [pid] = pids();
-    expect(await stopDaemons(inspect(directory, { nodes: 1, joined: [] }), environment, 300)).toEqual([{ name: 'n1', pid, killed: true }]);
+    expect(await stopDaemons(inspect(directory, { nodes: 1, joined: [] }), environment, 300)).toEqual([
+      { name: 'n1', pid, killed: true },
+    ]);
     expect(notes).toEqual(['node n1 has not stopped within 0.3 s; killing it']);
     expect(isAlive(pid!)).toBe(false);
   });

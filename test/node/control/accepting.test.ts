@@ -15,26 +15,37 @@ function doubtful(level: number, reason: string) {
   const { id } = story.create('disk', { labels: doubtLabel(reason) });
   const { epoch } = story.acquire(id, 'a').record;
   if (level >= 4) story.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
-  const raft = { propose: async (command: Uint8Array) => story.registry.apply(command, 1, 1).result, readBarrier: async () => undefined };
+  const raft = {
+    propose: async (command: Uint8Array) => story.registry.apply(command, 1, 1).result,
+    readBarrier: async () => undefined,
+  };
   /** As an owner does: each attempt uses an epoch, and a log without a record gets one. */
   const open = async () => {
     story.do({ type: 'releaseUnclean', id, epoch: story.volume(id).epoch });
     const { record } = story.acquire(id, 'a');
-    if (reason === LOG_IS_MISSING && (doubtOf(record) !== null || record.logEnd)) throw new ArchipelagoError('corrupt', 'the log is missing');
+    if (reason === LOG_IS_MISSING && (doubtOf(record) !== null || record.logEnd))
+      throw new ArchipelagoError('corrupt', 'the log is missing');
     if (level >= 4 && !record.logEnd) story.do({ type: 'noteLog', id, epoch: record.epoch, end: NEW_LOG });
   };
-  const accept = (acceptsLoss: boolean) => acceptVolume({ raft, registry: story.registry, open }, story.volume(id), acceptsLoss);
+  const accept = (acceptsLoss: boolean) =>
+    acceptVolume({ raft, registry: story.registry, open }, story.volume(id), acceptsLoss);
   return { accept, record: () => story.volume(id) };
 }
 
-it.each([false, true])('clears the mark, and keeps the record of a log that opens (loss accepted: %s)', async (acceptsLoss) => {
-  const { accept } = doubtful(4, 'it may have grown');
-  expect(await accept(acceptsLoss)).toMatchObject({ labels: {}, logEnd: { segment: 1 } });
-});
+it.each([false, true])(
+  'clears the mark, and keeps the record of a log that opens (loss accepted: %s)',
+  async (acceptsLoss) => {
+    const { accept } = doubtful(4, 'it may have grown');
+    expect(await accept(acceptsLoss)).toMatchObject({ labels: {}, logEnd: { segment: 1 } });
+  },
+);
 
 it.each([3, 4])('gives a missing log up only if the loss is accepted, at level %i', async (level) => {
   const { accept, record } = doubtful(level, LOG_IS_MISSING);
-  await expect(accept(false)).rejects.toMatchObject({ code: 'corrupt', hint: expect.stringContaining('--i-accept-loss') });
+  await expect(accept(false)).rejects.toMatchObject({
+    code: 'corrupt',
+    hint: expect.stringContaining('--i-accept-loss'),
+  });
   expect(doubtOf(record())).toBe(LOG_IS_MISSING);
   await accept(true);
   expect([doubtOf(record()), record().logEnd]).toEqual([null, level >= 4 ? NEW_LOG : undefined]);

@@ -1,4 +1,7 @@
-/** The admin service and the object gateway of one node, in this process: the real registry, object service and layouts over a store in memory. */
+/**
+ * The admin service and the object gateway of one node, in this process: the real registry, object service and layouts
+ * over a store in memory.
+ */
 import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
 import type { NewUser } from '../../../src/gateway/index.ts';
 import { Authentication } from '../../../src/gateway/objects/index.ts';
@@ -22,19 +25,33 @@ async function newRegistry(level: number, calls: Interceptor) {
   const registry = new Registry();
   let index = 0;
   const raft = {
-    propose: (command: Uint8Array) => calls.run(decodeCommand(command).type, () => registry.apply(command, ++index, 1).result),
+    propose: (command: Uint8Array) =>
+      calls.run(decodeCommand(command).type, () => registry.apply(command, ++index, 1).result),
     readBarrier: async () => undefined,
   };
-  const apply = <Type extends Command['type']>(command: Extract<Command, { type: Type }>) => propose<Type>(raft, command);
+  const apply = <Type extends Command['type']>(command: Extract<Command, { type: Type }>) =>
+    propose<Type>(raft, command);
   const addresses = { peerId: 'peer', controlAddresses: [], dataAddresses: [] };
-  const { livenessEpoch } = await apply<'startNode'>({ type: 'startNode', name: 'n1', ...addresses, version: versionOf(level) });
+  const { livenessEpoch } = await apply<'startNode'>({
+    type: 'startNode',
+    name: 'n1',
+    ...addresses,
+    version: versionOf(level),
+  });
   for (let next = 2; next <= level; next++) await apply({ type: 'raiseLevel', level: next });
   const own = async (id: Parameters<Registry['byId']>[0]) => {
-    const { record } = await apply<'acquire'>({ type: 'acquire', id, node: 'n1', livenessEpoch, epoch: registry.byId(id)!.epoch });
+    const { record } = await apply<'acquire'>({
+      type: 'acquire',
+      id,
+      node: 'n1',
+      livenessEpoch,
+      epoch: registry.byId(id)!.epoch,
+    });
     return { id, epoch: record.epoch };
   };
   const table = await own((await apply<'createTable'>({ type: 'createTable', createdAt: CREATED_AT })).id);
-  const openGeneration = async () => (await apply<'openUploads'>({ type: 'openUploads', ...table, count: 1 }))[0] as Generation;
+  const openGeneration = async () =>
+    (await apply<'openUploads'>({ type: 'openUploads', ...table, count: 1 }))[0] as Generation;
   /** Takes the first snapshot of a volume. */
   async function snapshot(volume: string, name: string): Promise<void> {
     const owned = await own(registry.byName(volume)!.id);
@@ -87,9 +104,18 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   /** Adds `ACCOUNT:USER`, and returns the header with its token. */
   async function addUser(fullName: string, fields: Partial<NewUser> = {}): Promise<RequestHeaders> {
     const [account = '', user = ''] = fullName.split(':');
-    const { key } = await admin.users.add({ account, user, operator: false, member: false, key: null, reuse: false, ...fields });
+    const { key } = await admin.users.add({
+      account,
+      user,
+      operator: false,
+      member: false,
+      key: null,
+      reuse: false,
+      ...fields,
+    });
     const issued = await authentication.signIn(account, user, key);
-    if (issued === null || issued === 'busy') throw new ArchipelagoError('forbidden', `${fullName} could not authenticate`);
+    if (issued === null || issued === 'busy')
+      throw new ArchipelagoError('forbidden', `${fullName} could not authenticate`);
     return { 'x-auth-token': issued.token };
   }
 
@@ -109,5 +135,19 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
       if (status >= 300) throw new Error(`${each.method} ${each.path} failed with ${status}`);
     }
   }
-  return { admin, registry, clock, calls, swift, table, objects, blockStore, snapshot, addUser, finish, request, store };
+  return {
+    admin,
+    registry,
+    clock,
+    calls,
+    swift,
+    table,
+    objects,
+    blockStore,
+    snapshot,
+    addUser,
+    finish,
+    request,
+    store,
+  };
 }

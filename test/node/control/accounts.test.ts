@@ -10,7 +10,11 @@ import { settle } from '../../objects/support.ts';
 import { type AccountCluster, newAccountCluster } from './account-cluster.ts';
 
 const REPORT = 'demo/box/report';
-const SHARED = { 'x-container-read': '.r:*,.rlistings', 'x-container-write': 'other', 'x-container-meta-temp-url-key-2': 'container key' };
+const SHARED = {
+  'x-container-read': '.r:*,.rlistings',
+  'x-container-write': 'other',
+  'x-container-meta-temp-url-key-2': 'container key',
+};
 const ACCOUNT_METADATA: Request = {
   method: 'POST',
   path: 'demo',
@@ -26,8 +30,14 @@ async function start(level?: number): Promise<void> {
 }
 
 const fill = () =>
-  cluster.store(anna, ACCOUNT_METADATA, { method: 'PUT', path: 'demo/box', headers: SHARED }, { method: 'PUT', path: REPORT, body: 'secret' });
-const statusOf = async (request: Request, credentials?: RequestHeaders) => (await cluster.request(request, credentials)).status;
+  cluster.store(
+    anna,
+    ACCOUNT_METADATA,
+    { method: 'PUT', path: 'demo/box', headers: SHARED },
+    { method: 'PUT', path: REPORT, body: 'secret' },
+  );
+const statusOf = async (request: Request, credentials?: RequestHeaders) =>
+  (await cluster.request(request, credentials)).status;
 
 async function removeAnna(): Promise<void> {
   await cluster.admin.users.remove('demo', 'anna');
@@ -37,7 +47,11 @@ async function removeAnna(): Promise<void> {
 function temporaryUrl(method: string, key: string): Request {
   const expires = Math.floor(cluster.clock.wallMs() / 1000) + 60;
   const signature = createHmac('sha256', key).update(`${method}\n${expires}\n/v1/AUTH_${REPORT}`).digest('hex');
-  return { method, path: `${REPORT}?temp_url_expires=${expires}&temp_url_sig=${signature}`, ...(method === 'PUT' && { body: 'secret' }) };
+  return {
+    method,
+    path: `${REPORT}?temp_url_expires=${expires}&temp_url_sig=${signature}`,
+    ...(method === 'PUT' && { body: 'secret' }),
+  };
 }
 
 /** Runs all steps, and returns their results. */
@@ -62,7 +76,12 @@ describe('an account whose last user is removed', () => {
       await statusOf({ method: 'GET', path: REPORT }, anna),
       await statusOf({ method: 'PUT', path: 'demo/box/new', body: 'x' }, bob),
       await statusOf(
-        { method: 'PUT', path: 'other/mine/copy', headers: { 'x-copy-from': 'box/report', 'x-copy-from-account': 'AUTH_demo' }, body: '' },
+        {
+          method: 'PUT',
+          path: 'other/mine/copy',
+          headers: { 'x-copy-from': 'box/report', 'x-copy-from-account': 'AUTH_demo' },
+          body: '',
+        },
         bob,
       ),
       await statusOf({ method: 'GET', path: REPORT }, root),
@@ -83,7 +102,11 @@ describe('an account whose last user is removed', () => {
     await prepare();
     await removeAnna();
     const message = `account 'demo' has no user, but still has ${remains}`;
-    await expect(cluster.addUser('demo:new')).rejects.toMatchObject({ code: 'exists', message, hint: expect.stringContaining('--reuse') });
+    await expect(cluster.addUser('demo:new')).rejects.toMatchObject({
+      code: 'exists',
+      message,
+      hint: expect.stringContaining('--reuse'),
+    });
     expect(cluster.registry.users()).toEqual([]);
     await cluster.addUser('demo:new', { reuse: true });
   });
@@ -106,7 +129,10 @@ describe('an account whose last user is removed', () => {
     const heir = await cluster.addUser('demo:new', { reuse: true });
     expect(String((await cluster.request({ method: 'GET', path: REPORT }, heir)).body)).toBe('secret');
     expect((await cluster.request({ method: 'HEAD', path: 'demo' }, heir)).headers['x-account-meta-note']).toBe('kept');
-    expect([await statusOf(temporaryUrl('PUT', 'account key')), await statusOf(temporaryUrl('PUT', 'container key'))]).toEqual([401, 401]);
+    expect([
+      await statusOf(temporaryUrl('PUT', 'account key')),
+      await statusOf(temporaryUrl('PUT', 'container key')),
+    ]).toEqual([401, 401]);
   });
 
   it.each([
@@ -114,30 +140,36 @@ describe('an account whose last user is removed', () => {
     ['temporary URL', true, 401],
     ['token', false, 201],
     ['temporary URL', false, 201],
-  ])('an upload by %s that outlasts its credentials, with a new holder of the name: %s', async (kind, isReplaced, status) => {
-    await fill();
-    const rest = Promise.withResolvers<void>();
-    async function* body() {
-      yield Buffer.from('la');
-      await rest.promise;
-      yield Buffer.from('te');
-    }
-    const [path, credentials] = kind === 'token' ? [REPORT, anna] : [temporaryUrl('PUT', 'account key').path, {}];
-    const upload = cluster.swift.answer({
-      method: 'PUT',
-      url: `/v1/AUTH_${path}`,
-      origin: '',
-      headers: { ...credentials, 'content-length': '4' },
-      body: body(),
-    });
-    await settle();
-    cluster.clock.advance(25 * 3_600_000);
-    if (isReplaced) await purge();
-    const user = await cluster.addUser('demo:new');
-    await cluster.store(user, { method: 'PUT', path: 'demo/box' });
-    rest.resolve();
-    expect([(await upload).status, await statusOf({ method: 'HEAD', path: REPORT }, user)]).toEqual([status, isReplaced ? 404 : 200]);
-  });
+  ])(
+    'an upload by %s that outlasts its credentials, with a new holder of the name: %s',
+    async (kind, isReplaced, status) => {
+      await fill();
+      const rest = Promise.withResolvers<void>();
+      async function* body() {
+        yield Buffer.from('la');
+        await rest.promise;
+        yield Buffer.from('te');
+      }
+      const [path, credentials] = kind === 'token' ? [REPORT, anna] : [temporaryUrl('PUT', 'account key').path, {}];
+      const upload = cluster.swift.answer({
+        method: 'PUT',
+        url: `/v1/AUTH_${path}`,
+        origin: '',
+        headers: { ...credentials, 'content-length': '4' },
+        body: body(),
+      });
+      await settle();
+      cluster.clock.advance(25 * 3_600_000);
+      if (isReplaced) await purge();
+      const user = await cluster.addUser('demo:new');
+      await cluster.store(user, { method: 'PUT', path: 'demo/box' });
+      rest.resolve();
+      expect([(await upload).status, await statusOf({ method: 'HEAD', path: REPORT }, user)]).toEqual([
+        status,
+        isReplaced ? 404 : 200,
+      ]);
+    },
+  );
 });
 
 describe.each([3, 4])('at feature level %d', (level) => {
@@ -160,9 +192,16 @@ describe.each([3, 4])('at feature level %d', (level) => {
 
   it('a purge deletes users, objects and metadata in bounded steps, and keeps volumes and other accounts', async () => {
     const bob = await cluster.addUser('demo2:bob');
-    await cluster.store(bob, { method: 'PUT', path: 'demo2/box' }, { method: 'PUT', path: 'demo2/box/report', body: 'x' });
+    await cluster.store(
+      bob,
+      { method: 'PUT', path: 'demo2/box' },
+      { method: 'PUT', path: 'demo2/box/report', body: 'x' },
+    );
     await cluster.store(anna, { method: 'PUT', path: 'demo/many' }, { method: 'PUT', path: 'demo/void' });
-    await cluster.store(anna, ...Array.from({ length: 520 }, (_, index) => ({ method: 'PUT', path: `demo/many/${index}`, body: '' })));
+    await cluster.store(
+      anna,
+      ...Array.from({ length: 520 }, (_, index) => ({ method: 'PUT', path: `demo/many/${index}`, body: '' })),
+    );
     expect(await purge()).toEqual([
       { account: 'demo', users: 1, volumes: 2, containers: 1, objects: 498, bytes: 6, remainingBytes: 0, done: false },
       { account: 'demo', users: 0, volumes: 0, containers: 2, objects: 23, bytes: 0, remainingBytes: 0, done: true },
@@ -198,7 +237,10 @@ describe.each([3, 4])('at feature level %d', (level) => {
 
   it('a purge waits for an expired object to be swept, but not for ever', async () => {
     await cluster.store(anna, { method: 'PUT', path: 'demo/box/brief', headers: { 'x-delete-after': '1' }, body: 'x' });
-    await expect(purge()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('1 object, 1 container') });
+    await expect(purge()).rejects.toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('1 object, 1 container'),
+    });
     await cluster.objects.sweep(10, 0);
     await purge();
     await expectPurged();
@@ -228,22 +270,31 @@ describe.each([3, 4])('at feature level %d', (level) => {
 
   it('only a generated key gets a fast hash, and only where version 0.3.0 cannot meet it', async () => {
     await cluster.addUser('demo:chosen', { key: 'a\tkey for Zoë' });
-    expect(cluster.registry.users().map(({ keyHash }) => keyHash.split(':')[0])).toEqual([level === 3 ? 'scrypt' : 'sha256', 'scrypt']);
+    expect(cluster.registry.users().map(({ keyHash }) => keyHash.split(':')[0])).toEqual([
+      level === 3 ? 'scrypt' : 'sha256',
+      'scrypt',
+    ]);
   });
 });
 
 it('the list of accounts includes those that have only objects, page by page', async () => {
   await start();
-  for (const account of ['a', 'a.b', 'b']) await cluster.objects.changeContainer({ account, container: 'box', headers: {}, mayCreate: true });
+  for (const account of ['a', 'a.b', 'b'])
+    await cluster.objects.changeContainer({ account, container: 'box', headers: {}, mayCreate: true });
   cluster.table.sliceEntries = 2;
   expect((await cluster.admin.listAccounts()).map(({ account }) => account)).toEqual(['a', 'a.b', 'b', 'demo']);
 });
 
-it.each(['two\nlines', 'return\r', 'nul\0', 'del\x7f', ' leading', 'trailing\t'])('the key %j, which HTTP cannot carry, is refused', async (key) => {
-  await start();
-  await expect(cluster.addUser('demo:bob', { key })).rejects.toMatchObject({ code: 'invalid-argument' });
-  await expect(cluster.admin.users.changeKey('demo', 'anna', key)).rejects.toMatchObject({ code: 'invalid-argument' });
-});
+it.each(['two\nlines', 'return\r', 'nul\0', 'del\x7f', ' leading', 'trailing\t'])(
+  'the key %j, which HTTP cannot carry, is refused',
+  async (key) => {
+    await start();
+    await expect(cluster.addUser('demo:bob', { key })).rejects.toMatchObject({ code: 'invalid-argument' });
+    await expect(cluster.admin.users.changeKey('demo', 'anna', key)).rejects.toMatchObject({
+      code: 'invalid-argument',
+    });
+  },
+);
 
 describe('after a recovery that has lost users', () => {
   /** The account has objects and no user. The recovered state is from `offsetMs` after its creation. */

@@ -1,4 +1,7 @@
-/** What a node asks of another one for its admin API: tried again if nothing was done, and not if something may have been. */
+/**
+ * What a node asks of another one for its admin API: tried again if nothing was done, and not if something may have
+ * been.
+ */
 import { expect, it } from 'vitest';
 import { ArchipelagoError, type Clock } from '../../../src/base/index.ts';
 import { type AdminServiceOptions, NodeAdminService } from '../../../src/node/control/admin-service.ts';
@@ -27,17 +30,29 @@ class QuickClock implements Clock {
   }
 }
 
-/** Node n1, whose cluster has a volume `disk` that n2 owns. Each request to n2 takes the next of these answers, then the last for ever. */
+/**
+ * Node n1, whose cluster has a volume `disk` that n2 owns. Each request to n2 takes the next of these answers, then the
+ * last for ever.
+ */
 async function atN1(
   answers: readonly Answer[],
   members: readonly string[] = ['n1', 'n2'],
 ): Promise<{ service: NodeAdminService; asked: string[]; clock: Clock }> {
   const registry = new Registry();
   let index = 0;
-  const apply = { propose: async (command: Uint8Array) => registry.apply(command, ++index as never, 1 as never).result };
+  const apply = {
+    propose: async (command: Uint8Array) => registry.apply(command, ++index as never, 1 as never).result,
+  };
   const epochs: number[] = [];
   for (const name of ['n1', 'n2']) {
-    const command = { type: 'startNode', name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: '1' } as const;
+    const command = {
+      type: 'startNode',
+      name,
+      peerId: `peer${name}`,
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '1',
+    } as const;
     epochs.push((await propose<'startNode'>(apply, command)).livenessEpoch);
   }
   const create = {
@@ -81,7 +96,10 @@ it('asks the owner again while it cannot do it, for want of a link that is not u
 
 it('gives up after a while, and says why', async () => {
   const { service, asked, clock } = await atN1([unavailable]);
-  await expect(service.migrateVolume('disk', { to: 'n1' })).rejects.toMatchObject({ code: 'unavailable', message: expect.stringContaining('n1') });
+  await expect(service.migrateVolume('disk', { to: 'n1' })).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('n1'),
+  });
   expect(asked.length).toBeGreaterThan(10);
   expect(clock.nowMs()).toBeLessThan(20_000);
 });
@@ -99,5 +117,8 @@ it('tells the state of the cluster though a node leaves it meanwhile', async () 
     throw new ArchipelagoError('unavailable', 'node n2 cannot be reached');
   };
   const { service } = await atN1([left], members);
-  expect((await service.clusterStatus()).nodes).toMatchObject([{ name: 'n1' }, { name: 'n2', peerId: 'peer of n2', up: false }]);
+  expect((await service.clusterStatus()).nodes).toMatchObject([
+    { name: 'n1' },
+    { name: 'n2', peerId: 'peer of n2', up: false },
+  ]);
 });

@@ -6,7 +6,14 @@ import { OpenTable, PageCache, type TableEntry } from '../../../src/mapper/index
 import { adopt } from '../../../src/node/control/adoption.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/control/lost-users.ts';
 import { readCopies } from '../../../src/node/data/copies.ts';
-import { blocksOf, epochOf, type KeptSnapshotQuery, keptSnapshotsOf, listLogs, type MapSource } from '../../../src/node/data/left-logs.ts';
+import {
+  blocksOf,
+  epochOf,
+  type KeptSnapshotQuery,
+  keptSnapshotsOf,
+  listLogs,
+  type MapSource,
+} from '../../../src/node/data/left-logs.ts';
 import { storeBase } from '../../../src/node/registry-copy/base.ts';
 import { type CopyOrigin, changesText } from '../../../src/node/registry-copy/format.ts';
 import { setOf } from '../../../src/node/registry-copy/sets.ts';
@@ -34,7 +41,10 @@ class Lost {
 
   async copy(): Promise<CopyOrigin> {
     const origin = { clusterId: CLUSTER, incarnation: 0, index: 1, term: 1, savedAt: '2026-01-31T12:00:00.000Z' };
-    await this.store.copies.writePart({ set: SET, part: 0 }, await packCopy(origin, this.story.registry.registry.entries()));
+    await this.store.copies.writePart(
+      { set: SET, part: 0 },
+      await packCopy(origin, this.story.registry.registry.entries()),
+    );
     return origin;
   }
 
@@ -79,7 +89,9 @@ class Lost {
   /** By name, why each marked volume is doubtful. */
   marks(): Record<string, string | null> {
     return Object.fromEntries(
-      [...this.here.registry.records()].flatMap((record) => (doubtOf(record) === null ? [] : [[record.name, doubtOf(record)]])),
+      [...this.here.registry.records()].flatMap((record) =>
+        doubtOf(record) === null ? [] : [[record.name, doubtOf(record)]],
+      ),
     );
   }
 
@@ -105,7 +117,14 @@ class Lost {
     const { epoch } = record;
     const takeover = await store.takeOver(id, epoch, true);
     const context = { blockStore: store, bootId: 'boot', cache: new PageCache(), log: silentLog };
-    const table = await OpenTable.open({ ...context, takeover, volume: id, epoch, initialRoot: null, naming: { generation } });
+    const table = await OpenTable.open({
+      ...context,
+      takeover,
+      volume: id,
+      epoch,
+      initialRoot: null,
+      naming: { generation },
+    });
     await table.change([], () => ({ put: entries({ id, epoch }), remove: [], result: null }));
     const root = place === 'checkpoint' ? await table.fold() : null;
     await table.close();
@@ -119,7 +138,11 @@ class Lost {
 
   /** The dry run must change nothing, and report what the real run does. */
   async adoptAsPlanned(acceptsLoss = false) {
-    const state = async () => [[...this.here.registry.entries()], await listLogs(this.store), await this.store.copies.listParts()];
+    const state = async () => [
+      [...this.here.registry.entries()],
+      await listLogs(this.store),
+      await this.store.copies.listParts(),
+    ];
     const before = await state();
     const plan = await this.adopt({ dryRun: true });
     expect(await state()).toEqual(before);
@@ -158,7 +181,9 @@ it('finds by its log what was made after the last copy, and keeps it from collec
   const id = await lost.volume('unseen');
   lost.story.create('empty');
   lost.goOn();
-  const adopted = [{ id: String(id), name: `found-${id}`, kind: 'volume', size: 12 * MIB, was: `found-${id}`, from: 'log' }];
+  const adopted = [
+    { id: String(id), name: `found-${id}`, kind: 'volume', size: 12 * MIB, was: `found-${id}`, from: 'log' },
+  ];
   expect(await lost.adopt({ dryRun: true })).toMatchObject({ adopted, gone: [], collects: false });
   expect([...lost.here.registry.volumes()]).toEqual([]);
   expect(await lost.adopt()).toMatchObject({ adopted, gone: [], collects: true });
@@ -186,7 +211,9 @@ it('does not believe a copy whose end is damaged: it gives up what was collected
   const { problems, adopted, gone } = await lost.adoptAsPlanned();
   expect(problems).toEqual([expect.stringMatching(/^part 1 of a copy of the registry .* is damaged/)]);
   expect(adopted.map((view) => view.id)).toEqual([String(id), String(tuesday)]);
-  expect(gone).toEqual([{ id: String(monday), name: 'monday', kind: 'snapshot', reason: expect.stringContaining('does not exist') }]);
+  expect(gone).toEqual([
+    { id: String(monday), name: 'monday', kind: 'snapshot', reason: expect.stringContaining('does not exist') },
+  ]);
   expect(lost.here.registry.byId(monday)).toBeNull();
 });
 
@@ -194,26 +221,32 @@ it('goes on without any copy only where that is said, since snapshots are lost t
   const lost = new Lost();
   const id = await lost.volume('disk');
   lost.goOn();
-  await expect(lost.adopt()).rejects.toMatchObject({ code: 'conflict', hint: expect.stringContaining('--i-accept-loss') });
+  await expect(lost.adopt()).rejects.toMatchObject({
+    code: 'conflict',
+    hint: expect.stringContaining('--i-accept-loss'),
+  });
   expect(lost.here.registry.collection().suspended).toBe(true);
   expect(await lost.adopt({ acceptsLoss: true })).toMatchObject({ adopted: [{ id: String(id) }], collects: true });
 });
 
-it.each(['has', 'lacks'])('keeps clones and reverted volumes without a log that the registry %s, when a backup is damaged', async (registry) => {
-  const lost = new Lost();
-  const { id, snapshot } = await lost.withSnapshot('reverted');
-  lost.story.clone(snapshot, 'clone');
-  await lost.story.revert(id, snapshot);
-  lost.story.remove(snapshot);
-  lost.story.create('empty');
-  await lost.story.collect();
-  await lost.copy();
-  await lost.damageOtherCopy();
-  if (registry === 'has') lost.backUp();
-  lost.goOn();
-  expect(await lost.adoptAsPlanned()).toMatchObject({ problems: [expect.any(String)], gone: [], doubtful: [] });
-  expect(lost.names()).toEqual(['clone', 'empty', 'reverted']);
-});
+it.each(['has', 'lacks'])(
+  'keeps clones and reverted volumes without a log that the registry %s, when a backup is damaged',
+  async (registry) => {
+    const lost = new Lost();
+    const { id, snapshot } = await lost.withSnapshot('reverted');
+    lost.story.clone(snapshot, 'clone');
+    await lost.story.revert(id, snapshot);
+    lost.story.remove(snapshot);
+    lost.story.create('empty');
+    await lost.story.collect();
+    await lost.copy();
+    await lost.damageOtherCopy();
+    if (registry === 'has') lost.backUp();
+    lost.goOn();
+    expect(await lost.adoptAsPlanned()).toMatchObject({ problems: [expect.any(String)], gone: [], doubtful: [] });
+    expect(lost.names()).toEqual(['clone', 'empty', 'reverted']);
+  },
+);
 
 it('keeps and marks volumes that lack a block or their log, or have grown since the backup', async () => {
   const lost = new Lost();
@@ -260,7 +293,10 @@ it('removes a volume only if it had been removed, is incomplete and was not open
   await lost.copy();
   lost.goOn();
   lost.here.acquire(opened, 'z');
-  expect(await lost.adoptAsPlanned()).toMatchObject({ gone: [{ name: 'collected' }], doubtful: [{ name: 'clone' }, { name: 'opened' }] });
+  expect(await lost.adoptAsPlanned()).toMatchObject({
+    gone: [{ name: 'collected' }],
+    doubtful: [{ name: 'clone' }, { name: 'opened' }],
+  });
   expect(lost.names()).toEqual(['clone', 'disk', 'disk-snapshot', 'opened', 'whole']);
 });
 
@@ -287,7 +323,9 @@ it('warns that a volume found by a log without a checkpoint may lack shared bloc
   await lost.story.write(clone, 5);
   await lost.story.map(clone).flush();
   lost.goOn();
-  expect((await lost.adoptAsPlanned()).doubtful).toMatchObject([{ name: `found-${clone}`, reason: expect.stringContaining('read as zeros') }]);
+  expect((await lost.adoptAsPlanned()).doubtful).toMatchObject([
+    { name: `found-${clone}`, reason: expect.stringContaining('read as zeros') },
+  ]);
   expect(Object.keys(lost.marks())).toEqual([`found-${clone}`]);
 });
 
@@ -320,7 +358,10 @@ it('does not resume garbage collection when a client attaches between the plan a
   await lost.copy();
   lost.goOn();
   lost.beforeCommand = vi.fn().mockImplementationOnce(() => lost.here.acquire(id, 'z'));
-  await expect(lost.adopt()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('changed during the adoption') });
+  await expect(lost.adopt()).rejects.toMatchObject({
+    code: 'conflict',
+    message: expect.stringContaining('changed during the adoption'),
+  });
   expect(lost.here.registry.collection().suspended).toBe(true);
 });
 
@@ -343,7 +384,10 @@ it.each(['journal', 'checkpoint'])('finds the object index by its log, with entr
   const lost = new Lost();
   const { id } = await lost.table(place);
   lost.goOn();
-  expect(await lost.adoptAsPlanned(true)).toMatchObject({ adopted: [{ name: '/files', kind: 'table', from: 'log' }], gone: [] });
+  expect(await lost.adoptAsPlanned(true)).toMatchObject({
+    adopted: [{ name: '/files', kind: 'table', from: 'log' }],
+    gone: [],
+  });
   expect(lost.here.registry.table()?.id).toBe(id);
 });
 
@@ -355,17 +399,25 @@ it('does not take the object index of the registry for an unknown log', async ()
   expect(await lost.adoptAsPlanned(true)).toMatchObject({ adopted: [], gone: [] });
 });
 
-it.each(['its root page is missing', 'the registry has another'])('names the object index as a loss when %s', async (fault) => {
-  const lost = new Lost();
-  if (fault === 'its root page is missing') await lost.copy();
-  const { id, root } = await lost.table('checkpoint');
-  if (fault === 'its root page is missing') await lost.store.remove('page', [{ generation: root!.generation, index: root!.sequence }]);
-  else await lost.copy();
-  lost.goOn();
-  if (fault === 'the registry has another') lost.here.do({ type: 'adopt', volume: { ...lost.story.registry.volume(id), id: (id + 1) as VolumeId } });
-  await expect(lost.adopt()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('object index') });
-  expect(lost.here.registry.collection().suspended).toBe(true);
-});
+it.each(['its root page is missing', 'the registry has another'])(
+  'names the object index as a loss when %s',
+  async (fault) => {
+    const lost = new Lost();
+    if (fault === 'its root page is missing') await lost.copy();
+    const { id, root } = await lost.table('checkpoint');
+    if (fault === 'its root page is missing')
+      await lost.store.remove('page', [{ generation: root!.generation, index: root!.sequence }]);
+    else await lost.copy();
+    lost.goOn();
+    if (fault === 'the registry has another')
+      lost.here.do({ type: 'adopt', volume: { ...lost.story.registry.volume(id), id: (id + 1) as VolumeId } });
+    await expect(lost.adopt()).rejects.toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('object index'),
+    });
+    expect(lost.here.registry.collection().suspended).toBe(true);
+  },
+);
 
 it('adopts the log of a missed revert as a volume of its own when a client has opened the old log', async () => {
   const lost = new Lost();
@@ -386,7 +438,12 @@ it('adopts the log of a missed revert as a volume of its own when a client has o
   // After another recovery the volume counts as unopened again.
   lost.here.do({ type: 'recover', incarnation: 2 });
   lost.here.acquire(logId, 'z');
-  expect(await lost.adoptAsPlanned()).toMatchObject({ adopted: [], changed: [], gone: [], doubtful: [{ name: 'disk' }] });
+  expect(await lost.adoptAsPlanned()).toMatchObject({
+    adopted: [],
+    changed: [],
+    gone: [],
+    doubtful: [{ name: 'disk' }],
+  });
   expect(lost.here.registry.byName('disk-adopted')).toMatchObject({ id: logId, root });
   expect([id, logId].map((each) => logOf(lost.here.volume(each)))).toEqual([id, logId]);
 });
@@ -415,11 +472,18 @@ it('clears the mark of a volume whose log was put back', async () => {
 it('asks before it serves a doubtful volume that has no room for the mark', async () => {
   const lost = new Lost();
   const id = await lost.volume('disk');
-  lost.story.registry.do({ type: 'label', id, labels: Object.fromEntries(Array.from({ length: 64 }, (_, key) => [key, ''])) });
+  lost.story.registry.do({
+    type: 'label',
+    id,
+    labels: Object.fromEntries(Array.from({ length: 64 }, (_, key) => [key, ''])),
+  });
   await lost.copy();
   await lost.store.removeLog(id);
   lost.goOn();
-  await expect(lost.adopt()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('too many labels') });
+  await expect(lost.adopt()).rejects.toMatchObject({
+    code: 'conflict',
+    message: expect.stringContaining('too many labels'),
+  });
   expect(await lost.adoptAsPlanned(true)).toMatchObject({ doubtful: [{ name: 'disk' }] });
 });
 
@@ -440,7 +504,11 @@ it('applies the users and labels of a newer backup, except those that were chang
   const lost = new Lost();
   const [before, after] = [lost.story.registry, lost.here];
   const add = (name: string, role: 'owner' | 'member' = 'owner') =>
-    before.do({ type: 'addUser', user: { account: 'demo', name, role, keyHash: 'old', changedAtMs: 0 }, tokenSecret: 'f'.repeat(64) });
+    before.do({
+      type: 'addUser',
+      user: { account: 'demo', name, role, keyHash: 'old', changedAtMs: 0 },
+      tokenSecret: 'f'.repeat(64),
+    });
   const id = await lost.volume('disk');
   for (const name of ['changed', 'demoted', 'removed', 'revoked', 'twice']) add(name);
   before.do({ type: 'label', id, labels: { dropped: 'old', twice: 'old' } });
@@ -448,7 +516,8 @@ it('applies the users and labels of a newer backup, except those that were chang
   for (const name of ['demoted', 'removed']) before.do({ type: 'removeUser', account: 'demo', name });
   add('demoted', 'member');
   add('made');
-  for (const name of ['changed', 'revoked', 'twice']) before.do({ type: 'changeKey', account: 'demo', name, keyHash: 'new', changedAtMs: 1 });
+  for (const name of ['changed', 'revoked', 'twice'])
+    before.do({ type: 'changeKey', account: 'demo', name, keyHash: 'new', changedAtMs: 1 });
   before.do({ type: 'label', id, labels: { dropped: null, twice: 'new', constructor: 'new' } });
   await lost.copy();
   lost.goOn();
@@ -476,7 +545,11 @@ describe('a token signing secret that was rotated after the recovered state', ()
   async function lostAfterRotation(): Promise<Lost> {
     const lost = new Lost();
     const before = lost.story.registry;
-    before.do({ type: 'addUser', user: { account: 'demo', name: 'anna', role: 'owner', keyHash: 'k', changedAtMs: 0 }, tokenSecret: LEAKED });
+    before.do({
+      type: 'addUser',
+      user: { account: 'demo', name: 'anna', role: 'owner', keyHash: 'k', changedAtMs: 0 },
+      tokenSecret: LEAKED,
+    });
     await lost.backUpAsBase();
     before.do({ type: 'raiseLevel', level: 4 });
     before.do({ type: 'rotateSecret', tokenSecret: ROTATED });
@@ -487,7 +560,10 @@ describe('a token signing secret that was rotated after the recovered state', ()
 
   it('replaces the recovered one, or needs the consent of the operator below level 4', async () => {
     const lost = await lostAfterRotation();
-    await expect(lost.adopt()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('cluster upgrade --finish') });
+    await expect(lost.adopt()).rejects.toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('cluster upgrade --finish'),
+    });
     lost.finishUpgrade();
     expect(await lost.adoptAsPlanned()).toMatchObject({ secretRotated: true });
     expect(lost.here.registry.tokenSecret).toBe(ROTATED);
@@ -502,25 +578,33 @@ describe('a token signing secret that was rotated after the recovered state', ()
   });
 });
 
-it.each(['journal', 'checkpoint'])('finds the snapshot of an object that was copied after the last backup, in the %s', async (place) => {
-  const lost = new Lost();
-  const { snapshot: snapshotId, root } = await lost.withSnapshot('disk');
-  await lost.copy();
-  await lost.table(place, (held) => {
-    const {
-      id,
-      sizeBytes: size,
-      blockSizeBytes: blockBytes,
-    } = lost.story.registry.do({ type: 'keepSnapshot', ...held, snapshotId, createdAt: NOON });
-    const metadata = { upload: 'u', etag: '', contentType: '', headers: {}, deleteAt: null, modifiedAtMs: 0 };
-    const key = objectKey({ account: 'demo', container: 'box', name: 'archive' });
-    return [objectEntry(key, { size, blockBytes, blocks: [], snapshot: { id, root }, ...metadata }), bareEntry(snapshotKey(id))];
-  });
-  const [{ id, sizeBytes }] = [...lost.story.registry.registry.records()].filter(({ name }) => name.startsWith('/files/')) as [VolumeRecord];
-  lost.goOn();
-  await lost.adoptAsPlanned();
-  expect(lost.here.volume(id)).toMatchObject({ kind: 'snapshot', name: `/files/0/${id}`, root, sizeBytes });
-});
+it.each(['journal', 'checkpoint'])(
+  'finds the snapshot of an object that was copied after the last backup, in the %s',
+  async (place) => {
+    const lost = new Lost();
+    const { snapshot: snapshotId, root } = await lost.withSnapshot('disk');
+    await lost.copy();
+    await lost.table(place, (held) => {
+      const {
+        id,
+        sizeBytes: size,
+        blockSizeBytes: blockBytes,
+      } = lost.story.registry.do({ type: 'keepSnapshot', ...held, snapshotId, createdAt: NOON });
+      const metadata = { upload: 'u', etag: '', contentType: '', headers: {}, deleteAt: null, modifiedAtMs: 0 };
+      const key = objectKey({ account: 'demo', container: 'box', name: 'archive' });
+      return [
+        objectEntry(key, { size, blockBytes, blocks: [], snapshot: { id, root }, ...metadata }),
+        bareEntry(snapshotKey(id)),
+      ];
+    });
+    const [{ id, sizeBytes }] = [...lost.story.registry.registry.records()].filter(({ name }) =>
+      name.startsWith('/files/'),
+    ) as [VolumeRecord];
+    lost.goOn();
+    await lost.adoptAsPlanned();
+    expect(lost.here.volume(id)).toMatchObject({ kind: 'snapshot', name: `/files/0/${id}`, root, sizeBytes });
+  },
+);
 
 it('gives up a hidden snapshot that no object refers to and whose data was collected', async () => {
   const lost = new Lost();
@@ -534,7 +618,9 @@ it('gives up a hidden snapshot that no object refers to and whose data was colle
   for (const each of [id, snapshotId]) lost.story.remove(each);
   await lost.store.removeLog(id);
   lost.backUp();
-  await lost.store.remove('page', [{ generation: lost.here.volume(kept).root!.generation, index: lost.here.volume(kept).root!.sequence }]);
+  await lost.store.remove('page', [
+    { generation: lost.here.volume(kept).root!.generation, index: lost.here.volume(kept).root!.sequence },
+  ]);
   lost.goOn();
   expect(await lost.adoptAsPlanned(true)).toMatchObject({ gone: [{ id: String(kept) }], doubtful: [] });
   expect(Array.from(lost.here.registry.records(), (record) => record.id)).toEqual([table.id]);
@@ -562,29 +648,32 @@ it('does not doubt a volume for blocks that its journal has dropped', async () =
   expect(await lost.adoptAsPlanned()).toMatchObject({ adopted: [{ name: 'disk' }], doubtful: [] });
 });
 
-it.each(['unopened', 'opened'])('follows a backup that two recoveries in a row have missed, for an %s volume', async (use) => {
-  const lost = new Lost();
-  const { id, logId } = await missRevert(lost);
-  await lost.storeBase(1, 0, 0);
-  lost.story.registry.do({ type: 'rename', id, name: 'database' });
-  lost.story.registry.do({
-    type: 'addUser',
-    user: { account: 'demo', name: 'new', role: 'owner', keyHash: 'k', changedAtMs: 0 },
-    tokenSecret: 'f'.repeat(64),
-  });
-  await lost.copy();
-  lost.goOn();
-  if (use === 'opened') lost.here.acquire(id, 'z');
-  await lost.storeBase(2, 1, 5);
-  lost.here.do({ type: 'recover', incarnation: 2 });
-  await lost.adoptAsPlanned();
-  expect(Array.from(lost.here.registry.volumes(), logOf).filter((log) => [id, logId].includes(log))).toEqual(
-    use === 'opened' ? [id, logId] : [logId],
-  );
-  expect(Object.keys(lost.marks())).toEqual(use === 'opened' ? ['database'] : []);
-  expect(lost.here.volume(id).name).toBe('database');
-  expect(lost.here.registry.users()).toMatchObject([{ name: 'new' }]);
-});
+it.each(['unopened', 'opened'])(
+  'follows a backup that two recoveries in a row have missed, for an %s volume',
+  async (use) => {
+    const lost = new Lost();
+    const { id, logId } = await missRevert(lost);
+    await lost.storeBase(1, 0, 0);
+    lost.story.registry.do({ type: 'rename', id, name: 'database' });
+    lost.story.registry.do({
+      type: 'addUser',
+      user: { account: 'demo', name: 'new', role: 'owner', keyHash: 'k', changedAtMs: 0 },
+      tokenSecret: 'f'.repeat(64),
+    });
+    await lost.copy();
+    lost.goOn();
+    if (use === 'opened') lost.here.acquire(id, 'z');
+    await lost.storeBase(2, 1, 5);
+    lost.here.do({ type: 'recover', incarnation: 2 });
+    await lost.adoptAsPlanned();
+    expect(Array.from(lost.here.registry.volumes(), logOf).filter((log) => [id, logId].includes(log))).toEqual(
+      use === 'opened' ? [id, logId] : [logId],
+    );
+    expect(Object.keys(lost.marks())).toEqual(use === 'opened' ? ['database'] : []);
+    expect(lost.here.volume(id).name).toBe('database');
+    expect(lost.here.registry.users()).toMatchObject([{ name: 'new' }]);
+  },
+);
 
 it('clears the mark of a volume whose missing log a revert has replaced, also after an interruption', async () => {
   const lost = new Lost();

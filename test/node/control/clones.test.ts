@@ -17,18 +17,47 @@ describe.each([3, 4])('at feature level %d', (level) => {
     await cluster.addUser('other:bob');
     await cluster.addUser('other:root', { operator: true });
     await cluster.addUser('ops:root', { operator: true });
-    await cluster.store(anna, { method: 'PUT', path: 'demo/images' }, { method: 'PUT', path: IMAGE.slice(1), body: 'boot'.repeat(128) });
+    await cluster.store(
+      anna,
+      { method: 'PUT', path: 'demo/images' },
+      { method: 'PUT', path: IMAGE.slice(1), body: 'boot'.repeat(128) },
+    );
   });
 
   it('a clone of an object inherits the account only if no other account may read the object', async () => {
-    const inheriting = ['', 'demo', 'demo:carl,demo:*', '.rlistings', '.r:-bad.example', '.r:*,.r:-*', 'ops', 'ops:*', 'other:root'];
+    const inheriting = [
+      '',
+      'demo',
+      'demo:carl,demo:*',
+      '.rlistings',
+      '.r:-bad.example',
+      '.r:*,.r:-*',
+      'ops',
+      'ops:*',
+      'other:root',
+    ];
     const referrers = ['.r:*', '.r:.example.org', '.r:*,.r:-bad.example', '.r:-*,.r:good.example'];
-    const shared = [...referrers, 'other', 'demo,other:bob', 'other:*', '*:*', '*:root', 'future', 'ops:future', 'demo2'];
+    const shared = [
+      ...referrers,
+      'other',
+      'demo,other:bob',
+      'other:*',
+      '*:*',
+      '*:root',
+      'future',
+      'ops:future',
+      'demo2',
+    ];
     for (const [place, acl] of [...inheriting, ...shared].entries()) {
       await setAcl({ 'x-container-read': acl, 'x-container-write': 'other' });
-      const { account, accountInherited, warnings } = await cluster.admin.cloneFile({ file: IMAGE, name: `vm${place}` });
+      const { account, accountInherited, warnings } = await cluster.admin.cloneFile({
+        file: IMAGE,
+        name: `vm${place}`,
+      });
       expect([account, accountInherited, warnings, cluster.registry.byName(`vm${place}`)?.labels], acl).toEqual(
-        inheriting.includes(acl) ? ['demo', true, [], { [ACCOUNT_LABEL]: 'demo' }] : [null, false, [expect.stringContaining('--account')], {}],
+        inheriting.includes(acl)
+          ? ['demo', true, [], { [ACCOUNT_LABEL]: 'demo' }]
+          : [null, false, [expect.stringContaining('--account')], {}],
       );
     }
   });
@@ -48,7 +77,10 @@ describe.each([3, 4])('at feature level %d', (level) => {
       warnings: [],
     });
     await snapshot('vm', 'monday');
-    expect(await admin.cloneSnapshot('monday', { name: 'same' })).toMatchObject({ account: 'other', accountInherited: true });
+    expect(await admin.cloneSnapshot('monday', { name: 'same' })).toMatchObject({
+      account: 'other',
+      accountInherited: true,
+    });
     expect(await admin.cloneSnapshot('monday', { name: 'given', account: 'new' })).toMatchObject({
       labels: { [ACCOUNT_LABEL]: 'new' },
       origin: 'monday',
@@ -71,7 +103,10 @@ describe.each([3, 4])('at feature level %d', (level) => {
       const { id, labels } = await request('other');
       expect(labels).toEqual({ [ACCOUNT_LABEL]: 'other' });
       expect(await request('other')).toMatchObject({ id });
-      await expect(request('demo')).rejects.toMatchObject({ code: 'exists', message: expect.stringContaining("not belong to account 'demo'") });
+      await expect(request('demo')).rejects.toMatchObject({
+        code: 'exists',
+        message: expect.stringContaining("not belong to account 'demo'"),
+      });
     }
   });
 });

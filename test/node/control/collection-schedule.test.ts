@@ -1,4 +1,7 @@
-/** When cycles of collection begin, and at which node: the schedule of a control process, with everything around it made by hand. */
+/**
+ * When cycles of collection begin, and at which node: the schedule of a control process, with everything around it made
+ * by hand.
+ */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../src/base/index.ts';
@@ -43,7 +46,9 @@ class ScheduledNode {
     return new Promise((resolve, reject) => this.cycles.push({ resolve, reject }));
   }
 
-  private async propose<Type extends Command['type']>(command: Extract<Command, { type: Type }>): Promise<CommandValues[Type]> {
+  private async propose<Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ): Promise<CommandValues[Type]> {
     return this.story.do<Type>(command);
   }
 
@@ -76,7 +81,11 @@ it('a leader collects from time to time, and soon after a removal', async () => 
   expect(await node.pass(INTERVAL_MS - 1)).toBe(0);
   expect(await node.pass(1)).toBe(1);
   await node.end(7);
-  expect(node.record).toMatchObject({ running: null, last: { cycle: 1, freedObjects: 7, error: null }, totals: { cycles: 1, freedBytes: 3584 } });
+  expect(node.record).toMatchObject({
+    running: null,
+    last: { cycle: 1, freedObjects: 7, error: null },
+    totals: { cycles: 1, freedBytes: 3584 },
+  });
   expect(node.schedule.seen).toBe(14);
   node.remove();
   expect(await node.pass(4000)).toBe(2);

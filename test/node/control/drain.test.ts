@@ -6,7 +6,10 @@ import { drain, drainWhole } from '../../../src/node/control/drain.ts';
 
 type Asked = readonly [type: string, id: number, to?: string];
 
-/** Gives away volumes 1 to `count`, of which each has a client; `refuse` says what a node answers that is asked to take one. */
+/**
+ * Gives away volumes 1 to `count`, of which each has a client; `refuse` says what a node answers that is asked to take
+ * one.
+ */
 async function drained(count: number, targets: readonly string[], refuse: (to: string) => ArchipelagoError | null) {
   const asked: Asked[] = [];
   const request = async (type: string, message: { id: number; to?: string }): Promise<unknown> => {
@@ -16,12 +19,20 @@ async function drained(count: number, targets: readonly string[], refuse: (to: s
     if (refusal !== null) throw refusal;
     return {};
   };
-  const { moved, left } = await drain({ child: { request: request as never }, targets, last: false, clock: systemClock, log: silentLog });
+  const { moved, left } = await drain({
+    child: { request: request as never },
+    targets,
+    last: false,
+    clock: systemClock,
+    log: silentLog,
+  });
   return { moved, left, asked };
 }
 
 test('what a node does not take, the next one is asked to take', async () => {
-  const { moved, asked } = await drained(4, ['b', 'c'], (to) => (to === 'b' ? new ArchipelagoError('unavailable', 'no') : null));
+  const { moved, asked } = await drained(4, ['b', 'c'], (to) =>
+    to === 'b' ? new ArchipelagoError('unavailable', 'no') : null,
+  );
   expect(moved).toBe(4);
   expect(
     asked

@@ -13,7 +13,12 @@ function cluster(volumes: Readonly<Record<string, number>>) {
     wallMs: () => nowMs,
     setTimer: () => ({ cancel: () => undefined }),
   };
-  const owned = new Map(Object.entries(volumes).map(([name, count]) => [name, Array.from({ length: count }, (_, place) => `${name}${place}`)]));
+  const owned = new Map(
+    Object.entries(volumes).map(([name, count]) => [
+      name,
+      Array.from({ length: count }, (_, place) => `${name}${place}`),
+    ]),
+  );
   const nodes = new Map<string, Draining>();
   for (const name of owned.keys()) {
     const mine = owned.get(name) as string[];
@@ -32,7 +37,8 @@ function cluster(volumes: Readonly<Record<string, number>>) {
     };
     nodes.set(name, new Draining({ child: { request: request as never }, others, stateOf, clock, log: silentLog }));
   }
-  const drainAll = (name: string) => drainWhole(async () => ({ node: name, ...(await (nodes.get(name) as Draining).drainPart()) }));
+  const drainAll = (name: string) =>
+    drainWhole(async () => ({ node: name, ...(await (nodes.get(name) as Draining).drainPart()) }));
   return { owned, nodes, drainAll };
 }
 
@@ -73,14 +79,23 @@ test('each volume that has moved is counted', async () => {
 test.each([
   { isStillOwned: false, drained: { moved: 1, left: 0 } },
   { isStillOwned: true, drained: { moved: 0, left: 1 } },
-])('a handover that fails with stale-epoch counts as moved unless the volume is still owned: $isStillOwned', async ({ isStillOwned, drained }) => {
-  let isOwned = true;
-  const request = async (method: string): Promise<unknown> => {
-    if (method === 'owned') return isOwned ? [{ id: 1, clients: 1 }] : [];
-    isOwned = isStillOwned;
-    throw new ArchipelagoError('stale-epoch', 'the volume is owned by another node');
-  };
-  expect(await drain({ child: { request: request as never }, targets: ['b'], last: false, clock: new ManualClock(), log: silentLog })).toEqual(
-    drained,
-  );
-});
+])(
+  'a handover that fails with stale-epoch counts as moved unless the volume is still owned: $isStillOwned',
+  async ({ isStillOwned, drained }) => {
+    let isOwned = true;
+    const request = async (method: string): Promise<unknown> => {
+      if (method === 'owned') return isOwned ? [{ id: 1, clients: 1 }] : [];
+      isOwned = isStillOwned;
+      throw new ArchipelagoError('stale-epoch', 'the volume is owned by another node');
+    };
+    expect(
+      await drain({
+        child: { request: request as never },
+        targets: ['b'],
+        last: false,
+        clock: new ManualClock(),
+        log: silentLog,
+      }),
+    ).toEqual(drained);
+  },
+);

@@ -37,7 +37,10 @@ it('checks at this node, and repairs at the owner only if the loss is accepted',
 
 it('sends nothing to another node below level 4', async () => {
   const { maintenance, sent } = await withOwner('there', 3);
-  await expect(maintenance.repair({ acceptLoss: true })).rejects.toMatchObject({ code: 'conflict', hint: expect.stringContaining('node there') });
+  await expect(maintenance.repair({ acceptLoss: true })).rejects.toMatchObject({
+    code: 'conflict',
+    hint: expect.stringContaining('node there'),
+  });
   await maintenance.check();
   expect(sent).toEqual(['checkIndex at here']);
   expect(await (await withOwner('here', 3)).maintenance.repair({ acceptLoss: true })).toMatchObject({ ok: true });

@@ -22,7 +22,18 @@ function startProcess(firstMembers = ['n1', 'n2', 'n3']) {
   function apply(name: string, version = NEW): LivenessEpoch {
     const addresses = ['/ip4/127.0.0.1/tcp/1'];
     const peerId = `12D3KooW${name.repeat(22)}`;
-    registry.apply(encodeCommand({ type: 'startNode', name, peerId, controlAddresses: addresses, dataAddresses: addresses, version }), ++index, 1);
+    registry.apply(
+      encodeCommand({
+        type: 'startNode',
+        name,
+        peerId,
+        controlAddresses: addresses,
+        dataAddresses: addresses,
+        version,
+      }),
+      ++index,
+      1,
+    );
     return registry.node(name)!.livenessEpoch;
   }
   return {
@@ -69,7 +80,8 @@ describe('the founder', () => {
 
   it('retries after a transient error, but not after a refusal', async () => {
     const { register, raise, attempts } = startProcess(['n1']);
-    for (const code of ['unavailable', 'timeout', 'conflict'] as const) raise.mockRejectedValueOnce(new ArchipelagoError(code, code));
+    for (const code of ['unavailable', 'timeout', 'conflict'] as const)
+      raise.mockRejectedValueOnce(new ArchipelagoError(code, code));
     register();
     expect(await attempts()).toBe(3);
   });

@@ -55,10 +55,14 @@ it('renews the lease of a node that reaches it', async () => {
   expect(await cluster.settle(renew())).toMatchObject({ livenessEpoch, leaseMs: TIMING.leaseMs });
 });
 
-// Counterexample: a node reaches only the old leader, whose question the new one answers. The new one has never heard of the node, and gives its volumes away.
+// Counterexample: a node reaches only the old leader, whose question the new one answers. The new one has never heard
+// of the node, and gives its volumes away.
 it('renews none when another leads by the time at which its question is answered', async () => {
   await cluster.settle(renew());
-  const refused = expect(cluster.settle(renew())).rejects.toMatchObject({ code: 'unavailable', message: expect.stringContaining('does not lead') });
+  const refused = expect(cluster.settle(renew())).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('does not lead'),
+  });
   await replaceLeader();
   cluster.heal();
   await refused;
@@ -69,7 +73,10 @@ it('renews none for a term that is over, though it leads again', async () => {
     const decoded = decodeFrame(frame);
     return !('raft' in decoded && decoded.raft.type === 'readIndex');
   };
-  const refused = expect(cluster.settle(renew())).rejects.toMatchObject({ code: 'unavailable', message: expect.stringContaining('does not lead') });
+  const refused = expect(cluster.settle(renew())).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('does not lead'),
+  });
   await replaceLeader();
   cluster.heal();
   const { term } = cluster.node(await cluster.leader()).status();

@@ -5,7 +5,14 @@ import type { DataChannel } from '../../../src/node/control/data-child.ts';
 import { NodeLife, type NodeLifeOptions } from '../../../src/node/control/life.ts';
 import { Story } from '../../registry/story.ts';
 
-const START = { type: 'startNode', name: 'a', peerId: 'peera', controlAddresses: [], dataAddresses: [], version: '1' } as const;
+const START = {
+  type: 'startNode',
+  name: 'a',
+  peerId: 'peera',
+  controlAddresses: [],
+  dataAddresses: [],
+  version: '1',
+} as const;
 
 /** `behind`: what has been decided by the time at which this node hears of its start. */
 async function begin(behind: (story: Story) => void) {
@@ -56,7 +63,14 @@ it('passes the feature level to the data process at activation and when it is ra
     notify: (_, parameters) => void sent.push(parameters),
   };
   const propose = (async (command) => story.do(command)) as NodeLifeOptions['propose'];
-  const life = new NodeLife({ node: 'a', registry: story.registry, log: silentLog, leases: () => null, propose, restartData: () => undefined });
+  const life = new NodeLife({
+    node: 'a',
+    registry: story.registry,
+    log: silentLog,
+    leases: () => null,
+    propose,
+    restartData: () => undefined,
+  });
   story.registry.onChange((change) => life.registryChanged(change));
   await life.begin(channel as DataChannel, { ...START, version: '0.4.0' });
   story.do({ type: 'raiseLevel', level: 4 });

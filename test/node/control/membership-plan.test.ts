@@ -1,6 +1,6 @@
 /**
- * The next configuration for a view of the members. In the tables `n1*` leads, `n3!` is down, `n4?` is not ready to vote; voters and learners
- * are Raft's present ones, and the rest are members that Raft does not have yet.
+ * The next configuration for a view of the members. In the tables `n1*` leads, `n3!` is down, `n4?` is not ready to
+ * vote; voters and learners are Raft's present ones, and the rest are members that Raft does not have yet.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -10,7 +10,11 @@ const names = (text: string) => text.split(' ').filter((name) => name !== '');
 const bare = (name: string) => name.replace(/[*!?]/g, '');
 
 function view(members: string, voters: string, learners = ''): MembershipView {
-  const listed = names(members).map((name) => ({ name: bare(name), up: !name.includes('!'), ready: !name.includes('?') && !name.includes('!') }));
+  const listed = names(members).map((name) => ({
+    name: bare(name),
+    up: !name.includes('!'),
+    ready: !name.includes('?') && !name.includes('!'),
+  }));
   const leader = [...names(members), ...names(voters)].find((name) => name.includes('*')) ?? 'n1';
   return { self: bare(leader), members: listed, voters: names(voters).map(bare), learners: names(learners) };
 }
@@ -50,7 +54,13 @@ describe('a removed voter', () => {
     ['that leads alone lets a learner take over', 'n2', 'n1*', 'n2', 'n2'],
     ['that leads alone stays until a learner is ready', 'n2?', 'n1*', 'n2', 'nothing'],
     ['with the other one down', 'n1* n3!', 'n1 n2 n3', '', 'n1 + n3'],
-    ['is let go, with fewer voters than members allow, where the rest has no majority', 'n1* n4! n5!', 'n1 n2 n3 n4 n5', '', 'n1 + n4 n5'],
+    [
+      'is let go, with fewer voters than members allow, where the rest has no majority',
+      'n1* n4! n5!',
+      'n1 n2 n3 n4 n5',
+      '',
+      'n1 + n4 n5',
+    ],
   ])('%s', (_, members, voters, learners, expected) => expect(next(members, voters, learners)).toBe(expected));
 });
 
@@ -71,7 +81,11 @@ describe('what is not the membership’s business', () => {
 });
 
 describe('any view', () => {
-  const member = fc.record({ name: fc.integer({ min: 1, max: 12 }).map((number) => `n${number}`), up: fc.boolean(), ready: fc.boolean() });
+  const member = fc.record({
+    name: fc.integer({ min: 1, max: 12 }).map((number) => `n${number}`),
+    up: fc.boolean(),
+    ready: fc.boolean(),
+  });
   const views = fc
     .record({
       members: fc.uniqueArray(member, { minLength: 1, maxLength: 10, selector: ({ name }) => name }),
@@ -85,7 +99,12 @@ describe('any view', () => {
     .map(({ members, voters, learner, self }): MembershipView => {
       const leader = voters[self % voters.length] as string;
       const learners = members.map(({ name }) => name).filter((name) => !voters.includes(name) && learner(name));
-      return { self: leader, voters, learners, members: members.map((each) => (each.name === leader ? { ...each, up: true } : each)) };
+      return {
+        self: leader,
+        voters,
+        learners,
+        members: members.map((each) => (each.name === leader ? { ...each, up: true } : each)),
+      };
     });
 
   it('leads to members only, an odd number of voters of whom a majority is up, and then to rest', () => {

@@ -1,6 +1,7 @@
 /**
- * The leader's loop over real Raft members and registries, in time that the test moves: whoever leads, and however often that changes, the
- * configuration comes to what the registry says. Verified after each turn: nobody votes before it was started, or after Raft has let it go.
+ * The leader's loop over real Raft members and registries, in time that the test moves: whoever leads, and however
+ * often that changes, the configuration comes to what the registry says. Verified after each turn: nobody votes before
+ * it was started, or after Raft has let it go.
  */
 import { afterEach, expect, it } from 'vitest';
 import { Prng, silentLog } from '../../../src/base/index.ts';
@@ -47,8 +48,10 @@ class World {
     this.registries.set(name, registry);
     const links = {
       setMembers: () => {},
-      isConnected: (other: string) => this.cluster.members.has(other) && !this.hasLeft(name, other) && !this.hasLeft(other, name),
-      ask: (asked: { peerId: string }) => Promise.resolve(Buffer.from(JSON.stringify({ removed: this.hasLeft(asked.peerId.slice(4), name) }))),
+      isConnected: (other: string) =>
+        this.cluster.members.has(other) && !this.hasLeft(name, other) && !this.hasLeft(other, name),
+      ask: (asked: { peerId: string }) =>
+        Promise.resolve(Buffer.from(JSON.stringify({ removed: this.hasLeft(asked.peerId.slice(4), name) }))),
     } as unknown as ClusterLinks;
     const first = FIRST.map((each) => ({ name: each, peerId: `peer${each}`, controlAddresses: [] }));
     const membership = new Membership({
@@ -82,13 +85,26 @@ class World {
   }
 
   started(name: string): Promise<unknown> {
-    return this.do(name, { type: 'startNode', name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: '1' });
+    return this.do(name, {
+      type: 'startNode',
+      name,
+      peerId: `peer${name}`,
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '1',
+    });
   }
 
   async redeemed(via: string, name: string): Promise<void> {
     await this.do(via, { type: 'invite', invitation: INVITATION, nowMs: 1 });
     const who = { name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: '1' };
-    await this.do(via, { type: 'redeem', invitationId: INVITATION.id, secretHash: INVITATION.secretHash, nowMs: 2, ...who });
+    await this.do(via, {
+      type: 'redeem',
+      invitationId: INVITATION.id,
+      secretHash: INVITATION.secretHash,
+      nowMs: 2,
+      ...who,
+    });
   }
 
   removed(via: string, name: string): Promise<unknown> {
@@ -99,9 +115,13 @@ class World {
     await this.cluster.until(() => {
       const { configuration, membershipSettled } = this.cluster.node(via).coreStatus();
       for (const voter of configuration.voters) {
-        if (!FIRST.includes(voter)) expect(this.registries.get(voter)?.node(voter)?.livenessEpoch ?? 1, `${voter} votes`).toBeGreaterThan(0);
+        if (!FIRST.includes(voter))
+          expect(this.registries.get(voter)?.node(voter)?.livenessEpoch ?? 1, `${voter} votes`).toBeGreaterThan(0);
       }
-      return membershipSettled && [configuration.voters.join(' '), configuration.learners.join(' ')].filter(Boolean).join(' + ') === wanted;
+      return (
+        membershipSettled &&
+        [configuration.voters.join(' '), configuration.learners.join(' ')].filter(Boolean).join(' + ') === wanted
+      );
     }, `${via} has ${wanted}`);
   }
 }

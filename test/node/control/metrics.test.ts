@@ -1,4 +1,7 @@
-/** What `/metrics` tells of what the registry has, and of a node whose data process or peers are silent. `test/e2e/metrics.test.ts` asks real nodes. */
+/**
+ * What `/metrics` tells of what the registry has, and of a node whose data process or peers are silent.
+ * `test/e2e/metrics.test.ts` asks real nodes.
+ */
 import { expect, it } from 'vitest';
 import { ArchipelagoError, pause } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
@@ -25,7 +28,16 @@ function nodeMetrics(story: Story, sources: Partial<MetricSources> = {}): NodeMe
     accounts: { list: async () => [] },
     schedule: { seen: 0 },
     raft: {
-      status: () => ({ id: 'a', role: 'leader', term: 7, leader: 'a', commitIndex: 5, appliedIndex: 5, voters: ['a', 'b', 'c'], learners: [] }),
+      status: () => ({
+        id: 'a',
+        role: 'leader',
+        term: 7,
+        leader: 'a',
+        commitIndex: 5,
+        appliedIndex: 5,
+        voters: ['a', 'b', 'c'],
+        learners: [],
+      }),
     },
     links: { memberNames: () => ['a', 'b', 'c'], isConnected: (name) => name === 'b', call: silence },
     counts: new ControlCounts('a'),
@@ -39,7 +51,9 @@ function nodeMetrics(story: Story, sources: Partial<MetricSources> = {}): NodeMe
 
 async function values(metrics: NodeMetrics, prefix: string): Promise<Record<string, number>> {
   const lines = (await metrics.metrics()).split('\n').filter((line) => line.startsWith(prefix));
-  return Object.fromEntries(lines.map((line) => line.split(' ')).map(([name = '', value]) => [name.replace(prefix, ''), Number(value)]));
+  return Object.fromEntries(
+    lines.map((line) => line.split(' ')).map(([name = '', value]) => [name.replace(prefix, ''), Number(value)]),
+  );
 }
 
 it('tells what the registry knows of collection, each time anew', async () => {
@@ -62,7 +76,12 @@ it('tells what the registry knows of collection, each time anew', async () => {
   expect(await told()).toEqual(nothing);
   story.do({ type: 'requestCollection' });
   expect(await told()).toEqual({ ...nothing, backlog: 1 });
-  const { cycle } = story.do({ type: 'beginCollection', node: 'a', livenessEpoch: story.lifeOf('a'), startedAt: AT(1) });
+  const { cycle } = story.do({
+    type: 'beginCollection',
+    node: 'a',
+    livenessEpoch: story.lifeOf('a'),
+    startedAt: AT(1),
+  });
   expect(await told()).toEqual({ ...nothing, running: 1 });
   schedule.seen = 9;
   const error = { code: 'corrupt', message: 'planted', hint: null } as const;
@@ -130,7 +149,15 @@ it('names the volumes that have lost writes, with the time', async () => {
 });
 
 it('shows the 100 largest accounts and the sum of the rest, without making the node own the object index', async () => {
-  const usage = (bytes: number) => ({ account: `a${bytes}`, users: 1, volumes: 0, containers: 1, objects: 1, bytes, unpackedBytes: null });
+  const usage = (bytes: number) => ({
+    account: `a${bytes}`,
+    users: 1,
+    volumes: 0,
+    containers: 1,
+    objects: 1,
+    bytes,
+    unpackedBytes: null,
+  });
   const accounts = { list: async () => Array.from({ length: 103 }, (_, index) => usage(index + 1)) };
   const links = { memberNames: () => [], isConnected: () => false, call: () => Promise.reject(new Error('no peer')) };
   const story = new Story();
@@ -140,6 +167,10 @@ it('shows the 100 largest accounts and the sum of the rest, without making the n
   };
   const series = await scrape({ node: 'b' });
   expect(Object.keys(series)).toHaveLength(2 * 101);
-  expect(series).toMatchObject({ 'used_bytes{account="a4"}': 4, 'used_bytes{account="_other"}': 6, 'objects{account="_other"}': 3 });
+  expect(series).toMatchObject({
+    'used_bytes{account="a4"}': 4,
+    'used_bytes{account="_other"}': 6,
+    'objects{account="_other"}': 3,
+  });
   expect(await scrape(null)).toEqual({});
 });

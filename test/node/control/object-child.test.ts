@@ -9,13 +9,22 @@ import { newAccountCluster } from './account-cluster.ts';
 
 it('serves no doubtful snapshot as an object until it is accepted, and hides it from other accounts', async () => {
   const { admin, registry, clock, snapshot } = await newAccountCluster();
-  const child = new ObjectChild({ config: {} as NodeConfig, registry, barrier: async () => undefined, clock, log: silentLog });
+  const child = new ObjectChild({
+    config: {} as NodeConfig,
+    registry,
+    barrier: async () => undefined,
+    clock,
+    log: silentLog,
+  });
   const lookUp = (account: string | null) => child['answers'].snapshot({ account, name: 'monday' });
   await admin.createVolume({ name: 'disk', size: 8 * MIB });
   await snapshot('disk', 'monday');
   await admin.labelVolume('monday', { [ACCOUNT_LABEL]: 'demo', ...doubtLabel('a page is missing') });
   for (const account of ['demo', null])
-    await expect(lookUp(account)).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('a page is missing') });
+    await expect(lookUp(account)).rejects.toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('a page is missing'),
+    });
   expect(await lookUp('other')).toBeNull();
   await admin.acceptVolume('monday', { acceptLoss: false });
   expect(await lookUp('demo')).toMatchObject({ name: 'monday' });

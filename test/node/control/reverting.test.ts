@@ -24,12 +24,18 @@ function cluster() {
     },
     registry,
     members: () => ['a', 'b'],
-    find: async (name: string) => (name.startsWith('id:') ? story.volume(id(Number(name.slice(3)))) : registry.byName(name)!),
+    find: async (name: string) =>
+      name.startsWith('id:') ? story.volume(id(Number(name.slice(3)))) : registry.byName(name)!,
     clientsAt: async (node: string) => clients.get(node) ?? 0,
     release: async () => void story.release(id(1)),
     settle: async () => undefined,
   };
-  return { story, clients, revert: () => revertVolume(options, 'disk', 'base'), loseAnswers: (count: number) => (answersLost = count) };
+  return {
+    story,
+    clients,
+    revert: () => revertVolume(options, 'disk', 'base'),
+    loseAnswers: (count: number) => (answersLost = count),
+  };
 }
 
 it('asks the owner to give it up, and reverts once though the answer is lost', async () => {

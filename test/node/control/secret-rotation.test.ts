@@ -7,7 +7,13 @@ it('refuses cached tokens, and tokens that are made with the old secret, as soon
   const cluster = await newAccountCluster();
   const anna = await cluster.addUser('demo:anna');
   // As anyone with a backup can make it, in the form of 0.3.0 and without an expiry.
-  const claims = { account: 'demo', user: 'anna', issuedAtMs: Number.MAX_SAFE_INTEGER, expiresAtMs: Number.MAX_SAFE_INTEGER, keySign: null };
+  const claims = {
+    account: 'demo',
+    user: 'anna',
+    issuedAtMs: Number.MAX_SAFE_INTEGER,
+    expiresAtMs: Number.MAX_SAFE_INTEGER,
+    keySign: null,
+  };
   const forged = { 'x-auth-token': signToken(cluster.registry.tokenSecret!, claims) };
   const statuses = (...tokens: (typeof anna)[]) =>
     Promise.all(tokens.map(async (token) => (await cluster.request({ method: 'HEAD', path: 'demo' }, token)).status));

@@ -9,7 +9,10 @@ const errors: string[] = [];
 const log: Log = { ...silentLog, error: (_context: object, message: string) => void errors.push(message) };
 
 function hosts({ level = 3, sharedDirectory = false, bootId = 'here', clock = new ManualClock() } = {}): StoreHosts {
-  return new StoreHosts({ store: { kind: 'file', directory: '/store', sharedDirectory } }, { level: () => level, clock, log, bootId });
+  return new StoreHosts(
+    { store: { kind: 'file', directory: '/store', sharedDirectory } },
+    { level: () => level, clock, log, bootId },
+  );
 }
 
 const told = { bootId: 'here', sharedDirectory: false };
@@ -31,7 +34,10 @@ describe('a node', () => {
 
   it('has nothing against older versions without the key, nor against anybody on another kind of store', () => {
     hosts().check(null);
-    new StoreHosts({ store: { kind: 'memory' } }, { level: () => 3, clock: new ManualClock(), log }).check({ ...told, bootId: 'there' });
+    new StoreHosts({ store: { kind: 'memory' } }, { level: () => 3, clock: new ManualClock(), log }).check({
+      ...told,
+      bootId: 'there',
+    });
   });
 
   it('goes on below level 3 with a cluster that lacks the key, and says so each minute', () => {

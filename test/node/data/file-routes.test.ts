@@ -14,7 +14,13 @@ import { echo, introduce, linkBetween, startMembers, stopAll } from '../../net/h
 
 const QUERY = { limit: 500, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
 const LIST = { account: 'demo', container: 'box', query: QUERY };
-const ROWS = Array.from({ length: 500 }, (_, place) => ({ name: 'é'.repeat(500) + place, bytes: place, etag: '', contentType: '', modifiedAtMs: 1 }));
+const ROWS = Array.from({ length: 500 }, (_, place) => ({
+  name: 'é'.repeat(500) + place,
+  bytes: place,
+  etag: '',
+  contentType: '',
+  modifiedAtMs: 1,
+}));
 
 afterEach(stopAll);
 

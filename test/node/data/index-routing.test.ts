@@ -1,4 +1,7 @@
-/** Three nodes with real owners of the object index and real links between them: where requests go after a drain, and responses of any size. */
+/**
+ * Three nodes with real owners of the object index and real links between them: where requests go after a drain, and
+ * responses of any size.
+ */
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/node/clock.ts';
 import { FileRoutes } from '../../../src/node/data/file-routes.ts';
@@ -76,14 +79,19 @@ describe('a drained node', () => {
   });
 });
 
-it.each([false, true])('a forwarded listing is complete when its records exceed the largest response (reverse: %s)', async (reverse) => {
-  const { nodes } = await threeNodes();
-  const [{ node }, { ask }] = nodes;
-  const request = await node.upload('', { headers: { 'content-disposition': 'x'.repeat(30_000) } });
-  const names = Array.from({ length: 510 }, (_, at) => `${1000 + at}${at % 63 === 62 ? '/' : ''}`);
-  await Promise.all(names.map((name) => node.owner.answer('commit', { ...request, name, upload: name })));
-  const query = { limit: 500, prefix: '', delimiter: '/', marker: '', endMarker: '', reverse };
-  const rows = objectsIn(await ask('objects', { ...CONTAINER, query }));
-  expect(rows.map((row) => ('subdir' in row ? row.subdir : row.name))).toEqual((reverse ? names.toReversed() : names).slice(0, 500));
-  expect(rows.filter((row) => 'etag' in row && row.etag === request.etag)).toHaveLength(reverse ? 492 : 493);
-});
+it.each([false, true])(
+  'a forwarded listing is complete when its records exceed the largest response (reverse: %s)',
+  async (reverse) => {
+    const { nodes } = await threeNodes();
+    const [{ node }, { ask }] = nodes;
+    const request = await node.upload('', { headers: { 'content-disposition': 'x'.repeat(30_000) } });
+    const names = Array.from({ length: 510 }, (_, at) => `${1000 + at}${at % 63 === 62 ? '/' : ''}`);
+    await Promise.all(names.map((name) => node.owner.answer('commit', { ...request, name, upload: name })));
+    const query = { limit: 500, prefix: '', delimiter: '/', marker: '', endMarker: '', reverse };
+    const rows = objectsIn(await ask('objects', { ...CONTAINER, query }));
+    expect(rows.map((row) => ('subdir' in row ? row.subdir : row.name))).toEqual(
+      (reverse ? names.toReversed() : names).slice(0, 500),
+    );
+    expect(rows.filter((row) => 'etag' in row && row.etag === request.etag)).toHaveLength(reverse ? 492 : 493);
+  },
+);

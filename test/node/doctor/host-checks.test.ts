@@ -21,8 +21,11 @@ function tree(files: Record<string, string>): string {
 }
 
 it('names a missing tool and its package in a note', () => {
-  const qemu = (files: Record<string, string>) => checkTools(tree(files)).filter(({ remedy }) => remedy.includes('apt-get install qemu-utils'));
-  expect(qemu({ 'qemu-img': '' })).toMatchObject([{ severity: 'note', finding: expect.stringContaining('no qemu-nbd in PATH') }]);
+  const qemu = (files: Record<string, string>) =>
+    checkTools(tree(files)).filter(({ remedy }) => remedy.includes('apt-get install qemu-utils'));
+  expect(qemu({ 'qemu-img': '' })).toMatchObject([
+    { severity: 'note', finding: expect.stringContaining('no qemu-nbd in PATH') },
+  ]);
   expect(qemu({ 'qemu-img': '', 'qemu-nbd': '' })).toEqual([]);
 });
 
@@ -36,7 +39,9 @@ it.each([
     ['The kernel module nbd of Linux 5.10.0 is too old, and the driver `fuse` lacks the module loop.'],
   ],
 ])('checks the modules of Linux %s with %j', (release, files, expected) => {
-  expect(checkModules(tree({ 'proc/sys/kernel/osrelease': `${release}\n`, ...files })).map(({ finding }) => finding)).toEqual(expected);
+  expect(
+    checkModules(tree({ 'proc/sys/kernel/osrelease': `${release}\n`, ...files })).map(({ finding }) => finding),
+  ).toEqual(expected);
 });
 
 describe('copies of units', () => {
@@ -50,19 +55,26 @@ describe('copies of units', () => {
   const withoutNotify = (text: string) => text.replace('Type=notify\n', '');
 
   it('are fine if there are none, or if only comments differ', () => {
-    for (const root of [tree({}), copies((text) => `# Ours\n${text}`)]) expect(checkUnits({ kind: 'npm', directory }, root)).toEqual([]);
+    for (const root of [tree({}), copies((text) => `# Ours\n${text}`)])
+      expect(checkUnits({ kind: 'npm', directory }, root)).toEqual([]);
   });
 
   it('get a note for a changed value', () => {
     const root = copies((text) => text.replace('RestartSec=2', 'RestartSec=9'));
-    expect(checkUnits({ kind: 'npm', directory }, root)).toMatchObject([{ severity: 'note', finding: expect.stringContaining('in RestartSec.') }]);
+    expect(checkUnits({ kind: 'npm', directory }, root)).toMatchObject([
+      { severity: 'note', finding: expect.stringContaining('in RestartSec.') },
+    ]);
   });
 
   it('get a warning for a missing setting or unit, and are copied again after an install by npm', () => {
     const root = copies(withoutNotify);
     rmSync(join(root, 'archipelago-host.service'));
     expect(checkUnits({ kind: 'npm', directory }, root)).toMatchObject([
-      { severity: 'warning', finding: expect.stringContaining('lacks Type.'), remedy: expect.stringContaining(`cp ${SHIPPED}/archipelago@.service`) },
+      {
+        severity: 'warning',
+        finding: expect.stringContaining('lacks Type.'),
+        remedy: expect.stringContaining(`cp ${SHIPPED}/archipelago@.service`),
+      },
       { severity: 'warning', finding: 'The unit archipelago-host.service is not installed.' },
     ]);
   });
@@ -78,7 +90,13 @@ describe('copies of units', () => {
 
 it('starts a node in the way that it is run', () => {
   const fromUp = tree({ 'archipelago.json': '' });
-  expect(remediesFor('deb', '/srv/archipelago-data/n1/node.toml', ['n1']).start('n2')).toBe('`systemctl start archipelago@n2`');
-  expect(remediesFor('checkout', `${fromUp}/n1/node.toml`, ['n1']).start('n1')).toBe(`\`npx archipelago up --detach --data ${fromUp}\``);
-  expect(remediesFor('npm', '/opt/a/n1/node.toml', []).start('n1')).toBe('`archipelago node start --config /opt/a/n1/node.toml`');
+  expect(remediesFor('deb', '/srv/archipelago-data/n1/node.toml', ['n1']).start('n2')).toBe(
+    '`systemctl start archipelago@n2`',
+  );
+  expect(remediesFor('checkout', `${fromUp}/n1/node.toml`, ['n1']).start('n1')).toBe(
+    `\`npx archipelago up --detach --data ${fromUp}\``,
+  );
+  expect(remediesFor('npm', '/opt/a/n1/node.toml', []).start('n1')).toBe(
+    '`archipelago node start --config /opt/a/n1/node.toml`',
+  );
 });

@@ -8,7 +8,8 @@ function node(name: string, fields: Partial<NodeDiagnostics> = {}): NodeDiagnost
 }
 
 it('does not take a slow response for clock skew', () => {
-  const skew = (roundTripMs: number) => checkClocks([node('n1'), node('n2'), node('n3', { clockOffsetMs: 1400, roundTripMs })]);
+  const skew = (roundTripMs: number) =>
+    checkClocks([node('n1'), node('n2'), node('n3', { clockOffsetMs: 1400, roundTripMs })]);
   expect(skew(2800)).toEqual([]);
   expect(skew(2)).toMatchObject([{ finding: 'Clock skew: node n3 is 1.4 s ahead of node n2.' }]);
 });
@@ -23,9 +24,22 @@ it.each([
 });
 
 it('reports a node that has reached its client limit', () => {
-  const view = { name: 'n1', peerId: '', role: 'voter', up: true, lease: true, volumes: 0, version: '', pids: { control: 1, data: [] } } as const;
+  const view = {
+    name: 'n1',
+    peerId: '',
+    role: 'voter',
+    up: true,
+    lease: true,
+    volumes: 0,
+    version: '',
+    pids: { control: 1, data: [] },
+  } as const;
   const check = (attached: number) =>
-    checkFileLimits({ ...view, pids: { control: 1, data: [] }, clients: { attached, limit: 2000 } }, undefined, remediesFor('deb', null, ['n1']));
+    checkFileLimits(
+      { ...view, pids: { control: 1, data: [] }, clients: { attached, limit: 2000 } },
+      undefined,
+      remediesFor('deb', null, ['n1']),
+    );
   expect(check(1999)).toEqual([]);
   expect(check(2000)).toMatchObject([{ severity: 'error', remedy: expect.stringContaining('LimitNOFILE') }]);
 });

@@ -1,4 +1,7 @@
-/** A data process as its front sees it: takes every client, answers each byte with its own pid and a line feed, and on a `g` gives its client away and says so. With `STUCK` it asks for clients and hangs. */
+/**
+ * A data process as its front sees it: takes every client, answers each byte with its own pid and a line feed, and on a
+ * `g` gives its client away and says so. With `STUCK` it asks for clients and hangs.
+ */
 import { createServer, Socket } from 'node:net';
 import type { SocketHandle } from '../../../src/gateway/nbd/index.ts';
 import { FrontPort } from '../../../src/node/data/front-port.ts';

@@ -20,9 +20,19 @@ async function startFront() {
   const end = () => {
     hasEnded = true;
   };
-  const front = await Front.start({ socketPath: join(directory, 'front.sock'), clock: systemClock, log: silentLog, end });
+  const front = await Front.start({
+    socketPath: join(directory, 'front.sock'),
+    clock: systemClock,
+    log: silentLog,
+    end,
+  });
   onTestFinished(() => front.close());
-  const link = await FrontLink.open({ config: { dataDirectory: directory }, expected: true, clock: systemClock, log: silentLog });
+  const link = await FrontLink.open({
+    config: { dataDirectory: directory },
+    expected: true,
+    clock: systemClock,
+    log: silentLog,
+  });
   const nbd = { socket: join(directory, 'nbd.sock'), access: { group: null, mode: 0o660 }, listen: null };
   const launch = async (keepMs = LONG_MS, environment = {}) => {
     const given: Launch = {
@@ -66,7 +76,9 @@ function ask(client: Socket, text: string): Promise<string | null> {
 async function attach(path: string): Promise<Socket> {
   for (;;) {
     const client = connect(path);
-    const isConnected = await new Promise((resolve) => client.once('connect', () => resolve(true)).once('error', () => resolve(false)));
+    const isConnected = await new Promise((resolve) =>
+      client.once('connect', () => resolve(true)).once('error', () => resolve(false)),
+    );
     client.on('error', () => undefined);
     onTestFinished(() => void client.destroy());
     if (isConnected) return client;
@@ -126,7 +138,9 @@ it('clients wait no longer than they are to, and newcomers are refused from then
   const { answers } = await first.giveAway(client);
   await first.kill();
   expect(await answers).toEqual([null]);
-  const refusal = new Promise((resolve) => connect(nbd.socket).once('error', (error: NodeJS.ErrnoException) => resolve(error.code)));
+  const refusal = new Promise((resolve) =>
+    connect(nbd.socket).once('error', (error: NodeJS.ErrnoException) => resolve(error.code)),
+  );
   expect(await refusal).toBe('ENOENT');
   const second = await launch();
   expect(await ask(await attach(nbd.socket), 'x')).toBe(`${second.pid}`);

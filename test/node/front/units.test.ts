@@ -24,10 +24,20 @@ requireTools(['systemd-analyze'])('the units', () => {
       const unit = readFileSync(new URL(name, UNITS), 'utf8');
       const file = join(directory, name.replace('@', '@n1'));
       writeFileSync(file, unit);
-      return { name, file, command: /^ExecSt(?:art|op)=\/usr\/bin\/env archipelago (.*)$/m.exec(unit)?.[1]?.replaceAll('%i', 'n1').split(' ') ?? [] };
+      return {
+        name,
+        file,
+        command:
+          /^ExecSt(?:art|op)=\/usr\/bin\/env archipelago (.*)$/m.exec(unit)?.[1]?.replaceAll('%i', 'n1').split(' ') ??
+          [],
+      };
     });
     expect(files.map(({ name }) => name).sort()).toEqual(Object.keys(OUTPUTS));
-    expect(await runToEnd('systemd-analyze', ['verify', ...files.map(({ file }) => file)])).toEqual({ status: 0, stdout: '', stderr: '' });
+    expect(await runToEnd('systemd-analyze', ['verify', ...files.map(({ file }) => file)])).toEqual({
+      status: 0,
+      stdout: '',
+      stderr: '',
+    });
     const environment = { ARCHIPELAGO_SOCKET: join(directory, 'no-node.sock') };
     for (const { name, command } of files) {
       const { stdout, stderr } = await runToEnd(process.execPath, [LAUNCHER, ...command], { environment });

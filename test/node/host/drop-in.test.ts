@@ -7,19 +7,33 @@ import { parseConfig } from '../../../src/node/config.ts';
 import { dropInText } from '../../../src/node/host/drop-in.ts';
 import { ROOT, type SystemUser } from '../../../src/node/host/users.ts';
 
-function settings(directory: string, more: object = {}, user: SystemUser = { name: 'archipelago', uid: 870, gid: 870 }): string[] {
+function settings(
+  directory: string,
+  more: object = {},
+  user: SystemUser = { name: 'archipelago', uid: 870, gid: 870 },
+): string[] {
   const addresses = { listen: '/ip4/10.0.0.1/tcp/7001', dataListen: '/ip4/10.0.0.1/tcp/7002' };
-  const toml = stringify({ name: 'n1', clusterId: '0'.repeat(32), ...addresses, store: { kind: 'file', directory }, ...more });
+  const toml = stringify({
+    name: 'n1',
+    clusterId: '0'.repeat(32),
+    ...addresses,
+    store: { kind: 'file', directory },
+    ...more,
+  });
   return dropInText(parseConfig(toml, '/nowhere/n1/node.toml'), user)
     .split('\n')
     .filter((line) => /^\w/.test(line));
 }
 
 const changes = (directory: string, more: object = {}) =>
-  settings(directory, more).filter((line) => !settings('/nowhere/store').includes(line) && !line.startsWith('RequiresMountsFor'));
+  settings(directory, more).filter(
+    (line) => !settings('/nowhere/store').includes(line) && !line.startsWith('RequiresMountsFor'),
+  );
 
 it('a node of root only waits for its mounts, whose paths are quoted for systemd', () => {
-  expect(settings('/nowhere/a b/100%/"c\\', {}, ROOT)).toEqual(['RequiresMountsFor="/nowhere/n1" "/nowhere/a b/100%%/\\"c\\\\"']);
+  expect(settings('/nowhere/a b/100%/"c\\', {}, ROOT)).toEqual([
+    'RequiresMountsFor="/nowhere/n1" "/nowhere/a b/100%%/\\"c\\\\"',
+  ]);
 });
 
 it('a path with a line break is refused', () => {
@@ -31,11 +45,18 @@ it.each<[string, object, string[]]>([
   ['/home', {}, ['ProtectHome=no']],
   ['/var/tmp/store', {}, ['PrivateTmp=no']],
   ['/usr/local/store', {}, ['ProtectSystem=no']],
-  ['/nowhere/store', { objects: { listen: '10.0.0.1:8443', cert: '/etc/cert.pem', key: '/run/user/0/key.pem' } }, ['ProtectHome=no']],
+  [
+    '/nowhere/store',
+    { objects: { listen: '10.0.0.1:8443', cert: '/etc/cert.pem', key: '/run/user/0/key.pem' } },
+    ['ProtectHome=no'],
+  ],
   [
     '/nowhere/store',
     { objects: { listen: '127.0.0.1:80' } },
-    ['CapabilityBoundingSet=CAP_SYS_NICE CAP_NET_BIND_SERVICE', 'AmbientCapabilities=CAP_SYS_NICE CAP_NET_BIND_SERVICE'],
+    [
+      'CapabilityBoundingSet=CAP_SYS_NICE CAP_NET_BIND_SERVICE',
+      'AmbientCapabilities=CAP_SYS_NICE CAP_NET_BIND_SERVICE',
+    ],
   ],
 ])('the sandbox is opened only as far as the store %s and %j need', (directory, more, expected) => {
   expect(changes(directory, more)).toEqual(expected);

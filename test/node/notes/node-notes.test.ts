@@ -1,4 +1,7 @@
-/** Nodes that were started from an earlier copy of their directory, or from two: real directories and logs, and a store that all have. */
+/**
+ * Nodes that were started from an earlier copy of their directory, or from two: real directories and logs, and a store
+ * that all have.
+ */
 import { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -89,7 +92,11 @@ async function start(directory: string): Promise<Running> {
   ended.push(kill);
   const own = noteIn(store, 'n1');
   await pass(
-    notes.use({ read: () => through(own.read()), write: (each) => through(own.write(each)), incarnation: () => through(own.incarnation()) }),
+    notes.use({
+      read: () => through(own.read()),
+      write: (each) => through(own.write(each)),
+      incarnation: () => through(own.incarnation()),
+    }),
   ).catch(async (error: unknown) => {
     await kill();
     throw error;
@@ -99,7 +106,8 @@ async function start(directory: string): Promise<Running> {
 }
 
 /** Simulated time does not wait for the disk, so the proposal has all of it. */
-const append = ({ raft }: Running, text: string) => pass(raft.propose(Registers.command({ key: 'k', append: text }), { timeoutMs: 1e9 }));
+const append = ({ raft }: Running, text: string) =>
+  pass(raft.propose(Registers.command({ key: 'k', append: text }), { timeoutMs: 1e9 }));
 const copy = (from: string, to: string) => cpSync(join(root, from), join(root, to), { recursive: true });
 const putBack = (from: string, to: string) => {
   rmSync(join(root, to), { recursive: true });
@@ -117,7 +125,12 @@ describe('a node', () => {
       const node = await start('n1');
       await append(node, 'x');
       await noted(node);
-      expect(await note()).toMatchObject({ starts, term: node.raft.status().term, index: node.raft.status().commitIndex, stopped: false });
+      expect(await note()).toMatchObject({
+        starts,
+        term: node.raft.status().term,
+        index: node.raft.status().commitIndex,
+        stopped: false,
+      });
       await node.kill();
     }
   });
@@ -127,7 +140,8 @@ describe('a node', () => {
     copy('n1', 'backup');
     await (await start('n1')).kill();
     putBack('backup', 'n1');
-    for (let attempt = 0; attempt < 5; attempt++) await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /1 starts.*of 2/ });
+    for (let attempt = 0; attempt < 5; attempt++)
+      await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /1 starts.*of 2/ });
   });
 
   it('is refused from a copy that lacks what it has acknowledged since, of the same start', async () => {

@@ -33,18 +33,31 @@ it.each([
 ])('unpacking stops when its %s pass the requested size, and releases its blocks', async (_, byte, blocks) => {
   const file = await upload('flash.raw.gz', compressed(byte, 256));
   const writes = vi.spyOn(cluster.blockStore, 'writeBlock');
-  await expect(cluster.admin.cloneFile({ file, name: 'vm', size: 8 * MIB })).rejects.toMatchObject({ code: 'invalid-argument' });
-  expect([writes.mock.calls.length, cluster.calls.count('keepGenerations'), cluster.calls.count('layOut')]).toEqual([blocks, 1, 0]);
+  await expect(cluster.admin.cloneFile({ file, name: 'vm', size: 8 * MIB })).rejects.toMatchObject({
+    code: 'invalid-argument',
+  });
+  expect([writes.mock.calls.length, cluster.calls.count('keepGenerations'), cluster.calls.count('layOut')]).toEqual([
+    blocks,
+    1,
+    0,
+  ]);
 });
 
 it('unpacking stops when a compressed image file outgrows the requested size', async () => {
-  const file = await upload('disk.qcow2.gz', Buffer.concat([gzipSync(Buffer.from('QFI\xfb', 'latin1')), compressed(0, 128)]));
-  await expect(cluster.admin.cloneFile({ file, name: 'vm', size: MIB })).rejects.toMatchObject({ hint: 'request a larger size' });
+  const file = await upload(
+    'disk.qcow2.gz',
+    Buffer.concat([gzipSync(Buffer.from('QFI\xfb', 'latin1')), compressed(0, 128)]),
+  );
+  await expect(cluster.admin.cloneFile({ file, name: 'vm', size: MIB })).rejects.toMatchObject({
+    hint: 'request a larger size',
+  });
 });
 
 it('a clone succeeds although a concurrent one with a smaller size fails, and the account is charged until the object is deleted', async () => {
   const file = await upload('disk.raw.gz', Buffer.concat([compressed(1, 4), compressed(0, 4), compressed(1, 4)]));
-  const clones = await Promise.allSettled([MIB, 12 * MIB].map((size) => cluster.admin.cloneFile({ file, name: `vm${size}`, size })));
+  const clones = await Promise.allSettled(
+    [MIB, 12 * MIB].map((size) => cluster.admin.cloneFile({ file, name: `vm${size}`, size })),
+  );
   expect(clones.map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
   // A large raw image shares its blocks with the disk.
   await cluster.admin.cloneFile({ file: await upload('large.raw', Buffer.alloc(17 * MIB, 1)), name: 'raw' });
@@ -55,7 +68,8 @@ it('a clone succeeds although a concurrent one with a smaller size fails, and th
 
 it('without a requested size, the limits follow from the size of the object, and scattered bytes count as whole blocks', async () => {
   const { stream, knownSize, temporaryFile } = unpackLimits('/demo/images/x', MIB, null);
-  const limited = (limit: UnpackLimit) => limitedSink({ write: async () => undefined, zero: async () => undefined } as unknown as ImageSink, limit);
+  const limited = (limit: UnpackLimit) =>
+    limitedSink({ write: async () => undefined, zero: async () => undefined } as unknown as ImageSink, limit);
   const refusal = { code: 'invalid-argument', hint: expect.stringContaining('--size') };
   for (const [limit, length] of [
     [stream, 2 ** 36],
@@ -76,7 +90,9 @@ it.each([
   ['x.qcow2.gz', gzipSync(PAGE)],
 ])('an error page that was saved as %s is refused, unless it is taken as raw', async (name, body) => {
   const file = await upload(name, body);
-  await expect(cluster.admin.cloneFile({ file, name: 'vm' })).rejects.toMatchObject({ message: `${file} holds HTML or XML, not a disk image` });
+  await expect(cluster.admin.cloneFile({ file, name: 'vm' })).rejects.toMatchObject({
+    message: `${file} holds HTML or XML, not a disk image`,
+  });
   expect(await cluster.admin.cloneFile({ file, name: 'vm', format: 'raw' })).toMatchObject({ size: 512, warnings: [] });
 });
 
@@ -97,7 +113,9 @@ it('the refusal of an image with a backing file names no option of another comma
   ] as const)
     image.writeUInt32BE(value, at);
   image.write('base', 512);
-  await expect(cluster.admin.cloneFile({ file: await upload('overlay.qcow2', image), name: 'vm' })).rejects.toMatchObject({
+  await expect(
+    cluster.admin.cloneFile({ file: await upload('overlay.qcow2', image), name: 'vm' }),
+  ).rejects.toMatchObject({
     message: expect.stringContaining("names a backing file, 'base'"),
     hint: expect.stringContaining('qemu-img convert'),
   });

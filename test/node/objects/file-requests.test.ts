@@ -20,27 +20,32 @@ it.each([
   { level: 3, name: 'look', code: 'timeout', attempts: 2 },
   { level: 3, name: 'look', code: 'corrupt', attempts: 1 },
   { level: 4, name: 'removeAll', code: 'timeout', attempts: 2 },
-] as const)('at level $level, $name that fails with $code is sent $attempts times', async ({ level, name, code, attempts }) => {
-  let received = 0;
-  const files = async (request: FileRequest) => {
-    if (request.name === 'stamp') return level === 4 ? 'stamp' : null;
-    if (++received === 1) throw new ArchipelagoError(code, 'planted');
-    return request.name === 'once' ? { result: 'done' } : 'done';
-  };
-  const path = join(temporaryDirectory(), 'files.sock');
-  const sockets: Socket[] = [];
-  const server = createServer((socket) => {
-    new Channel<FileQuestions, object>(new LinePort(socket), { files });
-    sockets.push(socket);
-  }).listen(path);
-  onTestFinished(() => {
-    for (const socket of sockets) socket.destroy();
-    server.close();
-  });
-  await once(server, 'listening');
-  const outcome = await new FileRequests(path, systemClock).ask(name, {} as never).catch((error: ArchipelagoError) => error.code);
-  expect([outcome, received]).toEqual([attempts === 1 ? code : 'done', attempts]);
-});
+] as const)(
+  'at level $level, $name that fails with $code is sent $attempts times',
+  async ({ level, name, code, attempts }) => {
+    let received = 0;
+    const files = async (request: FileRequest) => {
+      if (request.name === 'stamp') return level === 4 ? 'stamp' : null;
+      if (++received === 1) throw new ArchipelagoError(code, 'planted');
+      return request.name === 'once' ? { result: 'done' } : 'done';
+    };
+    const path = join(temporaryDirectory(), 'files.sock');
+    const sockets: Socket[] = [];
+    const server = createServer((socket) => {
+      new Channel<FileQuestions, object>(new LinePort(socket), { files });
+      sockets.push(socket);
+    }).listen(path);
+    onTestFinished(() => {
+      for (const socket of sockets) socket.destroy();
+      server.close();
+    });
+    await once(server, 'listening');
+    const outcome = await new FileRequests(path, systemClock)
+      .ask(name, {} as never)
+      .catch((error: ArchipelagoError) => error.code);
+    expect([outcome, received]).toEqual([attempts === 1 ? code : 'done', attempts]);
+  },
+);
 
 it('a request that only reaches previous owners ends with timeout, which clients see as 503', async () => {
   const clock = new ManualClock();
@@ -48,5 +53,7 @@ it('a request that only reaches previous owners ends with timeout, which clients
     clock.advance(30_000);
     throw new ArchipelagoError('stale-epoch', 'planted');
   }, clock);
-  await expect(ask('look', { account: 'demo', container: null, name: null })).rejects.toMatchObject({ code: 'timeout' });
+  await expect(ask('look', { account: 'demo', container: null, name: null })).rejects.toMatchObject({
+    code: 'timeout',
+  });
 });

@@ -1,4 +1,7 @@
-/** A recovery that dies at any of its steps: the node does not start until it was repeated, and then has all that it had. */
+/**
+ * A recovery that dies at any of its steps: the node does not start until it was repeated, and then has all that it
+ * had.
+ */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -16,10 +19,25 @@ import { doubtOf, LATEST_LEVEL, LOG_IS_MISSING, Registry } from '../../../src/re
 import { versionOf } from '../../../src/registry/levels.ts';
 import { Story } from '../../registry/story.ts';
 
-const identity = (name: string) => ({ name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: versionOf(LATEST_LEVEL) });
+const identity = (name: string) => ({
+  name,
+  peerId: `peer${name}`,
+  controlAddresses: [],
+  dataAddresses: [],
+  version: versionOf(LATEST_LEVEL),
+});
 
-async function recover(raftDirectory: string, store: NodeStore, dies: (storage: LevelStorage) => void = () => undefined): Promise<Registry> {
-  const storage = await LevelStorage.open({ id: 'n1', directory: raftDirectory, bootstrap: ['n1', 'n2'], log: silentLog });
+async function recover(
+  raftDirectory: string,
+  store: NodeStore,
+  dies: (storage: LevelStorage) => void = () => undefined,
+): Promise<Registry> {
+  const storage = await LevelStorage.open({
+    id: 'n1',
+    directory: raftDirectory,
+    bootstrap: ['n1', 'n2'],
+    log: silentLog,
+  });
   try {
     const registry = new Registry();
     const survivor = await Survivor.open(storage, registry);
@@ -38,7 +56,10 @@ async function admit(raftDirectory: string, store: NodeStore): Promise<void> {
   const notes = new NodeNotes({
     node: 'n1',
     record: startFile(raftDirectory),
-    raft: () => ({ durablePlace: () => ({ term: 99, votedFor: null, index: 9, indexTerm: 99 }), hasCommitted: () => true }),
+    raft: () => ({
+      durablePlace: () => ({ term: 99, votedFor: null, index: 9, indexTerm: 99 }),
+      hasCommitted: () => true,
+    }),
     clock: systemClock,
     log: silentLog,
     drawRun: () => '0123456789abcdef',
@@ -62,8 +83,13 @@ it.each<[string, (store: NodeStore, storage: LevelStorage) => void]>([
   const raftDirectory = join(root, 'raft');
   const store = openMemoryStore();
   const dying = Object.create(store) as NodeStore;
-  await expect(recover(raftDirectory, dying, (storage) => die(dying, storage))).rejects.toThrow('the process dies here');
-  await expect(admit(raftDirectory, store)).rejects.toMatchObject({ code: 'corrupt', message: 'the recovery of node n1 was interrupted' });
+  await expect(recover(raftDirectory, dying, (storage) => die(dying, storage))).rejects.toThrow(
+    'the process dies here',
+  );
+  await expect(admit(raftDirectory, store)).rejects.toMatchObject({
+    code: 'corrupt',
+    message: 'the recovery of node n1 was interrupted',
+  });
   const registry = await recover(raftDirectory, store);
   expect(registry.nodes().map(({ name }) => name)).toEqual(['n1']);
   expect(registry.level, 'recovery needs level 3 and does not finish an upgrade').toBe(3);
@@ -85,7 +111,9 @@ it.each([3, 4])('marks the volumes whose log is missing, and no other, at level 
     if (name === 'intact') await (await store.takeOver(id, epoch, true)).store.writeHeader(new Uint8Array(8));
   }
   const storage = await LevelStorage.open({ id: 'n1', directory: raftDirectory, bootstrap: [], log: silentLog });
-  await Survivor.plant(storage, 'n1', [...story.registry.entries()], { index: 100, term: 1 }).finally(() => storage.close());
+  await Survivor.plant(storage, 'n1', [...story.registry.entries()], { index: 100, term: 1 }).finally(() =>
+    storage.close(),
+  );
   const registry = await recover(raftDirectory, store);
   const marks = Object.fromEntries(Array.from(registry.volumes(), (record) => [record.name, doubtOf(record)]));
   expect(marks).toEqual({ unused: null, lost: LOG_IS_MISSING, intact: null });

@@ -1,4 +1,7 @@
-/** `node recover` with a real file store and Raft log, when the store's registry backup is newer or older than the node's log. */
+/**
+ * `node recover` with a real file store and Raft log, when the store's registry backup is newer or older than the
+ * node's log.
+ */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -32,7 +35,11 @@ function history(wasRecovered: boolean) {
   const story = ownedDisk();
   story.do({ type: 'raiseLevel', level: 3 });
   const addUser = (name: string) =>
-    story.do({ type: 'addUser', user: { account: 'demo', name, role: 'owner', keyHash: 'old', changedAtMs: 0 }, tokenSecret: 'f'.repeat(64) });
+    story.do({
+      type: 'addUser',
+      user: { account: 'demo', name, role: 'owner', keyHash: 'old', changedAtMs: 0 },
+      tokenSecret: 'f'.repeat(64),
+    });
   for (const name of ['changed', 'kept', 'removed']) addUser(name);
   story.do({ type: 'label', id: DISK, labels: { dropped: 'yes', 'archipelago/account': 'old' } });
   const early = story.reload();
@@ -71,7 +78,12 @@ it.each([
   const store = await openStore(config, false, silentLog);
   onTestFinished(() => store.close());
   const withLog = async (work: (storage: LevelStorage) => Promise<unknown>) => {
-    const storage = await LevelStorage.open({ id: 'a', directory: config.raftDirectory, bootstrap: [], log: silentLog });
+    const storage = await LevelStorage.open({
+      id: 'a',
+      directory: config.raftDirectory,
+      bootstrap: [],
+      log: silentLog,
+    });
     await work(storage).finally(() => storage.close());
   };
   const { early, late } = history('incarnation' in place);
@@ -87,7 +99,12 @@ it.each([
   const registry = new Registry();
   await withLog((storage) => Survivor.open(storage, registry));
   const facts = (of: Registry) => {
-    const volumes = Array.from(of.volumes(), ({ name, labels, reverted, sizeBytes }) => ({ name, labels, reverted, sizeBytes }));
+    const volumes = Array.from(of.volumes(), ({ name, labels, reverted, sizeBytes }) => ({
+      name,
+      labels,
+      reverted,
+      sizeBytes,
+    }));
     return { volumes, users: of.users(), level: of.level };
   };
   expect(registry.nodes().map(({ name }) => name)).toEqual(['a']);

@@ -51,23 +51,50 @@ class LostCluster {
   private index = 0;
 
   apply<Type extends Command['type']>(command: Extract<Command, { type: Type }>): Promise<CommandValues[Type]> {
-    return propose<Type>({ propose: async (bytes: Uint8Array) => this.registry.apply(bytes, ++this.index, 3).result }, command);
+    return propose<Type>(
+      { propose: async (bytes: Uint8Array) => this.registry.apply(bytes, ++this.index, 3).result },
+      command,
+    );
   }
 
   addNode(name: string, peerId = `peer${name}`) {
-    return this.apply<'startNode'>({ type: 'startNode', name, peerId, controlAddresses: [], dataAddresses: [], version });
+    return this.apply<'startNode'>({
+      type: 'startNode',
+      name,
+      peerId,
+      controlAddresses: [],
+      dataAddresses: [],
+      version,
+    });
   }
 
   removeNode(name: string) {
-    return this.apply<'removeNode'>({ type: 'removeNode', name, peerId: `peer${name}`, controlAddresses: [], force: false });
+    return this.apply<'removeNode'>({
+      type: 'removeNode',
+      name,
+      peerId: `peer${name}`,
+      controlAddresses: [],
+      force: false,
+    });
   }
 
   addVolume(name: string, sizeBytes: number, importer: Extract<Command, { type: 'create' }>['importer'] = null) {
-    return this.apply<'create'>({ type: 'create', name, sizeBytes, blockSizeBytes: MIB, labels: {}, importer, createdAt: EARLY });
+    return this.apply<'create'>({
+      type: 'create',
+      name,
+      sizeBytes,
+      blockSizeBytes: MIB,
+      labels: {},
+      importer,
+      createdAt: EARLY,
+    });
   }
 
   pack(origin: Partial<CopyOrigin>, entries: Iterable<StoredEntry> = this.registry.entries()): Promise<Buffer> {
-    return packCopy({ clusterId: CLUSTER_ID, incarnation: 0, index: this.index, term: 3, savedAt: EARLY, ...origin }, entries);
+    return packCopy(
+      { clusterId: CLUSTER_ID, incarnation: 0, index: this.index, term: 3, savedAt: EARLY, ...origin },
+      entries,
+    );
   }
 
   async backUp(origin: Partial<CopyOrigin> = {}): Promise<string> {
@@ -85,9 +112,15 @@ function fileWith(bytes: Uint8Array | string): string {
   return join(root, 'backup.gz');
 }
 
-function configOf(name: string, { clusterId = CLUSTER_ID, storeKeys = 'kind = "file"\ndirectory = "../store"' } = {}): NodeConfig {
+function configOf(
+  name: string,
+  { clusterId = CLUSTER_ID, storeKeys = 'kind = "file"\ndirectory = "../store"' } = {},
+): NodeConfig {
   const addresses = 'listen = "/ip4/127.0.0.1/tcp/7001"\ndataListen = "/ip4/127.0.0.1/tcp/7002"';
-  return parseConfig(`name = "${name}"\nclusterId = "${clusterId}"\n${addresses}\n[store]\n${storeKeys}\n`, join(root, name, 'node.toml'));
+  return parseConfig(
+    `name = "${name}"\nclusterId = "${clusterId}"\n${addresses}\n[store]\n${storeKeys}\n`,
+    join(root, name, 'node.toml'),
+  );
 }
 
 beforeEach(async () => {
@@ -104,7 +137,15 @@ beforeEach(async () => {
   await lost.apply<'acquire'>({ type: 'acquire', id, node: 'n1', livenessEpoch, epoch: before });
   const { epoch } = lost.registry.byId(id)!;
   const generation = await lost.apply<'reserveGeneration'>({ type: 'reserveGeneration', id, epoch });
-  await lost.apply<'snapshot'>({ type: 'snapshot', id, epoch, generation, name: 'monday', root: null, createdAt: EARLY });
+  await lost.apply<'snapshot'>({
+    type: 'snapshot',
+    id,
+    epoch,
+    generation,
+    name: 'monday',
+    root: null,
+    createdAt: EARLY,
+  });
   await lost.addVolume('half imported', 16 * MIB, { node: 'n1', livenessEpoch });
 });
 afterEach(async () => {
@@ -122,15 +163,24 @@ function writeNote(node: string, note: Partial<Note> = {}): Promise<void> {
 
 /** The registry that the restored node starts with. */
 async function restored(node = config): Promise<Registry> {
-  const storage = await LevelStorage.open({ id: node.name, directory: node.raftDirectory, bootstrap: [], log: silentLog });
+  const storage = await LevelStorage.open({
+    id: node.name,
+    directory: node.raftDirectory,
+    bootstrap: [],
+    log: silentLog,
+  });
   const registry = new Registry();
   await Survivor.open(storage, registry).finally(() => storage.close());
   return registry;
 }
 
 function storeContent(): Record<string, string> {
-  const files = readdirSync(join(root, 'store'), { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
-  return Object.fromEntries(files.map(({ parentPath, name }) => [join(parentPath, name), readFileSync(join(parentPath, name), 'hex')]));
+  const files = readdirSync(join(root, 'store'), { recursive: true, withFileTypes: true }).filter((entry) =>
+    entry.isFile(),
+  );
+  return Object.fromEntries(
+    files.map(({ parentPath, name }) => [join(parentPath, name), readFileSync(join(parentPath, name), 'hex')]),
+  );
 }
 
 /** The restore fails, and leaves the store unchanged, no log and no lock. */
@@ -158,7 +208,9 @@ describe('a backup', () => {
     });
     const registry = await restored();
     const { peerId } = await loadOrCreateIdentity(config.identityFile);
-    expect(registry.nodes()).toMatchObject([{ name: 'new', peerId, version, controlAddresses: [config.listen], dataAddresses: [config.dataListen] }]);
+    expect(registry.nodes()).toMatchObject([
+      { name: 'new', peerId, version, controlAddresses: [config.listen], dataAddresses: [config.dataListen] },
+    ]);
     expect(namesOf(registry.removedNodes())).toEqual(['n1', 'n2']);
     expect(namesOf(registry.volumes())).toEqual(['disk', 'monday', 'small']);
     expect([registry.byName('disk')?.owner, registry.incarnation, await store.incarnation()]).toEqual([null, 1, 1]);
@@ -172,20 +224,41 @@ describe('a backup', () => {
   it("yields to a newer copy in the store, with that copy's volumes, labels, users and nodes", async () => {
     await lost.apply<'raiseLevel'>({ type: 'raiseLevel', level: 3 });
     const user = (name: string) => ({ account: 'demo', name, role: 'owner', keyHash: 'old', changedAtMs: 0 }) as const;
-    const addUser = (name: string) => lost.apply<'addUser'>({ type: 'addUser', user: user(name), tokenSecret: 'f'.repeat(64) });
+    const addUser = (name: string) =>
+      lost.apply<'addUser'>({ type: 'addUser', user: user(name), tokenSecret: 'f'.repeat(64) });
     for (const name of ['changed', 'removed']) await addUser(name);
     const file = await lost.backUp();
     await addUser('made');
     await lost.apply<'removeUser'>({ type: 'removeUser', account: 'demo', name: 'removed' });
-    await lost.apply<'changeKey'>({ type: 'changeKey', account: 'demo', name: 'changed', keyHash: 'new', changedAtMs: 1 });
-    await lost.apply<'label'>({ type: 'label', id: lost.registry.byName('disk')!.id, labels: { 'archipelago/account': 'demo' } });
+    await lost.apply<'changeKey'>({
+      type: 'changeKey',
+      account: 'demo',
+      name: 'changed',
+      keyHash: 'new',
+      changedAtMs: 1,
+    });
+    await lost.apply<'label'>({
+      type: 'label',
+      id: lost.registry.byName('disk')!.id,
+      labels: { 'archipelago/account': 'demo' },
+    });
     await lost.addVolume('later', MIB);
     await lost.addNode('n3');
     await lost.removeNode('n2');
     await lost.copyToStore({ savedAt: LATE });
-    expect(await run(file)).toMatchObject({ source: 'store', savedAt: LATE, newerAt: LATE, volumes: 3, removed: ['n1', 'n3'] });
+    expect(await run(file)).toMatchObject({
+      source: 'store',
+      savedAt: LATE,
+      newerAt: LATE,
+      volumes: 3,
+      removed: ['n1', 'n3'],
+    });
     const registry = await restored();
-    expect([namesOf(registry.nodes()), namesOf(registry.removedNodes()), registry.level]).toEqual([['new'], ['n1', 'n2', 'n3'], 3]);
+    expect([namesOf(registry.nodes()), namesOf(registry.removedNodes()), registry.level]).toEqual([
+      ['new'],
+      ['n1', 'n2', 'n3'],
+      3,
+    ]);
     expect(registry.users()).toEqual([{ ...user('changed'), keyHash: 'new', changedAtMs: 1 }, user('made')]);
     expect(registry.byName('disk')?.labels).toEqual({ 'archipelago/account': 'demo' });
   });
@@ -266,7 +339,12 @@ describe('a file is refused', () => {
     ['missing its last line', edited((text) => text.replace(/.*\n$/, '')), 'corrupt', 'its end is missing'],
     ['changed', edited((text) => text.replace('"disk"', '"dusk"')), 'corrupt', 'its checksum is wrong'],
     ['miscounted', edited((text) => text.replace('{"entries":', '{"entries":1')), 'corrupt', 'entries where'],
-    ['of a newer format', edited((text) => text.replace('"version":1', '"version":2')), 'unsupported-version', 'has version 2'],
+    [
+      'of a newer format',
+      edited((text) => text.replace('"version":1', '"version":2')),
+      'unsupported-version',
+      'has version 2',
+    ],
   ])('when it is %s, although the store has a good copy', async (_, damage, code, message) => {
     await lost.copyToStore();
     await expectRefusal(fileWith(damage(await lost.pack({}))), code, message);
@@ -274,12 +352,23 @@ describe('a file is refused', () => {
   });
 
   it('when it has a newer feature level', async () => {
-    const entries = Array.from(lost.registry.entries(), ({ key, value }) => ({ key, value: Uint8Array.of(LATEST_LEVEL + 1, ...value.subarray(1)) }));
-    await expectRefusal(fileWith(await lost.pack({}, entries)), 'unsupported-version', `format version ${LATEST_LEVEL + 1}`);
+    const entries = Array.from(lost.registry.entries(), ({ key, value }) => ({
+      key,
+      value: Uint8Array.of(LATEST_LEVEL + 1, ...value.subarray(1)),
+    }));
+    await expectRefusal(
+      fileWith(await lost.pack({}, entries)),
+      'unsupported-version',
+      `format version ${LATEST_LEVEL + 1}`,
+    );
   });
 
   it('when it is of another cluster', async () => {
-    await expectRefusal(await lost.backUp({ clusterId: OTHER_CLUSTER_ID }), 'conflict', `is of cluster ${OTHER_CLUSTER_ID}`);
+    await expectRefusal(
+      await lost.backUp({ clusterId: OTHER_CLUSTER_ID }),
+      'conflict',
+      `is of cluster ${OTHER_CLUSTER_ID}`,
+    );
   });
 
   it('when it is missing or unreadable', async () => {
@@ -306,7 +395,12 @@ describe('a store is refused', () => {
   });
 
   it('when it is in memory', async () => {
-    await expectRefusal(await lost.backUp(), 'conflict', 'is in memory', configOf('new', { storeKeys: 'kind = "memory"' }));
+    await expectRefusal(
+      await lost.backUp(),
+      'conflict',
+      'is in memory',
+      configOf('new', { storeKeys: 'kind = "memory"' }),
+    );
   });
 });
 
@@ -334,7 +428,10 @@ describe('the new node', () => {
   it('must not have a Raft directory, which stays as it is', async () => {
     mkdirSync(config.raftDirectory, { recursive: true });
     writeFileSync(join(config.raftDirectory, 'log'), 'kept');
-    await expect(run(await lost.backUp())).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('has run here before') });
+    await expect(run(await lost.backUp())).rejects.toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('has run here before'),
+    });
     expect([readFileSync(join(config.raftDirectory, 'log'), 'utf8'), await store.incarnation()]).toEqual(['kept', 0]);
   });
 
@@ -351,13 +448,16 @@ describe('the new node', () => {
     expect(await store.incarnation()).toBe(0);
   });
 
-  it.each(['n1', 'n2', 'n3'])('must not take the name %s of a member, a removed node or a node that joined after the backup', async (name) => {
-    await lost.removeNode('n2');
-    const file = await lost.backUp();
-    await lost.addNode('n3');
-    await lost.copyToStore();
-    await expectRefusal(file, 'exists', `had a node ${name} already`, configOf(name));
-  });
+  it.each(['n1', 'n2', 'n3'])(
+    'must not take the name %s of a member, a removed node or a node that joined after the backup',
+    async (name) => {
+      await lost.removeNode('n2');
+      const file = await lost.backUp();
+      await lost.addNode('n3');
+      await lost.copyToStore();
+      await expectRefusal(file, 'exists', `had a node ${name} already`, configOf(name));
+    },
+  );
 
   it('may be a former member that still has its identity', async () => {
     mkdirSync(config.dataDirectory);
@@ -371,6 +471,9 @@ describe('the new node', () => {
     mkdirSync(`${config.raftDirectory}.restoring`, { recursive: true });
     writeFileSync(join(`${config.raftDirectory}.restoring`, 'left'), '');
     await run(await lost.backUp());
-    expect([namesOf((await restored()).nodes()), existsSync(join(config.raftDirectory, 'left'))]).toEqual([['new'], false]);
+    expect([namesOf((await restored()).nodes()), existsSync(join(config.raftDirectory, 'left'))]).toEqual([
+      ['new'],
+      false,
+    ]);
   });
 });

@@ -25,7 +25,8 @@ it.each([
   ['that very backup and no free space', ['1/40', '1/50'], true, ['1/50']],
 ])('state 1/50 is recovered from a store with %s', async (_, before, isFull, after) => {
   const { copies } = openMemoryStore();
-  for (const place of before) await copies.writePart({ set: setOf(0, place), part: 0 }, await packCopy(originAt(place), []));
+  for (const place of before)
+    await copies.writePart({ set: setOf(0, place), part: 0 }, await packCopy(originAt(place), []));
   if (isFull) vi.spyOn(copies, 'writePart').mockRejectedValue(new ArchipelagoError('no-space', 'the store is full'));
   await storeBase(copies, 3, { origin: originAt('1/50'), entries: [] });
   expect(findCopies(await readCopies(copies), CLUSTER).copies.map(({ origin }) => origin)).toEqual(after.map(originAt));

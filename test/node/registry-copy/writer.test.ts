@@ -1,4 +1,7 @@
-/** The copy of the registry in the store: two nodes that may both believe to lead, and a store that answers late, fails, or loses its answer. */
+/**
+ * The copy of the registry in the store: two nodes that may both believe to lead, and a store that answers late, fails,
+ * or loses its answer.
+ */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, Prng, silentLog } from '../../../src/base/index.ts';
@@ -36,7 +39,14 @@ class Group {
     this.commit({ type: 'raiseLevel', level: 3 });
     this.commit({ type: 'requestCollection' });
     for (const name of NAMES)
-      this.commit({ type: 'startNode', name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: '1.0.0' });
+      this.commit({
+        type: 'startNode',
+        name,
+        peerId: `peer${name}`,
+        controlAddresses: [],
+        dataAddresses: [],
+        version: '1.0.0',
+      });
   }
 
   commit(command: Parameters<Story['apply']>[0]): void {
@@ -91,7 +101,8 @@ class Group {
     const { index } = newest.origin;
     const expected = this.at(index);
     expect(newest.entries.size).toBe(expected.size);
-    for (const [key, value] of expected) if (Buffer.compare(newest.entries.get(key) ?? NOTHING, value) !== 0) expect.fail(`${key} at ${index}`);
+    for (const [key, value] of expected)
+      if (Buffer.compare(newest.entries.get(key) ?? NOTHING, value) !== 0) expect.fail(`${key} at ${index}`);
     return { index, problems };
   }
 }
@@ -119,7 +130,15 @@ class Node {
       removeSets: (sets: readonly number[]) => group.operate(() => removeSets(group.store.copies, sets)),
     };
     const { clock } = group;
-    this.writer = new CopyWriter({ node: name, clusterId: CLUSTER, registry: this.registry, raft: () => raft, store, clock, log: silentLog });
+    this.writer = new CopyWriter({
+      node: name,
+      clusterId: CLUSTER,
+      registry: this.registry,
+      raft: () => raft,
+      store,
+      clock,
+      log: silentLog,
+    });
   }
 
   catchUp(): void {
@@ -228,7 +247,8 @@ it('is a whole one of some moment whatever happens, and never goes back', async 
         // The one before learns of it later, or at once.
         if (before !== null && before !== next && chance.chance(0.7)) group.nodes.get(before as 'n1')?.lead(false);
       }
-      if (chance.chance(0.2)) for (const name of NAMES) if (name !== group.leader) group.nodes.get(name)?.writer.leaderChanged(false);
+      if (chance.chance(0.2))
+        for (const name of NAMES) if (name !== group.leader) group.nodes.get(name)?.writer.leaderChanged(false);
       for (let count = chance.below(4); count > 0; count--) {
         const old = group.story.registry.byName(`v${chance.below(names + 1)}`);
         if (old !== null && chance.chance(0.5)) group.commit({ type: 'remove', id: old.id, epoch: epoch(0) });

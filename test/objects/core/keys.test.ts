@@ -25,7 +25,9 @@ describe('keys', () => {
   });
 
   it('can be parsed again', () => {
-    expect(keys.snapshotAt(embedded(keys.snapshotKey(Number.MAX_SAFE_INTEGER as VolumeId)))).toBe(Number.MAX_SAFE_INTEGER);
+    expect(keys.snapshotAt(embedded(keys.snapshotKey(Number.MAX_SAFE_INTEGER as VolumeId)))).toBe(
+      Number.MAX_SAFE_INTEGER,
+    );
     expect(keys.expiryOf(embedded(keys.expiryKey(70, place)))).toEqual({ seconds: 70, place });
     expect(keys.buriedAt(embedded(keys.graveKey(place, 'u1')))).toEqual({ upload: 'u1', place });
   });

@@ -16,7 +16,9 @@ const queryOf = (fields: Partial<ListQuery>): ListQuery => ({
 
 /** Lists sorted names through scans of at most `sliceEntries`. */
 async function list(names: readonly string[], query: ListQuery, sliceEntries = Number.POSITIVE_INFINITY) {
-  const table = new SortedTable(names.map((name) => ({ key: Buffer.concat([SCOPE, Buffer.from(name)]), value: SCOPE, blocks: [] })));
+  const table = new SortedTable(
+    names.map((name) => ({ key: Buffer.concat([SCOPE, Buffer.from(name)]), value: SCOPE, blocks: [] })),
+  );
   table.sliceEntries = sliceEntries;
   const listing = new Listing<{ name: string }>(SCOPE, query);
   let scans = 0;
@@ -31,20 +33,34 @@ async function list(names: readonly string[], query: ListQuery, sliceEntries = N
 }
 
 describe('a directory listing', () => {
-  const names = ['a', 'd/', 'd/a', 'd/explicit/', 'd/explicit/1', 'd/explicit/2', 'd/implicit/1', 'd/implicit/2', 'd/z', 'e'];
+  const names = [
+    'a',
+    'd/',
+    'd/a',
+    'd/explicit/',
+    'd/explicit/1',
+    'd/explicit/2',
+    'd/implicit/1',
+    'd/implicit/2',
+    'd/z',
+    'e',
+  ];
 
-  it.each([false, true])('shows the objects directly in it, with only the subdirectories that are objects (reverse: %s)', async (reverse) => {
-    const query = queryOf({ prefix: 'd/', isFolder: true, reverse });
-    const rows = ['d/a', 'd/explicit/', 'd/z'].map((name) => ({ name }));
-    const expected = reverse ? rows.toReversed() : rows;
-    for (const sliceEntries of [1, 2, 100]) expect((await list(names, query, sliceEntries)).found).toEqual(expected);
-    expect(
-      listed(
-        names.map((name) => ({ name })),
-        query,
-      ),
-    ).toEqual(expected);
-  });
+  it.each([false, true])(
+    'shows the objects directly in it, with only the subdirectories that are objects (reverse: %s)',
+    async (reverse) => {
+      const query = queryOf({ prefix: 'd/', isFolder: true, reverse });
+      const rows = ['d/a', 'd/explicit/', 'd/z'].map((name) => ({ name }));
+      const expected = reverse ? rows.toReversed() : rows;
+      for (const sliceEntries of [1, 2, 100]) expect((await list(names, query, sliceEntries)).found).toEqual(expected);
+      expect(
+        listed(
+          names.map((name) => ({ name })),
+          query,
+        ),
+      ).toEqual(expected);
+    },
+  );
 });
 
 describe('a listing', () => {

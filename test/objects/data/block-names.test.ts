@@ -14,7 +14,10 @@ let allocator: NameStock;
 beforeEach(() => {
   let last = 0;
   [clock, calls, released] = [new TestClock(), new Interceptor(), []];
-  allocator = new NameStock({ take: () => calls.run('take', () => ++last as Generation), release: (each) => void released.push(each) }, clock);
+  allocator = new NameStock(
+    { take: () => calls.run('take', () => ++last as Generation), release: (each) => void released.push(each) },
+    clock,
+  );
 });
 
 describe('a shared generation', () => {

@@ -19,7 +19,9 @@ function blocksOf(chunks: (string | Uint8Array)[], length: number | null): BodyB
     async next() {
       const chunk = chunks.shift();
       bodyCalls.push(chunk === undefined ? 'end' : 'chunk');
-      return chunk === undefined ? { done: true, value: undefined } : { done: false, value: typeof chunk === 'string' ? Buffer.from(chunk) : chunk };
+      return chunk === undefined
+        ? { done: true, value: undefined }
+        : { done: false, value: typeof chunk === 'string' ? Buffer.from(chunk) : chunk };
     },
     async return() {
       bodyCalls.push('cancel');
@@ -34,14 +36,17 @@ async function readAll(blocks: BodyBlocks): Promise<void> {
 }
 
 describe('a body', () => {
-  it.each([5, null])('with empty chunks and the declared length %s is read completely, and not beyond its end', async (length) => {
-    const blocks = blocksOf(['', 'he', '', '', 'llo', ''], length);
-    expect(Buffer.from((await blocks.next())!).toString()).toBe('hello');
-    expect([await blocks.next(), await blocks.next()]).toEqual([null, null]);
-    expect([blocks.size, blocks.md5()]).toEqual([5, '5d41402abc4b2a76b9719d911017c592']);
-    await blocks.end();
-    expect(bodyCalls.filter((call) => call !== 'chunk')).toEqual(['end']);
-  });
+  it.each([5, null])(
+    'with empty chunks and the declared length %s is read completely, and not beyond its end',
+    async (length) => {
+      const blocks = blocksOf(['', 'he', '', '', 'llo', ''], length);
+      expect(Buffer.from((await blocks.next())!).toString()).toBe('hello');
+      expect([await blocks.next(), await blocks.next()]).toEqual([null, null]);
+      expect([blocks.size, blocks.md5()]).toEqual([5, '5d41402abc4b2a76b9719d911017c592']);
+      await blocks.end();
+      expect(bodyCalls.filter((call) => call !== 'chunk')).toEqual(['end']);
+    },
+  );
 
   it.each([
     [['hello'], 0, /longer/],
@@ -50,7 +55,10 @@ describe('a body', () => {
     [['hello'], 6, /5 of 6/],
     [[], 1, /0 of 1/],
   ])('%j is refused with the declared length %d', async (chunks, length, message) => {
-    await expect(readAll(blocksOf([...chunks], length))).rejects.toMatchObject({ code: 'invalid-argument', message: expect.stringMatching(message) });
+    await expect(readAll(blocksOf([...chunks], length))).rejects.toMatchObject({
+      code: 'invalid-argument',
+      message: expect.stringMatching(message),
+    });
   });
 
   it('takes only the memory that its length needs, and returns each block once', async () => {

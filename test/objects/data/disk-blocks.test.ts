@@ -7,7 +7,10 @@ import { Interceptor, stateOf } from '../support.ts';
 
 const generation = 7 as Generation;
 
-/** Writes strings as data and numbers as that many zeros. Each stored block is described by its index and its text, with runs of zeros as `<count>`. */
+/**
+ * Writes strings as data and numbers as that many zeros. Each stored block is described by its index and its text, with
+ * runs of zeros as `<count>`.
+ */
 async function write(...steps: (string | number)[]) {
   const stored: string[] = [];
   const writeBlock = async (of: Generation, index: number, bytes: Uint8Array) => {
@@ -37,7 +40,15 @@ describe('a disk image', () => {
   });
 
   it('has one run for adjacent blocks, and a new run after a hole', async () => {
-    const { size, stored, runs } = await write('a', BLOCK_BYTES - 1, 'b', 2 * BLOCK_BYTES - 1, 'c', BLOCK_BYTES - 1, 'd');
+    const { size, stored, runs } = await write(
+      'a',
+      BLOCK_BYTES - 1,
+      'b',
+      2 * BLOCK_BYTES - 1,
+      'c',
+      BLOCK_BYTES - 1,
+      'd',
+    );
     expect(stored).toEqual(['0: a', '1: b', '3: c', '4: d']);
     expect({ size, runs }).toEqual({
       size: 4 * BLOCK_BYTES + 1,

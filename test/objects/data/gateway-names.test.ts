@@ -1,4 +1,7 @@
-/** A gateway's reports of the generations that it needs. The owner closes a generation that is not reported for a minute. */
+/**
+ * A gateway's reports of the generations that it needs. The owner closes a generation that is not reported for a
+ * minute.
+ */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import type { AskFiles } from '../../../src/objects/calls.ts';
@@ -34,7 +37,8 @@ describe('a gateway', () => {
     expect(await reportsWithin(REPORT_MS - 1)).toEqual([]);
     expect(await reportsWithin(1)).toEqual([{ generations: [], released: [] }]);
     expect([await names.take(), await names.take()]).toEqual([1, 2]);
-    for (let round = 0; round < 3; round++) expect(await reportsWithin(REPORT_MS)).toEqual([{ generations: [1, 2], released: [] }]);
+    for (let round = 0; round < 3; round++)
+      expect(await reportsWithin(REPORT_MS)).toEqual([{ generations: [1, 2], released: [] }]);
   });
 
   it('reports released generations once, a second after the first release', async () => {

@@ -37,7 +37,11 @@ describe('upload memory', () => {
 
     it('lets each exceed the limit by one block up to twice the limit, and always grants small requests', async () => {
       const memory = new Memory(2 * BLOCK, BLOCK);
-      const requests = [...takeBlocks(memory, ['slow', 'slow', 'slow', 'b', 'b', 'c', 'd']), memory.take(64 << 10, 'e'), memory.take(1, 'e')];
+      const requests = [
+        ...takeBlocks(memory, ['slow', 'slow', 'slow', 'b', 'b', 'c', 'd']),
+        memory.take(64 << 10, 'e'),
+        memory.take(1, 'e'),
+      ];
       const granted = (await Promise.all(requests.map(stateOf))).map((state) => state === 'resolved');
       expect(granted).toEqual([true, true, false, true, false, true, false, true, false]);
     });

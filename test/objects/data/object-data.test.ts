@@ -28,8 +28,17 @@ beforeEach(() => {
       return Object.assign(store.immutableObject(generation, index), { release: () => void openHandles-- });
     },
   });
-  const names = { take: () => calls.run('take', () => ++last as Generation), release: (each: Generation) => void released.push(each) };
-  data = new ObjectData({ blockStore, names, clock: new TestClock(), uploadBytes: 2 * BLOCK_BYTES, pageCache: new PageCache() });
+  const names = {
+    take: () => calls.run('take', () => ++last as Generation),
+    release: (each: Generation) => void released.push(each),
+  };
+  data = new ObjectData({
+    blockStore,
+    names,
+    clock: new TestClock(),
+    uploadBytes: 2 * BLOCK_BYTES,
+    pageCache: new PageCache(),
+  });
 });
 
 /** A body of that many zeros, which ends with `error` if there is one. */
@@ -54,22 +63,29 @@ describe('an upload', () => {
     expect(calls.count('commit')).toBe(1);
   });
 
-  it.each(['take', 'write 0', 'write 1', 'commit'])('fails with %s, and returns its generation and memory', async (call) => {
-    calls.fail(call);
-    await expect(put(BLOCK_BYTES + 1, null)).rejects.toMatchObject({ code: 'io-error' });
-    expect(calls.started.at(-1)).toBe(call);
-    expect(released).toEqual(call === 'take' ? [] : [1]);
-    const resume = calls.hold('take');
-    const others = [put(BLOCK_BYTES, null), put(BLOCK_BYTES, null)];
-    await settle();
-    expect(calls.count('take'), 'two more uploads get a block of memory each').toBe(3);
-    resume();
-    await Promise.all(others);
-  });
+  it.each(['take', 'write 0', 'write 1', 'commit'])(
+    'fails with %s, and returns its generation and memory',
+    async (call) => {
+      calls.fail(call);
+      await expect(put(BLOCK_BYTES + 1, null)).rejects.toMatchObject({ code: 'io-error' });
+      expect(calls.started.at(-1)).toBe(call);
+      expect(released).toEqual(call === 'take' ? [] : [1]);
+      const resume = calls.hold('take');
+      const others = [put(BLOCK_BYTES, null), put(BLOCK_BYTES, null)];
+      await settle();
+      expect(calls.count('take'), 'two more uploads get a block of memory each').toBe(3);
+      resume();
+      await Promise.all(others);
+    },
+  );
 
   it('keeps its buffer and generation until a write in flight has ended, when the client disconnects', async () => {
     const resume = calls.hold('write 0');
-    const upload = data.write(zeros(BLOCK_BYTES, new ArchipelagoError('unavailable', 'the client has disconnected')), null, commit);
+    const upload = data.write(
+      zeros(BLOCK_BYTES, new ArchipelagoError('unavailable', 'the client has disconnected')),
+      null,
+      commit,
+    );
     expect([await stateOf(upload), released]).toEqual(['pending', []]);
     resume();
     expect([await stateOf(upload), released, calls.count('commit')]).toEqual(['unavailable', [1], 0]);
@@ -129,7 +145,8 @@ describe('an upload', () => {
     const copy = () => data.copy(async (names) => names) as Promise<Written>;
     const all = [await put(1), await copy(), await copy(), await put(1)];
     expect(new Set(all.map(({ upload }) => upload)).size).toBe(4);
-    for (const names of all) expect(names).toMatchObject({ generation: 1, upload: expect.stringMatching(/^[\w-]{16}$/) });
+    for (const names of all)
+      expect(names).toMatchObject({ generation: 1, upload: expect.stringMatching(/^[\w-]{16}$/) });
     expect(all[3]?.blocks).toEqual([{ generation: 1, first: 1, count: 1 }]);
   });
 });
@@ -149,7 +166,11 @@ describe('the generation of an unpacked image', () => {
 });
 
 describe('a download', () => {
-  const run = (generation: number, first: number, count: number) => ({ generation: generation as Generation, first, count });
+  const run = (generation: number, first: number, count: number) => ({
+    generation: generation as Generation,
+    first,
+    count,
+  });
   const text = { size: 14, blockBytes: 4, blocks: [run(5, 7, 2), run(3, 1, 1), run(9, 0, 1)] };
   const large = { size: BLOCK_BYTES, blockBytes: BLOCK_BYTES, blocks: [run(3, 1, 1)] };
 

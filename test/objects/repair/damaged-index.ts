@@ -14,7 +14,10 @@ const NEVER = 4_000_000_000;
 
 interface StoreContent {
   readonly pages: Map<number, Map<number, Uint8Array>>;
-  readonly logs: Map<number, { header: Uint8Array | null; segments: Map<number, { bytes: Uint8Array; length: number }> }>;
+  readonly logs: Map<
+    number,
+    { header: Uint8Array | null; segments: Map<number, { bytes: Uint8Array; length: number }> }
+  >;
 }
 
 export interface StoredPage {
@@ -39,7 +42,12 @@ export class DamagedIndex {
     for (let number = 0; number < count; number++) index.names.push(nameOf(number));
     await Promise.all(
       index.names.map((name, place) =>
-        index.node.owner.answer('commit', { ...upload, name, upload: `u${place}`, deleteAt: place % 10 ? null : NEVER }),
+        index.node.owner.answer('commit', {
+          ...upload,
+          name,
+          upload: `u${place}`,
+          deleteAt: place % 10 ? null : NEVER,
+        }),
       ),
     );
     await index.checkpoint();
@@ -66,7 +74,10 @@ export class DamagedIndex {
     const page = new TablePage(ref, this.bytesOf(ref));
     const rows = Array.from({ length: page.count }, (_, row) => row);
     const below = page.level === 0 ? [] : rows.flatMap((row) => this.pages(page.child(row)));
-    const keys = page.level === 0 ? rows.map((row) => toText(page.key(row))) : below.flatMap((each) => (each.level === 0 ? each.keys : []));
+    const keys =
+      page.level === 0
+        ? rows.map((row) => toText(page.key(row)))
+        : below.flatMap((each) => (each.level === 0 ? each.keys : []));
     return [{ ref, level: page.level, keys }, ...below];
   }
 
@@ -104,7 +115,10 @@ export class DamagedIndex {
     const query = { prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false, limit: 500 };
     const listed = objectsIn(await this.node.owner.answer('objects', { ...CONTAINER, query }));
     expect(listed.map((row) => ('name' in row ? row.name : ''))).toEqual(names.toSorted());
-    const counts = { objects: names.length, bytes: listed.reduce((sum, row) => sum + ('bytes' in row ? row.bytes : 0), 0) };
+    const counts = {
+      objects: names.length,
+      bytes: listed.reduce((sum, row) => sum + ('bytes' in row ? row.bytes : 0), 0),
+    };
     const found = await this.node.owner.answer('look', { ...CONTAINER, name: null });
     if (names.length > 0) expect(found).toMatchObject({ account: { containers: 1, ...counts }, container: counts });
   }

@@ -20,7 +20,11 @@ const positionOf = (index: DamagedIndex, name: string) => Buffer.from(lastSegmen
 
 /** Each with the uploads in the journal that can still be read. */
 const DAMAGE: [string, (index: DamagedIndex) => unknown, string[]][] = [
-  ['a flipped bit in the journal', (index) => (lastSegment(index).bytes[positionOf(index, 'middle')]! ^= 1), ['first', 'last']],
+  [
+    'a flipped bit in the journal',
+    (index) => (lastSegment(index).bytes[positionOf(index, 'middle')]! ^= 1),
+    ['first', 'last'],
+  ],
   ['a flipped bit in the header of a segment', (index) => (lastSegment(index).bytes[20]! ^= 1), RECENT],
   ['a truncated journal', (index) => (lastSegment(index).length = positionOf(index, 'middle')), ['first']],
   ['a missing journal', ({ log }) => log.segments.clear(), []],
@@ -33,7 +37,10 @@ it.each(DAMAGE)('keeps all that can be read after %s', async (_, damage, readabl
   const index = await withJournal();
   index.restart();
   await damage(index);
-  await expect(index.node.stat('first')).rejects.toMatchObject({ code: 'corrupt', hint: expect.stringContaining('objects repair') });
+  await expect(index.node.stat('first')).rejects.toMatchObject({
+    code: 'corrupt',
+    hint: expect.stringContaining('objects repair'),
+  });
   const found = await index.check();
   expect(found).toMatchObject({ ok: false, journalLost: true, lost: [] });
   expect(await index.repair()).toEqual({ ...found, repaired: true });
@@ -64,18 +71,21 @@ it('does not take the last page of an interrupted checkpoint for the lost root',
   await index.expectObjects([...index.names, ...RECENT]);
 });
 
-it.each(['lost', 'outdated'])('finds the newest checkpoint if the header is %s, and the journal has no predecessor', async (how) => {
-  const index = await DamagedIndex.create(30);
-  const outdated = index.log.header;
-  await index.node.put('checkpointed');
-  await index.checkpoint();
-  await index.node.owner.release();
-  await index.node.put('recent');
-  index.restart();
-  index.log.header = how === 'lost' ? null : outdated;
-  expect(await index.repair()).toMatchObject({ repaired: true, lost: [] });
-  await index.expectObjects([...index.names, 'checkpointed', 'recent']);
-});
+it.each(['lost', 'outdated'])(
+  'finds the newest checkpoint if the header is %s, and the journal has no predecessor',
+  async (how) => {
+    const index = await DamagedIndex.create(30);
+    const outdated = index.log.header;
+    await index.node.put('checkpointed');
+    await index.checkpoint();
+    await index.node.owner.release();
+    await index.node.put('recent');
+    index.restart();
+    index.log.header = how === 'lost' ? null : outdated;
+    expect(await index.repair()).toMatchObject({ repaired: true, lost: [] });
+    await index.expectObjects([...index.names, 'checkpointed', 'recent']);
+  },
+);
 
 it('reports all keys as lost when neither log nor pages are left', async () => {
   const index = await DamagedIndex.create(30);

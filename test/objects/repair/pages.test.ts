@@ -8,7 +8,8 @@ import { DamagedIndex, isReportedLost, nameOf, objectKeyOf, PUBLIC } from './dam
 
 const DEEP = 130;
 const SMALL = 40;
-const headersOf = async ({ node }: DamagedIndex) => (await node.owner.answer('look', { ...CONTAINER, name: null })).container?.headers;
+const headersOf = async ({ node }: DamagedIndex) =>
+  (await node.owner.answer('look', { ...CONTAINER, name: null })).container?.headers;
 
 async function withMissingLeaf() {
   const index = await DamagedIndex.create(SMALL);
@@ -24,7 +25,12 @@ it('leaves a sound index and its owner alone, and removes the mark of a recovery
   const [{ epoch }, { header }, pages] = [cluster.record, index.log, index.pages().length];
   expect(await index.check()).toMatchObject({ ok: true, pages, objects: SMALL, doubt: 'its log is missing' });
   expect(await index.repair()).toMatchObject({ ok: true, repaired: false, lost: [] });
-  expect([cluster.record.epoch, cluster.record.labels, index.log.header, node.takeovers.length]).toEqual([epoch, {}, header, 1]);
+  expect([cluster.record.epoch, cluster.record.labels, index.log.header, node.takeovers.length]).toEqual([
+    epoch,
+    {},
+    header,
+    1,
+  ]);
 });
 
 it('loses exactly the objects below each page, be it a leaf, an inner page or the root', async () => {
@@ -57,7 +63,10 @@ it('keeps changes in the journal for keys in a lost range', async () => {
   await index.node.put(nameOf(9));
   await index.remove(index.pages()[0]!.ref);
   index.restart();
-  await expect(index.node.stat(nameOf(8))).rejects.toMatchObject({ code: 'corrupt', hint: expect.stringContaining('objects repair') });
+  await expect(index.node.stat(nameOf(8))).rejects.toMatchObject({
+    code: 'corrupt',
+    hint: expect.stringContaining('objects repair'),
+  });
   expect(await index.repair()).toMatchObject({ repaired: true, ownerOnly: [] });
   await index.expectObjects([added, nameOf(9)]);
   expect(await headersOf(index)).toEqual(PUBLIC);
@@ -88,7 +97,15 @@ it.each(['openUploads', 'writePage', 'sync', 'writeHeader', 'closeGenerations', 
     const index = await DamagedIndex.create(SMALL);
     const { cluster, node } = index;
     const { generation } = await node.upload('');
-    const copy = { ...CONTAINER, generation, conditions: {}, snapshotId: cluster.snapshot(), headers: {}, deleteAt: null, contentType: 'a/b' };
+    const copy = {
+      ...CONTAINER,
+      generation,
+      conditions: {},
+      snapshotId: cluster.snapshot(),
+      headers: {},
+      deleteAt: null,
+      contentType: 'a/b',
+    };
     for (const name of ['!kept', '~lost']) await node.owner.answer('copySnapshot', { ...copy, name, upload: name });
     await index.checkpoint();
     const kept = (await node.stat('!kept'))!.snapshot!.id;
@@ -122,7 +139,11 @@ it('serves no request during a repair, and none under its epoch afterwards', asy
   resume();
   expect(await repaired).toMatchObject({ repaired: true });
   // Only the generation of the uploads is still open.
-  expect([cluster.record.owner?.epoch, cluster.record.uploads?.length, node.repairs.progress]).toEqual([epoch, 1, null]);
+  expect([cluster.record.owner?.epoch, cluster.record.uploads?.length, node.repairs.progress]).toEqual([
+    epoch,
+    1,
+    null,
+  ]);
   await index.expectObjects(survivors);
   expect([cluster.record.epoch, node.openLogs]).toEqual([epoch + 1, 1]);
 });
@@ -132,19 +153,22 @@ it('leaves the repair to the owner', async () => {
   await expect(index.repair(index.cluster.start('other'))).rejects.toMatchObject({ code: 'stale-epoch' });
 });
 
-it.each([0, 2, 'the second pass'] as const)('is not misled by garbage collection after %s reads of a check', async (when) => {
-  const index = await DamagedIndex.create(SMALL);
-  const [checker, old] = [index.cluster.start('other'), index.pages()];
-  const reads = when === 'the second pass' ? old.length + 1 : when;
-  for (let read = 0; read < reads; read++) checker.calls.hold('readPage')();
-  const resume = checker.calls.hold('readPage');
-  const checked = index.check(checker);
-  while (checker.calls.count('readPage') <= reads) await settle();
-  for (const name of index.names) await index.node.put(name);
-  await index.checkpoint();
-  const isCurrent = ({ generation, sequence }: { generation: Generation; sequence: number }) =>
-    index.pages().some(({ ref }) => ref.generation === generation && ref.sequence === sequence);
-  for (const { ref } of old) if (!isCurrent(ref)) await index.remove(ref);
-  resume();
-  expect(await checked).toMatchObject({ ok: true, objects: SMALL });
-});
+it.each([0, 2, 'the second pass'] as const)(
+  'is not misled by garbage collection after %s reads of a check',
+  async (when) => {
+    const index = await DamagedIndex.create(SMALL);
+    const [checker, old] = [index.cluster.start('other'), index.pages()];
+    const reads = when === 'the second pass' ? old.length + 1 : when;
+    for (let read = 0; read < reads; read++) checker.calls.hold('readPage')();
+    const resume = checker.calls.hold('readPage');
+    const checked = index.check(checker);
+    while (checker.calls.count('readPage') <= reads) await settle();
+    for (const name of index.names) await index.node.put(name);
+    await index.checkpoint();
+    const isCurrent = ({ generation, sequence }: { generation: Generation; sequence: number }) =>
+      index.pages().some(({ ref }) => ref.generation === generation && ref.sequence === sequence);
+    for (const { ref } of old) if (!isCurrent(ref)) await index.remove(ref);
+    resume();
+    expect(await checked).toMatchObject({ ok: true, objects: SMALL });
+  },
+);

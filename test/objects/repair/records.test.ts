@@ -3,7 +3,14 @@ import { expect, it } from 'vitest';
 import { type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import { OpenTable, PageCache, StoredTable, type TableEntry } from '../../../src/mapper/index.ts';
 import { accountEntry, bareEntry, containerEntry, diskEntry } from '../../../src/objects/codec.ts';
-import { accountKey, containerKey, diskKey, expiryKey, objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
+import {
+  accountKey,
+  containerKey,
+  diskKey,
+  expiryKey,
+  objectKey,
+  snapshotKey,
+} from '../../../src/objects/core/keys.ts';
 import { CONTAINER } from '../owner-cluster.ts';
 import { DamagedIndex } from './damaged-index.ts';
 
@@ -16,7 +23,8 @@ async function withAllKinds() {
   const index = await DamagedIndex.create(0);
   const { node, cluster } = index;
   for (const account of ['dem', 'demo-2']) {
-    for (const container of ['a', 'a-b', 'empty']) await node.owner.answer('changeContainer', { account, container, headers: {}, mayCreate: true });
+    for (const container of ['a', 'a-b', 'empty'])
+      await node.owner.answer('changeContainer', { account, container, headers: {}, mayCreate: true });
     for (const container of ['a', 'a-b']) await node.put('größe', { account, container, deleteAt: LATER });
   }
   const { upload, generation } = await node.put('expiring', { deleteAt: LATER });
@@ -24,7 +32,15 @@ async function withAllKinds() {
   const replaced = await node.put('replaced');
   await node.owner.answer('layOut', { ...placeOf('replaced'), upload: replaced.upload, reading: 'raw', disk: null });
   await node.put('replaced');
-  const copy = { ...placeOf('copy'), generation, conditions: {}, snapshotId: cluster.snapshot(), headers: {}, deleteAt: null, contentType: 'a/b' };
+  const copy = {
+    ...placeOf('copy'),
+    generation,
+    conditions: {},
+    snapshotId: cluster.snapshot(),
+    headers: {},
+    deleteAt: null,
+    contentType: 'a/b',
+  };
   for (const each of ['in a tombstone', 'current']) await node.owner.answer('copySnapshot', { ...copy, upload: each });
   expect(await index.check()).toMatchObject({ ok: true, objects: 7 });
   return index;
@@ -35,11 +51,25 @@ async function tamper(index: DamagedIndex, put: TableEntry[], remove: Uint8Array
   const { cluster } = index;
   await index.node.owner.release();
   const { id } = cluster.record;
-  const acquire = { type: 'acquire', id, node: index.node.name, livenessEpoch: index.node.livenessEpoch, epoch: cluster.record.epoch } as const;
+  const acquire = {
+    type: 'acquire',
+    id,
+    node: index.node.name,
+    livenessEpoch: index.node.livenessEpoch,
+    epoch: cluster.record.epoch,
+  } as const;
   const { generation } = cluster.apply<'acquire'>(acquire);
   const epoch: Epoch = cluster.record.epoch;
   const takeover = await cluster.store.takeOver(id, epoch, true);
-  const log = { takeover, volume: id, epoch, initialRoot: null, naming: { generation }, bootId: 'boot', log: silentLog };
+  const log = {
+    takeover,
+    volume: id,
+    epoch,
+    initialRoot: null,
+    naming: { generation },
+    bootId: 'boot',
+    log: silentLog,
+  };
   const table = await OpenTable.open({ ...log, blockStore: cluster.store, cache: new PageCache() });
   await table.change([], () => ({ put, remove, result: null }));
   await table.close();
@@ -56,7 +86,11 @@ async function entriesOf({ cluster }: DamagedIndex): Promise<TableEntry[]> {
 it('finds each disagreement, and restores the records exactly', async () => {
   const index = await withAllKinds();
   const before = await entriesOf(index);
-  const { account, container } = await index.node.owner.answer('look', { account: 'dem', container: 'empty', name: null });
+  const { account, container } = await index.node.owner.answer('look', {
+    account: 'dem',
+    container: 'empty',
+    name: null,
+  });
   const wrong = [
     accountEntry(accountKey('dem'), { ...account!, containers: 9 }),
     containerEntry(containerKey('dem', 'empty'), { ...container!, bytes: 1 }),
@@ -65,7 +99,10 @@ it('finds each disagreement, and restores the records exactly', async () => {
     bareEntry(expiryKey(LATER, placeOf('absent'))),
     diskEntry(diskKey(placeOf('expiring'), 'another upload', 'raw'), { size: 1, blockBytes: 4096, blocks: [] }),
   ];
-  await tamper(index, wrong, [expiryKey(LATER, placeOf('expiring')), ...index.cluster.keptSnapshots().map(({ id }) => snapshotKey(id))]);
+  await tamper(index, wrong, [
+    expiryKey(LATER, placeOf('expiring')),
+    ...index.cluster.keptSnapshots().map(({ id }) => snapshotKey(id)),
+  ]);
   const report = await index.repair();
   expect(report).toMatchObject({ repaired: true, problemCount: 9, lost: [], ownerOnly: [] });
   expect(report.problems).toContain('container dem/empty counts objects 0, bytes 1, but has objects 0, bytes 0');

@@ -1,7 +1,14 @@
 /** The small algorithms of the core beside naive twins that are plainly right. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { changeTo, configurationOf, decodeConfiguration, encodeConfiguration, isJoint, leaveJoint } from '../../../src/raft/core/configuration.ts';
+import {
+  changeTo,
+  configurationOf,
+  decodeConfiguration,
+  encodeConfiguration,
+  isJoint,
+  leaveJoint,
+} from '../../../src/raft/core/configuration.ts';
 import { entryBytes, RaftLog } from '../../../src/raft/core/log.ts';
 import { Progress } from '../../../src/raft/core/progress.ts';
 import { quorumValue, voteOutcome } from '../../../src/raft/core/quorum.ts';
@@ -31,7 +38,8 @@ describe('a quorum', () => {
     fc.assert(
       fc.property(group, fc.option(group, { nil: [] }), values, (voters, outgoing, numbers) => {
         const reached = (id: string) => numbers[NAMES.indexOf(id)] as number;
-        const holds = (value: number, ids: readonly string[]) => ids.length === 0 || ids.filter((id) => reached(id) >= value).length * 2 > ids.length;
+        const holds = (value: number, ids: readonly string[]) =>
+          ids.length === 0 || ids.filter((id) => reached(id) >= value).length * 2 > ids.length;
         const naive = [...Array(21).keys()].filter((value) => holds(value, voters) && holds(value, outgoing)).at(-1);
         expect(quorumValue({ voters, outgoing }, reached)).toBe(naive);
       }),
@@ -43,9 +51,13 @@ describe('a quorum', () => {
     fc.assert(
       fc.property(group, fc.option(group, { nil: [] }), answers, (voters, outgoing, given) => {
         const outcomeIf = (rest: boolean) =>
-          [voters, outgoing].every((ids) => ids.length === 0 || ids.filter((id) => given[NAMES.indexOf(id)] ?? rest).length * 2 > ids.length);
+          [voters, outgoing].every(
+            (ids) => ids.length === 0 || ids.filter((id) => given[NAMES.indexOf(id)] ?? rest).length * 2 > ids.length,
+          );
         const expected = outcomeIf(false) ? 'won' : outcomeIf(true) ? 'pending' : 'lost';
-        const votes = new Map(NAMES.flatMap((id, position) => (given[position] == null ? [] : [[id, given[position]] as const])));
+        const votes = new Map(
+          NAMES.flatMap((id, position) => (given[position] == null ? [] : [[id, given[position]] as const])),
+        );
         expect(voteOutcome({ voters, outgoing }, votes)).toBe(expected);
       }),
     );
@@ -60,7 +72,8 @@ describe('a quorum', () => {
         expect(path.at(-1)).toEqual(configurationOf(to));
         for (const [position, one] of path.slice(0, -1).entries()) {
           const other = path[position + 1] as typeof one;
-          // No two disjoint sets of members may both decide: whoever is not in a quorum of one must not be one of the other.
+          // No two disjoint sets of members may both decide: whoever is not in a quorum of one must not be one of the
+          // other.
           for (let mask = 0; mask < 1 << NAMES.length; mask++) {
             const inside = (id: string) => (mask & (1 << NAMES.indexOf(id)) ? 1 : 0);
             const both = quorumValue(one, inside) === 1 && quorumValue(other, (id) => 1 - inside(id)) === 1;
@@ -83,14 +96,27 @@ describe('a configuration', () => {
 
   it('refuses members that cannot be', () => {
     const current = configurationOf(['a']);
-    expect(() => changeTo(current, { voters: [], learners: ['a'] })).toThrow(expect.objectContaining({ code: 'invalid-argument' }));
-    expect(() => changeTo(current, { voters: ['a'], learners: ['a'] })).toThrow(expect.objectContaining({ code: 'invalid-argument' }));
+    expect(() => changeTo(current, { voters: [], learners: ['a'] })).toThrow(
+      expect.objectContaining({ code: 'invalid-argument' }),
+    );
+    expect(() => changeTo(current, { voters: ['a'], learners: ['a'] })).toThrow(
+      expect.objectContaining({ code: 'invalid-argument' }),
+    );
   });
 });
 
 function entry(index: number, term: number): Entry {
   const data = new TextEncoder().encode(`${index}/${term}`);
-  return { index: index as LogIndex, term: term as Term, kind: 'command', data, clientId: '', session: 0, sequence: 0, acknowledged: 0 };
+  return {
+    index: index as LogIndex,
+    term: term as Term,
+    kind: 'command',
+    data,
+    clientId: '',
+    session: 0,
+    sequence: 0,
+    acknowledged: 0,
+  };
 }
 
 /** A log with the given terms, from index 1 on. */
@@ -104,7 +130,9 @@ function logOf(terms: readonly number[], applied = 0): RaftLog {
 }
 
 const termsOf = (log: RaftLog) =>
-  [...Array(log.lastIndex - log.baseIndex).keys()].map((offset) => log.termAt((log.baseIndex + offset + 1) as LogIndex));
+  [...Array(log.lastIndex - log.baseIndex).keys()].map((offset) =>
+    log.termAt((log.baseIndex + offset + 1) as LogIndex),
+  );
 
 /** Rising terms; two of these share a prefix by chance. */
 const terms = fc.array(fc.nat(2), { maxLength: 8 }).map((steps) => {
@@ -130,10 +158,15 @@ describe('a log', () => {
         const contradiction = sent.findIndex((term, position) => shared[previous + position] !== term);
         const naive = contradiction < 0 ? shared : [...shared.slice(0, previous), ...sent];
         expect(termsOf(log)).toEqual(naive);
-        const cut = contradiction < 0 || previous + contradiction >= shared.length ? shared.length : previous + contradiction;
+        const cut =
+          contradiction < 0 || previous + contradiction >= shared.length ? shared.length : previous + contradiction;
         expect(log.persisted).toBe(cut);
         expect(log.handedOut).toBe(cut);
-        expect(log.bytes).toBe(log.slice(log.baseIndex, log.lastIndex, Number.POSITIVE_INFINITY).reduce((sum, each) => sum + entryBytes(each), 0));
+        expect(log.bytes).toBe(
+          log
+            .slice(log.baseIndex, log.lastIndex, Number.POSITIVE_INFINITY)
+            .reduce((sum, each) => sum + entryBytes(each), 0),
+        );
       }),
     );
   });
@@ -178,7 +211,12 @@ describe('a log', () => {
     expect(log.compactionTarget(100, 1000)).toBe(0);
     expect(log.compactionTarget(100, entryBytes(entry(1, 1)) * 2)).toBe(2);
     log.compact(3 as LogIndex);
-    expect([log.baseIndex, log.termAt(3 as LogIndex), log.termAt(2 as LogIndex), log.lastIndex]).toEqual([3, 2, null, 5]);
+    expect([log.baseIndex, log.termAt(3 as LogIndex), log.termAt(2 as LogIndex), log.lastIndex]).toEqual([
+      3,
+      2,
+      null,
+      5,
+    ]);
     expect(termsOf(log)).toEqual([2, 3]);
     expect(() => log.compact(5 as LogIndex)).toThrow('only what is applied');
   });
@@ -214,23 +252,26 @@ describe('a window of appends', () => {
 describe('writes that wait', () => {
   it('are one list that later batches overwrite', () => {
     fc.assert(
-      fc.property(fc.array(fc.tuple(fc.nat(6), fc.integer({ min: 1, max: 3 })), { minLength: 1, maxLength: 6 }), (batches) => {
-        const writes = new PendingWrites();
-        let naive: Entry[] = [];
-        let end = 10;
-        for (const [position, [back, count]] of batches.entries()) {
-          // A batch begins anywhere up to one behind the end, even before what waits.
-          const first = Math.max(1, end + 1 - back);
-          const entries = [...Array(count).keys()].map((offset) => entry(first + offset, position + 1));
-          writes.add({ hardState: null, entries, messagesAfterPersist: [] });
-          naive = [...naive.filter(({ index }) => index < first), ...entries];
-          end = first + count - 1;
-        }
-        const { entries, last } = writes.take();
-        expect(entries).toEqual(naive);
-        expect(last?.index).toBe(naive.at(-1)?.index);
-        expect(writes.isEmpty).toBe(true);
-      }),
+      fc.property(
+        fc.array(fc.tuple(fc.nat(6), fc.integer({ min: 1, max: 3 })), { minLength: 1, maxLength: 6 }),
+        (batches) => {
+          const writes = new PendingWrites();
+          let naive: Entry[] = [];
+          let end = 10;
+          for (const [position, [back, count]] of batches.entries()) {
+            // A batch begins anywhere up to one behind the end, even before what waits.
+            const first = Math.max(1, end + 1 - back);
+            const entries = [...Array(count).keys()].map((offset) => entry(first + offset, position + 1));
+            writes.add({ hardState: null, entries, messagesAfterPersist: [] });
+            naive = [...naive.filter(({ index }) => index < first), ...entries];
+            end = first + count - 1;
+          }
+          const { entries, last } = writes.take();
+          expect(entries).toEqual(naive);
+          expect(last?.index).toBe(naive.at(-1)?.index);
+          expect(writes.isEmpty).toBe(true);
+        },
+      ),
     );
   });
 });

@@ -1,5 +1,15 @@
 /** What storage keeps, and that it notices what a disk lost. */
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Level } from 'level';
@@ -82,7 +92,12 @@ async function reopened(): Promise<Content> {
 describe('storage', () => {
   it('begins with the voters of a new group and counts its openings', async () => {
     const first = await open();
-    expect(first.initial).toEqual({ hardState: { term: 0, votedFor: null }, base: place(0, 0), entries: [], applied: 0 });
+    expect(first.initial).toEqual({
+      hardState: { term: 0, votedFor: null },
+      base: place(0, 0),
+      entries: [],
+      applied: 0,
+    });
     expect(first.starts).toBe(1);
     await first.close();
     const second = await open();
@@ -112,7 +127,12 @@ describe('storage', () => {
 
   it('replaces a tail by a shorter one', async () => {
     const storage = await open();
-    await storage.write(batch({ hardState: { term: 1 as Term, votedFor: null }, entries: [1, 2, 3, 4, 5].map((index) => entry(index, 1)) }));
+    await storage.write(
+      batch({
+        hardState: { term: 1 as Term, votedFor: null },
+        entries: [1, 2, 3, 4, 5].map((index) => entry(index, 1)),
+      }),
+    );
     await storage.write(batch({ hardState: { term: 2 as Term, votedFor: null }, entries: [entry(3, 2)] }));
     await storage.write(batch({ entries: [entry(4, 2)] }));
     await storage.close();
@@ -123,7 +143,11 @@ describe('storage', () => {
     const storage = await open();
     await storage.readState();
     await storage.write(
-      batch({ hardState: { term: 1 as Term, votedFor: null }, entries: [1, 2, 3, 4].map((index) => entry(index, 1)), ...applied(3, 1, { x: '1' }) }),
+      batch({
+        hardState: { term: 1 as Term, votedFor: null },
+        entries: [1, 2, 3, 4].map((index) => entry(index, 1)),
+        ...applied(3, 1, { x: '1' }),
+      }),
     );
     await storage.write(batch({ compactTo: place(3, 1) }));
     await storage.write(batch({ entries: [entry(5, 1)] }));
@@ -141,7 +165,8 @@ describe('storage', () => {
     let appliedTo = place(0, 0);
     let term = 1;
     const tally = { replaced: 0, compacted: 0, installed: 0 };
-    const placeOf = (index: number) => (index === base.index ? base : place(index, log[index - base.index - 1]?.term as number));
+    const placeOf = (index: number) =>
+      index === base.index ? base : place(index, log[index - base.index - 1]?.term as number);
     for (let round = 0; round < 300; round++) {
       const last = base.index + log.length;
       if (random.chance(0.1)) {
@@ -169,7 +194,9 @@ describe('storage', () => {
         const entries = Array.from({ length: 1 + random.below(5) }, (_, offset) => entry(first + offset, term));
         if (first <= last) tally.replaced++;
         log = [...log.slice(0, first - base.index - 1), ...entries];
-        const at = random.chance(0.3) ? placeOf(appliedTo.index + random.below(base.index + log.length - appliedTo.index + 1)) : null;
+        const at = random.chance(0.3)
+          ? placeOf(appliedTo.index + random.below(base.index + log.length - appliedTo.index + 1))
+          : null;
         if (at !== null) appliedTo = at;
         const changes = at === null ? null : { at, changes: new Map() };
         await storage.write(batch({ hardState: { term: term as Term, votedFor: null }, entries, applied: changes }));
@@ -184,7 +211,11 @@ describe('storage', () => {
     const storage = await open();
     await storage.readState();
     await storage.write(
-      batch({ hardState: { term: 1 as Term, votedFor: null }, entries: [entry(1, 1), entry(2, 1)], ...applied(1, 1, { old: '1' }) }),
+      batch({
+        hardState: { term: 1 as Term, votedFor: null },
+        entries: [entry(1, 1), entry(2, 1)],
+        ...applied(1, 1, { old: '1' }),
+      }),
     );
     const abandoned = await storage.stage();
     await abandoned.add([{ key: 'abandoned', value: bytes('x') }]);
@@ -196,7 +227,12 @@ describe('storage', () => {
     await storage.write(batch({ entries: [entry(10, 2)], ...applied(10, 2, { newer: '3' }) }));
     await storage.close();
     const { initial, state } = await reopened();
-    expect(initial).toEqual({ hardState: { term: 2, votedFor: null }, base: place(9, 2), entries: [entry(10, 2)], applied: 10 });
+    expect(initial).toEqual({
+      hardState: { term: 2, votedFor: null },
+      base: place(9, 2),
+      entries: [entry(10, 2)],
+      applied: 10,
+    });
     expect(state.map(({ key }) => key)).toEqual(['new', 'newer']);
   });
 
@@ -204,7 +240,11 @@ describe('storage', () => {
     const storage = await open();
     await storage.readState();
     await storage.write(
-      batch({ hardState: { term: 1 as Term, votedFor: null }, entries: [entry(1, 1), entry(2, 1)], ...applied(1, 1, { a: '1', b: '2', c: '3' }) }),
+      batch({
+        hardState: { term: 1 as Term, votedFor: null },
+        entries: [entry(1, 1), entry(2, 1)],
+        ...applied(1, 1, { a: '1', b: '2', c: '3' }),
+      }),
     );
     const view = await storage.view();
     await storage.write(batch(applied(2, 1, { a: 'changed', b: null, d: '4' })));
@@ -232,7 +272,10 @@ describe('storage', () => {
 });
 
 describe('a damaged log', () => {
-  /** Batches as a member writes them; the state of the directory after each, as a power failure would leave it, is copied by `afterEachBatch`. */
+  /**
+   * Batches as a member writes them; the state of the directory after each, as a power failure would leave it, is
+   * copied by `afterEachBatch`.
+   */
   async function history(afterEachBatch: (number: number, storage: LevelStorage) => void = () => {}): Promise<void> {
     const storage = await open();
     await storage.readState();
@@ -252,7 +295,10 @@ describe('a damaged log', () => {
   }
 
   async function withDatabase<Result>(work: (database: Level<string, Uint8Array>) => Promise<Result>): Promise<Result> {
-    const database = new Level<string, Uint8Array>(join(directory, 'log'), { keyEncoding: 'utf8', valueEncoding: 'view' });
+    const database = new Level<string, Uint8Array>(join(directory, 'log'), {
+      keyEncoding: 'utf8',
+      valueEncoding: 'view',
+    });
     const result = await work(database);
     await database.close();
     return result;
@@ -319,7 +365,10 @@ describe('a damaged log', () => {
     });
     rmSync(join(directory, 'log'), { recursive: true });
     cpSync(old, join(directory, 'log'), { recursive: true });
-    await expect(open()).rejects.toMatchObject({ code: 'corrupt', message: expect.stringContaining('term went back from 2 to 1') });
+    await expect(open()).rejects.toMatchObject({
+      code: 'corrupt',
+      message: expect.stringContaining('term went back from 2 to 1'),
+    });
   });
 
   it.each(['CURRENT', 'MANIFEST', '.log', 'watermark', '.ldb'])('without its %s stops the node', async (name) => {
@@ -332,15 +381,20 @@ describe('a damaged log', () => {
   });
 
   it.each([4, 5])('in which an old record of entry %i came back stops the node', async (index) => {
-    // Each record is whole, and so is the rest: only the links between them tell. The last one is held by the meta record.
+    // Each record is whole, and so is the rest: only the links between them tell. The last one is held by the meta
+    // record.
     const key = `e/${index.toString(16).padStart(16, '0')}`;
     const storage = await open();
-    await storage.write(batch({ hardState: { term: 1 as Term, votedFor: null }, entries: [1, 2, 3].map((at) => entry(at, 1)) }));
+    await storage.write(
+      batch({ hardState: { term: 1 as Term, votedFor: null }, entries: [1, 2, 3].map((at) => entry(at, 1)) }),
+    );
     for (const at of [4, 5]) await storage.write(batch({ entries: [entry(at, 1)] }));
     await storage.close();
     const old = await withDatabase((database) => database.get(key));
     const again = await open();
-    await again.write(batch({ hardState: { term: 2 as Term, votedFor: null }, entries: [entry(4, index === 4 ? 2 : 1), entry(5, 2)] }));
+    await again.write(
+      batch({ hardState: { term: 2 as Term, votedFor: null }, entries: [entry(4, index === 4 ? 2 : 1), entry(5, 2)] }),
+    );
     await again.close();
     await withDatabase((database) => database.put(key, old as Uint8Array));
     await expect(open()).rejects.toMatchObject({ code: 'corrupt' });
@@ -359,10 +413,14 @@ describe('a damaged log', () => {
 
   it('with a hole between two records stops the node', async () => {
     const storage = await open();
-    for (const at of [1, 2, 3]) await storage.write(batch({ hardState: { term: 1 as Term, votedFor: null }, entries: [entry(at, 1)] }));
+    for (const at of [1, 2, 3])
+      await storage.write(batch({ hardState: { term: 1 as Term, votedFor: null }, entries: [entry(at, 1)] }));
     await storage.close();
     await withDatabase((database) => database.del('e/0000000000000002'));
-    await expect(open()).rejects.toMatchObject({ code: 'corrupt', message: expect.stringContaining('entry 2 is missing') });
+    await expect(open()).rejects.toMatchObject({
+      code: 'corrupt',
+      message: expect.stringContaining('entry 2 is missing'),
+    });
   });
 
   it('that is gone altogether but for its watermark stops the node', async () => {
@@ -383,7 +441,11 @@ describe('a damaged log', () => {
     for (let round = 0; round < 150; round++) {
       restore(pristine);
       const names = filesOf().filter(
-        (file) => !file.endsWith('LOG') && !file.endsWith('LOCK') && !file.endsWith('LOG.old') && statSync(join(directory, file)).size > 0,
+        (file) =>
+          !file.endsWith('LOG') &&
+          !file.endsWith('LOCK') &&
+          !file.endsWith('LOG.old') &&
+          statSync(join(directory, file)).size > 0,
       );
       const path = join(directory, names[random.below(names.length)] as string);
       const content = readFileSync(path);

@@ -1,6 +1,6 @@
 /**
- * Running members in one process: real directories, time that the test moves, and a network that it can cut. Time moves only while no disk
- * works, so no timeout depends on the speed of the machine.
+ * Running members in one process: real directories, time that the test moves, and a network that it can cut. Time moves
+ * only while no disk works, so no timeout depends on the speed of the machine.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -44,7 +44,10 @@ export class Cluster {
   /** Batches that any disk was given. */
   writes = 0;
 
-  static async start(voters: readonly string[], options: { seed?: number; overrides?: Partial<RaftOptions> } = {}): Promise<Cluster> {
+  static async start(
+    voters: readonly string[],
+    options: { seed?: number; overrides?: Partial<RaftOptions> } = {},
+  ): Promise<Cluster> {
     const cluster = new Cluster(voters, options);
     for (const id of voters) await cluster.open(id);
     return cluster;
@@ -60,7 +63,10 @@ export class Cluster {
     return join(this.root, id);
   }
 
-  async open(id: string, options: { bootstrap?: readonly string[]; admission?: Promise<void> } = {}): Promise<RaftNode> {
+  async open(
+    id: string,
+    options: { bootstrap?: readonly string[]; admission?: Promise<void> } = {},
+  ): Promise<RaftNode> {
     const machine = new Registers();
     const node = await RaftNode.open({
       id,
@@ -80,7 +86,15 @@ export class Cluster {
       random: this.random.fork(),
       fatal: (error) => this.failures.push(error),
       openStorage: async () =>
-        this.watched(id, await LevelStorage.open({ id, directory: this.directory(id), bootstrap: options.bootstrap ?? this.voters, log: silentLog })),
+        this.watched(
+          id,
+          await LevelStorage.open({
+            id,
+            directory: this.directory(id),
+            bootstrap: options.bootstrap ?? this.voters,
+            log: silentLog,
+          }),
+        ),
       ...(options.admission && { admission: options.admission }),
       ...this.overrides,
     });
@@ -134,7 +148,9 @@ export class Cluster {
       () => {
         const followed = new Set(ids.map((id) => this.node(id).status().leader));
         [leader = null] = followed;
-        return followed.size === 1 && leader !== null && ids.includes(leader) && this.node(leader).status().role === 'leader';
+        return (
+          followed.size === 1 && leader !== null && ids.includes(leader) && this.node(leader).status().role === 'leader'
+        );
       },
       `${ids.join(', ')} follow one leader`,
     );
@@ -146,7 +162,8 @@ export class Cluster {
     const end = this.clock.nowMs() + PATIENCE_MS;
     while (!condition()) {
       if (this.failures.length > 0) throw this.failures[0];
-      if (this.clock.nowMs() >= end) throw new Error(`not within ${PATIENCE_MS} simulated ms: ${what}; ${JSON.stringify(this.statuses())}`);
+      if (this.clock.nowMs() >= end)
+        throw new Error(`not within ${PATIENCE_MS} simulated ms: ${what}; ${JSON.stringify(this.statuses())}`);
       await this.turn();
     }
   }
@@ -170,7 +187,10 @@ export class Cluster {
 
   async append(id: string, key: string, text: string, timeoutMs = 20_000): Promise<string> {
     return new TextDecoder().decode(
-      await this.settle(this.node(id).propose(Registers.command({ key, append: text }), { timeoutMs }), `${id} appends ${text}`),
+      await this.settle(
+        this.node(id).propose(Registers.command({ key, append: text }), { timeoutMs }),
+        `${id} appends ${text}`,
+      ),
     );
   }
 
@@ -195,14 +215,18 @@ export class Cluster {
     if (this.disksAtWork === 0 && frames.length === 0) this.clock.advance(STEP_MS);
   }
 
-  /** Counts the operations under way, so that time can stand still meanwhile; also those of the views and stagings that a storage gives. */
+  /**
+   * Counts the operations under way, so that time can stand still meanwhile; also those of the views and stagings that
+   * a storage gives.
+   */
   private watched<Watched extends object>(id: string, storage: Watched): Watched {
     return new Proxy(storage, {
       get: (target, name) => {
         const value: unknown = Reflect.get(target, name, target);
         if (typeof value !== 'function') return value;
         return (...parameters: unknown[]) => {
-          if (name === 'write' && this.brokenDisks.has(id)) return Promise.reject(new ArchipelagoError('io-error', 'the disk is broken'));
+          if (name === 'write' && this.brokenDisks.has(id))
+            return Promise.reject(new ArchipelagoError('io-error', 'the disk is broken'));
           if (name === 'write') this.writes++;
           const result: unknown = Reflect.apply(value, target, parameters);
           if (!(result instanceof Promise)) return result;
@@ -210,7 +234,9 @@ export class Cluster {
           const finished = result.finally(() => {
             this.disksAtWork--;
           });
-          return name === 'stage' || name === 'view' ? finished.then((given: object) => this.watched(id, given)) : finished;
+          return name === 'stage' || name === 'view'
+            ? finished.then((given: object) => this.watched(id, given))
+            : finished;
         };
       },
     });

@@ -1,6 +1,6 @@
 /**
- * Cores without shells: a test decides when each disk finishes and which message arrives. Everything that a core lets out is written down
- * in one line each, which is what transcripts consist of.
+ * Cores without shells: a test decides when each disk finishes and which message arrives. Everything that a core lets
+ * out is written down in one line each, which is what transcripts consist of.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { configurationOf } from '../../../src/raft/core/configuration.ts';
@@ -78,9 +78,11 @@ export class CoreWorld {
     }
     const { disk, core } = member;
     if (write.hardState !== null) disk.hardState = write.hardState;
-    if (write.snapshot !== null) Object.assign(disk, { base: write.snapshot, entries: [], applied: write.snapshot.index });
+    if (write.snapshot !== null)
+      Object.assign(disk, { base: write.snapshot, entries: [], applied: write.snapshot.index });
     const first = write.entries[0];
-    if (first !== undefined) disk.entries = [...disk.entries.filter(({ index }) => index < first.index), ...write.entries];
+    if (first !== undefined)
+      disk.entries = [...disk.entries.filter(({ index }) => index < first.index), ...write.entries];
     for (const message of write.messagesAfterPersist) this.post(message);
     const last = write.entries.at(-1);
     if (last !== undefined) core.persisted(last.index, last.term);
@@ -124,18 +126,21 @@ export class CoreWorld {
   }
 
   private carryOut(id: NodeId, member: Member, ready: Ready): void {
-    if (ready.hardState !== null) this.say(`${id}: term ${ready.hardState.term}, vote ${ready.hardState.votedFor ?? 'none'}`);
+    if (ready.hardState !== null)
+      this.say(`${id}: term ${ready.hardState.term}, vote ${ready.hardState.votedFor ?? 'none'}`);
     if (ready.snapshot !== null) this.say(`${id}: installs snapshot ${describeMeta(ready.snapshot)}`);
     if (ready.entries.length > 0) this.say(`${id}: writes ${ready.entries.map(describeEntry).join(', ')}`);
     for (const message of ready.messages) this.post(message);
-    for (const read of ready.reads) this.say(`${id}: read ${read.context} ${read.refused ? 'refused' : `at ${read.index}`}`);
+    for (const read of ready.reads)
+      this.say(`${id}: read ${read.context} ${read.refused ? 'refused' : `at ${read.index}`}`);
     if (ready.committed.length > 0) {
       this.say(`${id}: commits ${ready.committed.map(describeEntry).join(', ')}`);
       const last = ready.committed.at(-1) as Entry;
       member.core.applied(last.index);
       member.disk.applied = last.index;
     }
-    const idle = ready.hardState === null && ready.entries.length === 0 && ready.snapshot === null && member.writes.length === 0;
+    const idle =
+      ready.hardState === null && ready.entries.length === 0 && ready.snapshot === null && member.writes.length === 0;
     if (idle) for (const message of ready.messagesAfterPersist) this.post(message);
     else member.writes.push(ready);
   }
@@ -151,7 +156,8 @@ export class CoreWorld {
 }
 
 function newCore(id: NodeId, disk: Disk, options: Partial<CoreOptions>): RaftCore {
-  // What a disk holds of a log may be shorter than what is applied, if the writes were lost in the crash; the state is then that of the log's end.
+  // What a disk holds of a log may be shorter than what is applied, if the writes were lost in the crash; the state is
+  // then that of the log's end.
   const applied = Math.min(disk.applied, disk.base.index + disk.entries.length) as LogIndex;
   return new RaftCore(id, { ...disk, applied }, new Prng(1), options);
 }
@@ -167,7 +173,8 @@ function describeMeta(meta: SnapshotMeta): string {
 }
 
 function describeEntry(entry: Pick<Entry, 'index' | 'term' | 'kind' | 'data'>): string {
-  const what = entry.kind === 'noop' ? 'noop' : entry.kind === 'command' ? new TextDecoder().decode(entry.data) : 'configuration';
+  const what =
+    entry.kind === 'noop' ? 'noop' : entry.kind === 'command' ? new TextDecoder().decode(entry.data) : 'configuration';
   return `${entry.index}/${entry.term} ${what}`;
 }
 

@@ -14,7 +14,11 @@ describe('the holder', () => {
     made.begin(life(livenessEpoch));
     return made;
   }
-  const answer = (appliedIndex = 10, livenessEpoch = 3) => ({ livenessEpoch: life(livenessEpoch), leaseMs: 2000, appliedIndex });
+  const answer = (appliedIndex = 10, livenessEpoch = 3) => ({
+    livenessEpoch: life(livenessEpoch),
+    leaseMs: 2000,
+    appliedIndex,
+  });
 
   it('counts from when the heartbeat was sent', () => {
     const made = holder();
@@ -55,7 +59,11 @@ describe('the holder', () => {
 });
 
 describe('the leader', () => {
-  const node = (name: string, livenessEpoch = 1, alive = true): RegisteredNode => ({ name, livenessEpoch: life(livenessEpoch), alive });
+  const node = (name: string, livenessEpoch = 1, alive = true): RegisteredNode => ({
+    name,
+    livenessEpoch: life(livenessEpoch),
+    alive,
+  });
   const names = (ended: { nodes: readonly { node: string }[] }) => ended.nodes.map((each) => each.node);
 
   class Story {

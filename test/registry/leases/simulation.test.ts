@@ -1,7 +1,8 @@
 /**
- * Leases in worlds of three nodes with clocks that run at different speeds, pauses, lost, doubled and late messages, and changes of leader.
- * What must never be: that a node thinks its lease valid for an ownership that the registry has given to another node. The cores are the
- * production's, and so is the registry; Raft is a model that keeps just what leases rely on.
+ * Leases in worlds of three nodes with clocks that run at different speeds, pauses, lost, doubled and late messages,
+ * and changes of leader. What must never be: that a node thinks its lease valid for an ownership that the registry has
+ * given to another node. The cores are the production's, and so is the registry; Raft is a model that keeps just what
+ * leases rely on.
  */
 import { describe, expect, it } from 'vitest';
 import { type LivenessEpoch, Prng, type VolumeId } from '../../../src/base/index.ts';
@@ -18,7 +19,12 @@ const TICK_MS = 50;
 const NAMES = ['a', 'b', 'c'];
 const VOLUME = 1 as VolumeId;
 
-type Bug = 'counts from the answer' | 'new leader expires at once' | 'no round' | 'not bound to the liveness epoch' | 'carried on by the next leader';
+type Bug =
+  | 'counts from the answer'
+  | 'new leader expires at once'
+  | 'no round'
+  | 'not bound to the liveness epoch'
+  | 'carried on by the next leader';
 
 interface LogEntry {
   readonly bytes: Uint8Array;
@@ -68,9 +74,20 @@ class World {
     this.bug = bug;
     this.members = NAMES.map((name) => new Member(name, 0.985 + this.prng.unit() * 0.03));
     for (const name of NAMES)
-      this.commit({ type: 'startNode', name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: '1' }, 0);
+      this.commit(
+        { type: 'startNode', name, peerId: `peer${name}`, controlAddresses: [], dataAddresses: [], version: '1' },
+        0,
+      );
     this.commit(
-      { type: 'create', name: 'v', sizeBytes: 1 << 20, blockSizeBytes: 1 << 16, labels: {}, importer: null, createdAt: '2026-01-31T12:00:00Z' },
+      {
+        type: 'create',
+        name: 'v',
+        sizeBytes: 1 << 20,
+        blockSizeBytes: 1 << 16,
+        labels: {},
+        importer: null,
+        createdAt: '2026-01-31T12:00:00Z',
+      },
       0,
     );
     for (const member of this.members) this.catchUp(member);
@@ -182,7 +199,9 @@ class World {
       else if (member.life === 1) member.holder.begin(member.life);
     } else if (!record.alive && record.livenessEpoch === member.life) {
       const { livenessEpoch } = record;
-      this.at(member, this.delay(), () => this.propose(member, { type: 'reviveNode', node: member.name, livenessEpoch }));
+      this.at(member, this.delay(), () =>
+        this.propose(member, { type: 'reviveNode', node: member.name, livenessEpoch }),
+      );
     }
   }
 
@@ -256,14 +275,21 @@ class World {
   private beat(member: Member): void {
     this.at(member, RENEW_MS / member.rate, () => this.beat(member));
     const { life } = member;
-    const leader = this.members.find((each) => each.leads !== null && this.reaches(member, each) && this.prng.chance(0.8)) ?? member;
+    const leader =
+      this.members.find((each) => each.leads !== null && this.reaches(member, each) && this.prng.chance(0.8)) ?? member;
     if (life === null) return;
     const sentMs = this.clock(member);
     this.send(member, leader, () => this.answer(leader, member, life, sentMs));
     // Whoever sees that nobody owns the volume takes it.
     const record = member.registry.byId(VOLUME);
     if (record?.owner === null && member.registry.node(member.name)?.alive)
-      this.propose(member, { type: 'acquire', id: VOLUME, node: member.name, livenessEpoch: life, epoch: record.epoch });
+      this.propose(member, {
+        type: 'acquire',
+        id: VOLUME,
+        node: member.name,
+        livenessEpoch: life,
+        epoch: record.epoch,
+      });
   }
 
   private tableOf(member: Member): LeaseTable | null {
@@ -291,10 +317,13 @@ class World {
       if (this.tableOf(leader) !== table) return;
       if (this.bug !== 'no round') this.catchUp(leader);
       let registered = leader.registry.node(node.name);
-      if (registered && this.bug === 'not bound to the liveness epoch') registered = { ...registered, alive: true, livenessEpoch: life };
+      if (registered && this.bug === 'not bound to the liveness epoch')
+        registered = { ...registered, alive: true, livenessEpoch: life };
       const answer = table.answer(registered, life, cameMs, leader.applied);
       if (answer !== null)
-        this.send(leader, node, () => this.answered(node, answer, this.bug === 'counts from the answer' ? this.clock(node) : sentMs));
+        this.send(leader, node, () =>
+          this.answered(node, answer, this.bug === 'counts from the answer' ? this.clock(node) : sentMs),
+        );
     };
     if (done) {
       confirm();
@@ -359,7 +388,8 @@ describe('leases in a world of drifting clocks, pauses and deposed leaders', () 
     ['not bound to the liveness epoch', 4],
     ['carried on by the next leader', 0],
   ])('show it when a rule is missing: %s, at seed %i', (bug, seed) => {
-    if (simulate(seed, bug).violations === 0) expect.fail(`Seed ${seed} no longer exposes '${bug}'. Record this seed instead: ${searchSeed(bug)}`);
+    if (simulate(seed, bug).violations === 0)
+      expect.fail(`Seed ${seed} no longer exposes '${bug}'. Record this seed instead: ${searchSeed(bug)}`);
     expect(simulate(seed, null).violations).toBe(0);
   });
 });

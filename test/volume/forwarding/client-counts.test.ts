@@ -1,4 +1,7 @@
-/** The owner counts the clients of other nodes, and refuses a shrink or a removal while there are any. A client that has left must not stay in that count. */
+/**
+ * The owner counts the clients of other nodes, and refuses a shrink or a removal while there are any. A client that has
+ * left must not stay in that count.
+ */
 import { afterEach, expect, test } from 'vitest';
 import { BLOCK_BYTES } from '../../../chaos/sim/ownership/cluster.ts';
 import { read } from '../../../chaos/sim/ownership/io.ts';
@@ -9,7 +12,8 @@ afterEach(() => {
   expect(cluster.internalErrors).toEqual([]);
 });
 
-const shrinkAtA = () => cluster.until(cluster.node('a').volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true, force: false }));
+const shrinkAtA = () =>
+  cluster.until(cluster.node('a').volumes.resize(volumeId(), { sizeBytes: BLOCK_BYTES, shrink: true, force: false }));
 
 async function expectUnusedAtA(): Promise<void> {
   await cluster.turns(40, 2000);
@@ -18,16 +22,19 @@ async function expectUnusedAtA(): Promise<void> {
   await cluster.until(cluster.node('a').volumes.removeVolume(volumeId()));
 }
 
-test.each(['b', 'c'])('a client at b that left while %s was the owner does not count when the volume returns', async (other) => {
-  await ownedByA();
-  const client = await attach('b');
-  await cluster.until(handOver('a', other));
-  await cluster.until(read(client, 0));
-  await client.close();
-  await cluster.turns();
-  await cluster.until(handOver(other, 'a'));
-  await expectUnusedAtA();
-});
+test.each(['b', 'c'])(
+  'a client at b that left while %s was the owner does not count when the volume returns',
+  async (other) => {
+    await ownedByA();
+    const client = await attach('b');
+    await cluster.until(handOver('a', other));
+    await cluster.until(read(client, 0));
+    await client.close();
+    await cluster.turns();
+    await cluster.until(handOver(other, 'a'));
+    await expectUnusedAtA();
+  },
+);
 
 test('a client that stays while the volume leaves and returns counts once', async () => {
   await ownedByA();
@@ -58,27 +65,30 @@ test('a client that leaves while the link to the owner is saturated does not cou
 test.each([
   { when: 'before', isStopped: false },
   { when: 'after', isStopped: true },
-])('a client that left does not count if the owner accepts its timed-out session $when it learns that', async ({ isStopped }) => {
-  await ownedByA();
-  const link = cluster.link('b', 'a');
-  link.slow = [];
-  const atB = volumeAt('b');
-  atB.clientsChanged(1);
-  await cluster.turns(20, 1500);
-  atB.clientsChanged(-1);
-  await cluster.turns(20, 1500);
-  expect(link.sent.get(ATTACH), 'two attempts have timed out').toBe(2);
+])(
+  'a client that left does not count if the owner accepts its timed-out session $when it learns that',
+  async ({ isStopped }) => {
+    await ownedByA();
+    const link = cluster.link('b', 'a');
+    link.slow = [];
+    const atB = volumeAt('b');
+    atB.clientsChanged(1);
+    await cluster.turns(20, 1500);
+    atB.clientsChanged(-1);
+    await cluster.turns(20, 1500);
+    expect(link.sent.get(ATTACH), 'two attempts have timed out').toBe(2);
 
-  // While the volume is stopped, the attempts wait at the owner.
-  const atA = volumeAt('a');
-  const resumed = Promise.withResolvers<void>();
-  const stop = isStopped ? atA.whileStopped(atA.served!, () => resumed.promise) : resumed.promise;
-  while (link.slow.length > 0) {
-    link.deliver(1);
-    await cluster.turns();
-  }
-  link.slow = null;
-  resumed.resolve();
-  await cluster.until(stop);
-  await expectUnusedAtA();
-});
+    // While the volume is stopped, the attempts wait at the owner.
+    const atA = volumeAt('a');
+    const resumed = Promise.withResolvers<void>();
+    const stop = isStopped ? atA.whileStopped(atA.served!, () => resumed.promise) : resumed.promise;
+    while (link.slow.length > 0) {
+      link.deliver(1);
+      await cluster.turns();
+    }
+    link.slow = null;
+    resumed.resolve();
+    await cluster.until(stop);
+    await expectUnusedAtA();
+  },
+);

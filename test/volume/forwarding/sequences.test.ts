@@ -1,10 +1,18 @@
-/** The numbers of forwarded changes: what the sender gives, what the owner remembers, and what both do when answers are lost. */
+/**
+ * The numbers of forwarded changes: what the sender gives, what the owner remembers, and what both do when answers are
+ * lost.
+ */
 import { afterEach, describe, expect, test } from 'vitest';
 import { BLOCK_BYTES, Cluster } from '../../../chaos/sim/ownership/cluster.ts';
 import { read, write } from '../../../chaos/sim/ownership/io.ts';
 import { assert, Prng } from '../../../src/base/index.ts';
 import { IO_WRITE, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
-import { AnsweredWindow, AnsweredWindows, SEQUENCE_WINDOW, SentSequences } from '../../../src/volume/forwarding/sequences.ts';
+import {
+  AnsweredWindow,
+  AnsweredWindows,
+  SEQUENCE_WINDOW,
+  SentSequences,
+} from '../../../src/volume/forwarding/sequences.ts';
 import { decodeAnswered, encodeAnswered, IO } from '../../../src/volume/forwarding/wire.ts';
 
 class Change extends VolumeIo {
@@ -35,7 +43,10 @@ describe('windows', () => {
       const { sequence } = change;
       // An attempt arrives.
       window.heard(sent.oldest);
-      assert(window.covers(sequence) && window.isDone(sequence) === done.has(sequence), `number ${sequence} at step ${step}`);
+      assert(
+        window.covers(sequence) && window.isDone(sequence) === done.has(sequence),
+        `number ${sequence} at step ${step}`,
+      );
       if (!window.isDone(sequence)) {
         window.begin(sequence);
         assert(window.isUnderWay(sequence), 'an attempt is under way');
@@ -53,7 +64,10 @@ describe('windows', () => {
       }
       if (step % 10 > 0) continue;
       const oldest = open.length === 0 ? newest + 1 : Math.min(...open.map((each) => each.sequence));
-      assert(sent.oldest === oldest && sent.room === newest + 1 - oldest < SEQUENCE_WINDOW, `the window at step ${step}`);
+      assert(
+        sent.oldest === oldest && sent.room === newest + 1 - oldest < SEQUENCE_WINDOW,
+        `the window at step ${step}`,
+      );
     }
     expect(newest).toBeGreaterThan(3 * SEQUENCE_WINDOW);
   });
@@ -105,7 +119,10 @@ describe('nodes', () => {
     cluster = new Cluster(['a', 'b', 'c']);
     const { id } = cluster.create('v', 8);
     await cluster.until(cluster.node('a').volumes.own(id));
-    const [a, b] = [await cluster.until(cluster.node('a').volumes.attach('v')), await cluster.until(cluster.node('b').volumes.attach('v'))];
+    const [a, b] = [
+      await cluster.until(cluster.node('a').volumes.attach('v')),
+      await cluster.until(cluster.node('b').volumes.attach('v')),
+    ];
     // From here on it stays with a, which has a writing client.
     await cluster.until(write(a, 7 * BLOCK_BYTES, 1));
     return { id, a, b };

@@ -1,7 +1,14 @@
 /** Where a volume says that it has data: exact to sub-blocks of 64 KiB, whatever became of a block. */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { ArchipelagoError, type Epoch, type Generation, type PageRef, silentLog, type VolumeId } from '../../../src/base/index.ts';
+import {
+  ArchipelagoError,
+  type Epoch,
+  type Generation,
+  type PageRef,
+  silentLog,
+  type VolumeId,
+} from '../../../src/base/index.ts';
 import { type BlockStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { OpenMap, PageCache, PagedTree } from '../../../src/mapper/index.ts';
 import { type Extent, IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
@@ -32,10 +39,26 @@ async function open(
   const takeover = await store.takeOver(volume, epoch, false);
   const naming = { generation: (100 * lastVolume) as Generation };
   const cache = new PageCache();
-  const map = await OpenMap.open({ blockStore: store, takeover, volume, epoch, initialRoot, naming, bootId: 'b', cache, log: silentLog });
+  const map = await OpenMap.open({
+    blockStore: store,
+    takeover,
+    volume,
+    epoch,
+    initialRoot,
+    naming,
+    bootId: 'b',
+    cache,
+    log: silentLog,
+  });
   const lease = new Lease(new ManualClock());
   lease.extend(leaseEndMs);
-  const served = new ServedVolume({ blockStore: store, pages: map.pages, owned: { map, epoch, lease }, sizeBytes: SIZE, blockSizeBytes: BLOCK });
+  const served = new ServedVolume({
+    blockStore: store,
+    pages: map.pages,
+    owned: { map, epoch, lease },
+    sizeBytes: SIZE,
+    blockSizeBytes: BLOCK,
+  });
   return { store, map, served, lease };
 }
 
@@ -77,8 +100,10 @@ function submit({ served }: Opened, kind: IoKind, offset: number, data: Uint8Arr
   });
 }
 
-const write = (opened: Opened, offset: number, length: number, value = 1) => submit(opened, IO_WRITE, offset, new Uint8Array(length).fill(value));
-const zero = (opened: Opened, offset: number, length: number) => submit(opened, IO_ZERO, offset, new Uint8Array(length));
+const write = (opened: Opened, offset: number, length: number, value = 1) =>
+  submit(opened, IO_WRITE, offset, new Uint8Array(length).fill(value));
+const zero = (opened: Opened, offset: number, length: number) =>
+  submit(opened, IO_ZERO, offset, new Uint8Array(length));
 
 async function read(opened: Opened, offset: number, length: number): Promise<Uint8Array> {
   const data = new Uint8Array(length).fill(0xee);

@@ -1,7 +1,17 @@
-/** The merge of layered blocks, step by step: what it copies, when, and in which order with syncs, records, cuts and guests. */
+/**
+ * The merge of layered blocks, step by step: what it copies, when, and in which order with syncs, records, cuts and
+ * guests.
+ */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
-import { ArchipelagoError, type Epoch, type Generation, type PageRef, silentLog, type VolumeId } from '../../../src/base/index.ts';
+import {
+  ArchipelagoError,
+  type Epoch,
+  type Generation,
+  type PageRef,
+  silentLog,
+  type VolumeId,
+} from '../../../src/base/index.ts';
 import { openMemoryStore, type WritableBlockObject } from '../../../src/blocker/index.ts';
 import { LAYERED, OpenMap, PageCache } from '../../../src/mapper/index.ts';
 import { IO_READ, IO_WRITE, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
@@ -48,7 +58,17 @@ class Clone {
     const [volume, epoch, blockStore] = [id as VolumeId, 1 as Epoch, this.store];
     const takeover = await blockStore.takeOver(volume, epoch, false);
     const naming = { generation: id as Generation };
-    this.map = await OpenMap.open({ blockStore, takeover, volume, epoch, initialRoot, naming, bootId: 'b', cache: new PageCache(), log: silentLog });
+    this.map = await OpenMap.open({
+      blockStore,
+      takeover,
+      volume,
+      epoch,
+      initialRoot,
+      naming,
+      bootId: 'b',
+      cache: new PageCache(),
+      log: silentLog,
+    });
     const lease = new Lease(new ManualClock());
     lease.extend(Number.POSITIVE_INFINITY);
     const turn = () => new Promise<void>((resolve) => this.waits.push(resolve));
@@ -100,13 +120,17 @@ class Clone {
   }
 
   get layered(): number[] {
-    return Array.from({ length: BLOCKS }, (_, index) => index).filter((index) => this.map.pages.generationOf(index) === LAYERED);
+    return Array.from({ length: BLOCKS }, (_, index) => index).filter(
+      (index) => this.map.pages.generationOf(index) === LAYERED,
+    );
   }
 
   /** Of the clone's block, where it differs from the base. */
   async differs(index: number): Promise<number[]> {
     const data = await this.read(index * BLOCK, BLOCK);
-    return Array.from({ length: BLOCK / SUB }, (_, sub) => sub).filter((sub) => data.subarray(sub * SUB, (sub + 1) * SUB).some((byte) => byte !== 1));
+    return Array.from({ length: BLOCK / SUB }, (_, sub) => sub).filter((sub) =>
+      data.subarray(sub * SUB, (sub + 1) * SUB).some((byte) => byte !== 1),
+    );
   }
 }
 
@@ -172,7 +196,8 @@ test('copies are synced before the entry is recorded as plain', async () => {
   expect(log.slice(copies + 1)).toEqual(['synced', 'record']);
 });
 
-// Counterexample: a write fails half-way, over what the merge has copied. Its client reads what was before; then the block is merged, and the write is back.
+// Counterexample: a write fails half-way, over what the merge has copied. Its client reads what was before; then the
+// block is merged, and the write is back.
 test('what a failed change may lie over is copied again', async () => {
   const clone = await Clone.make();
   await clone.write(0, 512, 2);

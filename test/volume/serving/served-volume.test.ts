@@ -22,10 +22,29 @@ async function serve(
   const takeover = await store.takeOver(volume, epoch, false);
   const naming = { generation: 1 as Generation };
   const cache = new PageCache();
-  const map = await OpenMap.open({ blockStore: store, takeover, volume, epoch, initialRoot: null, naming, bootId: 'b', cache, log: silentLog });
+  const map = await OpenMap.open({
+    blockStore: store,
+    takeover,
+    volume,
+    epoch,
+    initialRoot: null,
+    naming,
+    bootId: 'b',
+    cache,
+    log: silentLog,
+  });
   lease.extend(leaseEndMs);
   const owned = { map, epoch, lease };
-  return { served: new ServedVolume({ blockStore: store, pages: map.pages, owned, sizeBytes: 4 * BLOCK_BYTES, blockSizeBytes: BLOCK_BYTES }), store };
+  return {
+    served: new ServedVolume({
+      blockStore: store,
+      pages: map.pages,
+      owned,
+      sizeBytes: 4 * BLOCK_BYTES,
+      blockSizeBytes: BLOCK_BYTES,
+    }),
+    store,
+  };
 }
 
 class Io extends VolumeIo {
@@ -57,14 +76,19 @@ test('overlapping I/O is done in the order of its submission', async () => {
     const { served, store } = await serve(seed);
     store.atOnce = 0;
     const data = Array.from({ length: 12 }, (_, place) => new Uint8Array(4096).fill(place + 1));
-    const ios = data.slice(0, 6).map((bytes, place) => submit(served, IO_WRITE, BLOCK_BYTES - 2048 + 512 * (place % 3), bytes));
+    const ios = data
+      .slice(0, 6)
+      .map((bytes, place) => submit(served, IO_WRITE, BLOCK_BYTES - 2048 + 512 * (place % 3), bytes));
     await settle(store, ios);
     // Again, over what is there now, with reads in between: each shows what was submitted last before it.
     const reads: Uint8Array[] = [];
     const more = data.slice(6).flatMap((bytes, place) => {
       const into = new Uint8Array(512);
       reads.push(into);
-      return [submit(served, IO_WRITE, BLOCK_BYTES - 2048 + 512 * (place % 3), bytes), submit(served, IO_READ, BLOCK_BYTES - 512, into)];
+      return [
+        submit(served, IO_WRITE, BLOCK_BYTES - 2048 + 512 * (place % 3), bytes),
+        submit(served, IO_READ, BLOCK_BYTES - 512, into),
+      ];
     });
     await settle(store, more);
     expect(reads.map((into) => into[0])).toEqual([7, 8, 9, 10, 11, 12]);
@@ -74,7 +98,9 @@ test('overlapping I/O is done in the order of its submission', async () => {
 test('a long queue behind one operation is no deep recursion', async () => {
   const { served, store } = await serve(1);
   store.atOnce = 0;
-  const ios = Array.from({ length: 30_000 }, (_, place) => submit(served, IO_WRITE, 0, new Uint8Array(512).fill(1 + (place % 200))));
+  const ios = Array.from({ length: 30_000 }, (_, place) =>
+    submit(served, IO_WRITE, 0, new Uint8Array(512).fill(1 + (place % 200))),
+  );
   store.atOnce = 1;
   await settle(store, ios);
 });

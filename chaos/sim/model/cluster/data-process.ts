@@ -1,4 +1,7 @@
-/** The data process of a simulated node: the production services, connected to their control process by a channel in memory. */
+/**
+ * The data process of a simulated node: the production services, connected to their control process by a channel in
+ * memory.
+ */
 import { EventEmitter } from 'node:events';
 import { type Clock, silentLog, Turns } from '../../../../src/base/index.ts';
 import type { NodeStore } from '../../../../src/blocker/index.ts';
@@ -44,8 +47,20 @@ export class DataProcess {
       links: () => registry.nodes().flatMap(({ name }) => (name === config.name ? [] : [this.linkTo(name)])),
     });
     const { volumes, routes, lease } = this.services;
-    const peers = { replaceAll: () => undefined, update: () => undefined, remove: () => undefined, record: (name: string) => registry.node(name)! };
-    const notices: ControlNotices = new ControlNotices(volumes, routes, peers, lease, new Disconnects(config.name, () => []), []);
+    const peers = {
+      replaceAll: () => undefined,
+      update: () => undefined,
+      remove: () => undefined,
+      record: (name: string) => registry.node(name)!,
+    };
+    const notices: ControlNotices = new ControlNotices(
+      volumes,
+      routes,
+      peers,
+      lease,
+      new Disconnects(config.name, () => []),
+      [],
+    );
     const methods: Partial<Served<DataMethods>> = {
       ...serviceMethods(() => ({ ...this.services, notices, peers })),
       activate: ({ livenessEpoch, ...table }) => {

@@ -1,4 +1,6 @@
-/** The object gateway of a simulated node: the production Swift handler, without HTTP. All requests are an operator's. */
+/**
+ * The object gateway of a simulated node: the production Swift handler, without HTTP. All requests are an operator's.
+ */
 import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
 import { Authentication, Swift } from '../../../../src/gateway/objects/index.ts';
@@ -20,8 +22,18 @@ export const ACCOUNT = 'admin';
 /** The registry does not have this user, so no disaster or removal locks the client out, and no run pays for scrypt. */
 const OPERATOR = { account: ACCOUNT, name: 'operator', role: 'operator', keyHash: 'none', changedAtMs: 0 } as const;
 const SECRET = 'ab'.repeat(32);
-const USERS = { user: async () => ({ user: OPERATOR, tokenSecret: SECRET }), hasUsers: async () => true, tokenSecret: async () => SECRET };
-const TOKEN = signToken(SECRET, { account: ACCOUNT, user: OPERATOR.name, issuedAtMs: 0, expiresAtMs: Number.MAX_SAFE_INTEGER, keySign: null });
+const USERS = {
+  user: async () => ({ user: OPERATOR, tokenSecret: SECRET }),
+  hasUsers: async () => true,
+  tokenSecret: async () => SECRET,
+};
+const TOKEN = signToken(SECRET, {
+  account: ACCOUNT,
+  user: OPERATOR.name,
+  issuedAtMs: 0,
+  expiresAtMs: Number.MAX_SAFE_INTEGER,
+  keySign: null,
+});
 
 export interface GatewayOptions {
   readonly config: NodeConfig;
@@ -42,7 +54,10 @@ export interface SwiftResponse {
 
 /** A fault between the gateway and the owner of the object index. */
 export interface Interruption {
-  /** `delay`: the request arrives after `meanwhile`. `lose-response`: it is carried out before, and the gateway gets a timeout. */
+  /**
+   * `delay`: the request arrives after `meanwhile`. `lose-response`: it is carried out before, and the gateway gets a
+   * timeout.
+   */
   readonly kind: 'delay' | 'lose-response';
   readonly meanwhile: () => Promise<void>;
 }
@@ -59,10 +74,18 @@ export class Gateway {
     const { config, store: blockStore, registry, clock } = options;
     this.options = options;
     this.ask = retrying((request) => this.send(request), clock, options.sender);
-    const answers = new ObjectChild({ config, registry, barrier: async () => undefined, clock, log: silentLog })['answers'];
+    const answers = new ObjectChild({ config, registry, barrier: async () => undefined, clock, log: silentLog })[
+      'answers'
+    ];
     const ask = (async (method, parameters) => answers[method](parameters as never)) as Ask<ObjectQuestions>;
     const pageCache = new PageCache();
-    const data = new ObjectData({ blockStore, pageCache, names: new GatewayNames(this.ask, clock, silentLog), clock, uploadBytes: 128 << 20 });
+    const data = new ObjectData({
+      blockStore,
+      pageCache,
+      names: new GatewayNames(this.ask, clock, silentLog),
+      clock,
+      uploadBytes: 128 << 20,
+    });
     this.disks = new DiskLayouts({ blockStore, data, files: this.ask, clock });
     this.swift = new Swift({
       authentication: new Authentication(USERS, clock),
@@ -74,7 +97,12 @@ export class Gateway {
   }
 
   /** `path` is below the account. A status from 500 on is thrown as the error that caused it. */
-  async request(method: string, path: string, headers: Record<string, string> = {}, content = new Uint8Array(0)): Promise<SwiftResponse> {
+  async request(
+    method: string,
+    path: string,
+    headers: Record<string, string> = {},
+    content = new Uint8Array(0),
+  ): Promise<SwiftResponse> {
     const answer = await this.swift.answer({
       method,
       url: `/v1/AUTH_${ACCOUNT}${path}`,

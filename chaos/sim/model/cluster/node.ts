@@ -1,4 +1,7 @@
-/** One start of a simulated node: the production admin service, registry backup writer, GC schedule and drain over its data process. Its lease never ends. */
+/**
+ * One start of a simulated node: the production admin service, registry backup writer, GC schedule and drain over its
+ * data process. Its lease never ends.
+ */
 import { ArchipelagoError, type Log, silentLog } from '../../../../src/base/index.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
 import { type AdminServiceOptions, NodeAdminService } from '../../../../src/node/control/admin-service.ts';
@@ -57,7 +60,13 @@ export class Node {
       route: (fileRequest) => this.data.services.routes.answer(fileRequest),
     });
     this.life = new NodeLife({ ...shared, propose, leases: () => null, restartData: () => undefined });
-    this.schedule = new CollectionSchedule({ ...shared, config: config.gc, livenessEpoch: () => this.life.livenessEpoch, request, propose });
+    this.schedule = new CollectionSchedule({
+      ...shared,
+      config: config.gc,
+      livenessEpoch: () => this.life.livenessEpoch,
+      request,
+      propose,
+    });
     this.backups = new CopyWriter({
       ...shared,
       clusterId: config.clusterId,
@@ -86,7 +95,14 @@ export class Node {
       if (change.kind === 'collection') this.schedule.changed();
     });
     const peerId = registry.node(name)?.peerId ?? `peer${name}`;
-    const start = { type: 'startNode', name, peerId, controlAddresses: [], dataAddresses: [], version: VERSION } satisfies Command;
+    const start = {
+      type: 'startNode',
+      name,
+      peerId,
+      controlAddresses: [],
+      dataAddresses: [],
+      version: VERSION,
+    } satisfies Command;
     life.tellDeadline(await life.begin(this.data.channel, start), Number.MAX_SAFE_INTEGER);
   }
 
@@ -101,8 +117,9 @@ export class Node {
     this.backups.leaderChanged(isLeader);
   }
 
-  readonly propose = <Type extends Command['type']>(command: Extract<Command, { type: Type }>): Promise<CommandValues[Type]> =>
-    propose<Type>(this.raft, command);
+  readonly propose = <Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ): Promise<CommandValues[Type]> => propose<Type>(this.raft, command);
 
   readonly request: Ask<DataMethods> = (method, parameters) => this.data.channel.request(method, parameters);
 
@@ -110,7 +127,9 @@ export class Node {
     propose: async (command: Uint8Array) => {
       // A listener of the registry may propose, and the registry does not apply commands recursively.
       await null;
-      return this.cluster.log.replicas.has(this.registry) ? this.cluster.log.commit(command) : new Promise<never>(() => undefined);
+      return this.cluster.log.replicas.has(this.registry)
+        ? this.cluster.log.commit(command)
+        : new Promise<never>(() => undefined);
     },
     readBarrier: async () => undefined,
     status: () => {
@@ -133,11 +152,16 @@ export class Node {
 
   private readonly serve = (async (method, parameters) => {
     const own = this.methods[method];
-    return own === undefined ? this.request(method as keyof DataMethods, parameters as never) : own(parameters as never);
+    return own === undefined
+      ? this.request(method as keyof DataMethods, parameters as never)
+      : own(parameters as never);
   }) as Ask<NodeMethods>;
 
   private call(name: string): Ask<NodeMethods> {
-    return this.cluster.nodes.get(name)?.serve ?? (() => Promise.reject(new ArchipelagoError('unavailable', `node ${name} is down`)));
+    return (
+      this.cluster.nodes.get(name)?.serve ??
+      (() => Promise.reject(new ArchipelagoError('unavailable', `node ${name} is down`)))
+    );
   }
 
   private createAdmin(): NodeAdminService {

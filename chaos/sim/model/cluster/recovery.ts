@@ -1,6 +1,6 @@
 /**
- * Runs `node recover` and `cluster restore`. They work on a real Raft directory, which exists only for the call. No node runs meanwhile, so the real I/O
- * cannot reorder anything.
+ * Runs `node recover` and `cluster restore`. They work on a real Raft directory, which exists only for the call. No
+ * node runs meanwhile, so the real I/O cannot reorder anything.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -34,7 +34,11 @@ export function restoreCluster(cluster: Cluster, name: string, backup: Uint8Arra
 }
 
 /** The cluster's registry log continues from the Raft log that `work` leaves. */
-async function inDirectory(cluster: Cluster, name: string, work: (config: NodeConfig, environment: RecoveryEnvironment) => Promise<void>) {
+async function inDirectory(
+  cluster: Cluster,
+  name: string,
+  work: (config: NodeConfig, environment: RecoveryEnvironment) => Promise<void>,
+) {
   const directory = mkdtempSync(join(tmpdir(), 'arch-model-'));
   try {
     const config = configOf(name, cluster.settings, directory);
@@ -48,7 +52,10 @@ async function inDirectory(cluster: Cluster, name: string, work: (config: NodeCo
   }
 }
 
-async function withStorage<Result>({ name, raftDirectory }: NodeConfig, work: (storage: LevelStorage) => Promise<Result>): Promise<Result> {
+async function withStorage<Result>(
+  { name, raftDirectory }: NodeConfig,
+  work: (storage: LevelStorage) => Promise<Result>,
+): Promise<Result> {
   const storage = await LevelStorage.open({ id: name, directory: raftDirectory, bootstrap: [], log: silentLog });
   return work(storage).finally(() => storage.close());
 }

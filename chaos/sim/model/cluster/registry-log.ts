@@ -1,6 +1,6 @@
 /**
- * Stands in for Raft, which has a scenario of its own: every running node applies a command at once. It keeps each state that the registry has had, so a
- * disaster can go back to any of them.
+ * Stands in for Raft, which has a scenario of its own: every running node applies a command at once. It keeps each
+ * state that the registry has had, so a disaster can go back to any of them.
  */
 import { Registry, type StoredEntry } from '../../../../src/registry/index.ts';
 
@@ -57,10 +57,18 @@ export class RegistryLog {
 
   /** The state that a registry backup with this origin holds. */
   stateAt(origin: Pick<RegistryState, 'incarnation' | 'index'>): RegistryState {
-    return this.states.findLast(({ incarnation, index }) => incarnation === origin.incarnation && index <= origin.index)!;
+    return this.states.findLast(
+      ({ incarnation, index }) => incarnation === origin.incarnation && index <= origin.index,
+    )!;
   }
 
   private record(index: number, entries: readonly StoredEntry[]): void {
-    this.states.push({ position: this.states.length, incarnation: this.registry.incarnation, index, term: this.term, entries });
+    this.states.push({
+      position: this.states.length,
+      incarnation: this.registry.incarnation,
+      index,
+      term: this.term,
+      entries,
+    });
   }
 }

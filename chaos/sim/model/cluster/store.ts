@@ -1,4 +1,6 @@
-/** The memory store, with the faults of a real one: it can be full, refuse registry backups, and lose or damage a log. */
+/**
+ * The memory store, with the faults of a real one: it can be full, refuse registry backups, and lose or damage a log.
+ */
 import { ArchipelagoError, type VolumeId } from '../../../../src/base/index.ts';
 import { refuse } from '../../../../src/blocker/answers.ts';
 import { type NodeStore, openMemoryStore, type VolumeStore } from '../../../../src/blocker/index.ts';
@@ -31,7 +33,8 @@ export class FaultyStore {
       Object.assign(takeover.store, this.isExact ? { isExact: true } : { abandon });
       return takeover;
     };
-    store.writeBlock = (...parameters) => (this.fullFor === null ? writeBlock(...parameters) : Promise.reject(noSpace()));
+    store.writeBlock = (...parameters) =>
+      this.fullFor === null ? writeBlock(...parameters) : Promise.reject(noSpace());
     store.copies.writePart = async (...parameters) => {
       if (this.refusesBackups) throw new ArchipelagoError('io-error', 'the store has refused the write');
       if (this.fullFor === 'everything') throw noSpace();
@@ -44,17 +47,24 @@ export class FaultyStore {
   }
 
   private limit(log: VolumeStore): void {
-    const [object, appendJournal, writePage] = [log.object.bind(log), log.appendJournal.bind(log), log.writePage.bind(log)];
+    const [object, appendJournal, writePage] = [
+      log.object.bind(log),
+      log.appendJournal.bind(log),
+      log.writePage.bind(log),
+    ];
     log.object = (...name) => {
       const block = object(...name);
       for (const method of ['create', 'write'] as const) {
         const write = block[method].bind(block);
-        block[method] = (offset, data, waiter) => (this.fullFor === null ? write(offset, data, waiter) : refuse(waiter, noSpace()));
+        block[method] = (offset, data, waiter) =>
+          this.fullFor === null ? write(offset, data, waiter) : refuse(waiter, noSpace());
       }
       return block;
     };
     log.appendJournal = (segment, position, bytes, waiter, evenWhenFull) =>
-      this.fullFor === 'everything' && !evenWhenFull ? refuse(waiter, noSpace()) : appendJournal(segment, position, bytes, waiter, evenWhenFull);
+      this.fullFor === 'everything' && !evenWhenFull
+        ? refuse(waiter, noSpace())
+        : appendJournal(segment, position, bytes, waiter, evenWhenFull);
     log.writePage = (...page) => (this.fullFor === 'everything' ? Promise.reject(noSpace()) : writePage(...page));
   }
 }

@@ -32,31 +32,40 @@ export async function adopt(run: Run): Promise<boolean> {
   const plan = await run.succeed(admin.adopt({ dryRun: true, acceptLoss: false }));
   const after = [...run.registry.volumes(), ...run.registry.users()];
   if (!isDeepStrictEqual(before, after)) run.violate('dry-run-is-the-plan', 'the dry run has changed the registry');
-  // The command itself decides whether there is a loss to accept. What it then gives up is checked like everything else.
+  // The command itself decides whether there is a loss to accept. What it then gives up is checked like everything
+  // else.
   let adoption = await run.attempt(admin.adopt({ dryRun: false, acceptLoss: false }), true);
   if (adoption === FAILED) {
     run.note('gc adopt --i-accept-loss');
     adoption = await run.succeed(admin.adopt({ dryRun: false, acceptLoss: true }));
   }
   for (const list of ['adopted', 'changed', 'gone', 'doubtful'] as const) {
-    for (const entry of adoption[list] ?? []) run.remark(`${list}: ${entry.name} (id ${entry.id})${'reason' in entry ? `: ${entry.reason}` : ''}`);
+    for (const entry of adoption[list] ?? [])
+      run.remark(`${list}: ${entry.name} (id ${entry.id})${'reason' in entry ? `: ${entry.reason}` : ''}`);
   }
-  if (!isDeepStrictEqual({ ...plan, collects: true }, adoption)) run.violate('dry-run-is-the-plan', `the dry run printed ${JSON.stringify(plan)}`);
+  if (!isDeepStrictEqual({ ...plan, collects: true }, adoption))
+    run.violate('dry-run-is-the-plan', `the dry run printed ${JSON.stringify(plan)}`);
   const gone = before.filter((record) => 'id' in record && run.registry.byId(record.id) === null);
   const unreported = gone.find(({ name }) => !plan.gone.some((entry) => entry.name === name));
-  if (unreported !== undefined) run.violate('dry-run-is-the-plan', `the adoption has removed ${unreported.name}, which its plan does not list`);
+  if (unreported !== undefined)
+    run.violate('dry-run-is-the-plan', `the adoption has removed ${unreported.name}, which its plan does not list`);
   // Allowance: a cluster that was recovered below that level cannot take a newer secret.
   if (run.registry.level < ROTATION_LEVEL) run.model.tokenSecret = run.registry.tokenSecret;
   return plan.copy !== null;
 }
 
-/** Removes again what users had removed or reverted, accepts other doubtful disks, and grows volumes to the size that they had. */
+/**
+ * Removes again what users had removed or reverted, accepts other doubtful disks, and grows volumes to the size that
+ * they had.
+ */
 export async function finishRecovery(run: Run, { live }: Rollback): Promise<void> {
   for (const disk of [...run.model.disks.values()]) {
     const isDoubtful = doubtOf(run.registry.byId(disk.id)!) !== null;
     const sizeBytes = live.get(disk.logId)?.sizeBytes;
     if (isDoubtful) {
-      const attaching = withDevice(run.anyNode(), disk, async () => run.violate('correct-or-error', `${disk.name} is doubtful, but served`));
+      const attaching = withDevice(run.anyNode(), disk, async () =>
+        run.violate('correct-or-error', `${disk.name} is doubtful, but served`),
+      );
       await run.attempt(attaching, true, 'available', `attaching ${disk.name}`);
     }
     if (isDoubtful || sizeBytes !== disk.sizeBytes) await endStoreFaults(run);

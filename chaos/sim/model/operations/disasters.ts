@@ -11,7 +11,10 @@ import { damageStoredBackups, keepStoredBackups, newestStoredState } from './sto
 import { checkClosedAccounts, noteLostUsers, purgeAccount } from './users.ts';
 import { read, write } from './volumes.ts';
 
-/** Starts one node of a new incarnation, and returns the registry state that the operator supplied: a survivor's or a file's. */
+/**
+ * Starts one node of a new incarnation, and returns the registry state that the operator supplied: a survivor's or a
+ * file's.
+ */
 type Recovery = (run: Run, lostNodes: readonly string[], hasStoredBackup: boolean) => Promise<RegistryState | null>;
 
 const recoverSurvivor: Recovery = async (run, lostNodes) => {
@@ -49,7 +52,11 @@ async function disaster(run: Run, event: string, recovery: Recovery): Promise<vo
   const intact = { state: await newestStoredState(run), putBack: await keepStoredBackups(run) };
   while (random.chance(0.45)) await damageStoredBackups(run);
   const stored = await newestStoredState(run);
-  run.remark(stored === null ? 'the store has no registry backup' : `the newest registry backup in the store is of #${stored.position}`);
+  run.remark(
+    stored === null
+      ? 'the store has no registry backup'
+      : `the newest registry backup in the store is of #${stored.position}`,
+  );
   const supplied = await recovery(run, lostNodes, stored !== null);
   let newest = isNewer(stored, supplied) ? stored : supplied!;
   const recovered = newest;
@@ -70,7 +77,12 @@ async function disaster(run: Run, event: string, recovery: Recovery): Promise<vo
   const hadStoredBackup = await adopt(run);
   run.isRecovering = false;
   rollback.compare();
-  const hasOnlyFile = recovery === restoreOnNewNode && stored === null && newest === recovered && !isLostAgain && cluster.faults.fullFor === null;
+  const hasOnlyFile =
+    recovery === restoreOnNewNode &&
+    stored === null &&
+    newest === recovered &&
+    !isLostAgain &&
+    cluster.faults.fullFor === null;
   noteLostUsers(run, [recovered, newest], hadStoredBackup && stored !== null, hasOnlyFile ? recovered : null);
 
   discardFilesAfter(run, newest);

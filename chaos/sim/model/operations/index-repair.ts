@@ -1,4 +1,7 @@
-/** `objects check` and `objects repair`: of a sound object index, and of one that has lost a page or its header for good. */
+/**
+ * `objects check` and `objects repair`: of a sound object index, and of one that has lost a page or its header for
+ * good.
+ */
 
 import type { ArchipelagoError, VolumeId } from '../../../../src/base/index.ts';
 import type { IndexCheckView } from '../../../../src/gateway/index.ts';
@@ -31,7 +34,8 @@ async function examineSoundIndex(run: Run): Promise<void> {
   run.note(acceptLoss ? 'objects repair of a sound index' : 'objects check');
   const report = await run.attempt(acceptLoss ? repair(run) : run.anyNode().admin.objects.check(), run.mayFail('read'));
   if (report === FAILED) return;
-  if (!report.ok || report.repaired) run.violate('repair-loses-only-damage', `the sound index has problems: ${report.problems.join('; ')}`);
+  if (!report.ok || report.repaired)
+    run.violate('repair-loses-only-damage', `the sound index has problems: ${report.problems.join('; ')}`);
   if (run.model.objects.length === 1 && report.objects !== run.model.objects[0]!.size)
     run.violate('correct-or-error', `the check counts ${report.objects} objects, not ${run.model.objects[0]!.size}`);
 }
@@ -41,7 +45,8 @@ type Loss = (run: Run, id: VolumeId, log: StoredLog) => Promise<boolean>;
 
 const loseRootPage: Loss = async (run, id, { header }) => {
   const root = header && decodeHeader(header, id).header.root;
-  if (root) await run.succeed(run.cluster.faults.store.remove('page', [{ generation: root.generation, index: root.sequence }]));
+  if (root)
+    await run.succeed(run.cluster.faults.store.remove('page', [{ generation: root.generation, index: root.sequence }]));
   return root !== null;
 };
 
@@ -71,13 +76,17 @@ async function loseAndRepair(run: Run, event: string, lose: Loss): Promise<void>
   if (lose === loseHeader && report.lost.length > 0)
     run.violate('repair-loses-only-damage', `the repair of a header loses ${JSON.stringify(report.lost)}`);
   const after = await run.succeed(run.anyNode().admin.objects.check());
-  if (!after.ok) run.violate('repair-loses-only-damage', `the repaired index has problems: ${after.problems.join('; ')}`);
+  if (!after.ok)
+    run.violate('repair-loses-only-damage', `the repaired index has problems: ${after.problems.join('; ')}`);
   await allowLosses(run, report);
   await collect(run);
   await checkEverything(run);
 }
 
-/** Allowance: a record in a range that the repair has printed may be gone. Nothing else may change, and no deleted object may return. */
+/**
+ * Allowance: a record in a range that the repair has printed may be gone. Nothing else may change, and no deleted
+ * object may return.
+ */
 async function allowLosses(run: Run, { lost }: IndexCheckView): Promise<void> {
   const { model } = run;
   if (lost.length === 0) return;
@@ -100,6 +109,16 @@ const prelude = ['upload', 'snapshot to object', 'upload', 'gc run', 'upload', '
 
 export const INDEX_REPAIRS: readonly Operation[] = [
   { name: 'objects check', weight: 1.5, perform: examineSoundIndex },
-  { name: 'lost index page', weight: 0.5, prelude, perform: (run) => loseAndRepair(run, 'lost index page', loseRootPage) },
-  { name: 'lost index header', weight: 0.5, prelude, perform: (run) => loseAndRepair(run, 'lost index header', loseHeader) },
+  {
+    name: 'lost index page',
+    weight: 0.5,
+    prelude,
+    perform: (run) => loseAndRepair(run, 'lost index page', loseRootPage),
+  },
+  {
+    name: 'lost index header',
+    weight: 0.5,
+    prelude,
+    perform: (run) => loseAndRepair(run, 'lost index header', loseHeader),
+  },
 ];

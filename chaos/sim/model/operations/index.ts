@@ -1,4 +1,7 @@
-/** All operations of the model scenario. A new feature adds a file with its operations here, its state to `Model`, and its comparison to `checks.ts`. */
+/**
+ * All operations of the model scenario. A new feature adds a file with its operations here, its state to `Model`, and
+ * its comparison to `checks.ts`.
+ */
 import type { Operation } from '../run.ts';
 import { DISASTERS } from './disasters.ts';
 import { INDEX_REPAIRS } from './index-repair.ts';

@@ -1,4 +1,7 @@
-/** A log is missing or damaged for a while. Clients read and garbage collection runs; then the operator puts the log back, and everything must be intact. */
+/**
+ * A log is missing or damaged for a while. Clients read and garbage collection runs; then the operator puts the log
+ * back, and everything must be intact.
+ */
 import type { VolumeId } from '../../../../src/base/index.ts';
 import { parseSegment } from '../../../../src/mapper/core/segment.ts';
 import { expectedLog, incarnationOf, logOf, type VolumeRecord } from '../../../../src/registry/index.ts';
@@ -12,13 +15,14 @@ import { read } from './volumes.ts';
 type Damage = (run: Run, record: VolumeRecord) => (() => void) | null;
 
 /**
- * Allowance: below level 4 the registry does not record that a log was created. A missing log is then detected only if the volume's record proves it, or if
- * the volume has blocks that this incarnation has written since the last snapshot.
+ * Allowance: below level 4 the registry does not record that a log was created. A missing log is then detected only if
+ * the volume's record proves it, or if the volume has blocks that this incarnation has written since the last snapshot.
  */
 const removeLog: Damage = (run, record) => {
   const content = run.model.contents.get(logOf(record));
   const hasOwnBlocks = incarnationOf(logOf(record)) === run.registry.incarnation && (content?.unshared.size ?? 0) > 0;
-  if (expectedLog(record) === null && !hasOwnBlocks && (content?.loggedAt ?? Number.POSITIVE_INFINITY) > run.position) return null;
+  if (expectedLog(record) === null && !hasOwnBlocks && (content?.loggedAt ?? Number.POSITIVE_INFINITY) > run.position)
+    return null;
   const { logs } = run.cluster.faults;
   const [id, log] = [logOf(record), logs.get(logOf(record))!];
   logs.delete(id);
@@ -87,6 +91,15 @@ const prelude = ['kill and restart', 'write', 'upload', 'upload', 'upload'];
 
 export const LOG_DAMAGE: readonly Operation[] = [
   { name: 'missing log', weight: 1, prelude, perform: (run) => damageAndRepair(run, 'missing log', removeLog) },
-  { name: 'damaged journal', weight: 1, prelude, perform: (run) => damageAndRepair(run, 'damaged journal', flipJournalBit) },
-  { name: 'damaged log header', weight: 0.4, perform: (run) => damageAndRepair(run, 'damaged log header', flipHeaderBit) },
+  {
+    name: 'damaged journal',
+    weight: 1,
+    prelude,
+    perform: (run) => damageAndRepair(run, 'damaged journal', flipJournalBit),
+  },
+  {
+    name: 'damaged log header',
+    weight: 0.4,
+    perform: (run) => damageAndRepair(run, 'damaged log header', flipHeaderBit),
+  },
 ];

@@ -1,4 +1,7 @@
-/** What happens to a healthy cluster: garbage collection, drains, restarts, elections, upgrades, backups, and the passing of time. */
+/**
+ * What happens to a healthy cluster: garbage collection, drains, restarts, elections, upgrades, backups, and the
+ * passing of time.
+ */
 import { type ArchipelagoError, pause } from '../../../../src/base/index.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { Host } from '../../host.ts';
@@ -15,7 +18,8 @@ export async function collect(run: Run, now = run.random.chance(0.6)): Promise<v
     const { admin } = run.anyNode();
     const { cycle } = await admin.collect({ now }).catch(async (error: ArchipelagoError) => {
       if (error.code !== 'unavailable') throw error;
-      // A new owner of the object index refuses `--now` until the uploads that began under its predecessor have had time to end.
+      // A new owner of the object index refuses `--now` until the uploads that began under its predecessor have had
+      // time to end.
       await pause(clock, NEW_OWNER_MS);
       return admin.collect({ now });
     });
@@ -25,7 +29,11 @@ export async function collect(run: Run, now = run.random.chance(0.6)): Promise<v
   const mayFail = run.mayFail('read', ...run.damaged) || cluster.faults.refusesBackups;
   const result = await run.attempt(collecting(), mayFail);
   if (result === FAILED) return;
-  run.remark(result.error === null ? `deleted ${result.freedObjects}` : `stopped with ${result.error.code}: ${result.error.message}`);
+  run.remark(
+    result.error === null
+      ? `deleted ${result.freedObjects}`
+      : `stopped with ${result.error.code}: ${result.error.message}`,
+  );
   if (result.error !== null && !mayFail) run.violate('available', `garbage collection fails: ${result.error.message}`);
   if (result.freedObjects > 0) run.count('gc run that deleted something');
 }

@@ -1,4 +1,7 @@
-/** Two requests for one object. The second one runs while the first is delayed, or while its response is lost and the gateway is about to retry it. */
+/**
+ * Two requests for one object. The second one runs while the first is delayed, or while its response is lost and the
+ * gateway is about to retry it.
+ */
 import { RECEIPTS_LEVEL } from '../../../../src/objects/calls.ts';
 import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
 import { checkObject, OBJECT_NAMES } from '../checks.ts';
@@ -16,10 +19,12 @@ async function race(run: Run, kind: Interruption['kind']): Promise<void> {
   const condition = anyCondition();
   const first = run.pick([put, post, remove, bulkRemove, copy])!(run, name, condition);
   const second = run.pick([put, put, post, remove])!(run, name, anyCondition());
-  // Allowance: a request that begins below level 4 has no id. A POST or DELETE that is retried or has no `If-Match` then takes the tombstone of the object that
-  // it saw for its own receipt, and succeeds without effect.
+  // Allowance: a request that begins below level 4 has no id. A POST or DELETE that is retried or has no `If-Match`
+  // then takes the tombstone of the object that it saw for its own receipt, and succeeds without effect.
   const trustsTombstone =
-    run.registry.level < RECEIPTS_LEVEL && ['post', 'delete'].includes(first.event) && (kind === 'lose-response' || condition === ALWAYS);
+    run.registry.level < RECEIPTS_LEVEL &&
+    ['post', 'delete'].includes(first.event) &&
+    (kind === 'lose-response' || condition === ALWAYS);
 
   const [firstOutcome, secondOutcome] = await interleave(run, kind, first, second);
   run.remark(`the first is ${describe(firstOutcome)}, the second is ${describe(secondOutcome)}`);
@@ -35,7 +40,12 @@ async function race(run: Run, kind: Interruption['kind']): Promise<void> {
   model.objects = model.objects.slice(0, 1);
 }
 
-async function interleave(run: Run, kind: Interruption['kind'], first: ObjectRequest, second: ObjectRequest): Promise<[Outcome, boolean]> {
+async function interleave(
+  run: Run,
+  kind: Interruption['kind'],
+  first: ObjectRequest,
+  second: ObjectRequest,
+): Promise<[Outcome, boolean]> {
   const node = run.anyNode();
   const owner = run.registry.table()?.owner?.node ?? node.name;
   const restartsOwner = owner !== node.name && run.random.chance(0.4);
@@ -43,7 +53,9 @@ async function interleave(run: Run, kind: Interruption['kind'], first: ObjectReq
   // Without receipts, a gateway must not retry some requests, and reports the lost response instead.
   const mayFail = kind === 'lose-response' && run.registry.level < RECEIPTS_LEVEL;
   run.note(kind === 'delay' ? 'delayed request' : 'retried request', `${first.event} ${first.details} at ${node.name}`);
-  run.remark(`meanwhile: ${raisesLevel ? 'raise level, ' : ''}${restartsOwner ? `restart ${owner}, ` : ''}${second.event} ${second.details}`);
+  run.remark(
+    `meanwhile: ${raisesLevel ? 'raise level, ' : ''}${restartsOwner ? `restart ${owner}, ` : ''}${second.event} ${second.details}`,
+  );
   const sendSecond = async () => {
     if (raisesLevel) await node.propose({ type: 'raiseLevel', level: LATEST_LEVEL });
     if (restartsOwner) await run.cluster.restart(owner);

@@ -29,18 +29,27 @@ export async function ifUnchanged(run: Run, name: string): Promise<Condition> {
   const version = objects!.get(name)?.version;
   if (version === undefined || others.length > 0) return ALWAYS;
   const response = await run.attempt(run.anyNode().gateway.request('HEAD', pathOf(name)), run.mayFail('read'));
-  return response === FAILED ? ALWAYS : { headers: { 'if-match': String(response.headers['etag']) }, holds: (object) => object?.version === version };
+  return response === FAILED
+    ? ALWAYS
+    : { headers: { 'if-match': String(response.headers['etag']) }, holds: (object) => object?.version === version };
 }
 
 export function put(run: Run, name: string, { headers, holds }: Condition): ObjectRequest {
   const [tag, cell] = [run.uniqueNumber(), run.random.below(2)];
   const body = new Uint8Array(offsetOf(cell) + CELL_BYTES);
   body.set(bytesOf(tag), offsetOf(cell));
-  const object = { cells: ZEROS.with(cell, [tag]), sizeBytes: body.byteLength, version: tag, tag, isSnapshotCopy: false };
+  const object = {
+    cells: ZEROS.with(cell, [tag]),
+    sizeBytes: body.byteLength,
+    version: tag,
+    tag,
+    isSnapshotCopy: false,
+  };
   return {
     event: 'upload',
     details: describe(name, tag, headers),
-    send: (gateway) => gateway.request('PUT', pathOf(name), { ...headers, [TAG_HEADER]: String(tag) }, body).then(isAccepted),
+    send: (gateway) =>
+      gateway.request('PUT', pathOf(name), { ...headers, [TAG_HEADER]: String(tag) }, body).then(isAccepted),
     apply: (objects) => (holds(objects.get(name)) ? new Map(objects).set(name, object) : null),
   };
 }
@@ -50,7 +59,8 @@ export function post(run: Run, name: string, { headers, holds }: Condition): Obj
   return {
     event: 'post',
     details: describe(name, tag, headers),
-    send: (gateway) => gateway.request('POST', pathOf(name), { ...headers, [TAG_HEADER]: String(tag) }).then(isAccepted),
+    send: (gateway) =>
+      gateway.request('POST', pathOf(name), { ...headers, [TAG_HEADER]: String(tag) }).then(isAccepted),
     apply(objects) {
       const object = objects.get(name);
       return object !== undefined && holds(object) ? new Map(objects).set(name, { ...object, tag }) : null;
@@ -63,7 +73,8 @@ export function remove(_run: Run, name: string, { headers, holds }: Condition): 
     event: 'delete',
     details: describe(name, null, headers),
     send: (gateway) => gateway.request('DELETE', pathOf(name), headers).then(isAccepted),
-    apply: (objects) => (objects.has(name) && holds(objects.get(name)) ? new Map([...objects].filter(([other]) => other !== name)) : null),
+    apply: (objects) =>
+      objects.has(name) && holds(objects.get(name)) ? new Map([...objects].filter(([other]) => other !== name)) : null,
   };
 }
 
@@ -72,7 +83,12 @@ export function bulkRemove(run: Run, name: string): ObjectRequest {
     event: 'bulk delete',
     details: name,
     async send(gateway) {
-      const { body } = await gateway.request('POST', '?bulk-delete', { accept: 'application/json' }, Buffer.from(pathOf(name)));
+      const { body } = await gateway.request(
+        'POST',
+        '?bulk-delete',
+        { accept: 'application/json' },
+        Buffer.from(pathOf(name)),
+      );
       return JSON.parse(body.toString())['Number Deleted'] === 1;
     },
     apply: remove(run, name, ALWAYS).apply,
@@ -97,7 +113,10 @@ export function copyFrom(
   return {
     event,
     details: `${path} to ${describe(name, tag, headers)}`,
-    send: (gateway) => gateway.request('PUT', pathOf(name), { ...headers, 'x-copy-from': path, [TAG_HEADER]: String(tag) }).then(isAccepted),
+    send: (gateway) =>
+      gateway
+        .request('PUT', pathOf(name), { ...headers, 'x-copy-from': path, [TAG_HEADER]: String(tag) })
+        .then(isAccepted),
     apply(objects) {
       const source = sourceIn(objects);
       if (source === undefined || !holds(objects.get(name))) return null;

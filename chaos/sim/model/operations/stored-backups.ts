@@ -1,4 +1,7 @@
-/** The registry backups in the store: damage to them, and which states they hold. This reads them without the product's reader, which is under test. */
+/**
+ * The registry backups in the store: damage to them, and which states they hold. This reads them without the product's
+ * reader, which is under test.
+ */
 import { gunzipSync } from 'node:zlib';
 import type { PartName } from '../../../../src/blocker/index.ts';
 import type { ChangesOrigin } from '../../../../src/node/registry-copy/format.ts';
@@ -13,7 +16,9 @@ export async function newestStoredState(run: Run): Promise<RegistryState | null>
     if (whole === null) continue;
     // The changes of a run never fill their first part.
     const changes = await originOf(run, { set, part: 1 });
-    const state = run.cluster.log.stateAt(changes?.base === whole.index && changes.term === whole.term ? changes : whole);
+    const state = run.cluster.log.stateAt(
+      changes?.base === whole.index && changes.term === whole.term ? changes : whole,
+    );
     if (newest === null || state.position > newest.position) newest = state;
   }
   return newest;
@@ -33,7 +38,9 @@ async function originOf(run: Run, name: PartName): Promise<ChangesOrigin | null>
 /** Returns the function that puts the backups back as they are now. */
 export async function keepStoredBackups({ cluster: { faults } }: Run): Promise<() => Promise<unknown>> {
   const { copies } = faults.store;
-  const parts = await Promise.all((await copies.listParts()).map(async (name) => ({ name, bytes: (await copies.readPart(name))! })));
+  const parts = await Promise.all(
+    (await copies.listParts()).map(async (name) => ({ name, bytes: (await copies.readPart(name))! })),
+  );
   return () => Promise.all(parts.map(({ name, bytes }) => faults.replacePart(name, bytes)));
 }
 

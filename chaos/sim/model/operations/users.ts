@@ -26,12 +26,17 @@ async function changeUser(run: Run): Promise<void> {
   run.note(users.has(user) ? 'change key' : 'add user', `${user} ${key.keyHash}`);
   if (run.registry.tokenSecret === null) run.model.tokenSecret = FIRST_SECRET;
   if (users.has(user)) await run.succeed(node.propose({ type: 'changeKey', account, name, ...key }));
-  else await run.succeed(node.propose({ type: 'addUser', user: { account, name, role: 'owner', ...key }, tokenSecret: FIRST_SECRET }));
+  else
+    await run.succeed(
+      node.propose({ type: 'addUser', user: { account, name, role: 'owner', ...key }, tokenSecret: FIRST_SECRET }),
+    );
   users.set(user, key.keyHash);
   if (!run.model.hasContainer || run.mayFail('write')) return;
   // The account gets something to leave behind.
   const createdAt = run.position;
-  await run.succeed(node.gateway.ask('changeContainer', { account, container: CONTAINER, headers: {}, mayCreate: true }));
+  await run.succeed(
+    node.gateway.ask('changeContainer', { account, container: CONTAINER, headers: {}, mayCreate: true }),
+  );
   if (!run.model.accounts.has(account)) run.model.accounts.set(account, { createdAt, isLost: false });
 }
 
@@ -49,13 +54,20 @@ function forgetLostUsers({ model }: Run): void {
 }
 
 /**
- * After `gc adopt`, of the registry states that the recovery has used. `file` is that of a backup file which was all there was. Allowance: without one
- * the time of the loss is unknown, so every account may need `--reuse`.
+ * After `gc adopt`, of the registry states that the recovery has used. `file` is that of a backup file which was all
+ * there was. Allowance: without one the time of the loss is unknown, so every account may need `--reuse`.
  */
-export function noteLostUsers(run: Run, states: readonly RegistryState[], hadStoredBackup: boolean, file: RegistryState | null): void {
+export function noteLostUsers(
+  run: Run,
+  states: readonly RegistryState[],
+  hadStoredBackup: boolean,
+  file: RegistryState | null,
+): void {
   const { model } = run;
-  model.mayHaveLostUsers = !hadStoredBackup || states.some((state) => registryOf(state).table()?.labels[USERS_LOST_LABEL] !== undefined);
-  for (const [name, { createdAt }] of model.accounts) model.accounts.set(name, { createdAt, isLost: file !== null && createdAt > file.position });
+  model.mayHaveLostUsers =
+    !hadStoredBackup || states.some((state) => registryOf(state).table()?.labels[USERS_LOST_LABEL] !== undefined);
+  for (const [name, { createdAt }] of model.accounts)
+    model.accounts.set(name, { createdAt, isLost: file !== null && createdAt > file.position });
 }
 
 function hasUser({ model }: Run, account: string): boolean {
@@ -64,7 +76,10 @@ function hasUser({ model }: Run, account: string): boolean {
 
 async function hasContainer(run: Run, account: string): Promise<boolean> {
   if (!run.model.accounts.has(account)) return false;
-  return (await run.succeed(run.anyNode().gateway.ask('look', { account, container: CONTAINER, name: null }))).container !== null;
+  return (
+    (await run.succeed(run.anyNode().gateway.ask('look', { account, container: CONTAINER, name: null }))).container !==
+    null
+  );
 }
 
 /** The step of `account create` that decides whether the name needs `--reuse`. */
@@ -84,12 +99,17 @@ export async function checkClosedAccounts(run: Run): Promise<void> {
     if (hasUser(run, account) || run.mayFail('read') || !(await hasContainer(run, account))) continue;
     run.note(isLost ? 'account create for lost users' : 'account create without --reuse', account);
     const isRefused = await run.succeed(needsReuse(run.anyNode(), account));
-    if (isRefused && isLost) run.violate('available', `account ${account} needs --reuse, although a recovery has lost its users`);
-    if (!isRefused && !model.mayHaveLostUsers) run.violate('closed-account-stays-closed', `account ${account} needs no --reuse`);
+    if (isRefused && isLost)
+      run.violate('available', `account ${account} needs --reuse, although a recovery has lost its users`);
+    if (!isRefused && !model.mayHaveLostUsers)
+      run.violate('closed-account-stays-closed', `account ${account} needs no --reuse`);
   }
 }
 
-/** Removes the account's users, container and label, and no disk. Half way, as after an interruption, its name must need `--reuse`. */
+/**
+ * Removes the account's users, container and label, and no disk. Half way, as after an interruption, its name must need
+ * `--reuse`.
+ */
 export async function purgeAccount(run: Run): Promise<void> {
   const { users, disks } = run.model;
   const account = run.pick(ACCOUNTS.filter((each) => hasUser(run, each) || run.model.accounts.has(each)));
@@ -105,8 +125,10 @@ export async function purgeAccount(run: Run): Promise<void> {
   };
   if (hasRemains) node.gateway.interruption = { kind: 'delay', meanwhile };
   await run.succeed(node.admin.purgeAccount(account, { resume: false }));
-  if (!wasClosed) run.violate('closed-account-stays-closed', `the remains of account ${account} need no --reuse during its purge`);
-  if (await hasContainer(run, account)) run.violate('correct-or-error', `the purge has left the container of account ${account}`);
+  if (!wasClosed)
+    run.violate('closed-account-stays-closed', `the remains of account ${account} need no --reuse during its purge`);
+  if (await hasContainer(run, account))
+    run.violate('correct-or-error', `the purge has left the container of account ${account}`);
   forgetLostUsers(run);
   for (const name of NAMES) users.delete(`${account}:${name}`);
   for (const disk of disks.values()) {

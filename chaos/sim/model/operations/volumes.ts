@@ -87,7 +87,13 @@ async function snapshot(run: Run): Promise<void> {
   run.model.contentOf(volume).unshared.clear();
   const view = await run.attempt(run.anyNode().admin.snapshotVolume(volume.name, { name }), run.mayFail('write'));
   if (view === FAILED) return;
-  const disk = { kind: 'snapshot', name, sizeBytes: volume.sizeBytes, labels: inherited(volume), originId: volume.id } as const;
+  const disk = {
+    kind: 'snapshot',
+    name,
+    sizeBytes: volume.sizeBytes,
+    labels: inherited(volume),
+    originId: volume.id,
+  } as const;
   addDisk(run, view, disk, run.model.contentOf(volume).cells);
 }
 
@@ -97,16 +103,29 @@ async function clone(run: Run): Promise<void> {
   const size = anySize(run, origin.sizeBytes);
   run.note('clone', `${origin.name} as ${name} of ${size / BLOCK_BYTES} blocks`);
   const view = await run.succeed(run.anyNode().admin.cloneSnapshot(origin.name, { name, size }));
-  addDisk(run, view, { kind: 'volume', name, sizeBytes: size, labels: inherited(origin), originId: origin.id }, run.model.contentOf(origin).cells);
+  addDisk(
+    run,
+    view,
+    { kind: 'volume', name, sizeBytes: size, labels: inherited(origin), originId: origin.id },
+    run.model.contentOf(origin).cells,
+  );
 }
 
 async function revert(run: Run): Promise<void> {
   const { model } = run;
-  const origin = run.pick(model.ofKind('snapshot').filter(({ originId }) => originId !== null && model.disks.has(originId)));
+  const origin = run.pick(
+    model.ofKind('snapshot').filter(({ originId }) => originId !== null && model.disks.has(originId)),
+  );
   if (origin === undefined) return;
   const volume = model.disks.get(origin.originId!)!;
   run.note('revert', `${volume.name} to ${origin.name}`);
-  if ((await run.attempt(run.anyNode().admin.revertVolume(volume.name, { snapshot: origin.name }), run.mayFail('write'))) === FAILED) return;
+  if (
+    (await run.attempt(
+      run.anyNode().admin.revertVolume(volume.name, { snapshot: origin.name }),
+      run.mayFail('write'),
+    )) === FAILED
+  )
+    return;
   volume.logId = logOf(run.registry.byId(volume.id)!);
   volume.sizeBytes = origin.sizeBytes;
   model.addContent(volume.logId, model.contentOf(origin).cells);
@@ -116,11 +135,15 @@ async function revert(run: Run): Promise<void> {
 export async function resize(run: Run, volume: Disk, size: number): Promise<void> {
   if (size === volume.sizeBytes) return;
   run.note(size > volume.sizeBytes ? 'grow' : 'shrink', `${volume.name} to ${size / BLOCK_BYTES} blocks`);
-  const result = await run.attempt(run.anyNode().admin.resizeVolume(volume.name, { size, shrink: true, force: false }), run.mayFail('write'));
+  const result = await run.attempt(
+    run.anyNode().admin.resizeVolume(volume.name, { size, shrink: true, force: false }),
+    run.mayFail('write'),
+  );
   if (result === FAILED && run.registry.byId(volume.id)?.sizeBytes !== size) return;
   const content = run.model.contentOf(volume);
   content.cells = content.cells.map((values, cell) => (offsetOf(cell) < size ? values : [0]));
-  for (const cells of [content.written, content.unshared]) for (const cell of cells) if (offsetOf(cell) >= size) cells.delete(cell);
+  for (const cells of [content.written, content.unshared])
+    for (const cell of cells) if (offsetOf(cell) >= size) cells.delete(cell);
   volume.sizeBytes = size;
 }
 
@@ -155,7 +178,10 @@ async function label(run: Run): Promise<void> {
 export async function remove(run: Run, disk = run.pick(run.model.disks.values())): Promise<void> {
   if (disk === undefined) return;
   run.note('remove', disk.name);
-  const result = await run.attempt(run.anyNode().admin.removeVolume(disk.name, { ifExists: false }), run.mayFail('read'));
+  const result = await run.attempt(
+    run.anyNode().admin.removeVolume(disk.name, { ifExists: false }),
+    run.mayFail('read'),
+  );
   if (result !== FAILED || run.registry.byId(disk.id) === null) run.model.disks.delete(disk.id);
 }
 

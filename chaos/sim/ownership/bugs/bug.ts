@@ -78,7 +78,10 @@ export function watchVolumes(node: Pick<Patient, 'volumes'>, seen: (volume: Volu
 }
 
 /** Runs something with each served volume before it admits anything. */
-export function watchServed(node: Pick<Patient, 'volumes'>, opened: (served: ServedVolume, volume: Volume) => void): void {
+export function watchServed(
+  node: Pick<Patient, 'volumes'>,
+  opened: (served: ServedVolume, volume: Volume) => void,
+): void {
   watchVolumes(node, (volume) => {
     wrap(insideVolume(volume), 'open', (open) => async (epoch) => {
       const served = await open(epoch);

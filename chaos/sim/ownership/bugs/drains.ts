@@ -35,7 +35,12 @@ export const DRAIN_BUGS = {
       watchServed(node, ({ map, blockSizeBytes }) => {
         wrap(map.store, 'object', (object) => (generation, index) => {
           const made: WritableBlockObject = object(generation, index);
-          wrap(made, 'zero', (zero) => (offset, length, waiter) => (length === blockSizeBytes ? made.remove(waiter) : zero(offset, length, waiter)));
+          wrap(
+            made,
+            'zero',
+            (zero) => (offset, length, waiter) =>
+              length === blockSizeBytes ? made.remove(waiter) : zero(offset, length, waiter),
+          );
           return made;
         });
       }),
@@ -60,7 +65,10 @@ export const DRAIN_BUGS = {
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, (served) => {
-        const { answers, blocks } = served as unknown as { readonly answers: { underWay: number }; readonly blocks: Map<number, unknown> };
+        const { answers, blocks } = served as unknown as {
+          readonly answers: { underWay: number };
+          readonly blocks: Map<number, unknown>;
+        };
         wrap(
           served,
           'withBlock',

@@ -60,7 +60,9 @@ export const FENCE_BUGS = {
     caughtBy: 'stale-writes',
     plant(node) {
       wrap(node.store, 'takeOver', (takeOver) => async (volume, epoch, clean) => {
-        const former = [...(node.store.disk.logs.get(volume)?.values() ?? [])].map((log) => log.owner) as unknown as (StoreInside | null)[];
+        const former = [...(node.store.disk.logs.get(volume)?.values() ?? [])].map(
+          (log) => log.owner,
+        ) as unknown as (StoreInside | null)[];
         const takeover = await takeOver(volume, epoch, clean);
         for (const store of former) if (store !== null) store.log = (takeover.store as unknown as StoreInside).log;
         return takeover;
@@ -118,7 +120,8 @@ export const FENCE_BUGS = {
           wrap(object, 'write', (write) => (offset, data, waiter) => {
             const file = node.store.disk.objects.get(`${object.generation}/${object.index}`);
             return write(offset, data, {
-              storeDone: (error) => waiter.storeDone(error ?? (file !== undefined && file.epoch !== epoch ? staleError() : null)),
+              storeDone: (error) =>
+                waiter.storeDone(error ?? (file !== undefined && file.epoch !== epoch ? staleError() : null)),
             });
           });
         }),

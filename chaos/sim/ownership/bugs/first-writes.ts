@@ -74,7 +74,11 @@ export const FIRST_WRITE_BUGS = {
     caughtBy: 'followed-writers',
     plant: (node) =>
       watchVolumes(node, (volume) => {
-        wrap(insideFollow(volume), 'wrote', (wrote) => (writer) => wrote({ ...writer, attachedEpoch: volume.record.epoch }));
+        wrap(
+          insideFollow(volume),
+          'wrote',
+          (wrote) => (writer) => wrote({ ...writer, attachedEpoch: volume.record.epoch }),
+        );
       }),
   },
 } satisfies Record<string, Bug>;

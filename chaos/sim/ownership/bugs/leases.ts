@@ -140,7 +140,10 @@ export const TOLD_LEASE_BUGS = {
         const result = execute(command, term);
         const volume = command.type === 'revoke' ? inside.state.volume(command.id) : undefined;
         if (command.type !== 'revoke' || volume === undefined) return result;
-        inside.state.putVolume({ ...volume, record: { ...volume.record, revoked: volume.record.owner?.node === command.holder } });
+        inside.state.putVolume({
+          ...volume,
+          record: { ...volume.record, revoked: volume.record.owner?.node === command.holder },
+        });
         return result;
       });
     },

@@ -17,7 +17,8 @@ const REVERTS_UNDER_OWNER: HistoryBug = {
     wrap(decided, 'apply', (apply) => (command, index, term) => {
       const wanted = decodeCommand(command);
       const { owner, epoch } = (wanted.type === 'revert' && decided.byId(wanted.id)) || { owner: null, epoch: null };
-      if (wanted.type === 'revert' && owner !== null) apply(encodeCommand({ type: 'releaseUnclean', id: wanted.id, epoch }), index, term);
+      if (wanted.type === 'revert' && owner !== null)
+        apply(encodeCommand({ type: 'releaseUnclean', id: wanted.id, epoch }), index, term);
       return apply(command, index, term);
     });
   },

@@ -1,4 +1,7 @@
-/** Histories of clients that begin to write, and of what that does and does not move. A owns at first, and guests are at A and B. */
+/**
+ * Histories of clients that begin to write, and of what that does and does not move. A owns at first, and guests are at
+ * A and B.
+ */
 import { FIRST_WRITE_BUGS } from '../bugs/first-writes.ts';
 import type { History } from './history.ts';
 

@@ -1,4 +1,7 @@
-/** Histories of changes that are forwarded, and sent again when their answers are lost. A owns at first, and node b's guest is at B. */
+/**
+ * Histories of changes that are forwarded, and sent again when their answers are lost. A owns at first, and node b's
+ * guest is at B.
+ */
 import { FORWARDING_BUGS } from '../bugs/forwarding.ts';
 import type { Story } from '../story.ts';
 import type { History } from './history.ts';

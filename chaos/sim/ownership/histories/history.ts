@@ -14,7 +14,10 @@ export interface History {
 }
 
 /** Tells a history, with the production code or with a bug. Throws what a checker finds. */
-export async function tellHistory({ fence = 'guard', merges = false, tell }: History, bug: HistoryBug | null): Promise<Story> {
+export async function tellHistory(
+  { fence = 'guard', merges = false, tell }: History,
+  bug: HistoryBug | null,
+): Promise<Story> {
   const story = new Story({ bug, fence, merges });
   await story.begin();
   await tell(story);

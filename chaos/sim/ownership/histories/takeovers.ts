@@ -6,7 +6,10 @@ import type { History } from './history.ts';
 
 const LAST = { block: 7 } as const;
 
-/** Objects in all blocks, so that the walk that claims in the background does not come to the last one while time stands still. */
+/**
+ * Objects in all blocks, so that the walk that claims in the background does not come to the last one while time stands
+ * still.
+ */
 async function fill(story: Story): Promise<void> {
   for (let block = 0; block < 8; block++) await story.write('a', 1 + block, { block });
 }

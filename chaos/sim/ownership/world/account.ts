@@ -1,6 +1,7 @@
 /**
- * What guests asked and were told, for the checkers: each sector is a register, a request over several sectors one operation on each. A
- * failure of the power begins a new era, in which a sector begins with what is found of the era before.
+ * What guests asked and were told, for the checkers: each sector is a register, a request over several sectors one
+ * operation on each. A failure of the power begins a new era, in which a sector begins with what is found of the era
+ * before.
  */
 import { sectorId } from '../../../checkers/never-torn-nor-foreign.ts';
 import { type PendingChange, type PendingRead, Twin } from '../../volume/twin.ts';

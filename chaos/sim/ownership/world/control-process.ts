@@ -10,7 +10,13 @@ import { proposeUntilKnown } from '../../../../src/node/control/proposing.ts';
 import { revertVolume } from '../../../../src/node/control/reverting.ts';
 import type { Answer, ControlMethods, DataMethods, Given, NodeMethods, Served } from '../../../../src/node/protocol.ts';
 import { RaftNode, type RaftStorage } from '../../../../src/raft/index.ts';
-import { type Command, type CommandValues, LATEST_LEVEL, Registry, type VolumeRecord } from '../../../../src/registry/index.ts';
+import {
+  type Command,
+  type CommandValues,
+  LATEST_LEVEL,
+  Registry,
+  type VolumeRecord,
+} from '../../../../src/registry/index.ts';
 import type { Host } from '../../host.ts';
 import { onTransmit } from '../../raft/inside.ts';
 import type { Setting } from './setting.ts';
@@ -154,12 +160,21 @@ export class ControlProcess implements ControlPatient {
   async startData(): Promise<void> {
     const { name } = this.options;
     const port = this.options.startData();
-    const channel = new Channel<Pick<ControlMethods, 'propose'>, DataMethods>(port, { propose: (command) => this.propose(command) });
+    const channel = new Channel<Pick<ControlMethods, 'propose'>, DataMethods>(port, {
+      propose: (command) => this.propose(command),
+    });
     this.channel = null;
     this.life.end();
     await channel.request('ping', {});
     const peerId = `12D3KooW${name.repeat(44).slice(0, 44)}`.replace(/[0OIl]/g, 'x');
-    await this.life.begin(channel, { type: 'startNode', name, peerId, controlAddresses: [], dataAddresses: [], version: '1.0.0' });
+    await this.life.begin(channel, {
+      type: 'startNode',
+      name,
+      peerId,
+      controlAddresses: [],
+      dataAddresses: [],
+      version: '1.0.0',
+    });
     this.channel = channel;
   }
 
@@ -193,14 +208,16 @@ export class ControlProcess implements ControlPatient {
 
   /** Needs a level that the world is not at before. */
   async revert(snapshot: string): Promise<VolumeRecord> {
-    while (this.registry.level < LATEST_LEVEL) await this.propose<'raiseLevel'>({ type: 'raiseLevel', level: this.registry.level + 1 });
+    while (this.registry.level < LATEST_LEVEL)
+      await this.propose<'raiseLevel'>({ type: 'raiseLevel', level: this.registry.level + 1 });
     const options = {
       clock: this.host.clock,
       raft: this.raft,
       registry: this.registry,
       members: () => this.registry.nodes().map(({ name }) => name),
       find: (name: string) => this.find(name === snapshot ? snapshot : VOLUME),
-      clientsAt: async (node: string, id: VolumeId) => (await this.atNode(node, 'stats', { ids: [id] }))[0]?.clients ?? 0,
+      clientsAt: async (node: string, id: VolumeId) =>
+        (await this.atNode(node, 'stats', { ids: [id] }))[0]?.clients ?? 0,
       release: (node: string, id: VolumeId, timeoutMs: number) => this.atNode(node, 'release', { id }, timeoutMs),
       // One that does not answer hears of it later.
       settle: (node: string) => this.atNode(node, 'settle', {}).catch(() => undefined),
@@ -271,11 +288,17 @@ export class ControlProcess implements ControlPatient {
     stats: (request) => this.toData('stats', request),
   };
 
-  private async serve<Name extends keyof Methods>(method: Name, parameters: Given<Methods, Name>): Promise<Answer<Methods, Name>> {
+  private async serve<Name extends keyof Methods>(
+    method: Name,
+    parameters: Given<Methods, Name>,
+  ): Promise<Answer<Methods, Name>> {
     return this.methods[method](parameters);
   }
 
-  private toData<Name extends keyof DataMethods>(method: Name, parameters: Given<DataMethods, Name>): Promise<Answer<DataMethods, Name>> {
+  private toData<Name extends keyof DataMethods>(
+    method: Name,
+    parameters: Given<DataMethods, Name>,
+  ): Promise<Answer<DataMethods, Name>> {
     if (this.channel !== null) return this.channel.request(method, parameters);
     return Promise.reject(new ArchipelagoError('unavailable', 'the data process is being started'));
   }

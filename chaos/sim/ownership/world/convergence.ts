@@ -1,4 +1,7 @@
-/** What is done when faults are over: everybody is answered, and the volume can be written from every node. And a look after a power failure. */
+/**
+ * What is done when faults are over: everybody is answered, and the volume can be written from every node. And a look
+ * after a power failure.
+ */
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, type IoKind } from '../../../../src/volume/device.ts';
 import { SECTOR_BYTES, sectorId } from '../../../checkers/never-torn-nor-foreign.ts';
 import { Stuck } from '../../scenario.ts';
@@ -24,7 +27,8 @@ export async function converge(world: World): Promise<void> {
   });
   const endMs = world.scheduler.nowMs + CONVERGENCE_MS;
   while (outcome === undefined) {
-    if (world.scheduler.nowMs >= endMs) throw new Stuck(`${CONVERGENCE_MS} ms after the last fault not everybody is served: ${describe(world)}`);
+    if (world.scheduler.nowMs >= endMs)
+      throw new Stuck(`${CONVERGENCE_MS} ms after the last fault not everybody is served: ${describe(world)}`);
     await world.pass(50);
   }
   if (outcome !== null) throw outcome.error;
@@ -79,7 +83,14 @@ export async function settle(world: World, powerFailed: boolean): Promise<void> 
   const found = new Map<number, Uint32Array>();
   for (const sector of usedSectors(world)) {
     const node = world.pickNode();
-    const bytes = await atNode(world, node.name, IO_READ, sector, new Uint8Array(SECTOR_BYTES), () => disk.boot === boot);
+    const bytes = await atNode(
+      world,
+      node.name,
+      IO_READ,
+      sector,
+      new Uint8Array(SECTOR_BYTES),
+      () => disk.boot === boot,
+    );
     if (disk.boot !== boot) return;
     found.set(sector, new Uint32Array(bytes.buffer));
   }
@@ -97,7 +108,14 @@ export function usedSectors({ setting }: World): number[] {
 }
 
 /** Asks at a node until there is an answer, whatever becomes of its processes. */
-async function atNode(world: World, name: string, kind: IoKind, sector: number, data: Uint8Array, wanted = () => true): Promise<Uint8Array> {
+async function atNode(
+  world: World,
+  name: string,
+  kind: IoKind,
+  sector: number,
+  data: Uint8Array,
+  wanted = () => true,
+): Promise<Uint8Array> {
   while (wanted()) {
     const process = world.node(name).data;
     if (process?.serving) {
@@ -130,6 +148,8 @@ function describe(world: World): string {
     return `${name} ${role} t${term} →${leader} a${appliedIndex} life ${record?.livenessEpoch}${record?.alive ? '' : ' expired'}${data?.serving ? '' : ' not serving'}`;
   });
   const record = world.nodes.find(({ control }) => control !== null)?.control?.registry.byName('v');
-  const guests = world.guests.map(({ name, inFlight, isAttached }) => `${name} ${isAttached ? '' : 'not attached '}${inFlight}`);
+  const guests = world.guests.map(
+    ({ name, inFlight, isAttached }) => `${name} ${isAttached ? '' : 'not attached '}${inFlight}`,
+  );
   return `${nodes.join('; ')}; volume ${JSON.stringify(record)}; ${guests.join(', ')}${world.isSettling ? '; settling' : ''}`;
 }

@@ -1,6 +1,7 @@
 /**
- * Links between data processes: connections that carry frames in order and break. What was sent before a connection broke still arrives at an
- * end that has not noticed; each end notices by itself, when its side of the network and its process let it.
+ * Links between data processes: connections that carry frames in order and break. What was sent before a connection
+ * broke still arrives at an end that has not noticed; each end notices by itself, when its side of the network and its
+ * process let it.
  */
 import type { Prng } from '../../../../src/base/index.ts';
 import type { Host } from '../../host.ts';
@@ -116,7 +117,9 @@ export class LinkPair {
   /** The connection is lost, though the network is whole. */
   break(): void {
     this.broken++;
-    for (const end of this.ends) if (end?.connected) this.noticeAt(end, end.connection, this.random.chance(0.5) ? 0 : this.random.unit() * NOTICE_MS);
+    for (const end of this.ends)
+      if (end?.connected)
+        this.noticeAt(end, end.connection, this.random.chance(0.5) ? 0 : this.random.unit() * NOTICE_MS);
   }
 
   send(link: WorldLink, frame: () => void): void {

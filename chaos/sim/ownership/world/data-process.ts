@@ -25,7 +25,19 @@ const MERGE_WALK_MS = 300;
 /** Of the real ones those that are asked here. */
 type Methods = Pick<
   DataMethods,
-  'activate' | 'table' | 'registry' | 'lease' | 'liveness' | 'ping' | 'collected' | 'snapshot' | 'handOver' | 'own' | 'owned' | 'release' | 'stats'
+  | 'activate'
+  | 'table'
+  | 'registry'
+  | 'lease'
+  | 'liveness'
+  | 'ping'
+  | 'collected'
+  | 'snapshot'
+  | 'handOver'
+  | 'own'
+  | 'owned'
+  | 'release'
+  | 'stats'
 >;
 
 export interface DataProcessOptions {
@@ -58,7 +70,9 @@ export class DataProcess {
     this.store = store;
     this.lease = new NodeLease(clock, IO_TIMEOUT_MS);
     const takeovers = new Turns((run) => void host.in(TURN_MS, run));
-    const registry: RegistryPort = { propose: (command: Command) => this.channel.request('propose', command) as Promise<never> };
+    const registry: RegistryPort = {
+      propose: (command: Command) => this.channel.request('propose', command) as Promise<never>,
+    };
     this.volumes = new Volumes({
       node: name,
       livenessEpoch: () => this.notices.livenessEpoch,
@@ -87,7 +101,14 @@ export class DataProcess {
       update: (node: NodeRecord) => void this.peers.set(node.name, node),
       remove: (peer: string) => void this.peers.delete(peer),
     };
-    this.notices = new ControlNotices(this.volumes, { update: () => undefined }, peers, this.lease, new Disconnects(name, () => []), []);
+    this.notices = new ControlNotices(
+      this.volumes,
+      { update: () => undefined },
+      peers,
+      this.lease,
+      new Disconnects(name, () => []),
+      [],
+    );
     this.channel = new Channel(options.port, this.methods());
     options.started({ name, store, volumes: this.volumes, registry, clock, lease: this.lease, takeovers });
   }

@@ -1,9 +1,18 @@
 /**
- * Guests that use one volume at once, each at some node, and believe that it is theirs. A guest outlives the data process that serves it: what
- * that had not answered may have been done or not, and the guest attaches again, there or elsewhere.
+ * Guests that use one volume at once, each at some node, and believe that it is theirs. A guest outlives the data
+ * process that serves it: what that had not answered may have been done or not, and the guest attaches again, there or
+ * elsewhere.
  */
 import type { ArchipelagoError, Prng } from '../../../../src/base/index.ts';
-import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, type IoKind, VolumeIo } from '../../../../src/volume/device.ts';
+import {
+  type Device,
+  IO_FLUSH,
+  IO_READ,
+  IO_WRITE,
+  IO_ZERO,
+  type IoKind,
+  VolumeIo,
+} from '../../../../src/volume/device.ts';
 import { fillSector, SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
 import { BLOCK_BYTES } from '../cluster.ts';
 import { writeIn } from '../ledger.ts';

@@ -1,4 +1,6 @@
-/** What a nemesis can do, and how a world's share of it is drawn: a little of everything, or one theme thick and fast. */
+/**
+ * What a nemesis can do, and how a world's share of it is drawn: a little of everything, or one theme thick and fast.
+ */
 import type { Prng } from '../../../../src/base/index.ts';
 import type { Nemesis } from './nemesis.ts';
 import type { SimNode } from './node.ts';
@@ -89,7 +91,8 @@ const oneWay: Move = (nemesis) => {
   const node = nemesis.target();
   const isDeaf = nemesis.random.chance(0.5);
   const layers = nemesis.layers();
-  for (const other of nemesis.others(node)) if (nemesis.random.chance(0.8)) nemesis.cut(isDeaf ? other : node, isDeaf ? node : other, layers);
+  for (const other of nemesis.others(node))
+    if (nemesis.random.chance(0.8)) nemesis.cut(isDeaf ? other : node, isDeaf ? node : other, layers);
 };
 
 /** Two halves that only one node sees both of. */
@@ -145,7 +148,11 @@ const troubleMessages: Move = (nemesis) => {
   nemesis.counts.troubledMessages++;
   const kind = nemesis.oneOf(FRAME_KINDS);
   const does = nemesis.oneOf(['delay', 'delay', 'lose', 'echo'] as const);
-  world.network.troubles.set(kind, { does, chance: 0.2 + 0.8 * random.unit(), delayMs: random.chance(0.5) ? 400 : 2_000 });
+  world.network.troubles.set(kind, {
+    does,
+    chance: 0.2 + 0.8 * random.unit(),
+    delayMs: random.chance(0.5) ? 400 : 2_000,
+  });
   nemesis.later(500 + random.unit() * 3_000, () => world.network.troubles.delete(kind));
 };
 

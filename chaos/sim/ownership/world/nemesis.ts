@@ -105,7 +105,9 @@ export class Nemesis {
 
   /** The owner, more often than not. */
   target(): SimNode {
-    return (this.random.chance(0.6) ? this.world.owner : this.random.chance(0.3) ? this.world.leader : null) ?? this.pick();
+    return (
+      (this.random.chance(0.6) ? this.world.owner : this.random.chance(0.3) ? this.world.leader : null) ?? this.pick()
+    );
   }
 
   oneOf<Value>(values: readonly Value[]): Value {

@@ -32,12 +32,19 @@ export class SimNode {
     const { setting, scheduler } = world;
     const { driftPart, clocksAtEnds } = setting;
     // At the ends of what is allowed more often than in between.
-    const rate = 1 + driftPart * (random.chance(clocksAtEnds ? 1 : 0.6) ? (random.chance(0.5) ? 1 : -1) : 2 * random.unit() - 1);
+    const rate =
+      1 + driftPart * (random.chance(clocksAtEnds ? 1 : 0.6) ? (random.chance(0.5) ? 1 : -1) : 2 * random.unit() - 1);
     this.controlHost = new Host(`${name} control`, scheduler, rate, () => undefined);
     this.dataHost = new Host(`${name} data`, scheduler, rate, () => undefined);
     this.disk = new Disk(this.controlHost, configurationOf(setting.names), random.fork(), diskCounts);
     this.disk.conditions.writeMs = setting.logDiskMs;
-    this.storeConditions = { usualMs: setting.storeMs, slowChance: 0, slowMs: 2_000, slowKind: null, takeoverMs: setting.takeoverMs };
+    this.storeConditions = {
+      usualMs: setting.storeMs,
+      slowChance: 0,
+      slowMs: 2_000,
+      slowKind: null,
+      takeoverMs: setting.takeoverMs,
+    };
   }
 
   get isUp(): boolean {
@@ -90,7 +97,8 @@ export class SimNode {
     const pipe = makePipe(this.controlHost, dataHost, this.random.fork());
     this.pipe = pipe;
     const links = new Map<string, WorldLink>();
-    for (const other of world.setting.names) if (other !== name) links.set(other, world.pair(name, other).begin(name, dataHost));
+    for (const other of world.setting.names)
+      if (other !== name) links.set(other, world.pair(name, other).begin(name, dataHost));
     const store = new TimedStore(world.disk, this.random.next32(), dataHost, this.storeConditions);
     store.atOnce = this.random.below(3) * 0.2;
     this.data = new DataProcess({
@@ -135,7 +143,8 @@ export class SimNode {
     this.data = null;
     this.dataHost.crash();
     data.store.die();
-    for (const other of this.world.setting.names) if (other !== this.name) this.world.pair(this.name, other).died(this.name);
+    for (const other of this.world.setting.names)
+      if (other !== this.name) this.world.pair(this.name, other).died(this.name);
     this.world.dataDied(data);
   }
 

@@ -1,4 +1,7 @@
-/** The IPC channel between a control process and its data process: messages of one direction arrive in order, at a process that runs. */
+/**
+ * The IPC channel between a control process and its data process: messages of one direction arrive in order, at a
+ * process that runs.
+ */
 import type { Prng } from '../../../../src/base/index.ts';
 import type { MessagePort } from '../../../../src/node/channel.ts';
 import type { Host } from '../../host.ts';

@@ -1,6 +1,7 @@
 /**
- * Moves of several steps, each a situation in which nodes must not believe what they would like to: that a lease is longer than it is, that they
- * still lead, that who owned before them is dead, that what was written is safe. A world that plays a plot plays it over and over.
+ * Moves of several steps, each a situation in which nodes must not believe what they would like to: that a lease is
+ * longer than it is, that they still lead, that who owned before them is dead, that what was written is safe. A world
+ * that plays a plot plays it over and over.
  */
 import type { Nemesis } from './nemesis.ts';
 import type { SimNode } from './node.ts';
@@ -74,7 +75,10 @@ const wakingLeader: Play = (nemesis, cast) => {
   leader.controlHost.pause(1_000 + 1_500 * nemesis.random.unit());
 };
 
-/** The end of a lease is proposed while the leader hands over to another, which has renewed it by the time it hears of that. */
+/**
+ * The end of a lease is proposed while the leader hands over to another, which has renewed it by the time it hears of
+ * that.
+ */
 const endOfTheTerm: Play = (nemesis, cast) => {
   const { random, world } = nemesis;
   const { leader } = cast;
@@ -120,7 +124,10 @@ const lateWrites: Play = (nemesis, cast) => {
   });
 };
 
-/** An owner gives the volume away and gets it back before it hears that it was gone; what there is has changed meanwhile. */
+/**
+ * An owner gives the volume away and gets it back before it hears that it was gone; what there is has changed
+ * meanwhile.
+ */
 const thereAndBack: Play = (nemesis, cast) => {
   const { random, world } = nemesis;
   const { leader, owner, third } = cast;
@@ -201,8 +208,8 @@ function failAfterFlush(nemesis: Nemesis, from: () => boolean): void {
 }
 
 /**
- * An owner has writes in its store when its lease ends, hears of that and gives them back, to a node that hears of nothing: for that one it is
- * still the owner, and whatever it says of them counts.
+ * An owner has writes in its store when its lease ends, hears of that and gives them back, to a node that hears of
+ * nothing: for that one it is still the owner, and whatever it says of them counts.
  */
 const toldByTheFormer: Play = (nemesis, cast) => {
   const { random, world } = nemesis;
@@ -220,7 +227,10 @@ const toldByTheFormer: Play = (nemesis, cast) => {
   whenExpired(nemesis, owner, leader, () => undefined);
 };
 
-/** An owner whose store has failed cannot say so before its lease ends; it has a new one by the time it can, and writes are still under way. */
+/**
+ * An owner whose store has failed cannot say so before its lease ends; it has a new one by the time it can, and writes
+ * are still under way.
+ */
 const failedOwner: Play = (nemesis, cast) => {
   const { world } = nemesis;
   const { leader, owner } = cast;
@@ -253,7 +263,10 @@ const failedOwner: Play = (nemesis, cast) => {
   });
 };
 
-/** Once the leader has voided what a node owned. From then on guests only read: who writes hides what has become of the writes under way. */
+/**
+ * Once the leader has voided what a node owned. From then on guests only read: who writes hides what has become of the
+ * writes under way.
+ */
 function whenExpired(nemesis: Nemesis, node: SimNode, leader: SimNode, then: () => void): void {
   const isExpired = () => leader.control?.registry.node(node.name)?.alive === false;
   when(nemesis, isExpired, () => {

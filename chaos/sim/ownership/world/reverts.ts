@@ -1,6 +1,6 @@
 /**
- * An administrator takes the volume of a world back to one of its snapshots. The guests leave before, and come back to what the snapshot shows, whatever
- * became of the request and of those who carried it out.
+ * An administrator takes the volume of a world back to one of its snapshots. The guests leave before, and come back to
+ * what the snapshot shows, whatever became of the request and of those who carried it out.
  */
 import { placeOf } from '../ledger.ts';
 import type { ControlProcess } from './control-process.ts';
@@ -30,7 +30,8 @@ export class Reverts {
     if (snapshot === null || this.guestsLeave || world.isSettling) return;
     this.guestsLeave = true;
     const endMs = world.scheduler.nowMs + LEAVING_MS;
-    while (!world.isSettling && world.guests.some(({ isGone }) => !isGone) && world.scheduler.nowMs < endMs) await this.step();
+    while (!world.isSettling && world.guests.some(({ isGone }) => !isGone) && world.scheduler.nowMs < endMs)
+      await this.step();
     this.guestsLeave = false;
     // The power has failed, or some guest has not gone.
     if (world.isSettling || world.guests.some(({ isGone }) => !isGone)) return;
@@ -57,7 +58,8 @@ export class Reverts {
     this.known = reverted.epoch;
     world.account.reverted(found);
     const name = world.nodes.flatMap(({ control }) => control?.registry.byId(reverted.snapshotId)?.name ?? [])[0];
-    for (const [sector, write] of found) world.judge(() => world.account.ledger.snapshots.read(`${name} ${placeOf(1, sector)}`, write));
+    for (const [sector, write] of found)
+      world.judge(() => world.account.ledger.snapshots.read(`${name} ${placeOf(1, sector)}`, write));
     return true;
   }
 

@@ -1,4 +1,7 @@
-/** What a world is like, drawn from its seed: worlds differ much from one another, since a mistake that hides in one may show at once in another. */
+/**
+ * What a world is like, drawn from its seed: worlds differ much from one another, since a mistake that hides in one may
+ * show at once in another.
+ */
 import type { Prng } from '../../../../src/base/index.ts';
 import type { LeaseTiming } from '../../../../src/registry/index.ts';
 import type { Fence } from '../../volume/disk.ts';
@@ -36,7 +39,9 @@ export interface Setting {
   readonly merges: boolean;
   /** The store fails now and then, beside being slow. */
   readonly storeErrors: boolean;
-  /** How far clocks run fast or slow: two of them differ by twice that, and by less than the allowance over one lease. */
+  /**
+   * How far clocks run fast or slow: two of them differ by twice that, and by less than the allowance over one lease.
+   */
   readonly driftPart: number;
   /** Administrators take the volume back to its snapshots. */
   readonly reverts: boolean;
@@ -44,7 +49,9 @@ export interface Setting {
   readonly clocksAtEnds: boolean;
 }
 
-/** Small, for a plot to be played often in little time: a guest at each node, and clocks as far apart as they may be. */
+/**
+ * Small, for a plot to be played often in little time: a guest at each node, and clocks as far apart as they may be.
+ */
 export function forPlot(setting: Setting, wanted: Partial<GuestSetting> = {}): Setting {
   const { guests, networkMs, logDiskMs } = setting;
   return {

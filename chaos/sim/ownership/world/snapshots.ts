@@ -1,4 +1,7 @@
-/** Snapshots that were taken in a world: what they show never changes, and is what the volume showed at a moment of the command. */
+/**
+ * Snapshots that were taken in a world: what they show never changes, and is what the volume showed at a moment of the
+ * command.
+ */
 import { IO_READ } from '../../../../src/volume/device.ts';
 import { SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
 import { submit } from '../io.ts';
@@ -43,7 +46,8 @@ export class Snapshots {
     // Only the ledger is asked of them.
     for (const look of looks.values()) account.abandonRead(look);
     await control.snapshot(name);
-    if (boot === disk.boot && asked === reverts.asked) this.all.push({ name, looks, returned: account.ledger.moment() });
+    if (boot === disk.boot && asked === reverts.asked)
+      this.all.push({ name, looks, returned: account.ledger.moment() });
   }
 
   /** The name of one; null when there is none. */
@@ -58,7 +62,8 @@ export class Snapshots {
   }
 
   async readAll(): Promise<void> {
-    for (const snapshot of this.all) for (const { data } of this.world.nodes) if (data !== null) await this.read(snapshot, data);
+    for (const snapshot of this.all)
+      for (const { data } of this.world.nodes) if (data !== null) await this.read(snapshot, data);
   }
 
   private async read({ name, looks, returned }: Taken, data: NonNullable<SimNode['data']>): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * The store of a data process in simulated time. What is under way when the process is paused reaches the disk when it goes on, however late
- * that is; what is under way when it dies lands wholly, in part or not at all.
+ * The store of a data process in simulated time. What is under way when the process is paused reaches the disk when it
+ * goes on, however late that is; what is under way when it dies lands wholly, in part or not at all.
  */
 import type { Epoch, VolumeId } from '../../../../src/base/index.ts';
 import type { Takeover } from '../../../../src/blocker/store.ts';

@@ -1,4 +1,7 @@
-/** Nodes with the production Raft, registry, leases, volumes and sessions over a simulated network, clock, log and store. */
+/**
+ * Nodes with the production Raft, registry, leases, volumes and sessions over a simulated network, clock, log and
+ * store.
+ */
 import { AssertionFailure, type Prng } from '../../../../src/base/index.ts';
 import { Violation } from '../../../checkers/checker.ts';
 import { CALM, Network } from '../../network.ts';

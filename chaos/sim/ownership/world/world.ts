@@ -74,7 +74,10 @@ export class World extends Surroundings {
     this.plot = plot;
     this.account = new Account(VOLUME_ID);
     const { guests } = this.setting;
-    this.guests = Array.from({ length: guests.count }, (_, at) => new Guest(this, `guest ${at}`, this.pickNode(), this.random.fork()));
+    this.guests = Array.from(
+      { length: guests.count },
+      (_, at) => new Guest(this, `guest ${at}`, this.pickNode(), this.random.fork()),
+    );
     this.snapshots = new Snapshots(this);
     this.reverts = new Reverts(this);
   }
@@ -198,7 +201,15 @@ export class World extends Surroundings {
       const sizeBytes = VOLUME_BLOCKS * BLOCK_BYTES;
       const createdAt = new Date(0).toISOString();
       void control
-        .propose<'create'>({ type: 'create', name: 'v', sizeBytes, blockSizeBytes: BLOCK_BYTES, labels: {}, importer: null, createdAt })
+        .propose<'create'>({
+          type: 'create',
+          name: 'v',
+          sizeBytes,
+          blockSizeBytes: BLOCK_BYTES,
+          labels: {},
+          importer: null,
+          createdAt,
+        })
         .catch((error: unknown) => this.fail(error));
     }
   }

@@ -1,4 +1,7 @@
-/** What a planted bug is. Bugs live here only: each wraps methods of one running member, or changes what its simulated disk does. */
+/**
+ * What a planted bug is. Bugs live here only: each wraps methods of one running member, or changes what its simulated
+ * disk does.
+ */
 import type { Message, RaftNode } from '../../../../src/raft/index.ts';
 import type { PlantedBug } from '../../scenario.ts';
 import type { Disk } from '../disk.ts';

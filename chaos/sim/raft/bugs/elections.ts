@@ -8,7 +8,10 @@ export const ELECTION_BUGS: readonly Bug[] = [
     seed: 9,
     caughtBy: 'one-leader-a-term',
     plant({ disk }) {
-      disk.bug = { alter: (batch) => (batch.hardState === null ? batch : { ...batch, hardState: { ...batch.hardState, votedFor: null } }) };
+      disk.bug = {
+        alter: (batch) =>
+          batch.hardState === null ? batch : { ...batch, hardState: { ...batch.hardState, votedFor: null } },
+      };
     },
   },
   {
@@ -63,7 +66,9 @@ export const ELECTION_BUGS: readonly Bug[] = [
     caughtBy: 'one-leader-a-term',
     plant(patient) {
       onStep(patient, (message) =>
-        message.type === 'voteReply' ? { ...message, term: Math.max(message.term, patient.inside.state.term) as Term } : message,
+        message.type === 'voteReply'
+          ? { ...message, term: Math.max(message.term, patient.inside.state.term) as Term }
+          : message,
       );
     },
   },
@@ -75,7 +80,8 @@ export const ELECTION_BUGS: readonly Bug[] = [
     plant(patient) {
       onStep(patient, (message) => {
         const { state } = patient.inside;
-        const old = message.type === 'append' && message.term < state.term && state.role === 'follower' && state.leader === null;
+        const old =
+          message.type === 'append' && message.term < state.term && state.role === 'follower' && state.leader === null;
         return old ? { ...message, term: state.term } : message;
       });
     },

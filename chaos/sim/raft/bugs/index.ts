@@ -7,4 +7,11 @@ import { REPLICATION_BUGS } from './replication.ts';
 import { RESTORE_BUGS } from './restores.ts';
 import { STATE_BUGS } from './state.ts';
 
-export const BUGS: readonly Bug[] = [...ELECTION_BUGS, ...REPLICATION_BUGS, ...READ_BUGS, ...MEMBERSHIP_BUGS, ...STATE_BUGS, ...RESTORE_BUGS];
+export const BUGS: readonly Bug[] = [
+  ...ELECTION_BUGS,
+  ...REPLICATION_BUGS,
+  ...READ_BUGS,
+  ...MEMBERSHIP_BUGS,
+  ...STATE_BUGS,
+  ...RESTORE_BUGS,
+];

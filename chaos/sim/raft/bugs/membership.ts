@@ -21,7 +21,8 @@ function append({ inside: { state } }: Patient, configuration: Configuration): L
   leadership.uncommittedBytes += data.byteLength + 48;
   log.append([entry]);
   for (const id of membersOf(configuration)) {
-    if (id !== state.id && !leadership.progress.has(id)) leadership.progress.set(id, new Progress(entry.index, state.options));
+    if (id !== state.id && !leadership.progress.has(id))
+      leadership.progress.set(id, new Progress(entry.index, state.options));
   }
   state.flushNeeded = true;
   return log.lastIndex;
@@ -39,7 +40,10 @@ export const MEMBERSHIP_BUGS: readonly Bug[] = [
       const { core, state } = patient.inside;
       wrap(core, 'proposeConfiguration', (propose) => (wanted) => {
         const { log } = state;
-        const quiet = log.configurationIndex <= log.committed && log.termAt(log.committed) === state.term && log.configuration.outgoing.length === 0;
+        const quiet =
+          log.configurationIndex <= log.committed &&
+          log.termAt(log.committed) === state.term &&
+          log.configuration.outgoing.length === 0;
         return quiet && isVoter(direct(wanted), state.id) ? append(patient, direct(wanted)) : propose(wanted);
       });
     },
@@ -96,7 +100,8 @@ export const MEMBERSHIP_BUGS: readonly Bug[] = [
     plant({ disk }) {
       const { configuration } = disk.durable.base;
       disk.bug = {
-        alter: (batch) => (batch.compactTo === null ? batch : { ...batch, compactTo: { ...batch.compactTo, configuration } }),
+        alter: (batch) =>
+          batch.compactTo === null ? batch : { ...batch, compactTo: { ...batch.compactTo, configuration } },
       };
     },
   },

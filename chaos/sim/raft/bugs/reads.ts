@@ -15,7 +15,11 @@ export const READ_BUGS: readonly Bug[] = [
         log.termAt = termAt;
       };
       wrap(core, 'readIndex', (readIndex) => (context) => asIfCommitted(() => readIndex(context)));
-      wrap(core, 'step', (step) => (message) => (message.type === 'readIndex' ? asIfCommitted(() => step(message)) : step(message)));
+      wrap(
+        core,
+        'step',
+        (step) => (message) => (message.type === 'readIndex' ? asIfCommitted(() => step(message)) : step(message)),
+      );
     },
   },
   {
@@ -37,7 +41,9 @@ export const READ_BUGS: readonly Bug[] = [
     caughtBy: 'linearizability',
     plant(patient) {
       const { state } = patient.inside;
-      onStep(patient, (message) => (message.type === 'heartbeatReply' ? { ...message, round: state.leadership?.round ?? message.round } : message));
+      onStep(patient, (message) =>
+        message.type === 'heartbeatReply' ? { ...message, round: state.leadership?.round ?? message.round } : message,
+      );
     },
   },
   {
@@ -46,7 +52,11 @@ export const READ_BUGS: readonly Bug[] = [
     seed: 2,
     caughtBy: 'linearizability',
     plant({ inside: { barriers } }) {
-      wrap(barriers, 'answer', (answer) => (read, applied) => answer({ ...read, index: 0 as typeof read.index }, applied));
+      wrap(
+        barriers,
+        'answer',
+        (answer) => (read, applied) => answer({ ...read, index: 0 as typeof read.index }, applied),
+      );
     },
   },
   {

@@ -58,7 +58,11 @@ export const REPLICATION_BUGS: readonly Bug[] = [
       const waiting = writes as unknown as { entries: Entry[]; messages: Message[] };
       const finish = driver.finishWrite.bind(node);
       driver.finishWrite = (batch) =>
-        finish({ ...batch, last: waiting.entries.at(-1) ?? batch.last, messages: [...batch.messages, ...waiting.messages.splice(0)] });
+        finish({
+          ...batch,
+          last: waiting.entries.at(-1) ?? batch.last,
+          messages: [...batch.messages, ...waiting.messages.splice(0)],
+        });
     },
   },
   {
@@ -89,7 +93,8 @@ export const REPLICATION_BUGS: readonly Bug[] = [
         const { log } = state;
         const first = entries[0];
         const cut = log as unknown as { truncate(from: number): void };
-        if (first !== undefined && first.index > log.committed && first.index <= log.lastIndex) cut.truncate(first.index);
+        if (first !== undefined && first.index > log.committed && first.index <= log.lastIndex)
+          cut.truncate(first.index);
         merge(entries);
       });
     },
@@ -101,9 +106,16 @@ export const REPLICATION_BUGS: readonly Bug[] = [
     caughtBy: 'states-agree',
     plant(patient) {
       const { state } = patient.inside;
-      wrap(state, 'send', (send) => (to, body, term) => send(to, body.type === 'heartbeat' ? { ...body, commit: state.log.committed } : body, term));
+      wrap(
+        state,
+        'send',
+        (send) => (to, body, term) =>
+          send(to, body.type === 'heartbeat' ? { ...body, commit: state.log.committed } : body, term),
+      );
       onStep(patient, (message) =>
-        message.type === 'heartbeat' ? { ...message, commit: Math.min(message.commit, state.log.lastIndex) as LogIndex } : message,
+        message.type === 'heartbeat'
+          ? { ...message, commit: Math.min(message.commit, state.log.lastIndex) as LogIndex }
+          : message,
       );
     },
   },
@@ -129,9 +141,18 @@ export const REPLICATION_BUGS: readonly Bug[] = [
     plant(patient) {
       const { state } = patient.inside;
       onStep(patient, (message) => {
-        if (message.type !== 'append' || message.previousIndex > state.log.lastIndex || message.previousIndex < state.log.committed) return message;
+        if (
+          message.type !== 'append' ||
+          message.previousIndex > state.log.lastIndex ||
+          message.previousIndex < state.log.committed
+        )
+          return message;
         const term = state.log.termAt(message.previousIndex) ?? message.previousTerm;
-        return { ...message, previousTerm: term, entries: message.entries.filter((entry: Entry) => entry.term >= term) };
+        return {
+          ...message,
+          previousTerm: term,
+          entries: message.entries.filter((entry: Entry) => entry.term >= term),
+        };
       });
     },
   },

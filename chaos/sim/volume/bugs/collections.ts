@@ -6,7 +6,12 @@ import type { Bug } from './bug.ts';
 
 interface Inside {
   begun: BegunCycle;
-  sweep(kind: string, reached: unknown, open: ReadonlySet<Generation>, superseded: ReadonlyMap<Generation, number>): Promise<void>;
+  sweep(
+    kind: string,
+    reached: unknown,
+    open: ReadonlySet<Generation>,
+    superseded: ReadonlyMap<Generation, number>,
+  ): Promise<void>;
   sweepLogs(records: readonly VolumeRecord[]): Promise<void>;
 }
 
@@ -42,12 +47,18 @@ export const COLLECTION_BUGS: readonly Bug[] = [
     mistake: 'all pages by the name that a volume uses now are taken for superseded, those of a fold under way too',
     seed: 2,
     caughtBy: 'no-live-object-freed',
-    history: 'a fold writes its pages; a collector reads the log, which has the header before; the header is written; the pages are removed',
+    history:
+      'a fold writes its pages; a collector reads the log, which has the header before; the header is written; the pages are removed',
     hooks: {
       collection(collection) {
         const sweep = inside(collection).sweep.bind(collection);
         inside(collection).sweep = (kind, reached, open, superseded) =>
-          sweep(kind, reached, open, new Map([...superseded.keys()].map((generation) => [generation, Number.POSITIVE_INFINITY])));
+          sweep(
+            kind,
+            reached,
+            open,
+            new Map([...superseded.keys()].map((generation) => [generation, Number.POSITIVE_INFINITY])),
+          );
       },
     },
   },

@@ -56,7 +56,10 @@ export const DURABILITY_BUGS: readonly Bug[] = [
         const record = map.recordChange.bind(map);
         inside(map).recordChange = (change) => {
           if (change.kind !== 'layered') return record(change);
-          const wrong: LayeredEntry = { ...change, presenceLow: (change.presenceLow | (change.presenceLow << 1)) >>> 0 };
+          const wrong: LayeredEntry = {
+            ...change,
+            presenceLow: (change.presenceLow | (change.presenceLow << 1)) >>> 0,
+          };
           return record({ ...change, ...wrong });
         };
       },

@@ -98,7 +98,8 @@ export const FENCE_BUGS: readonly Bug[] = [
     mistake: 'I/O does not wait for the claim of its block',
     seed: 4,
     caughtBy: 'acknowledged-survives-death',
-    history: "B's claim and B's write under way; the write is acknowledged; the claim puts a copy without it in its place",
+    history:
+      "B's claim and B's write under way; the write is acknowledged; the claim puts a copy without it in its place",
     hooks: {
       served: (served) => {
         const claim = insideServed(served).claim.bind(served);
@@ -114,7 +115,8 @@ export const FENCE_BUGS: readonly Bug[] = [
     mistake: 'the list is emptied before everything is claimed',
     seed: 8,
     caughtBy: 'reads-are-current',
-    history: "A's v1 under way; takeover; B says that nothing is unclean; handover to C; C writes v2 unclaimed; v1 lands",
+    history:
+      "A's v1 under way; takeover; B says that nothing is unclean; handover to C; C writes v2 unclaimed; v1 lands",
     hooks: {
       served: (served) => {
         if (insideServed(served).claims !== null) void served.map.recordClaimed();

@@ -62,7 +62,8 @@ export const SHARING_BUGS: readonly Bug[] = [
     caughtBy: 'reads-are-current',
     hooks: {
       served(served) {
-        const merger = (served as unknown as { merger: { copyStep(block: Block, merge: BlockMerge): Promise<void> } }).merger;
+        const merger = (served as unknown as { merger: { copyStep(block: Block, merge: BlockMerge): Promise<void> } })
+          .merger;
         const copyStep = merger.copyStep.bind(merger);
         // Goes by the presence of when the merge began.
         const began = new WeakMap<BlockMerge, LayeredEntry>();
@@ -88,7 +89,10 @@ export const SHARING_BUGS: readonly Bug[] = [
         const extents = served.extents.bind(served);
         // As one that takes the first byte of a sub-block for all of it.
         served.extents = async (...asked) =>
-          (await extents(...asked)).map((extent) => ({ ...extent, allocated: extent.allocated && extent.lengthBytes > 1024 }));
+          (await extents(...asked)).map((extent) => ({
+            ...extent,
+            allocated: extent.allocated && extent.lengthBytes > 1024,
+          }));
       },
     },
   },
@@ -101,7 +105,10 @@ export const SHARING_BUGS: readonly Bug[] = [
       served(served) {
         const extents = served.extents.bind(served);
         served.extents = async (...asked) =>
-          (await extents(...asked)).map((extent) => ({ ...extent, allocated: extent.allocated || extent.lengthBytes < 20_000 }));
+          (await extents(...asked)).map((extent) => ({
+            ...extent,
+            allocated: extent.allocated || extent.lengthBytes < 20_000,
+          }));
       },
     },
   },

@@ -1,4 +1,7 @@
-/** A Bloom filter over the keys of a page. It never denies one that it was made of, and takes less than one in a hundred others for one of them. */
+/**
+ * A Bloom filter over the keys of a page. It never denies one that it was made of, and takes less than one in a hundred
+ * others for one of them.
+ */
 import type { ByteString } from './byte-string.ts';
 
 const BITS_A_KEY = 12;

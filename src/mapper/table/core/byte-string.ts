@@ -1,6 +1,6 @@
 /**
- * Bytes as a string with a character for each. Such strings compare as the bytes do, are equal where those are, and take a fifth of the memory of an array
- * of their own, of which a table would have one for each name.
+ * Bytes as a string with a character for each. Such strings compare as the bytes do, are equal where those are, and
+ * take a fifth of the memory of an array of their own, of which a table would have one for each name.
  */
 export type ByteString = string;
 

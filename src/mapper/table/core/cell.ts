@@ -1,6 +1,6 @@
 /**
- * What a table keeps under a key, as bytes: a count of runs of blocks, the runs (generation, first and count each), and the value behind them. Numbers
- * take 7 bits a byte, the lowest first; the highest bit says that another byte follows.
+ * What a table keeps under a key, as bytes: a count of runs of blocks, the runs (generation, first and count each), and
+ * the value behind them. Numbers take 7 bits a byte, the lowest first; the highest bit says that another byte follows.
  */
 import { assert, type Generation } from '../../../base/index.ts';
 import { type ByteString, toBytes } from './byte-string.ts';
@@ -34,7 +34,11 @@ function decodeBlocks(cell: ByteString): { blocks: BlockRun[]; end: number } {
   const count = readNumber(cell, read);
   if (count > cell.length) throw new RangeError(`${count} runs of blocks in ${cell.length} bytes`);
   while (read.blocks.length < count)
-    read.blocks.push({ generation: readNumber(cell, read) as Generation, first: readNumber(cell, read), count: readNumber(cell, read) });
+    read.blocks.push({
+      generation: readNumber(cell, read) as Generation,
+      first: readNumber(cell, read),
+      count: readNumber(cell, read),
+    });
   return read;
 }
 

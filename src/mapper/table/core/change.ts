@@ -1,6 +1,7 @@
 /**
- * What a table's journal records: names in the order in which they were changed. Each is 1 for one that is put, or 2 for one that is removed (1), the
- * length of its key (2), the key, and for one that is put the length of its cell (4) and the cell.
+ * What a table's journal records: names in the order in which they were changed. Each is 1 for one that is put, or 2
+ * for one that is removed (1), the length of its key (2), the key, and for one that is put the length of its cell (4)
+ * and the cell.
  */
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { ByteString } from './byte-string.ts';
@@ -26,7 +27,9 @@ export function encodeNames(changes: readonly NameChange[]): Uint8Array {
   return bytes;
 }
 
-/** Throws `corrupt` for what `encodeNames` has not made: the record has passed its checksum, so it was written wrong. */
+/**
+ * Throws `corrupt` for what `encodeNames` has not made: the record has passed its checksum, so it was written wrong.
+ */
 export function decodeNames(record: Uint8Array): NameChange[] {
   const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength);
   const changes: NameChange[] = [];

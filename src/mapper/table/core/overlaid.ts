@@ -1,7 +1,11 @@
 /** Names of two ages as one sequence: where both have one, the newer counts. */
 import type { NameChange } from './change.ts';
 
-export function* overlaid(older: Iterable<NameChange>, newer: Iterable<NameChange>, order: 'ascending' | 'descending'): Generator<NameChange> {
+export function* overlaid(
+  older: Iterable<NameChange>,
+  newer: Iterable<NameChange>,
+  order: 'ascending' | 'descending',
+): Generator<NameChange> {
   const [olds, news] = [older[Symbol.iterator](), newer[Symbol.iterator]()];
   let [old, recent] = [olds.next(), news.next()];
   while (!old.done && !recent.done) {

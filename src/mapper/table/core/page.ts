@@ -1,6 +1,7 @@
 /**
- * Codec of a table's pages. The table is a tree: a leaf (level 0) has names with what is kept under them, a page above has the pages below it, each under the
- * lowest name that may be in it. Both are rows of a key and a cell, in the order of the keys' bytes.
+ * Codec of a table's pages. The table is a tree: a leaf (level 0) has names with what is kept under them, a page above
+ * has the pages below it, each under the lowest name that may be in it. Both are rows of a key and a cell, in the order
+ * of the keys' bytes.
  *
  * A page, version 1, all integers big-endian:
  *
@@ -15,11 +16,20 @@
  *            for each row, where it ends, counted from the end of this list (4)
  *            the rows: length of the rest of the key (2), the rest, the cell
  *
- * The cell of a leaf is in `cell.ts`; that of a page above is a reference: generation (8), sequence (8), checksum (4), names below (8).
+ * The cell of a leaf is in `cell.ts`; that of a page above is a reference: generation (8), sequence (8), checksum (4),
+ * names below (8).
  *
  * As with the pages of maps, a page's checksum is in the reference that leads to it.
  */
-import { ArchipelagoError, assert, crc32, type Generation, type PageRef, viewOf, writeCounter } from '../../../base/index.ts';
+import {
+  ArchipelagoError,
+  assert,
+  crc32,
+  type Generation,
+  type PageRef,
+  viewOf,
+  writeCounter,
+} from '../../../base/index.ts';
 import { BloomFilter, hashOf } from './bloom-filter.ts';
 import { type ByteString, toByteString, toBytes } from './byte-string.ts';
 
@@ -31,7 +41,10 @@ const KEY_LENGTH_BYTES = 2;
 const REF_BYTES = 28;
 const TWO_TO_32 = 0x1_0000_0000;
 
-/** A cell has no limit here: a checkpoint must be able to write whatever the journal holds. A large row gets a page of its own. */
+/**
+ * A cell has no limit here: a checkpoint must be able to write whatever the journal holds. A large row gets a page of
+ * its own.
+ */
 const MAX_KEY_BYTES = 4096;
 
 export const DAMAGE_HINT =
@@ -52,7 +65,10 @@ export function encodePage(level: number, rows: readonly Row[]): Uint8Array {
   const prefix = commonPrefix((rows[0] as Row).key, (rows.at(-1) as Row).key);
   const listAt = HEADER_BYTES + prefix;
   const rowsAt = listAt + rows.length * END_BYTES;
-  const length = rows.reduce((sum, { key, cell }) => sum + KEY_LENGTH_BYTES + key.length - prefix + cell.length, rowsAt);
+  const length = rows.reduce(
+    (sum, { key, cell }) => sum + KEY_LENGTH_BYTES + key.length - prefix + cell.length,
+    rowsAt,
+  );
   const bytes = Buffer.alloc(length);
   bytes.writeUInt32BE(MAGIC, 0);
   bytes.writeUInt16BE(PAGE_VERSION, 4);
@@ -100,22 +116,36 @@ export class TablePage {
     this.count = bytes.readUInt32BE(8);
     this.listAt = HEADER_BYTES + bytes.readUInt16BE(12);
     this.rowsAt = this.listAt + this.count * END_BYTES;
-    if (version === 0 || this.count === 0 || this.rowsAt > bytes.byteLength || this.rowsAt + this.endOf(this.count - 1) !== bytes.byteLength)
+    if (
+      version === 0 ||
+      this.count === 0 ||
+      this.rowsAt > bytes.byteLength ||
+      this.rowsAt + this.endOf(this.count - 1) !== bytes.byteLength
+    )
       throw damaged(ref, `has ${this.count} rows that do not fill it`);
     this.prefix = bytes.toString('latin1', HEADER_BYTES, this.listAt);
   }
 
   key(row: number): ByteString {
     const at = this.startOf(row);
-    return this.prefix + this.bytes.toString('latin1', at + KEY_LENGTH_BYTES, at + KEY_LENGTH_BYTES + this.bytes.readUInt16BE(at));
+    return (
+      this.prefix +
+      this.bytes.toString('latin1', at + KEY_LENGTH_BYTES, at + KEY_LENGTH_BYTES + this.bytes.readUInt16BE(at))
+    );
   }
 
   cell(row: number): ByteString {
     const at = this.startOf(row);
-    return this.bytes.toString('latin1', at + KEY_LENGTH_BYTES + this.bytes.readUInt16BE(at), this.rowsAt + this.endOf(row));
+    return this.bytes.toString(
+      'latin1',
+      at + KEY_LENGTH_BYTES + this.bytes.readUInt16BE(at),
+      this.rowsAt + this.endOf(row),
+    );
   }
 
-  /** From row `first` on and before `end`. They are parts of one string, which stays for as long as any of them does. */
+  /**
+   * From row `first` on and before `end`. They are parts of one string, which stays for as long as any of them does.
+   */
   rows(first: number, end: number, prefix = this.prefix): [key: ByteString, cell: ByteString][] {
     const start = this.startOf(first);
     const text = this.bytes.toString('latin1', start, this.startOf(end));
@@ -143,7 +173,12 @@ export class TablePage {
     assert(bytes.byteLength === REF_BYTES, 'a page above the leaves has references');
     const view = viewOf(bytes);
     const counter = (at: number) => view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
-    return { generation: counter(0) as Generation, sequence: counter(8), checksum: view.getUint32(16), blocks: counter(20) };
+    return {
+      generation: counter(0) as Generation,
+      sequence: counter(8),
+      checksum: view.getUint32(16),
+      blocks: counter(20),
+    };
   }
 
   /** The first row whose key is not before `key`; `count` when there is none. */

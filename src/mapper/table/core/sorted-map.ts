@@ -1,6 +1,6 @@
 /**
- * A map in the order of its keys. They lie in runs, each a sorted array: an insertion moves what is behind it in its run, and a run that has become long is
- * cut in two.
+ * A map in the order of its keys. They lie in runs, each a sorted array: an insertion moves what is behind it in its
+ * run, and a run that has become long is cut in two.
  */
 import type { ByteString } from './byte-string.ts';
 

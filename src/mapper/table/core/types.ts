@@ -32,7 +32,10 @@ export type TableValue = readonly [key: ByteString, value: ByteString];
 
 export interface Scanned<Entry = TableEntry> {
   readonly entries: readonly Entry[];
-  /** Null at the end, else what takes the place of `from`, or of `to` with `reverse`, in the query for the rest. That may come before `limit` is reached. */
+  /**
+   * Null at the end, else what takes the place of `from`, or of `to` with `reverse`, in the query for the rest. That
+   * may come before `limit` is reached.
+   */
   readonly next: Uint8Array | null;
 }
 

@@ -43,5 +43,6 @@ export function visitNames(record: Uint8Array, visit: VisitBlock): void {
 }
 
 function visitCell(cell: ByteString, visit: VisitBlock): void {
-  for (const { generation, first, count } of blocksOf(cell)) for (let index = first; index < first + count; index++) visit(generation, index);
+  for (const { generation, first, count } of blocksOf(cell))
+    for (let index = first; index < first + count; index++) visit(generation, index);
 }

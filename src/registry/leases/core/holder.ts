@@ -15,7 +15,10 @@ export class LeaseHolder {
   private deadlineMs = Number.NEGATIVE_INFINITY;
   private waiting: Waiting[] = [];
 
-  /** The registry has given this node a liveness epoch, or (null) it has none that counts: there is no lease until a heartbeat is answered. */
+  /**
+   * The registry has given this node a liveness epoch, or (null) it has none that counts: there is no lease until a
+   * heartbeat is answered.
+   */
   begin(livenessEpoch: LivenessEpoch | null): void {
     this.livenessEpoch = livenessEpoch;
     this.deadlineMs = Number.NEGATIVE_INFINITY;
@@ -23,8 +26,8 @@ export class LeaseHolder {
   }
 
   /**
-   * An answer came to the heartbeat that was sent at `sentMs`, perhaps late, twice or out of order. True when the deadline has moved;
-   * `appliedIndex` is what this node has applied.
+   * An answer came to the heartbeat that was sent at `sentMs`, perhaps late, twice or out of order. True when the
+   * deadline has moved; `appliedIndex` is what this node has applied.
    */
   answered(answer: HeartbeatAnswer, sentMs: number, appliedIndex: number): boolean {
     this.waiting.push({ answer, sentMs });
@@ -47,7 +50,10 @@ export class LeaseHolder {
     return moved;
   }
 
-  /** Until when what is owned under `begin`'s liveness epoch may be answered for; minus infinity before the first answer. */
+  /**
+   * Until when what is owned under `begin`'s liveness epoch may be answered for; minus infinity before the first
+   * answer.
+   */
   get deadline(): number {
     return this.deadlineMs;
   }

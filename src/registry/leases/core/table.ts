@@ -1,12 +1,15 @@
 /**
- * The leader's side: who has a lease, and whose is over. A table belongs to one term of one leader and is thrown away with it.
+ * The leader's side: who has a lease, and whose is over. A table belongs to one term of one leader and is thrown away
+ * with it.
  *
- * Why a table that knows nothing of earlier terms is right after a whole lease and the allowance: an earlier leader answered a heartbeat
- * only after a round of a quorum that began after the heartbeat came. One of that quorum voted for this leader, and did so later. So every lease
- * of an earlier term was asked for before this term began, and is over one lease later.
+ * Why a table that knows nothing of earlier terms is right after a whole lease and the allowance: an earlier leader
+ * answered a heartbeat only after a round of a quorum that began after the heartbeat came. One of that quorum voted for
+ * this leader, and did so later. So every lease of an earlier term was asked for before this term began, and is over
+ * one lease later.
  *
- * Time in which this process stood still does not count: heartbeats that came then lie unread, and nobody died of that. So the table has a time of its
- * own, which never runs faster than the clock and goes on by an allowance at most between two ticks. To wait by it is to wait long enough.
+ * Time in which this process stood still does not count: heartbeats that came then lie unread, and nobody died of that.
+ * So the table has a time of its own, which never runs faster than the clock and goes on by an allowance at most
+ * between two ticks. To wait by it is to wait long enough.
  */
 import type { Epoch, LivenessEpoch, VolumeId } from '../../../base/index.ts';
 import { checkTiming, type HeartbeatAnswer, type LeaseTiming } from './types.ts';
@@ -56,10 +59,16 @@ export class LeaseTable {
   }
 
   /**
-   * Answers a heartbeat that came at `cameMs`, of a node that the registry has as `node`. Only after leadership was confirmed, for this term, by
-   * a round that began after `cameMs`, and from state that has everything up to the index of that round. Null: no lease.
+   * Answers a heartbeat that came at `cameMs`, of a node that the registry has as `node`. Only after leadership was
+   * confirmed, for this term, by a round that began after `cameMs`, and from state that has everything up to the index
+   * of that round. Null: no lease.
    */
-  answer(node: RegisteredNode | null, livenessEpoch: LivenessEpoch, cameMs: number, appliedIndex: number): HeartbeatAnswer | null {
+  answer(
+    node: RegisteredNode | null,
+    livenessEpoch: LivenessEpoch,
+    cameMs: number,
+    appliedIndex: number,
+  ): HeartbeatAnswer | null {
     if (node === null || !node.alive || node.livenessEpoch !== livenessEpoch) return null;
     const lease = this.leaseOf(node);
     if (lease.ended) return null;
@@ -68,7 +77,10 @@ export class LeaseTable {
     return { livenessEpoch, leaseMs: this.timing.leaseMs, appliedIndex };
   }
 
-  /** What is over by now. To be called with the registry's state of now, at least a few times in the time of a drift allowance. */
+  /**
+   * What is over by now. To be called with the registry's state of now, at least a few times in the time of a drift
+   * allowance.
+   */
   tick(nowMs: number, nodes: readonly RegisteredNode[], revoked: readonly RevokedVolume[]): Ended {
     this.timeMs += Math.min(nowMs - this.tickMs, this.timing.driftMs);
     this.tickMs = nowMs;
@@ -93,7 +105,8 @@ export class LeaseTable {
     for (const key of this.revoked.keys()) if (!keys.has(key)) this.revoked.delete(key);
     return volumes.filter((volume) => {
       const key = keyOf(volume);
-      // From here on this leader answers from a state in which it is revoked, so a lease that is granted later says nothing about it.
+      // From here on this leader answers from a state in which it is revoked, so a lease that is granted later says
+      // nothing about it.
       const sinceMs = this.revoked.get(key) ?? this.timeMs;
       this.revoked.set(key, sinceMs);
       return this.isOver(sinceMs);

@@ -1,7 +1,8 @@
 /**
- * Node leases. A node may answer for what it owns until its lease is over, and only then the cluster gives it to others. A lease is counted
- * on two clocks that are never compared: the node counts from when it *sent* the heartbeat, the leader from when the heartbeat *came*, which is
- * later, and waits for the drift allowance besides. So the node's lease is over first.
+ * Node leases. A node may answer for what it owns until its lease is over, and only then the cluster gives it to
+ * others. A lease is counted on two clocks that are never compared: the node counts from when it *sent* the heartbeat,
+ * the leader from when the heartbeat *came*, which is later, and waits for the drift allowance besides. So the node's
+ * lease is over first.
  */
 import { assert, type LivenessEpoch } from '../../../base/index.ts';
 

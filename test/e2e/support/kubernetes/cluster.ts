@@ -1,4 +1,7 @@
-/** A Kubernetes cluster of one test host: conda-forge's API server, controller manager, scheduler and kubelet, on Debian's etcd, containerd and runc. */
+/**
+ * A Kubernetes cluster of one test host: conda-forge's API server, controller manager, scheduler and kubelet, on
+ * Debian's etcd, containerd and runc.
+ */
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -8,12 +11,18 @@ import type { Host, HostOptions } from '../host.ts';
 import type { Hosts } from '../hosts.ts';
 import { buildImages, SANDBOX_IMAGE } from './images.ts';
 
-/** The first service address is also the address of the pods' bridge, so pods reach the API server without kube-proxy and firewall rules. */
+/**
+ * The first service address is also the address of the pods' bridge, so pods reach the API server without kube-proxy
+ * and firewall rules.
+ */
 const API_ADDRESS = '10.96.0.1';
 const CONFIG = '/etc/kubernetes';
 const KUBECONFIG = '/root/.kube/config';
 
-/** kubelet sets these for the whole kernel unless they have its values. The host's /proc/sys is read-only, and kubelet finds plain files in their place. */
+/**
+ * kubelet sets these for the whole kernel unless they have its values. The host's /proc/sys is read-only, and kubelet
+ * finds plain files in their place.
+ */
 export const KUBELET_SYSCTLS = {
   'vm/overcommit_memory': 1,
   'vm/panic_on_oom': 0,
@@ -27,7 +36,10 @@ export const KUBELET_SYSCTLS = {
 const PREPARE = `
 mkdir -p /run/sysctls
 ${Object.entries(KUBELET_SYSCTLS)
-  .map(([name, value], index) => `echo ${value} >/run/sysctls/${index}; mount --bind /run/sysctls/${index} /proc/sys/${name}`)
+  .map(
+    ([name, value], index) =>
+      `echo ${value} >/run/sysctls/${index}; mount --bind /run/sysctls/${index} /proc/sys/${name}`,
+  )
   .join('\n')}
 for hierarchy in $(findmnt --list --noheadings --types cgroup --output TARGET); do mount -o remount,bind,rw "$hierarchy"; done
 # systemd ignores controllers that were read-only at its start, and would leave a new scope's process in its container's cgroups.
@@ -132,7 +144,9 @@ export async function addKubernetesHost(hosts: Hosts, options: HostOptions): Pro
   await host.run('ctr --namespace k8s.io images import /opt/images/images.tar');
   await converge(() => host.run('kubectl get --raw /readyz'));
   await host.run('systemctl enable --now kube-controller-manager kube-scheduler kubelet');
-  await converge(() => host.run('kubectl wait --for=condition=Ready --timeout=0 node/$(hostname); kubectl get serviceaccount default'));
+  await converge(() =>
+    host.run('kubectl wait --for=condition=Ready --timeout=0 node/$(hostname); kubectl get serviceaccount default'),
+  );
   return host;
 }
 

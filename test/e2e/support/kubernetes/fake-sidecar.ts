@@ -1,7 +1,8 @@
 /**
- * Stands in for a CSI sidecar: Debian and conda-forge have none. `node fake-sidecar.ts ROLE OPTIONS...` runs in the sidecar's container, with the options,
- * mounts and service account of kubernetes/driver.yaml. Like the real ones, the provisioner and the attacher wait for Probe at their start and exit when
- * the driver's connection ends. They elect no leader.
+ * Stands in for a CSI sidecar: Debian and conda-forge have none. `node fake-sidecar.ts ROLE OPTIONS...` runs in the
+ * sidecar's container, with the options, mounts and service account of kubernetes/driver.yaml. Like the real ones, the
+ * provisioner and the attacher wait for Probe at their start and exit when the driver's connection ends. They elect no
+ * leader.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
@@ -22,13 +23,18 @@ const MODES: Readonly<Record<string, number>> = {
 };
 
 const { values: options, positionals } = parseArgs({ strict: false });
-const client = new Client(`unix:${options['csi-address']}`, credentials.createInsecure(), { 'grpc.max_reconnect_backoff_ms': POLL_MS });
+const client = new Client(`unix:${options['csi-address']}`, credentials.createInsecure(), {
+  'grpc.max_reconnect_backoff_ms': POLL_MS,
+});
 const identity = callsOf(client, 'Identity');
 const controller = callsOf(client, 'Controller');
 
 async function api<Value>(method: string, path: string, body?: object): Promise<Value> {
   const token = readFileSync('/var/run/secrets/kubernetes.io/serviceaccount/token', 'utf8');
-  const headers = { authorization: `Bearer ${token}`, 'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json' };
+  const headers = {
+    authorization: `Bearer ${token}`,
+    'content-type': method === 'PATCH' ? 'application/merge-patch+json' : 'application/json',
+  };
   const response = await fetch(`https://${process.env['KUBERNETES_SERVICE_HOST']}/${path}`, {
     method,
     headers,
@@ -59,14 +65,22 @@ function exitOnConnectionLoss(): void {
   client.getChannel().watchConnectivityState(connectivityState.READY, Number.POSITIVE_INFINITY, () => process.exit(1));
 }
 
-function capabilityOf({ volumeMode, accessModes }: Pick<PersistentVolumeSpec, 'volumeMode' | 'accessModes'>, fsType = ''): VolumeCapability {
+function capabilityOf(
+  { volumeMode, accessModes }: Pick<PersistentVolumeSpec, 'volumeMode' | 'accessModes'>,
+  fsType = '',
+): VolumeCapability {
   const accessMode = { mode: MODES[accessModes![0]!]! };
-  return volumeMode === 'Block' ? { accessMode, block: {}, mount: null } : { accessMode, block: null, mount: { fsType, mountFlags: [] } };
+  return volumeMode === 'Block'
+    ? { accessMode, block: {}, mount: null }
+    : { accessMode, block: null, mount: { fsType, mountFlags: [] } };
 }
 
 async function provision(driver: string, { metadata, spec }: PersistentVolumeClaim): Promise<void> {
   if (spec!.volumeName || metadata!.annotations?.['volume.kubernetes.io/storage-provisioner'] !== driver) return;
-  const { parameters, reclaimPolicy } = await api<StorageClass>('GET', `${STORAGE}/storageclasses/${spec!.storageClassName}`);
+  const { parameters, reclaimPolicy } = await api<StorageClass>(
+    'GET',
+    `${STORAGE}/storageclasses/${spec!.storageClassName}`,
+  );
   const fsType = parameters?.['csi.storage.k8s.io/fstype'];
   const [, count, unit] = /^(\d+)([MG])i$/.exec(spec!.resources!.requests!['storage']!)!;
   const name = `pvc-${metadata!.uid}`;
@@ -74,7 +88,10 @@ async function provision(driver: string, { metadata, spec }: PersistentVolumeCla
     name,
     capacityRange: { requiredBytes: Number(count) * 2 ** (unit === 'G' ? 30 : 20), limitBytes: 0 },
     volumeCapabilities: [capabilityOf(spec!, fsType)],
-    parameters: { 'csi.storage.k8s.io/pvc/namespace': metadata!.namespace!, 'csi.storage.k8s.io/pvc/name': metadata!.name! },
+    parameters: {
+      'csi.storage.k8s.io/pvc/namespace': metadata!.namespace!,
+      'csi.storage.k8s.io/pvc/name': metadata!.name!,
+    },
   });
   const nodeSelectorTerms = volume!.accessibleTopology.map(({ segments }) => ({
     matchExpressions: Object.entries(segments).map(([key, value]) => ({ key, operator: 'In', values: [value] })),
@@ -103,7 +120,8 @@ async function reclaim({ metadata, spec, status }: PersistentVolume): Promise<vo
 async function attach(driver: string, { metadata, spec, status }: VolumeAttachment): Promise<void> {
   if (status?.attached && !metadata!.deletionTimestamp) return;
   const path = `${STORAGE}/volumeattachments/${metadata!.name}`;
-  const volume = (await api<PersistentVolume>('GET', `api/v1/persistentvolumes/${spec.source.persistentVolumeName}`)).spec!;
+  const volume = (await api<PersistentVolume>('GET', `api/v1/persistentvolumes/${spec.source.persistentVolumeName}`))
+    .spec!;
   const { drivers } = (await api<CSINode>('GET', `${STORAGE}/csinodes/${spec.nodeName}`)).spec;
   const target = { volumeId: volume.csi!.volumeHandle, nodeId: drivers.find(({ name }) => name === driver)!.nodeID };
   if (metadata!.deletionTimestamp) {
@@ -118,13 +136,23 @@ async function attach(driver: string, { metadata, spec, status }: VolumeAttachme
 
 /** Serves kubelet's plugin registration protocol. */
 function register(name: string): void {
-  const info = message('PluginInfo', { type: [1, TEXT], name: [2, TEXT], endpoint: [3, TEXT], supportedVersions: [4, list(TEXT)] });
+  const info = message('PluginInfo', {
+    type: [1, TEXT],
+    name: [2, TEXT],
+    endpoint: [3, TEXT],
+    supportedVersions: [4, list(TEXT)],
+  });
   const status = message('RegistrationStatus', { registered: [1, FLAG], error: [2, TEXT] });
   const server = new Server();
   const serve = (method: string, handler: handleUnaryCall<ReturnType<typeof status.decode>, object>) =>
     server.register(`/pluginregistration.Registration/${method}`, handler, info.encode, status.decode, 'unary');
   serve('GetInfo', (_, respond) =>
-    respond(null, { type: 'CSIPlugin', name, endpoint: options['kubelet-registration-path'], supportedVersions: ['1.0.0'] }),
+    respond(null, {
+      type: 'CSIPlugin',
+      name,
+      endpoint: options['kubelet-registration-path'],
+      supportedVersions: ['1.0.0'],
+    }),
   );
   serve('NotifyRegistrationStatus', ({ request }, respond) => {
     if (request.registered) return respond(null, {});
@@ -145,7 +173,8 @@ const driver = await waitForDriver();
 if (positionals[0] === 'csi-node-driver-registrar') register(driver);
 else {
   exitOnConnectionLoss();
-  if (positionals[0] === 'csi-attacher') await reconcile<VolumeAttachment>(`${STORAGE}/volumeattachments`, (each) => attach(driver, each));
+  if (positionals[0] === 'csi-attacher')
+    await reconcile<VolumeAttachment>(`${STORAGE}/volumeattachments`, (each) => attach(driver, each));
   else {
     void reconcile('api/v1/persistentvolumes', reclaim);
     await reconcile<PersistentVolumeClaim>('api/v1/persistentvolumeclaims', (each) => provision(driver, each));

@@ -12,7 +12,9 @@ const SIDECAR_FILES = [
   'test/gateway/csi/calls.ts',
   'src/gateway/csi/messages.ts',
   'src/gateway/csi/protobuf.ts',
-  ...['@grpc', '@js-sdsl', '@protobufjs', 'protobufjs', 'long', 'lodash.camelcase'].map((name) => `node_modules/${name}`),
+  ...['@grpc', '@js-sdsl', '@protobufjs', 'protobufjs', 'long', 'lodash.camelcase'].map(
+    (name) => `node_modules/${name}`,
+  ),
 ];
 /** The other sidecars are idle. */
 const SIDECAR_ROLES = /csi-(?:provisioner|attacher|node-driver-registrar)/;
@@ -33,14 +35,18 @@ export async function buildImages(directory: string, busybox: string): Promise<v
   });
   const sidecar = await buildLayer(directory, 'sidecar', async (root) => {
     cpSync(process.execPath, join(root, 'node'));
-    for (const [library] of (await run('ldd', [process.execPath])).matchAll(/\/\S+/g)) cpSync(realpathSync(library), join(root, library));
+    for (const [library] of (await run('ldd', [process.execPath])).matchAll(/\/\S+/g))
+      cpSync(realpathSync(library), join(root, library));
     for (const file of SIDECAR_FILES) cpSync(join(CHECKOUT, file), join(root, 'checkout', file), { recursive: true });
   });
   const names = readFileSync(join(CHECKOUT, 'kubernetes/driver.yaml'), 'utf8').match(/(?<=image: )\S+/g)!;
   const manifest = [...new Set([SANDBOX_IMAGE, ...names])].map((name, index) => {
     const role = SIDECAR_ROLES.exec(name)?.[0];
     const layer = role === undefined ? base : sidecar;
-    const config = { Env: ENVIRONMENT, Entrypoint: role === undefined ? IDLE : ['/node', `/checkout/${SIDECAR}`, role] };
+    const config = {
+      Env: ENVIRONMENT,
+      Entrypoint: role === undefined ? IDLE : ['/node', `/checkout/${SIDECAR}`, role],
+    };
     const architecture = process.arch === 'x64' ? 'amd64' : process.arch;
     writeFileSync(
       join(directory, `${index}.json`),
@@ -49,12 +55,27 @@ export async function buildImages(directory: string, busybox: string): Promise<v
     return { Config: `${index}.json`, Layers: [layer.file], RepoTags: [name] };
   });
   writeFileSync(join(directory, 'manifest.json'), JSON.stringify(manifest));
-  await run('tar', ['--create', '--file=images.tar', 'manifest.json', base.file, sidecar.file, ...manifest.map(({ Config }) => Config)], {
-    directory,
-  });
+  await run(
+    'tar',
+    [
+      '--create',
+      '--file=images.tar',
+      'manifest.json',
+      base.file,
+      sidecar.file,
+      ...manifest.map(({ Config }) => Config),
+    ],
+    {
+      directory,
+    },
+  );
 }
 
-async function buildLayer(directory: string, name: string, fill: (root: string) => Promise<void>): Promise<{ file: string; digest: string }> {
+async function buildLayer(
+  directory: string,
+  name: string,
+  fill: (root: string) => Promise<void>,
+): Promise<{ file: string; digest: string }> {
   const file = `${name}.tar`;
   mkdirSync(join(directory, name));
   await fill(join(directory, name));

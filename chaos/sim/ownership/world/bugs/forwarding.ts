@@ -24,7 +24,8 @@ export const FORWARDING_WORLD_BUGS: readonly WorldBug[] = [
         const inside = volume as unknown as VolumeInside;
         const { admission } = inside;
         wrap(admission, 'pass', (pass) => (io) => {
-          if (io.kind === IO_FLUSH && admission.target !== null && admission.target !== inside.servedVolume) io.done(null);
+          if (io.kind === IO_FLUSH && admission.target !== null && admission.target !== inside.servedVolume)
+            io.done(null);
           else pass(io);
         });
       }),

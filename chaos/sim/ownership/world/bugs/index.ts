@@ -12,6 +12,10 @@ import { OWNER_WORLD_BUGS } from './owners.ts';
 export const WORLD_BUGS: readonly WorldBug[] = [...LEASE_WORLD_BUGS, ...OWNER_WORLD_BUGS, ...FORWARDING_WORLD_BUGS];
 
 /** Those of the histories that random worlds can have as well. */
-export const TOLD_IN_WORLDS: readonly WorldHooks[] = [LEASE_BUGS, FENCE_BUGS, DRAIN_BUGS, FORWARDING_BUGS, REVERT_BUGS].flatMap((bugs) =>
-  Object.values(bugs).map(({ name, plant }) => ({ name, data: plant })),
-);
+export const TOLD_IN_WORLDS: readonly WorldHooks[] = [
+  LEASE_BUGS,
+  FENCE_BUGS,
+  DRAIN_BUGS,
+  FORWARDING_BUGS,
+  REVERT_BUGS,
+].flatMap((bugs) => Object.values(bugs).map(({ name, plant }) => ({ name, data: plant })));

@@ -51,7 +51,11 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
     caughtBy: 'leases-end-first',
     control(patient) {
       const { clock } = patient.host;
-      wrap(insideLeases(patient).holder, 'answered', (answered) => (answer, _sentMs, index) => answered(answer, clock.nowMs(), index));
+      wrap(
+        insideLeases(patient).holder,
+        'answered',
+        (answered) => (answer, _sentMs, index) => answered(answer, clock.nowMs(), index),
+      );
     },
   },
   {
@@ -63,7 +67,8 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
       onTables(patient, (table) => {
         wrap(table, 'leaseOf', (leaseOf) => (node) => {
           const lease = leaseOf(node);
-          if (lease.lastMs >= 0 && !('heard' in lease)) Object.assign(lease, { lastMs: Number.NEGATIVE_INFINITY, heard: true });
+          if (lease.lastMs >= 0 && !('heard' in lease))
+            Object.assign(lease, { lastMs: Number.NEGATIVE_INFINITY, heard: true });
           return lease;
         });
       }),
@@ -98,7 +103,11 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
     seed: 3,
     caughtBy: 'reads-are-current',
     control({ raft }) {
-      wrap(raft, 'readBarrier', (readBarrier) => (options) => (options?.timeoutMs === 1_000 ? Promise.resolve() : readBarrier(options)));
+      wrap(
+        raft,
+        'readBarrier',
+        (readBarrier) => (options) => (options?.timeoutMs === 1_000 ? Promise.resolve() : readBarrier(options)),
+      );
     },
   },
   {
@@ -107,7 +116,11 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
     seed: 11,
     caughtBy: 'guest-errors',
     control: (patient) =>
-      wrap(insideLeases(patient).holder, 'answered', (answered) => (answer, sentMs) => answered(answer, sentMs, Number.MAX_SAFE_INTEGER)),
+      wrap(
+        insideLeases(patient).holder,
+        'answered',
+        (answered) => (answer, sentMs) => answered(answer, sentMs, Number.MAX_SAFE_INTEGER),
+      ),
   },
   {
     name: 'expires-in-another-term',
@@ -116,7 +129,12 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
     caughtBy: 'leases-end-first',
     control({ registry }) {
       const state = registry as unknown as { execute(command: { type: string; term?: number }, term: number): unknown };
-      wrap(state, 'execute', (execute) => (command, term) => execute(command, command.type === 'expireNode' ? (command.term as number) : term));
+      wrap(
+        state,
+        'execute',
+        (execute) => (command, term) =>
+          execute(command, command.type === 'expireNode' ? (command.term as number) : term),
+      );
     },
   },
   {

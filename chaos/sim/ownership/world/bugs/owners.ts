@@ -45,7 +45,10 @@ export const OWNER_WORLD_BUGS: readonly WorldBug[] = [
     seed: 15,
     caughtBy: 'reads-are-current',
     data(patient) {
-      wrap(patient.store, 'takeOver', (takeOver) => async (volume, epoch, clean) => ({ ...(await takeOver(volume, epoch, clean)), quiet: true }));
+      wrap(patient.store, 'takeOver', (takeOver) => async (volume, epoch, clean) => ({
+        ...(await takeOver(volume, epoch, clean)),
+        quiet: true,
+      }));
     },
   },
 ];
