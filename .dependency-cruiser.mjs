@@ -20,6 +20,12 @@ const LAYERS = {
   node: ['base', 'raft', 'net', 'blocker', 'registry', 'mapper', 'volume', 'objects', 'gateway'],
 };
 
+/**
+ * Layers that export their interface from an index.ts. The other layers are imported file by file, so that a command
+ * or a child process loads only the modules that it runs.
+ */
+const LIBRARIES = ['base', 'raft', 'net', 'blocker', 'registry', 'mapper', 'volume', 'objects'];
+
 const layerRules = Object.entries(LAYERS).map(([layer, allowed]) => ({
   name: `layer-${layer}`,
   comment: `src/${layer} may import ${allowed.length === 0 ? 'no other folder of src' : `only ${allowed.join(', ')}`}.`,
@@ -39,26 +45,21 @@ export default {
       to: {},
     },
     {
-      name: 'one-door',
-      comment:
-        'From outside, a folder of src is imported through its index.ts. The other doors are for processes that do without the rest: commands without the servers, the data process without the HTTP gateway and the codec of commands, and the ones for files and for images without the CLI.',
+      name: 'library-index',
+      comment: 'Other layers import a library through its index.ts. The data process needs no registry command codec.',
       severity: 'error',
       from: { path: '^src/([^/]+)/' },
       to: {
-        path: '^src/[^/]+/',
-        pathNot: [
-          '^src/$1/',
-          '^src/[^/]+/index\\.ts$',
-          '^src/(gateway/(cli|images|nbd|objects)/index|registry/generations)\\.ts$',
-        ],
+        path: `^src/(${LIBRARIES.join('|')})/`,
+        pathNot: ['^src/$1/', '^src/[^/]+/index\\.ts$', '^src/registry/generations\\.ts$'],
       },
     },
     {
-      name: 'door-not-used-inside',
-      comment: 'Inside a folder, files import one another directly: through the door they would go round in a circle.',
+      name: 'no-own-index',
+      comment: 'The files of a library import each other directly, because its index.ts would make a cycle.',
       severity: 'error',
       from: { path: '^src/([^/]+)/' },
-      to: { path: ['^src/$1/index\\.ts$', '^src/$1/(cli|images|nbd|objects)/index\\.ts$'] },
+      to: { path: '^src/$1/index\\.ts$' },
     },
     {
       name: 'src-stands-alone',

@@ -1,7 +1,8 @@
 /** The executable: hands the CLI what starts and stops daemons. Each of those is imported only when it is asked for. */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { type CliHandlers, runCli } from '../gateway/cli/index.ts';
+import type { CliHandlers } from '../gateway/cli/cluster.ts';
+import { runCli } from '../gateway/cli/run.ts';
 import { systemClock } from './clock.ts';
 import type { Executable } from './cluster/commands.ts';
 import type { NodeConfig } from './config.ts';

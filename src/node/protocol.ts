@@ -5,7 +5,8 @@
  */
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
 import type { PartName, StoreStatus } from '../blocker/index.ts';
-import type { ClusterView, MembersView, NodeMeasurements, NodeView } from '../gateway/index.ts';
+import type { ClusterView, MembersView, NodeView } from '../gateway/admin.ts';
+import type { NodeMeasurements } from '../gateway/diagnostics.ts';
 import type { CollectionProgress } from '../mapper/index.ts';
 import type { FileCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
 import type {

@@ -6,7 +6,7 @@ import { SweptRados } from '../../chaos/damage/rados-store.ts';
 import { type Cluster, prepareCluster } from '../../chaos/process/cluster.ts';
 import { filesBelow } from '../../chaos/process/store-files.ts';
 import { forEachBounded } from '../../src/base/index.ts';
-import type { IndexCheckView } from '../../src/gateway/index.ts';
+import type { IndexCheckView } from '../../src/gateway/admin.ts';
 import { fillUp, mountSmall } from '../support/small-disk.ts';
 import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';

@@ -3,7 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/index.ts';
-import { AdminClient } from '../../src/gateway/index.ts';
+import { AdminClient } from '../../src/gateway/http/client.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';

@@ -1,7 +1,8 @@
 /** `up` and `down` as the CLI runs them: options in, results and words for people out. */
 import { relative, resolve } from 'node:path';
 import { ArchipelagoError, installation } from '../../base/index.ts';
-import { type CliHandlers, type CliOutput, quoted } from '../../gateway/index.ts';
+import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
+import { quoted } from '../../gateway/cli/text.ts';
 import { STOP_TIMEOUT_MS, type Stopped } from './daemons.ts';
 import { down, watch } from './down.ts';
 import { STORE_KINDS, type StoreKind } from './layout.ts';

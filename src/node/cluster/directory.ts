@@ -4,7 +4,7 @@ import { existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { stringify } from 'smol-toml';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { CephOptions } from '../../gateway/index.ts';
+import type { CephOptions } from '../../gateway/cli/cluster.ts';
 import type { NodeConfig } from '../config.ts';
 import { checkedAddress, nextPort } from './addresses.ts';
 import {

@@ -3,7 +3,7 @@
  * version.
  */
 import { ArchipelagoError } from '../../base/index.ts';
-import type { ClusterView } from '../../gateway/index.ts';
+import type { ClusterView } from '../../gateway/admin.ts';
 import type { ReadyNode, StartingCluster } from './starting-cluster.ts';
 
 /** Resolves when every node is at the newest level. */

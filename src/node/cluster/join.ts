@@ -19,7 +19,9 @@ import {
   unitOf,
 } from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
-import { type CliOutput, checkSocketPath, closedDirectory, type JoinOptions, quoted } from '../../gateway/index.ts';
+import type { CliOutput, JoinOptions } from '../../gateway/cli/cluster.ts';
+import { quoted } from '../../gateway/cli/text.ts';
+import { checkSocketPath, closedDirectory } from '../../gateway/unix-socket.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import { checkStoreOwner, withStoreHint } from '../access-check/files.ts';
 import { bootId } from '../boot-id.ts';

@@ -3,7 +3,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { ArchipelagoError, isLoopback } from '../../base/index.ts';
-import type { JoinOptions } from '../../gateway/index.ts';
+import type { JoinOptions } from '../../gateway/cli/cluster.ts';
 import type { NodeConfig } from '../config.ts';
 
 /** What an interrupted run leaves: the identity, and temporary files of it and of atomic writes. */

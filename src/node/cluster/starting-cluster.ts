@@ -3,7 +3,8 @@
  * or the start is given up.
  */
 import { ArchipelagoError, type Clock, type ErrorCode, pause } from '../../base/index.ts';
-import { AdminClient, type ClusterView } from '../../gateway/index.ts';
+import type { ClusterView } from '../../gateway/admin.ts';
+import { AdminClient } from '../../gateway/http/client.ts';
 import type { ClusterEnvironment, Daemon, Node } from './daemons.ts';
 import { wasRemoved } from './layout.ts';
 import type { StartMonitor } from './start-monitor.ts';

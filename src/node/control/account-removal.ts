@@ -3,8 +3,8 @@
  * name.
  */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
-import type { PurgeView } from '../../gateway/index.ts';
-import { REVOCATION_MS } from '../../gateway/objects/index.ts';
+import type { PurgeView } from '../../gateway/admin.ts';
+import { REVOCATION_MS } from '../../gateway/objects/authentication.ts';
 import {
   type AccountRecord,
   type AskFiles,

@@ -3,7 +3,7 @@
  * labelled volumes and index entries.
  */
 import { ArchipelagoError, type Clock, withTimeout } from '../../base/index.ts';
-import type { AccountView } from '../../gateway/index.ts';
+import type { AccountView } from '../../gateway/admin.ts';
 import { ACCOUNT_USAGE_LEVEL, type AskFiles } from '../../objects/index.ts';
 import { ACCOUNT_LABEL, type Registry } from '../../registry/index.ts';
 

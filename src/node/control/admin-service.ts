@@ -17,7 +17,6 @@ import type {
   ClusterView,
   CollectionView,
   CreateRequest,
-  DiagnosticsView,
   DiffView,
   DisconnectView,
   IdentityView,
@@ -35,7 +34,8 @@ import type {
   UriView,
   VolumeInfoView,
   VolumeView,
-} from '../../gateway/index.ts';
+} from '../../gateway/admin.ts';
+import type { DiagnosticsView } from '../../gateway/diagnostics.ts';
 import type { AskFiles } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import {

@@ -3,7 +3,7 @@
  * report.
  */
 import { type Clock, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
-import type { AdoptedView, AdoptionView } from '../../gateway/index.ts';
+import type { AdoptedView, AdoptionView } from '../../gateway/admin.ts';
 import {
   type Command,
   type CommandValues,

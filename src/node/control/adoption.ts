@@ -4,7 +4,7 @@
  * removes nothing from the store.
  */
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { AdoptionView } from '../../gateway/index.ts';
+import type { AdoptionView } from '../../gateway/admin.ts';
 import { type Command, type CommandValues, logOf, type Registry } from '../../registry/index.ts';
 import type { Ask, DataMethods } from '../protocol.ts';
 import { baseSetOf } from '../registry-copy/base.ts';

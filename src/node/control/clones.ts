@@ -4,9 +4,9 @@
  */
 import { posix } from 'node:path';
 import { ArchipelagoError, SECTOR_BYTES, type VolumeId } from '../../base/index.ts';
-import { formatByName } from '../../gateway/images/index.ts';
-import type { CloneFileRequest, CloneRequest } from '../../gateway/index.ts';
-import { isReadableByOthers } from '../../gateway/objects/index.ts';
+import type { CloneFileRequest, CloneRequest } from '../../gateway/admin.ts';
+import { formatByName } from '../../gateway/images/formats.ts';
+import { isReadableByOthers } from '../../gateway/objects/access.ts';
 import type { AskFiles, DiskMap, DiskQuery, Place } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { ACCOUNT_LABEL, propose, type Registry, type VolumeRecord } from '../../registry/index.ts';

@@ -3,7 +3,7 @@
  */
 import { readFileSync } from 'node:fs';
 import type { Clock } from '../../base/index.ts';
-import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../gateway/index.ts';
+import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../gateway/diagnostics.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { openFileLimit } from '../data/open-files.ts';

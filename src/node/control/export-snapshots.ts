@@ -3,7 +3,7 @@
  * snapshot goes. A label tells of those that a node leaves behind when it dies itself, and its next start removes them.
  */
 import { type Clock, pause, type VolumeId } from '../../base/index.ts';
-import type { VolumeView } from '../../gateway/index.ts';
+import type { VolumeView } from '../../gateway/admin.ts';
 import type { Registry } from '../../registry/index.ts';
 
 const LABEL = 'archipelago/export';

@@ -3,7 +3,7 @@
  * index.
  */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
-import type { IndexCheckView, IndexService } from '../../gateway/index.ts';
+import type { IndexCheckView, IndexService } from '../../gateway/admin.ts';
 import { NO_INDEX_REPORT } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';

@@ -4,7 +4,7 @@
  */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { InvitationView, OpenInvitation } from '../../gateway/index.ts';
+import type { InvitationView, OpenInvitation } from '../../gateway/admin.ts';
 import type { GuestService } from '../../net/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry } from '../../registry/index.ts';

@@ -4,7 +4,7 @@
  */
 import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client';
 import { type Clock, withTimeout } from '../../base/index.ts';
-import type { AccountView } from '../../gateway/index.ts';
+import type { AccountView } from '../../gateway/admin.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import { FAILURES, IO_NAMES } from '../../volume/index.ts';

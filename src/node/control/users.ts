@@ -2,8 +2,9 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
-import type { KeyView, NewUser, RotationView, UserView } from '../../gateway/index.ts';
-import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS } from '../../gateway/objects/index.ts';
+import type { KeyView, NewUser, RotationView, UserView } from '../../gateway/admin.ts';
+import { REVOCATION_MS } from '../../gateway/objects/authentication.ts';
+import { hashGeneratedKey, hashKey, newKey } from '../../gateway/objects/keys.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry, type User } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';

@@ -3,7 +3,7 @@
  * them.
  */
 import { ArchipelagoError } from '../../base/index.ts';
-import type { ListRequest, VolumeView } from '../../gateway/index.ts';
+import type { ListRequest, VolumeView } from '../../gateway/admin.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
 import type { VolumeStats } from '../../volume/index.ts';
 import type { Answer, Given, NodeMethods } from '../protocol.ts';

@@ -3,7 +3,7 @@
  * until when it may answer.
  */
 import type { LivenessEpoch } from '../../base/index.ts';
-import type { NbdServer } from '../../gateway/nbd/index.ts';
+import type { NbdServer } from '../../gateway/nbd/server.ts';
 import type { TableOwner } from '../../objects/index.ts';
 import type { NodeLease, Volumes } from '../../volume/index.ts';
 import type { LeaseNotice, LivenessNotice, RegistryNotice, RegistryTable } from '../protocol.ts';

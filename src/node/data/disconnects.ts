@@ -3,7 +3,7 @@
  * any more as they need it.
  */
 import { isAddressOf, type VolumeId } from '../../base/index.ts';
-import type { NbdClient } from '../../gateway/nbd/index.ts';
+import type { NbdClient } from '../../gateway/nbd/connection.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 import { isOpenSince, refusesHostDevices } from '../../volume/index.ts';
 

@@ -3,7 +3,7 @@
  * has to end.
  */
 import type { SendHandle } from 'node:child_process';
-import type { SocketHandle } from '../../gateway/nbd/index.ts';
+import type { SocketHandle } from '../../gateway/nbd/adopt.ts';
 import type { FromData, KeptClient, ToData } from '../front/messages.ts';
 
 export class FrontPort {

@@ -1,6 +1,9 @@
 /** NBD clients that go on with their connections when one data process of the node follows another. */
 import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
-import { type MovingClient, type NbdServer, openingIn, type SocketHandle } from '../../gateway/nbd/index.ts';
+import type { SocketHandle } from '../../gateway/nbd/adopt.ts';
+import type { MovingClient } from '../../gateway/nbd/connection.ts';
+import { openingIn } from '../../gateway/nbd/host-devices.ts';
+import type { NbdServer } from '../../gateway/nbd/server.ts';
 import type { Volumes } from '../../volume/index.ts';
 import { KEPT_CLIENT_FORMAT, type KeptClient } from '../front/messages.ts';
 import type { Disconnects } from './disconnects.ts';

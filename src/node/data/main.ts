@@ -4,7 +4,7 @@
  */
 import { Socket } from 'node:net';
 import { type Log, noMetrics, Turns } from '../../base/index.ts';
-import { NbdServer } from '../../gateway/nbd/index.ts';
+import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
 import { type DeviceDirectory, IoMeter } from '../../volume/index.ts';
 import { Channel } from '../channel.ts';

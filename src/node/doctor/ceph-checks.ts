@@ -1,7 +1,10 @@
 /** Findings about Ceph's keyring, pools and errors. */
 import type { ArchipelagoError } from '../../base/index.ts';
 import type { PoolReport } from '../../blocker/index.ts';
-import { type Finding, formatSize, isStoreScarce, quoted } from '../../gateway/index.ts';
+import type { Finding } from '../../gateway/cli/doctor.ts';
+import { isStoreScarce } from '../../gateway/cli/health.ts';
+import { formatSize } from '../../gateway/cli/sizes.ts';
+import { quoted } from '../../gateway/cli/text.ts';
 import type { radosLocation } from '../open-store.ts';
 import { error, note, octal, remedyOf, sentence, unchecked, warning } from './findings.ts';
 

@@ -3,14 +3,9 @@
  * finding too.
  */
 import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
-import {
-  type CheckName,
-  type CollectionView,
-  type DoctorOptions,
-  type Finding,
-  type Surroundings,
-  surroundings,
-} from '../../gateway/index.ts';
+import type { CollectionView } from '../../gateway/admin.ts';
+import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
+import { type Surroundings, surroundings } from '../../gateway/cli/locate.ts';
 import { MEASURE_LEVEL } from '../control/diagnostics.ts';
 import { checkMembers, checkQuorum, checkSpace, checkVersions } from './cluster-checks.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';

@@ -1,6 +1,6 @@
 /** Constructors of findings, one for each severity. */
 import type { ArchipelagoError } from '../../base/index.ts';
-import type { CheckName, Finding } from '../../gateway/index.ts';
+import type { CheckName, Finding } from '../../gateway/cli/doctor.ts';
 
 const ofSeverity =
   (severity: Finding['severity']) =>

@@ -2,7 +2,8 @@
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
-import { type DoctorOptions, dataDirectories, locate, type Surroundings } from '../../gateway/index.ts';
+import type { DoctorOptions } from '../../gateway/cli/doctor.ts';
+import { dataDirectories, locate, type Surroundings } from '../../gateway/cli/locate.ts';
 import { nodePaths, wasRemoved } from '../cluster/layout.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
 

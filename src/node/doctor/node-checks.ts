@@ -1,12 +1,9 @@
 /** Contacts a node of this host, and checks what belongs to it alone. */
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import {
-  AdminClient,
-  type ClusterView,
-  type DiagnosticsView,
-  type Finding,
-  type IdentityView,
-} from '../../gateway/index.ts';
+import type { ClusterView, IdentityView } from '../../gateway/admin.ts';
+import type { Finding } from '../../gateway/cli/doctor.ts';
+import type { DiagnosticsView } from '../../gateway/diagnostics.ts';
+import { AdminClient } from '../../gateway/http/client.ts';
 import type { NodeConfig } from '../config.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { type HostNode, nodeAt } from './host-nodes.ts';

@@ -1,7 +1,9 @@
 /** Checks of who can connect to a node's Unix sockets. */
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
-import { closedDirectory, type Finding, groupId, quoted, type SocketAccess } from '../../gateway/index.ts';
+import type { Finding } from '../../gateway/cli/doctor.ts';
+import { quoted } from '../../gateway/cli/text.ts';
+import { closedDirectory, groupId, type SocketAccess } from '../../gateway/unix-socket.ts';
 import type { NodeConfig } from '../config.ts';
 import { error, octal, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';

@@ -5,7 +5,7 @@
 import { fork } from 'node:child_process';
 import { statSync } from 'node:fs';
 import type { Clock } from '../../base/index.ts';
-import type { Finding } from '../../gateway/index.ts';
+import type { Finding } from '../../gateway/cli/doctor.ts';
 import type { NodeConfig } from '../config.ts';
 import { error, unchecked } from './findings.ts';
 

@@ -5,7 +5,8 @@
 import { accessSync, constants, statSync } from 'node:fs';
 import { ArchipelagoError } from '../../base/index.ts';
 import { checkFileStore, findKeyring, RadosInspector } from '../../blocker/index.ts';
-import { type Finding, quoted } from '../../gateway/index.ts';
+import type { Finding } from '../../gateway/cli/doctor.ts';
+import { quoted } from '../../gateway/cli/text.ts';
 import { systemClock } from '../clock.ts';
 import { radosLocation } from '../open-store.ts';
 import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';

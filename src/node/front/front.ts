@@ -11,7 +11,7 @@ import { type ChildProcess, fork, type SendHandle } from 'node:child_process';
 import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
-import type { SocketHandle } from '../../gateway/nbd/index.ts';
+import type { SocketHandle } from '../../gateway/nbd/adopt.ts';
 import { wasRemoved } from '../cluster/layout.ts';
 import { identityOf, writePidFile } from '../cluster/processes.ts';
 import { LinePort } from '../line-port.ts';

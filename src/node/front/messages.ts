@@ -4,7 +4,7 @@
  * refused by an older front.
  */
 import type { ErrorBody } from '../../base/index.ts';
-import type { MovingClient } from '../../gateway/nbd/index.ts';
+import type { MovingClient } from '../../gateway/nbd/connection.ts';
 import type { NodeConfig } from '../config.ts';
 
 /** Which socket in the node's directory it answers on. No longer than `admin.sock`, as paths of sockets are short. */

@@ -10,7 +10,7 @@ import {
   refuseProblem,
   serviceNodeOf,
 } from '../../base/index.ts';
-import type { CliHandlers, CliOutput } from '../../gateway/index.ts';
+import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
 import { storeOwner } from '../access-check/files.ts';
 import { runningDaemon } from '../cluster/daemons.ts';
 import { nodePaths } from '../cluster/layout.ts';

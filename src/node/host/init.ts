@@ -7,13 +7,10 @@ import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
 import { ArchipelagoError, HOST_DIRECTORY, installation, nodeNameProblem, refuseProblem } from '../../base/index.ts';
-import {
-  AdminClient,
-  type CliHandlers,
-  type CliOutput,
-  type ClusterView,
-  checkSocketPath,
-} from '../../gateway/index.ts';
+import type { ClusterView } from '../../gateway/admin.ts';
+import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
+import { AdminClient } from '../../gateway/http/client.ts';
+import { checkSocketPath } from '../../gateway/unix-socket.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import { checkedAddress, nextPort } from '../cluster/addresses.ts';
 import { cephTable, notForStore } from '../cluster/directory.ts';

@@ -13,7 +13,8 @@ import {
   serviceNodes,
   unitOf,
 } from '../../base/index.ts';
-import { AdminClient, type ClusterView } from '../../gateway/index.ts';
+import type { ClusterView } from '../../gateway/admin.ts';
+import { AdminClient } from '../../gateway/http/client.ts';
 import { nodePaths } from '../cluster/layout.ts';
 import { isFree, listeners } from '../cluster/ports.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';

@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError, assert, type Clock, silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
-import type { Recovery } from '../../gateway/index.ts';
+import type { Recovery } from '../../gateway/cli/recover.ts';
 import { LevelStorage, Survivor } from '../../raft/index.ts';
 import { type NodeRecord, Registry, withMember } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';

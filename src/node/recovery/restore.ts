@@ -7,7 +7,7 @@ import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, re
 import { dirname } from 'node:path';
 import { ArchipelagoError, silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
-import type { Restoration } from '../../gateway/index.ts';
+import type { Restoration } from '../../gateway/cli/restore.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import { LevelStorage, Survivor } from '../../raft/index.ts';
 import { Registry } from '../../registry/index.ts';

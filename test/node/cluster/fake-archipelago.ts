@@ -1,5 +1,5 @@
 /** The real CLI whose `up` starts fake daemons. */
-import { runCli } from '../../../src/gateway/cli/index.ts';
+import { runCli } from '../../../src/gateway/cli/run.ts';
 import { downCommand, upCommand } from '../../../src/node/cluster/commands.ts';
 import { fakeExecutable } from './fakes.ts';
 

@@ -3,8 +3,8 @@
  * over a store in memory.
  */
 import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
-import type { NewUser } from '../../../src/gateway/index.ts';
-import { Authentication } from '../../../src/gateway/objects/index.ts';
+import type { NewUser } from '../../../src/gateway/admin.ts';
+import { Authentication } from '../../../src/gateway/objects/authentication.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { type AdminServiceOptions, NodeAdminService } from '../../../src/node/control/admin-service.ts';
 import { DiskLayouts } from '../../../src/node/objects/disk-layouts.ts';

@@ -1,7 +1,7 @@
 /** Removed accounts, purges, usage and keys, through the admin service and the object gateway. */
 import { createHmac } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { REVOCATION_MS } from '../../../src/gateway/objects/index.ts';
+import { REVOCATION_MS } from '../../../src/gateway/objects/authentication.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/control/lost-users.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { ACCOUNT_LABEL } from '../../../src/registry/index.ts';

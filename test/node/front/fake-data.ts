@@ -3,7 +3,7 @@
  * `g` gives its client away and says so. With `STUCK` it asks for clients and hangs.
  */
 import { createServer, Socket } from 'node:net';
-import type { SocketHandle } from '../../../src/gateway/nbd/index.ts';
+import type { SocketHandle } from '../../../src/gateway/nbd/adopt.ts';
 import { FrontPort } from '../../../src/node/data/front-port.ts';
 import type { KeptClient } from '../../../src/node/front/messages.ts';
 import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../../../src/node/runtime.ts';

@@ -3,7 +3,8 @@
  */
 import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
-import { Authentication, Swift } from '../../../../src/gateway/objects/index.ts';
+import { Authentication } from '../../../../src/gateway/objects/authentication.ts';
+import { Swift } from '../../../../src/gateway/objects/swift.ts';
 import { signToken } from '../../../../src/gateway/objects/tokens.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';

@@ -1,6 +1,6 @@
 /** Volumes and snapshots, through the admin API and through devices. */
 import { EMPTY, type VolumeId } from '../../../../src/base/index.ts';
-import type { VolumeView } from '../../../../src/gateway/index.ts';
+import type { VolumeView } from '../../../../src/gateway/admin.ts';
 import { ACCOUNT_LABEL, logOf } from '../../../../src/registry/index.ts';
 import { IO_FLUSH, IO_WRITE } from '../../../../src/volume/index.ts';
 import { submit } from '../../ownership/io.ts';

@@ -1,2 +1,0 @@
-export type { CliHandlers } from './cluster.ts';
-export { runCli } from './run.ts';
