@@ -14,7 +14,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { volumePath } from '../src/gateway/http/client.ts';
+import { volumePath } from '../src/api/client.ts';
 import { nodePaths } from '../src/node/cluster/layout.ts';
 import { groupMembers, readPidFile } from '../src/node/cluster/processes.ts';
 import { DATA_PID_FILE } from '../src/node/start-checks.ts';

@@ -1,6 +1,7 @@
 /** All volumes of a node that dies, each of them with a writer at another node. */
+
+import { volumePath } from '../../src/api/client.ts';
 import { assert } from '../../src/base/index.ts';
-import { volumePath } from '../../src/gateway/http/client.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';

@@ -1,7 +1,7 @@
 /** The owner of one volume is killed, or stands still and goes on, while others write. */
 import { closeSync, fstatSync, openSync, readdirSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { eventually } from '../../chaos/process/wait.ts';
-import { volumePath } from '../../src/gateway/http/client.ts';
+import { volumePath } from '../../src/api/client.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { groupMembers } from '../../src/node/cluster/processes.ts';
 import type { BenchResult } from '../main.ts';

@@ -1,7 +1,7 @@
 /** A writer at one node, while its volume leaves that node and comes back. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { volumePath } from '../../src/gateway/http/client.ts';
+import { volumePath } from '../../src/api/client.ts';
 import type { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';

@@ -1,7 +1,7 @@
 /** Random reads of a clone of a clone, a thousand times over, beside a clone of the origin. */
 import { join } from 'node:path';
+import { volumePath } from '../../src/api/client.ts';
 import { Prng } from '../../src/base/index.ts';
-import { volumePath } from '../../src/gateway/http/client.ts';
 import type { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, middlePair, note, type Pair, percentile } from '../support/figures.ts';

@@ -5,7 +5,7 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
-import { volumePath } from '../../src/gateway/http/client.ts';
+import { volumePath } from '../../src/api/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, middlePair, note } from '../support/figures.ts';
 import { BLOCK_BYTES, DATA, SUB_BLOCK_BYTES, timed, withNbd, writeAll } from '../support/nbd.ts';

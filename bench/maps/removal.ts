@@ -7,8 +7,8 @@
  */
 import { join } from 'node:path';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
+import { type AdminClient, volumePath } from '../../src/api/client.ts';
 import { Prng } from '../../src/base/index.ts';
-import { type AdminClient, volumePath } from '../../src/gateway/http/client.ts';
 import type { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { collect } from '../support/collection.ts';

@@ -2,8 +2,9 @@
  * Snapshot and clone through the admin API at three sizes, with 10,000 blocks written in each, in order and spread over
  * the size.
  */
+
+import { volumePath } from '../../src/api/client.ts';
 import { Prng } from '../../src/base/index.ts';
-import { volumePath } from '../../src/gateway/http/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, middlePair, note } from '../support/figures.ts';
 import { BLOCK_BYTES, withNbd, writeAll } from '../support/nbd.ts';

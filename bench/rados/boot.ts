@@ -1,5 +1,5 @@
 /** A boot storm: clones of one image, all of them read at once, and what that costs the OSD. */
-import { volumePath } from '../../src/gateway/http/client.ts';
+import { volumePath } from '../../src/api/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note } from '../support/figures.ts';
 import { runFio, type Target } from './fio.ts';

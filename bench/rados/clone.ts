@@ -1,5 +1,5 @@
 /** Making snapshots and clones, and the first write to each block that a clone shares. */
-import { volumePath } from '../../src/gateway/http/client.ts';
+import { volumePath } from '../../src/api/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note } from '../support/figures.ts';
 import { timed } from '../support/nbd.ts';

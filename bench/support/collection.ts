@@ -1,5 +1,5 @@
 /** Collections that benchmarks ask for. */
-import type { AdminClient } from '../../src/gateway/http/client.ts';
+import type { AdminClient } from '../../src/api/client.ts';
 import { sleep } from './processes.ts';
 
 /** Resolves when one that began after the call has ended. */

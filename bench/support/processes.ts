@@ -8,7 +8,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { AdminClient } from '../../src/gateway/http/client.ts';
+import { AdminClient } from '../../src/api/client.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { nodePaths } from '../../src/node/cluster/layout.ts';
 import { groupMembers, type ProcessIdentity, readPidFile, signalProcess } from '../../src/node/cluster/processes.ts';

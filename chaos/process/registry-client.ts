@@ -3,8 +3,9 @@
  * each at a node drawn at random, and looks at others for what it did. What it may see is in its models; whatever else
  * it sees is a violation.
  */
+
+import { type AdminClient, volumePath } from '../../src/api/client.ts';
 import { ArchipelagoError, type Prng } from '../../src/base/index.ts';
-import { type AdminClient, volumePath } from '../../src/gateway/http/client.ts';
 import { Violation } from '../checkers/checker.ts';
 import { MADE_BY, type Shown, VolumeModel } from './registry-model.ts';
 import { sleep, sleepUntilAborted } from './wait.ts';

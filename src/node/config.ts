@@ -8,7 +8,7 @@ import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { z } from 'zod';
 import { ArchipelagoError, abbreviate, isLoopback, nodeNameProblem } from '../base/index.ts';
-import type { SocketAccess } from '../gateway/unix-socket.ts';
+import type { SocketAccess } from '../gateway/sockets/unix-socket.ts';
 import { describeIssue } from './config-errors.ts';
 
 /** Renewals of a lease that fit into it: two may be lost before it ends. */

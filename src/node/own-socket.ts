@@ -1,6 +1,6 @@
 /** Unix sockets in a node's directory by which its own processes reach each other. */
 import type { Server } from 'node:net';
-import { bindUnixSocket } from '../gateway/unix-socket.ts';
+import { bindUnixSocket } from '../gateway/sockets/unix-socket.ts';
 
 /** Who may connect may start programs or read every file. */
 const OWNER_ALONE = { group: null, mode: 0o600 };

@@ -3,10 +3,11 @@
  * `Channel`: a table of methods for each side that answers. All of it travels as JSON, so there are no bytes and no
  * undefined in it.
  */
+
+import type { ClusterView, MembersView, NodeView } from '../api/admin.ts';
+import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
 import type { PartName, StoreStatus } from '../blocker/index.ts';
-import type { ClusterView, MembersView, NodeView } from '../gateway/admin.ts';
-import type { NodeMeasurements } from '../gateway/diagnostics.ts';
 import type { CollectionProgress } from '../mapper/index.ts';
 import type { FileCalls, IndexProgress, IndexReport, SnapshotReferences } from '../objects/index.ts';
 import type {

@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError, type Log } from '../base/index.ts';
-import { closedDirectory } from '../gateway/unix-socket.ts';
+import { closedDirectory } from '../gateway/sockets/unix-socket.ts';
 import * as layout from './cluster/layout.ts';
 import type { NodeConfig } from './config.ts';
 

@@ -6,8 +6,8 @@ import { expect, it } from 'vitest';
 import { Violation } from '../../chaos/checkers/checker.ts';
 import { RegistryClient } from '../../chaos/process/registry-client.ts';
 import { observeAll, type Shown } from '../../chaos/process/registry-model.ts';
+import type { AdminClient } from '../../src/api/client.ts';
 import { ArchipelagoError, Prng } from '../../src/base/index.ts';
-import type { AdminClient } from '../../src/gateway/http/client.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
 const RUNS = 40;

@@ -1,6 +1,6 @@
 /** Holds that outlive their node, and what takes them away. */
 import { expect } from 'vitest';
-import { AdminClient } from '../../src/gateway/http/client.ts';
+import { AdminClient } from '../../src/api/client.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';
 import { tryQemuIo } from './support/clients.ts';

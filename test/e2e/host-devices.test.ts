@@ -12,11 +12,11 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
-import type { VolumeInfoView, VolumeView } from '../../src/gateway/admin.ts';
+import type { VolumeInfoView, VolumeView } from '../../src/api/admin.ts';
+import { AdminClient } from '../../src/api/client.ts';
 import { format } from '../../src/gateway/host-device/formatting.ts';
 import { type MappedDevice, openHostDevices } from '../../src/gateway/host-device/host-devices.ts';
 import type { Ask } from '../../src/gateway/host-device/temporary-volumes.ts';
-import { AdminClient } from '../../src/gateway/http/client.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';

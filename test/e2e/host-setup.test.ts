@@ -3,7 +3,7 @@
  * directory as the store.
  */
 import { expect, it } from 'vitest';
-import type { ClusterView } from '../../src/gateway/admin.ts';
+import type { ClusterView } from '../../src/api/admin.ts';
 import { requireTools } from '../support/tools.ts';
 import type { Host } from './support/host.ts';
 import { processUsers, qemuIo, refusal, refused, SETUP_TOOLS, usePackage } from './support/host-setup.ts';

@@ -3,9 +3,9 @@ import { appendFileSync, copyFileSync, mkdirSync, readFileSync, renameSync, writ
 import { join } from 'node:path';
 import { parse, stringify } from 'smol-toml';
 import { expect, it } from 'vitest';
+import type { AdoptionView } from '../../src/api/admin.ts';
+import { AdminClient } from '../../src/api/client.ts';
 import { silentLog } from '../../src/base/index.ts';
-import type { AdoptionView } from '../../src/gateway/admin.ts';
-import { AdminClient } from '../../src/gateway/http/client.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { loadConfig } from '../../src/node/config.ts';
 import { readCopies } from '../../src/node/data/copies.ts';

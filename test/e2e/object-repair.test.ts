@@ -8,8 +8,8 @@ import { expect, it } from 'vitest';
 import { startCluster } from '../../chaos/process/cluster.ts';
 import { askFor, ownerOfFiles, serveFiles } from '../../chaos/process/file-service.ts';
 import { filesBelow } from '../../chaos/process/store-files.ts';
+import type { IndexCheckView } from '../../src/api/admin.ts';
 import { forEachBounded } from '../../src/base/index.ts';
-import type { IndexCheckView } from '../../src/gateway/admin.ts';
 import { atTestEnd } from './support/processes.ts';
 
 const NAMES = Array.from({ length: 120 }, (_, number) => `box/${100 + number}-file`);

@@ -2,8 +2,8 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
+import { AdminClient } from '../../src/api/client.ts';
 import { Prng } from '../../src/base/index.ts';
-import { AdminClient } from '../../src/gateway/http/client.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';

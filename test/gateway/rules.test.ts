@@ -4,10 +4,10 @@
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { parseBlockSize, parseSize } from '../../src/gateway/cli/sizes.ts';
+import { createBody, labelsBody } from '../../src/api/schemas.ts';
 import { checkedName } from '../../src/gateway/cli/volume-names.ts';
-import { createBody, labelsBody } from '../../src/gateway/http/schemas.ts';
 import type { Command } from '../../src/registry/commands.ts';
+import { parseBlockSize, parseSize } from '../../src/terminal/sizes.ts';
 import { creation, KIB, MIB, Story } from '../registry/story.ts';
 
 const PIB = 2 ** 50;

@@ -2,13 +2,13 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
+import type { AccountView, KeyView, PurgeView, UserView } from '../../api/admin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { AccountView, KeyView, PurgeView, UserView } from '../admin.ts';
+import { type Result, sheet, table } from '../../terminal/output.ts';
+import { formatSize } from '../../terminal/sizes.ts';
+import { quoted } from '../../terminal/text.ts';
 import { addLeaf, type Call, type CliSession } from './leaf.ts';
-import { type Result, sheet, table } from './output.ts';
 import { progressOf } from './progress.ts';
-import { formatSize } from './sizes.ts';
-import { quoted } from './text.ts';
 
 const FIRST_USER = 'admin';
 const NAMING = 'A user is ACCOUNT:USER, or either of both where that leaves no doubt.';

@@ -2,11 +2,11 @@
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
+import type { BackupView } from '../../api/admin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { BackupView } from '../admin.ts';
+import { visible } from '../../terminal/text.ts';
 import { descriptorOf } from '../images/addresses.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import { visible } from './text.ts';
 
 export function addBackupCommand(cluster: Command, session: CliSession): void {
   addLeaf(cluster, session, {

@@ -3,7 +3,7 @@
  * nothing of them.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { ClusterView } from '../admin.ts';
+import type { ClusterView } from '../../api/admin.ts';
 import type { Doctor } from './doctor.ts';
 import { parseTimeout } from './durations.ts';
 import { type CliOutput, outputFor } from './handler-output.ts';

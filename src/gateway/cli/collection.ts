@@ -1,13 +1,13 @@
 /** `archipelago gc …`: removing from the store what nothing refers to any more. */
 import { type Command, Option } from 'commander';
+import type { AdoptionView, CollectionView, FinishedCollectionView } from '../../api/admin.ts';
+import { condition } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
-import type { AdoptionView, CollectionView, FinishedCollectionView } from '../admin.ts';
-import { condition } from '../http/client.ts';
+import { sheet, table } from '../../terminal/output.ts';
+import { formatSize } from '../../terminal/sizes.ts';
+import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type Call, type CliSession } from './leaf.ts';
-import { sheet, table } from './output.ts';
 import { interruptible, progressOf } from './progress.ts';
-import { formatSize } from './sizes.ts';
-import { visible } from './text.ts';
 
 const POLL_MS = 200;
 const DOUBTFUL_ADVICE =

@@ -4,10 +4,10 @@
  * `$(reboot)`.
  */
 import type { Argument, Command } from 'commander';
+import type { ClusterView, VolumeView } from '../../api/admin.ts';
+import { connect, type LocateOptions, surroundings } from '../../api/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { ClusterView, VolumeView } from '../admin.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import { connect, type LocateOptions, surroundings } from './locate.ts';
 
 const ASK = '_complete';
 

@@ -1,8 +1,8 @@
 /** `archipelago csi`: volumes for Kubernetes. */
 import { type Command, Option } from 'commander';
+import { visible } from '../../terminal/text.ts';
 import type { DriverOptions } from '../csi/server.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import { visible } from './text.ts';
 
 export function addCsiCommand(program: Command, session: CliSession, version: string): void {
   addLeaf<Pick<DriverOptions, 'endpoint' | 'mode'>>(program, session, {

@@ -1,7 +1,7 @@
 /** `archipelago volume diff`: printed as it comes, however much differs. */
 import type { Command } from 'commander';
-import type { DiffView } from '../admin.ts';
-import { volumePath } from '../http/client.ts';
+import type { DiffView } from '../../api/admin.ts';
+import { volumePath } from '../../api/client.ts';
 import { addLeaf, type Call, type CliSession } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 

@@ -1,8 +1,8 @@
 /** `archipelago doctor`: the command and its report. The checks are in `src/node/doctor`. */
 import { type Command, Option } from 'commander';
+import type { LocateOptions } from '../../api/locate.ts';
+import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import type { LocateOptions } from './locate.ts';
-import { visible } from './text.ts';
 
 /** Worst first. `unchecked`: the check could not run. Only notes leave the exit status at 0. */
 const SEVERITIES = ['error', 'warning', 'unchecked', 'note'] as const;

@@ -1,8 +1,8 @@
 /** `volume export`: reads a volume through a snapshot of its own, so that I/O may go on meanwhile. */
 import { randomBytes } from 'node:crypto';
+import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
+import { type AdminClient, type KeptSession, volumePath } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES } from '../../base/index.ts';
-import type { VolumeInfoView, VolumeView } from '../admin.ts';
-import { type AdminClient, type KeptSession, volumePath } from '../http/client.ts';
 import { type CopyProgress, copyImage } from '../images/copy.ts';
 import { type Destination, type DestinationOptions, openDestination } from '../images/destination.ts';
 import { nbdSource } from '../images/ends.ts';

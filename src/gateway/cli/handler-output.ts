@@ -1,4 +1,4 @@
-import { printDiagnostic, printResult } from './output.ts';
+import { printDiagnostic, printResult } from '../../terminal/output.ts';
 
 /** Where handlers put what they have to say. */
 export interface CliOutput {

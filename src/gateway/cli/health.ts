@@ -1,7 +1,8 @@
 /** What is wrong with a cluster and what to type about it, the worst first. */
+
+import type { ClusterView } from '../../api/admin.ts';
 import { hostPaths, serviceNodes, unitOf } from '../../base/index.ts';
-import type { ClusterView } from '../admin.ts';
-import { formatSize } from './sizes.ts';
+import { formatSize } from '../../terminal/sizes.ts';
 
 /** Of the store, below which it is said. */
 const SCARCE_PART = 0.15;

@@ -1,9 +1,9 @@
 /** `archipelago node prepare-shutdown`: what archipelago-host.service runs when it stops. */
 import type { Command } from 'commander';
+import { printDiagnostic } from '../../terminal/output.ts';
+import { visible } from '../../terminal/text.ts';
 import type { MappedDevice } from '../host-device/host-devices.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import { printDiagnostic } from './output.ts';
-import { visible } from './text.ts';
 
 export function addPrepareShutdown(node: Command, session: CliSession): void {
   addLeaf(node, session, {

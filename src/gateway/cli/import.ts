@@ -2,16 +2,17 @@
  * `volume import`. The connection of the import itself is what keeps the new volume until it is complete: when this
  * process dies, however it dies, the node removes the volume.
  */
+
+import type { VolumeView } from '../../api/admin.ts';
+import { type AdminClient, volumePath } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, SECTOR_BYTES } from '../../base/index.ts';
-import type { VolumeView } from '../admin.ts';
-import { type AdminClient, volumePath } from '../http/client.ts';
+import { formatSize } from '../../terminal/sizes.ts';
 import { type CopyOptions, type CopyProgress, copyImage, type ImageSource } from '../images/copy.ts';
 import type { Disk } from '../images/disk.ts';
 import { nbdSink } from '../images/ends.ts';
 import { type ImageRequest, openImage } from '../images/open.ts';
 import { NbdClient } from '../nbd/client.ts';
 import { interruptible, type ProgressForm, progressOf } from './progress.ts';
-import { formatSize } from './sizes.ts';
 
 /**
  * A pipe tells its size at its end only. Volumes are thin, so it is read into one of this size, which then shrinks to

@@ -1,9 +1,9 @@
 /** How a command is put together: arguments, options, examples, what it does, and how its result leaves. */
 import { type Command, Option } from 'commander';
+import type { AdminClient } from '../../api/client.ts';
+import { connect, surroundings } from '../../api/locate.ts';
 import type { Clock } from '../../base/index.ts';
-import type { AdminClient } from '../http/client.ts';
-import { connect, surroundings } from './locate.ts';
-import { printResult, type Result } from './output.ts';
+import { printResult, type Result } from '../../terminal/output.ts';
 
 export interface GlobalOptions {
   json?: true;

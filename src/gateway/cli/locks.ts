@@ -1,7 +1,7 @@
 /** `archipelago volume open`, `close`, `lock` and `unlock`. The node that answers is the one that they are for. */
 import { type Command, Option } from 'commander';
-import type { LockView, OpenRequest } from '../admin.ts';
-import { condition, volumePath } from '../http/client.ts';
+import type { LockView, OpenRequest } from '../../api/admin.ts';
+import { condition, volumePath } from '../../api/client.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 

@@ -1,16 +1,16 @@
 /** `archipelago volume map`, `unmap` and `mapped`: volumes as block devices and directories of this host. */
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
+import type { VolumeInfoView } from '../../api/admin.ts';
+import { volumePath } from '../../api/client.ts';
 import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
-import type { VolumeInfoView } from '../admin.ts';
+import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
+import { visible } from '../../terminal/text.ts';
 import { FILE_SYSTEMS, type FileSystem } from '../host-device/file-system-names.ts';
 import type { HostDevices, HostDevicesOptions, MappedDevice } from '../host-device/host-devices.ts';
 import type { HostDeviceDriver } from '../host-device/record.ts';
 import type { Ask } from '../host-device/temporary-volumes.ts';
-import { volumePath } from '../http/client.ts';
 import { addLeaf, type Call, type CliSession } from './leaf.ts';
-import { printDiagnostic, type Result, table } from './output.ts';
-import { visible } from './text.ts';
 import { checkedName } from './volume-names.ts';
 
 /** `unmap` and `mapped` also work without a node, so they wait for one only briefly. */

@@ -1,7 +1,8 @@
 /** `archipelago cluster invite`, `invitations`, `revoke`, `join`, `remove`, `transfer-leader` and `upgrade`. */
 import { type Command, Option } from 'commander';
+import type { ClusterView, InvitationView, MembersView, OpenInvitation, TransferView } from '../../api/admin.ts';
 import { ArchipelagoError, HOST_DIRECTORY, hostPaths, installation, serviceNodes } from '../../base/index.ts';
-import type { ClusterView, InvitationView, MembersView, OpenInvitation, TransferView } from '../admin.ts';
+import { table } from '../../terminal/output.ts';
 import type { CliHandlers } from './cluster.ts';
 import { parseDuration } from './durations.ts';
 import { outputFor } from './handler-output.ts';
@@ -14,7 +15,6 @@ import {
   serviceOptions,
 } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import { table } from './output.ts';
 import { upgradeReport } from './views.ts';
 
 export function addMemberCommands(cluster: Command, session: CliSession, handlers: CliHandlers): void {

@@ -1,11 +1,11 @@
 /** `archipelago objects …`: checking and repairing the object index. */
 import { type Command, Option } from 'commander';
+import type { IndexCheckView, IndexProgressView } from '../../api/admin.ts';
 import { pause } from '../../base/index.ts';
-import type { IndexCheckView, IndexProgressView } from '../admin.ts';
+import { table } from '../../terminal/output.ts';
+import { visible } from '../../terminal/text.ts';
 import { addGroup, addLeaf, type Call, type CliSession } from './leaf.ts';
-import { table } from './output.ts';
 import { progressOf } from './progress.ts';
-import { visible } from './text.ts';
 
 const POLL_MS = 500;
 /** `--json` has up to 100. */

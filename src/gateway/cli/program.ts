@@ -1,6 +1,7 @@
 /** The CLI: commands, usage errors and exit statuses. */
 import { Command, CommanderError } from 'commander';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { printError, watchOutput } from '../../terminal/output.ts';
 import { addAccountCommands } from './account.ts';
 import { addBackupCommand } from './backup.ts';
 import { addClusterCommands, type CliHandlers } from './cluster.ts';
@@ -14,7 +15,6 @@ import { addGroup, type CliSession, jsonOption, nodeOptions } from './leaf.ts';
 import { addMappingCommands } from './mapping.ts';
 import { addMemberCommands } from './members.ts';
 import { addObjectCommands } from './objects.ts';
-import { printError, watchOutput } from './output.ts';
 import { addRestoreCommand } from './restore.ts';
 import { addRotateSecretCommand } from './rotate-secret.ts';
 import { addTransferCommands } from './transfer-commands.ts';

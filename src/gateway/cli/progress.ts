@@ -3,8 +3,8 @@
  * JSON a second for programs, and one at the end.
  */
 import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
-import { formatSize } from './sizes.ts';
-import { visible } from './text.ts';
+import { formatSize } from '../../terminal/sizes.ts';
+import { visible } from '../../terminal/text.ts';
 
 const EVERY_MS = 1_000;
 const UPDATES_A_SECOND = 8;

@@ -1,8 +1,8 @@
 /** `node recover`: what it tells people before and after. */
 import { type Command, Option } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
+import { table } from '../../terminal/output.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import { table } from './output.ts';
 import { startCommand } from './start-command.ts';
 
 export interface Recovery {

@@ -1,11 +1,11 @@
 /** `cluster restore`: what it tells people. */
 import { type Command, Option } from 'commander';
+import { sheet } from '../../terminal/output.ts';
+import { formatSize } from '../../terminal/sizes.ts';
+import { visible } from '../../terminal/text.ts';
 import { userOption } from './host-setup.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
-import { sheet } from './output.ts';
-import { formatSize } from './sizes.ts';
 import { startCommand } from './start-command.ts';
-import { visible } from './text.ts';
 
 export interface Restoration {
   readonly node: string;

@@ -1,7 +1,7 @@
 /** `archipelago cluster rotate-secret`. */
 import type { Command } from 'commander';
+import type { RotationView } from '../../api/admin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { RotationView } from '../admin.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
 export function addRotateSecretCommand(cluster: Command, session: CliSession): void {

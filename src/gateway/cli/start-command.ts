@@ -1,5 +1,5 @@
 import { serviceStartCommand } from '../../base/index.ts';
-import { quoted } from './text.ts';
+import { quoted } from '../../terminal/text.ts';
 
 /** The command line that starts the node of a configuration file. */
 export function startCommand(configFile: string): string {

@@ -9,11 +9,11 @@ import type {
   MigrationView,
   VolumeInfoView,
   VolumeView,
-} from '../admin.ts';
+} from '../../api/admin.ts';
+import { sheet, table } from '../../terminal/output.ts';
+import { formatSize } from '../../terminal/sizes.ts';
+import { visible } from '../../terminal/text.ts';
 import { healthLines } from './health.ts';
-import { sheet, table } from './output.ts';
-import { formatSize } from './sizes.ts';
-import { visible } from './text.ts';
 
 const NOTHING = '-';
 /** A whole PeerId would make the status table wider than 100 columns. Their first characters are all alike. */

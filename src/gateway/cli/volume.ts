@@ -1,6 +1,5 @@
 /** `archipelago volume …`, without import and export. */
 import { type Command, Option } from 'commander';
-import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
 import type {
   CheckView,
   CloneView,
@@ -9,14 +8,15 @@ import type {
   UriView,
   VolumeInfoView,
   VolumeView,
-} from '../admin.ts';
-import { type AdminClient, condition, volumePath } from '../http/client.ts';
+} from '../../api/admin.ts';
+import { type AdminClient, condition, volumePath } from '../../api/client.ts';
+import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
+import { printDiagnostic } from '../../terminal/output.ts';
+import { parseBlockSize, parseSize } from '../../terminal/sizes.ts';
+import { appearance, visible } from '../../terminal/text.ts';
 import { ATTACH_FORMATS, type AttachFormat, attachText } from './attaching.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { addLockCommands } from './locks.ts';
-import { printDiagnostic } from './output.ts';
-import { parseBlockSize, parseSize } from './sizes.ts';
-import { appearance, visible } from './text.ts';
 import {
   checkReport,
   cloneLine,

@@ -3,10 +3,10 @@
  * that a repeated request finds it; the snapshot goes only once the label is there, and until then tells the same.
  */
 import { status } from '@grpc/grpc-js';
+import type { VolumeView } from '../../api/admin.ts';
+import { condition, volumePath } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { VolumeView } from '../admin.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
-import { condition, volumePath } from '../http/client.ts';
 import { Refusal } from './refusal.ts';
 import type { Ask } from './volume-ids.ts';
 

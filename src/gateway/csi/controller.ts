@@ -7,10 +7,10 @@
  * finds it closed.
  */
 import { status } from '@grpc/grpc-js';
-import type { ClusterView, VolumeView } from '../admin.ts';
+import type { ClusterView, VolumeView } from '../../api/admin.ts';
+import { condition, volumePath } from '../../api/client.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
-import { condition, volumePath } from '../http/client.ts';
 import { capabilityProblem, checked, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
 import { ACCOUNT_LABEL, cloneOfDeleted, cloneSnapshot, cloneVolume, type NewClone } from './cloning.ts';
 import { list } from './lists.ts';

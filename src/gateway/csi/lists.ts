@@ -1,6 +1,6 @@
 /** Pages of volumes or snapshots, out of lists that have both. */
 import { status } from '@grpc/grpc-js';
-import type { VolumeView } from '../admin.ts';
+import type { VolumeView } from '../../api/admin.ts';
 import { Refusal } from './refusal.ts';
 import type { Ask } from './volume-ids.ts';
 

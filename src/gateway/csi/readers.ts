@@ -5,7 +5,7 @@
  */
 
 import { join } from 'node:path';
-import type { LockView } from '../admin.ts';
+import type { LockView } from '../../api/admin.ts';
 import { mountVolume } from '../host-device/file-systems.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { makePrivateDirectory } from '../host-device/private-directory.ts';

@@ -1,10 +1,10 @@
 /** The driver on its socket. */
 import { createServer } from 'node:net';
 import { Server, ServerCredentials, type ServiceDefinition, type UntypedServiceImplementation } from '@grpc/grpc-js';
+import type { AdminClient } from '../../api/client.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';
-import type { AdminClient } from '../http/client.ts';
-import { bindUnixSocket } from '../unix-socket.ts';
+import { bindUnixSocket } from '../sockets/unix-socket.ts';
 import { controllerService } from './controller.ts';
 import { identityService } from './identity.ts';
 import { InOrder } from './in-order.ts';

@@ -3,9 +3,9 @@
  * named because another one, or the same made anew, has other volumes of the same numbers.
  */
 import { status } from '@grpc/grpc-js';
+import type { IdentityView, VolumeInfoView, VolumeView } from '../../api/admin.ts';
+import { type AdminClient, volumePath } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { IdentityView, VolumeInfoView, VolumeView } from '../admin.ts';
-import { type AdminClient, volumePath } from '../http/client.ts';
 import { Refusal } from './refusal.ts';
 
 /** Which hosts have a node of a cluster: Kubernetes runs pods with volumes on those alone. */

@@ -7,9 +7,9 @@
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
+import type { UriView, VolumeInfoView, VolumeView } from '../../api/admin.ts';
+import { volumePath } from '../../api/client.ts';
 import { ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
-import type { UriView, VolumeInfoView, VolumeView } from '../admin.ts';
-import { volumePath } from '../http/client.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { FileSystem } from './file-system-names.ts';
 import type { HostDevices } from './host-devices.ts';

@@ -2,9 +2,10 @@
  * Volumes as block devices of this host. Each has a keeper, a process that outlives all daemons; this here starts and
  * ends those, and reads what they write.
  */
+
+import type { UriView } from '../../api/admin.ts';
+import { type AdminClient, volumePath } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
-import type { UriView } from '../admin.ts';
-import { type AdminClient, volumePath } from '../http/client.ts';
 import { parseNbdUri } from '../nbd/uri.ts';
 import { startKeeper } from './keeper.ts';
 import { mountAt } from './mounts.ts';

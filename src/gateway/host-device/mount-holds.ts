@@ -3,9 +3,10 @@
  * that `volume map --mount` took it, so `volume unmap` releases it even after a reboot, and never releases an open that
  * an operator or a platform took.
  */
+
+import type { HoldView, IdentityView, LockView, VolumeInfoView } from '../../api/admin.ts';
+import { condition, volumePath } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { HoldView, IdentityView, LockView, VolumeInfoView } from '../admin.ts';
-import { condition, volumePath } from '../http/client.ts';
 import type { Ask } from './temporary-volumes.ts';
 
 /** The value is `VOLUME NODE OPENING EARLIER`. A clone or a later open does not match it. */

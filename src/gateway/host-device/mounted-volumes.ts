@@ -4,9 +4,9 @@
  */
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { VolumeInfoView } from '../../api/admin.ts';
+import { AdminClient } from '../../api/client.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { VolumeInfoView } from '../admin.ts';
-import { AdminClient } from '../http/client.ts';
 import type { FileSystem } from './file-system-names.ts';
 import { mountVolume } from './file-systems.ts';
 import type { HostDevices, MappedDevice } from './host-devices.ts';

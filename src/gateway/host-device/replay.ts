@@ -3,8 +3,8 @@
  * Such a file system is mounted from a temporary clone instead. The clone's device stands in for that of the volume,
  * and is removed with it.
  */
-import type { IdentityView, VolumeView } from '../admin.ts';
-import { volumePath } from '../http/client.ts';
+import type { IdentityView, VolumeView } from '../../api/admin.ts';
+import { volumePath } from '../../api/client.ts';
 import type { HostDevices } from './host-devices.ts';
 import { type Ask, removeTemporary } from './temporary-volumes.ts';
 

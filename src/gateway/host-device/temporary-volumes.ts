@@ -2,9 +2,10 @@
  * Volumes that a host creates for its own use while it formats or mounts another volume. Their names are fixed, so a
  * later attempt finds what a crash left.
  */
+
+import type { VolumeInfoView } from '../../api/admin.ts';
+import { type AdminClient, condition, volumePath } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { VolumeInfoView } from '../admin.ts';
-import { type AdminClient, condition, volumePath } from '../http/client.ts';
 
 export type Ask = AdminClient['call'];
 

@@ -7,7 +7,7 @@ import { open, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { basename, dirname, join, resolve } from 'node:path';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import { formatSize } from '../cli/sizes.ts';
+import { formatSize } from '../../terminal/sizes.ts';
 import { NbdClient } from '../nbd/client.ts';
 import { descriptorOf, isNbd } from './addresses.ts';
 import { convert, type Following } from './convert.ts';

@@ -11,7 +11,7 @@ import {
   type VolumeId,
 } from '../../base/index.ts';
 import type { DeviceDirectory } from '../../volume/index.ts';
-import { bindUnixSocket } from '../unix-socket.ts';
+import { bindUnixSocket } from '../sockets/unix-socket.ts';
 import { adopt, handleOf, type SocketHandle } from './adopt.ts';
 import { BufferPool } from './buffers.ts';
 import { Connection, type MovingClient, type NbdClient, type TakeClient } from './connection.ts';

@@ -3,11 +3,11 @@
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
+import { createServer } from '../../api/node-http.ts';
 import type { Log } from '../../base/index.ts';
-import { type TlsFiles, tlsServer } from '../http/certificates.ts';
-import { limitConnections } from '../http/connection-limit.ts';
-import { listenAt } from '../http/listeners.ts';
-import { createServer } from '../http/node-http.ts';
+import { type TlsFiles, tlsServer } from '../sockets/certificates.ts';
+import { limitConnections } from '../sockets/connection-limit.ts';
+import { listenAt } from '../sockets/listeners.ts';
 import { Connections } from './connections.ts';
 import { type Answer, decodePath, split, text } from './exchange.ts';
 import { createClientResolver, type ProxyOptions } from './proxies.ts';

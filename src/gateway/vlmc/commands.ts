@@ -2,10 +2,11 @@
  * What the commands of the original's `vlmc` do here, and print. Their complaints are its own, word for word: scripts
  * look for them.
  */
+
+import type { CloneView, LockView, UriView, VolumeInfoView, VolumeView } from '../../api/admin.ts';
+import { type AdminClient, condition, volumePath } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { CloneView, LockView, UriView, VolumeInfoView, VolumeView } from '../admin.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
-import { type AdminClient, condition, volumePath } from '../http/client.ts';
 import { NbdClient } from '../nbd/client.ts';
 import type { Given } from './arguments.ts';
 import { hashOf } from './hash.ts';

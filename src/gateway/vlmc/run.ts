@@ -2,11 +2,12 @@
  * `vlmc`: the original Archipelago's tool for volumes, for scripts that call it. Prints complaints where it did, and
  * why, which it did not, on standard error.
  */
+
+import type { AdminClient } from '../../api/client.ts';
+import { connect, surroundings } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import { connect, surroundings } from '../cli/locate.ts';
-import { printError, watchOutput } from '../cli/output.ts';
+import { printError, watchOutput } from '../../terminal/output.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';
-import type { AdminClient } from '../http/client.ts';
 import { parseArguments } from './arguments.ts';
 import { COMMANDS, type Tools } from './commands.ts';
 

@@ -3,7 +3,7 @@ import { closeSync, existsSync, mkdtempSync, openSync, rmdirSync, statSync } fro
 import { join } from 'node:path';
 import { ArchipelagoError, installation } from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
-import { quoted } from '../../gateway/cli/text.ts';
+import { quoted } from '../../terminal/text.ts';
 import { canEnter, refuseClosedParent } from '../host/closed-parent.ts';
 import { findUser, SERVICE_USER, type SystemUser } from '../host/users.ts';
 

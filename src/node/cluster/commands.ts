@@ -2,7 +2,7 @@
 import { relative, resolve } from 'node:path';
 import { ArchipelagoError, installation } from '../../base/index.ts';
 import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
-import { quoted } from '../../gateway/cli/text.ts';
+import { quoted } from '../../terminal/text.ts';
 import { STOP_TIMEOUT_MS, type Stopped } from './daemons.ts';
 import { down, watch } from './down.ts';
 import { STORE_KINDS, type StoreKind } from './layout.ts';

@@ -2,8 +2,9 @@
  * How `up` raises the feature level: always for a new cluster, and for an existing one when no member needs the older
  * version.
  */
+
+import type { ClusterView } from '../../api/admin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { ClusterView } from '../../gateway/admin.ts';
 import type { ReadyNode, StartingCluster } from './starting-cluster.ts';
 
 /** Resolves when every node is at the newest level. */

@@ -20,9 +20,9 @@ import {
 } from '../../base/index.ts';
 import { checkFileStore } from '../../blocker/index.ts';
 import type { CliOutput, JoinOptions } from '../../gateway/cli/cluster.ts';
-import { quoted } from '../../gateway/cli/text.ts';
-import { checkSocketPath, closedDirectory } from '../../gateway/unix-socket.ts';
+import { checkSocketPath, closedDirectory } from '../../gateway/sockets/unix-socket.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
+import { quoted } from '../../terminal/text.ts';
 import { checkStoreOwner, withStoreHint } from '../access-check/files.ts';
 import { bootId } from '../boot-id.ts';
 import { type FirstMember, loadConfig, type NodeConfig, parseConfig } from '../config.ts';

@@ -2,9 +2,10 @@
  * The requests that `up` sends to the nodes of a starting cluster. Each is retried until it succeeds, a daemon exits,
  * or the start is given up.
  */
+
+import type { ClusterView } from '../../api/admin.ts';
+import { AdminClient } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, type ErrorCode, pause } from '../../base/index.ts';
-import type { ClusterView } from '../../gateway/admin.ts';
-import { AdminClient } from '../../gateway/http/client.ts';
 import type { ClusterEnvironment, Daemon, Node } from './daemons.ts';
 import { wasRemoved } from './layout.ts';
 import type { StartMonitor } from './start-monitor.ts';

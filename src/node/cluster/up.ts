@@ -1,7 +1,7 @@
 /** `archipelago up`: from a directory that may be empty to a cluster that answers. */
 import { mkdirSync } from 'node:fs';
 import { ArchipelagoError, hostPaths, serviceNodes, startHint } from '../../base/index.ts';
-import { checkSocketPath } from '../../gateway/unix-socket.ts';
+import { checkSocketPath } from '../../gateway/sockets/unix-socket.ts';
 import { type ClusterEnvironment, type Daemon, inspect, type Node, startDaemon, stopDaemons } from './daemons.ts';
 import {
   type MakeIdentity,

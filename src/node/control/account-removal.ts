@@ -2,8 +2,9 @@
  * What an account leaves behind after its last user: it is purged, or passed to a new user who explicitly reuses the
  * name.
  */
+
+import type { PurgeView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
-import type { PurgeView } from '../../gateway/admin.ts';
 import { REVOCATION_MS } from '../../gateway/objects/authentication.ts';
 import {
   type AccountRecord,

@@ -2,8 +2,9 @@
  * Accounts as an operator sees them. An account has no record of its own in the registry: it consists of users,
  * labelled volumes and index entries.
  */
+
+import type { AccountView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, withTimeout } from '../../base/index.ts';
-import type { AccountView } from '../../gateway/admin.ts';
 import { ACCOUNT_USAGE_LEVEL, type AskFiles } from '../../objects/index.ts';
 import { ACCOUNT_LABEL, type Registry } from '../../registry/index.ts';
 

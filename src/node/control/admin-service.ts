@@ -3,7 +3,7 @@
  * owner, wherever that is, or by this node's data process when there is none. Reads wait for a quorum, so that a client
  * sees on each node what it did on another.
  */
-import { ArchipelagoError, type Clock, type LivenessEpoch, pause, type VolumeId } from '../../base/index.ts';
+
 import type {
   AccountView,
   AdminService,
@@ -34,8 +34,9 @@ import type {
   UriView,
   VolumeInfoView,
   VolumeView,
-} from '../../gateway/admin.ts';
-import type { DiagnosticsView } from '../../gateway/diagnostics.ts';
+} from '../../api/admin.ts';
+import type { DiagnosticsView } from '../../api/diagnostics.ts';
+import { ArchipelagoError, type Clock, type LivenessEpoch, pause, type VolumeId } from '../../base/index.ts';
 import type { AskFiles } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import {

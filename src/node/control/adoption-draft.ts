@@ -2,8 +2,9 @@
  * The plan of a `gc adopt` while it is made: its commands, which are applied to a private copy of the registry, and its
  * report.
  */
+
+import type { AdoptedView, AdoptionView } from '../../api/admin.ts';
 import { type Clock, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
-import type { AdoptedView, AdoptionView } from '../../gateway/admin.ts';
 import {
   type Command,
   type CommandValues,

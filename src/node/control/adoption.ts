@@ -3,8 +3,9 @@
  * It first computes a plan without changing anything; a dry run stops there. An interrupted run can be repeated. It
  * removes nothing from the store.
  */
+
+import type { AdoptionView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { AdoptionView } from '../../gateway/admin.ts';
 import { type Command, type CommandValues, logOf, type Registry } from '../../registry/index.ts';
 import type { Ask, DataMethods } from '../protocol.ts';
 import { baseSetOf } from '../registry-copy/base.ts';

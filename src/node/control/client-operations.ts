@@ -1,6 +1,7 @@
 /** The clients of a volume, on all nodes: who they are, and how they are sent away for good. */
+
+import type { ClientView, DisconnectView } from '../../api/admin.ts';
 import { type Clock, isAddressOf, type VolumeId } from '../../base/index.ts';
-import type { ClientView, DisconnectView } from '../../gateway/admin.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { endOwnership } from './ending-ownership.ts';

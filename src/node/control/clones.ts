@@ -3,8 +3,8 @@
  * source, so nothing is copied.
  */
 import { posix } from 'node:path';
+import type { CloneFileRequest, CloneRequest } from '../../api/admin.ts';
 import { ArchipelagoError, SECTOR_BYTES, type VolumeId } from '../../base/index.ts';
-import type { CloneFileRequest, CloneRequest } from '../../gateway/admin.ts';
 import { formatByName } from '../../gateway/images/formats.ts';
 import { isReadableByOthers } from '../../gateway/objects/access.ts';
 import type { AskFiles, DiskMap, DiskQuery, Place } from '../../objects/index.ts';

@@ -2,8 +2,8 @@
  * Serves `GET /v1/diagnostics`: measures this node, and collects the measurements of the others. It needs no quorum.
  */
 import { readFileSync } from 'node:fs';
+import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../api/diagnostics.ts';
 import type { Clock } from '../../base/index.ts';
-import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../gateway/diagnostics.ts';
 import type { Registry } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { openFileLimit } from '../data/open-files.ts';

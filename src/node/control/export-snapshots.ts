@@ -2,8 +2,9 @@
  * Snapshots that exports read, each kept by its export's connection: when that ends, whatever has ended it, the
  * snapshot goes. A label tells of those that a node leaves behind when it dies itself, and its next start removes them.
  */
+
+import type { VolumeView } from '../../api/admin.ts';
 import { type Clock, pause, type VolumeId } from '../../base/index.ts';
-import type { VolumeView } from '../../gateway/admin.ts';
 import type { Registry } from '../../registry/index.ts';
 
 const LABEL = 'archipelago/export';

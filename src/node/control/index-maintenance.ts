@@ -2,8 +2,9 @@
  * `objects check` and `objects repair`. A check reads the store at this node; a repair runs at the owner of the object
  * index.
  */
+
+import type { IndexCheckView, IndexService } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
-import type { IndexCheckView, IndexService } from '../../gateway/admin.ts';
 import { NO_INDEX_REPORT } from '../../objects/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';

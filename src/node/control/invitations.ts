@@ -3,8 +3,8 @@
  * it answers.
  */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
+import type { InvitationView, OpenInvitation } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { InvitationView, OpenInvitation } from '../../gateway/admin.ts';
 import type { GuestService } from '../../net/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry } from '../../registry/index.ts';

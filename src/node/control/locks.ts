@@ -2,8 +2,9 @@
  * Open, close, lock and unlock, by this node, and the first two for others as well. The registry decides; what it has
  * decided is in force once the owner's data process has seen it, so a command is answered only then.
  */
+
+import type { CloseRequest, LockView, OpenRequest } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, type LivenessEpoch, pause, type VolumeId } from '../../base/index.ts';
-import type { CloseRequest, LockView, OpenRequest } from '../../gateway/admin.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { type Command, propose, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import { endOwnership } from './ending-ownership.ts';

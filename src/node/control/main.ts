@@ -5,10 +5,10 @@
 import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { ClusterView } from '../../api/admin.ts';
 import { ArchipelagoError, type Log, Prng, withTimeout } from '../../base/index.ts';
-import type { ClusterView } from '../../gateway/admin.ts';
+import { type HttpServer, startHttpServer } from '../../gateway/admin/server.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
-import { type HttpServer, startHttpServer } from '../../gateway/http/server.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import type { AskFiles } from '../../objects/index.ts';
 import { RaftNode } from '../../raft/index.ts';

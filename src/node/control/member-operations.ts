@@ -1,6 +1,7 @@
 /** Removing a node, choosing the leader, and ending an upgrade, as an operator asks for it on any node. */
+
+import type { MembersView, TransferView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, frontUnitOf, hostPaths, pause, serviceNodes, unitOf } from '../../base/index.ts';
-import type { MembersView, TransferView } from '../../gateway/admin.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { LATEST_LEVEL, propose, type Registry } from '../../registry/index.ts';
 import { lackingKey } from '../shared-key.ts';

@@ -3,8 +3,8 @@
  * process has counted, and what the data process has. docs/metrics.md explains each of our own.
  */
 import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client';
+import type { AccountView } from '../../api/admin.ts';
 import { type Clock, withTimeout } from '../../base/index.ts';
-import type { AccountView } from '../../gateway/admin.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import { FAILURES, IO_NAMES } from '../../volume/index.ts';

@@ -1,8 +1,8 @@
 /** Users of files, as an administrator adds and removes them. */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
+import type { KeyView, NewUser, RotationView, UserView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
-import type { KeyView, NewUser, RotationView, UserView } from '../../gateway/admin.ts';
 import { REVOCATION_MS } from '../../gateway/objects/authentication.ts';
 import { hashGeneratedKey, hashKey, newKey } from '../../gateway/objects/keys.ts';
 import type { RaftNode } from '../../raft/index.ts';

@@ -2,8 +2,9 @@
  * Volumes as the admin API shows them, one or many: the registry's records with what all nodes that answer know of
  * them.
  */
+
+import type { ListRequest, VolumeView } from '../../api/admin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { ListRequest, VolumeView } from '../../gateway/admin.ts';
 import type { Registry, VolumeRecord } from '../../registry/index.ts';
 import type { VolumeStats } from '../../volume/index.ts';
 import type { Answer, Given, NodeMethods } from '../protocol.ts';

@@ -1,6 +1,7 @@
 /** Volumes as the admin API shows them: what the registry says, with what the nodes know of those that are open. */
+
+import type { CloneRequest, CloneView, CollectionView, HoldView, VolumeView } from '../../api/admin.ts';
 import { assert, type VolumeId } from '../../base/index.ts';
-import type { CloneRequest, CloneView, CollectionView, HoldView, VolumeView } from '../../gateway/admin.ts';
 import type { CollectionProgress } from '../../mapper/index.ts';
 import { ACCOUNT_LABEL, type CollectionRecord, type Registry, type VolumeRecord } from '../../registry/index.ts';
 import type { VolumeStats } from '../../volume/index.ts';

@@ -3,8 +3,8 @@ import type { ArchipelagoError } from '../../base/index.ts';
 import type { PoolReport } from '../../blocker/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { isStoreScarce } from '../../gateway/cli/health.ts';
-import { formatSize } from '../../gateway/cli/sizes.ts';
-import { quoted } from '../../gateway/cli/text.ts';
+import { formatSize } from '../../terminal/sizes.ts';
+import { quoted } from '../../terminal/text.ts';
 import type { radosLocation } from '../open-store.ts';
 import { error, note, octal, remedyOf, sentence, unchecked, warning } from './findings.ts';
 

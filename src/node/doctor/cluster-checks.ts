@@ -1,8 +1,8 @@
 /** Checks of the cluster's status, which nodes of older versions report as well. */
-import type { ClusterView } from '../../gateway/admin.ts';
+import type { ClusterView } from '../../api/admin.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { isStoreScarce, votersOf } from '../../gateway/cli/health.ts';
-import { formatSize } from '../../gateway/cli/sizes.ts';
+import { formatSize } from '../../terminal/sizes.ts';
 import { error, note, unchecked, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 

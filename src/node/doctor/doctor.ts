@@ -2,10 +2,11 @@
  * `archipelago doctor`: runs all checks. None changes anything, each has a time limit, and one that cannot run is a
  * finding too.
  */
+
+import type { CollectionView } from '../../api/admin.ts';
+import { type Surroundings, surroundings } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
-import type { CollectionView } from '../../gateway/admin.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
-import { type Surroundings, surroundings } from '../../gateway/cli/locate.ts';
 import { MEASURE_LEVEL } from '../control/diagnostics.ts';
 import { checkMembers, checkQuorum, checkSpace, checkVersions } from './cluster-checks.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';

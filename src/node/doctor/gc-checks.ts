@@ -1,9 +1,9 @@
 /** Checks of garbage collection. */
 import { isDeepStrictEqual } from 'node:util';
+import type { CollectionView } from '../../api/admin.ts';
+import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import { type Clock, pause } from '../../base/index.ts';
-import type { CollectionView } from '../../gateway/admin.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import type { DiagnosticsView } from '../../gateway/diagnostics.ts';
 import { note, sentence, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 

@@ -1,9 +1,9 @@
 /** The nodes of this host that `doctor` examines, whether they run or not. */
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
+import { dataDirectories, locate, type Surroundings } from '../../api/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DoctorOptions } from '../../gateway/cli/doctor.ts';
-import { dataDirectories, locate, type Surroundings } from '../../gateway/cli/locate.ts';
 import { nodePaths, wasRemoved } from '../cluster/layout.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
 

@@ -1,7 +1,7 @@
 /** Checks of what the running nodes measure: clock skew, the latency of the Raft log, and limits of open files. */
-import type { ClusterView } from '../../gateway/admin.ts';
+import type { ClusterView } from '../../api/admin.ts';
+import type { NodeDiagnostics } from '../../api/diagnostics.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import type { NodeDiagnostics } from '../../gateway/diagnostics.ts';
 import { maxNbdClients } from '../data/open-files.ts';
 import { error, note, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';

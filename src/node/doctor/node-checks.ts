@@ -1,9 +1,10 @@
 /** Contacts a node of this host, and checks what belongs to it alone. */
+
+import type { ClusterView, IdentityView } from '../../api/admin.ts';
+import { AdminClient } from '../../api/client.ts';
+import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
-import type { ClusterView, IdentityView } from '../../gateway/admin.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import type { DiagnosticsView } from '../../gateway/diagnostics.ts';
-import { AdminClient } from '../../gateway/http/client.ts';
 import type { NodeConfig } from '../config.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { type HostNode, nodeAt } from './host-nodes.ts';

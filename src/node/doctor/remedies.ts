@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { HOST_DIRECTORY, type Installation } from '../../base/index.ts';
-import { quoted } from '../../gateway/cli/text.ts';
+import { quoted } from '../../terminal/text.ts';
 
 export interface Remedies {
   command(args: string): string;

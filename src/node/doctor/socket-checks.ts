@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import { quoted } from '../../gateway/cli/text.ts';
-import { closedDirectory, groupId, type SocketAccess } from '../../gateway/unix-socket.ts';
+import { closedDirectory, groupId, type SocketAccess } from '../../gateway/sockets/unix-socket.ts';
+import { quoted } from '../../terminal/text.ts';
 import type { NodeConfig } from '../config.ts';
 import { error, octal, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';

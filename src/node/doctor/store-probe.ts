@@ -6,7 +6,7 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { ArchipelagoError } from '../../base/index.ts';
 import { checkFileStore, findKeyring, RadosInspector } from '../../blocker/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import { quoted } from '../../gateway/cli/text.ts';
+import { quoted } from '../../terminal/text.ts';
 import { systemClock } from '../clock.ts';
 import { radosLocation } from '../open-store.ts';
 import { cephFailure, checkKeyringMode, checkPool, type RadosLocation, shareWith } from './ceph-checks.ts';

@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Installation } from '../../base/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
-import { quoted } from '../../gateway/cli/text.ts';
+import { quoted } from '../../terminal/text.ts';
 import { note, warning } from './findings.ts';
 
 const PACKAGE_UNITS = '/lib/systemd/system';

@@ -10,7 +10,7 @@ import { existsSync } from 'node:fs';
 import net from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { ArchipelagoError } from '../../base/index.ts';
-import { bindUnixSocket } from '../../gateway/unix-socket.ts';
+import { bindUnixSocket } from '../../gateway/sockets/unix-socket.ts';
 import type { NbdPlaces } from './messages.ts';
 
 interface BoundHandle {

@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
-import { quoted } from '../../gateway/cli/text.ts';
+import { quoted } from '../../terminal/text.ts';
 
 export function refuseClosedParent(path: string, user: { name: string }): void {
   const parent = dirname(path);

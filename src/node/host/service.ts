@@ -3,6 +3,8 @@
  * `node enable` share them.
  */
 import { chmodSync, existsSync, statSync } from 'node:fs';
+import type { ClusterView } from '../../api/admin.ts';
+import { AdminClient } from '../../api/client.ts';
 import {
   ArchipelagoError,
   type Clock,
@@ -13,8 +15,6 @@ import {
   serviceNodes,
   unitOf,
 } from '../../base/index.ts';
-import type { ClusterView } from '../../gateway/admin.ts';
-import { AdminClient } from '../../gateway/http/client.ts';
 import { nodePaths } from '../cluster/layout.ts';
 import { isFree, listeners } from '../cluster/ports.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';

@@ -1,6 +1,7 @@
 /** What `cluster backup` writes: the registry of this moment, as the copy in the store has it. */
+
+import type { BackupView } from '../../api/admin.ts';
 import type { Clock } from '../../base/index.ts';
-import type { BackupView } from '../../gateway/admin.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import type { Registry } from '../../registry/index.ts';
 import { packCopy } from './whole.ts';

@@ -1,7 +1,7 @@
 /** The output of the account commands, and of a clone's account. */
 import { execFileSync } from 'node:child_process';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { serve } from '../http/serve.ts';
+import { serve } from '../admin/serve.ts';
 import { cli } from './run.ts';
 
 let node: Awaited<ReturnType<typeof serve>>;

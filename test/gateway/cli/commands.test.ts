@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError, ERROR_CODES } from '../../../src/base/index.ts';
-import { type Served, serve } from '../http/serve.ts';
+import { type Served, serve } from '../admin/serve.ts';
 import { cli, type RunOptions } from './run.ts';
 
 const GIB = 1024 ** 3;

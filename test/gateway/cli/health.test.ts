@@ -1,6 +1,6 @@
 /** The first lines of `cluster status`: what is wrong, and what to type. */
 import { expect, it } from 'vitest';
-import type { ClusterView, NodeView } from '../../../src/gateway/admin.ts';
+import type { ClusterView, NodeView } from '../../../src/api/admin.ts';
 import { healthLines } from '../../../src/gateway/cli/health.ts';
 
 const node = (name: string, fields: Partial<NodeView> = {}): NodeView => ({

@@ -1,7 +1,7 @@
 /** The output and exit status of `objects check` and `objects repair`. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { NO_INDEX_REPORT } from '../../../src/objects/index.ts';
-import { serve } from '../http/serve.ts';
+import { serve } from '../admin/serve.ts';
 import { cli } from './run.ts';
 
 const DAMAGED = {

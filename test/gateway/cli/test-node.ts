@@ -7,7 +7,7 @@ import { ArchipelagoError, type Epoch, silentLog, type VolumeId } from '../../..
 import { NbdServer } from '../../../src/gateway/nbd/server.ts';
 import { unixNbdUri } from '../../../src/gateway/nbd/uri.ts';
 import { type Device, type Extent, IO_READ, IO_WRITE, IO_ZERO, type VolumeIo } from '../../../src/volume/device.ts';
-import { type Served, serve } from '../http/serve.ts';
+import { type Served, serve } from '../admin/serve.ts';
 
 const GRAIN_BYTES = 64 * 1024;
 

@@ -8,7 +8,7 @@ import type { Command } from 'commander';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { makeProgram } from '../../../src/gateway/cli/program.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { type Served, serve } from '../http/serve.ts';
+import { type Served, serve } from '../admin/serve.ts';
 import { cli, LAUNCHER } from './run.ts';
 
 const refuse = () => Promise.reject(new Error('not here'));

@@ -1,6 +1,6 @@
 /** Tables and sheets for people. */
 import { expect, it } from 'vitest';
-import type { NodeView, VolumeView } from '../../../src/gateway/admin.ts';
+import type { NodeView, VolumeView } from '../../../src/api/admin.ts';
 import { clusterReport, volumeSheet, volumeTable } from '../../../src/gateway/cli/views.ts';
 
 const MIB = 1 << 20;

@@ -1,8 +1,8 @@
 /** The CSI controller service over gRPC, against a real daemon. */
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import type { ClusterView, UriView, VolumeView } from '../../../src/api/admin.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import type { ClusterView, UriView, VolumeView } from '../../../src/gateway/admin.ts';
 import type { Ask } from '../../../src/gateway/csi/volume-ids.ts';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
 import { block, type Driver, fileSystem, MIB, MODE, range, serveDriver, shareDriver } from './driver.ts';

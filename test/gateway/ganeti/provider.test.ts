@@ -8,7 +8,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest';
 import { installProvider } from '../../../src/gateway/ganeti/install.ts';
 import { runToEnd } from '../../e2e/support/processes.ts';
 import { requireTools } from '../../support/tools.ts';
-import { serve } from '../http/serve.ts';
+import { serve } from '../admin/serve.ts';
 
 requireTools(['python3'])('the provider', () => {
   let home: string;

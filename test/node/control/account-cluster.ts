@@ -2,8 +2,9 @@
  * The admin service and the object gateway of one node, in this process: the real registry, object service and layouts
  * over a store in memory.
  */
+
+import type { NewUser } from '../../../src/api/admin.ts';
 import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
-import type { NewUser } from '../../../src/gateway/admin.ts';
 import { Authentication } from '../../../src/gateway/objects/authentication.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { type AdminServiceOptions, NodeAdminService } from '../../../src/node/control/admin-service.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { NodeDiagnostics } from '../../../src/gateway/diagnostics.ts';
+import type { NodeDiagnostics } from '../../../src/api/diagnostics.ts';
 import { checkClocks, checkFileLimits, checkLogDisk } from '../../../src/node/doctor/measurement-checks.ts';
 import { remediesFor } from '../../../src/node/doctor/remedies.ts';
 

@@ -3,8 +3,8 @@
  * good.
  */
 
+import type { IndexCheckView } from '../../../../src/api/admin.ts';
 import type { ArchipelagoError, VolumeId } from '../../../../src/base/index.ts';
-import type { IndexCheckView } from '../../../../src/gateway/admin.ts';
 import { decodeHeader } from '../../../../src/mapper/index.ts';
 import { CONTAINER, checkEverything, checkObject, OBJECT_NAMES } from '../checks.ts';
 import { ACCOUNT } from '../cluster/gateway.ts';

@@ -1,6 +1,7 @@
 /** Volumes and snapshots, through the admin API and through devices. */
+
+import type { VolumeView } from '../../../../src/api/admin.ts';
 import { EMPTY, type VolumeId } from '../../../../src/base/index.ts';
-import type { VolumeView } from '../../../../src/gateway/admin.ts';
 import { ACCOUNT_LABEL, logOf } from '../../../../src/registry/index.ts';
 import { IO_FLUSH, IO_WRITE } from '../../../../src/volume/index.ts';
 import { submit } from '../../ownership/io.ts';

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { ArchipelagoError } from '../../../src/base/index.ts';
-import { printError, printResult, table } from '../../../src/gateway/cli/output.ts';
-import { appearance, quoted, visible } from '../../../src/gateway/cli/text.ts';
+import { ArchipelagoError } from '../../src/base/index.ts';
+import { printError, printResult, table } from '../../src/terminal/output.ts';
+import { appearance, quoted, visible } from '../../src/terminal/text.ts';
 
 describe('text of users', () => {
   it('moves no cursor, hides nothing and turns no direction', () => {

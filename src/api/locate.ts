@@ -2,8 +2,8 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
-import { ArchipelagoError, type Clock, type HostPaths, hostPaths, serviceNodes, startHint } from '../../base/index.ts';
-import { AdminClient } from '../http/client.ts';
+import { ArchipelagoError, type Clock, type HostPaths, hostPaths, serviceNodes, startHint } from '../base/index.ts';
+import { AdminClient } from './client.ts';
 
 /** A node that does not answer this soon is passed over for the next one. */
 const PROBE_TIMEOUT_MS = 1_500;

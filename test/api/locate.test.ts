@@ -3,10 +3,10 @@ import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { startHint } from '../../../src/base/index.ts';
-import { connect, dataDirectories, type LocateOptions, locate, surroundings } from '../../../src/gateway/cli/locate.ts';
-import { systemClock } from '../../../src/node/clock.ts';
-import { type Served, serve } from '../http/serve.ts';
+import { connect, dataDirectories, type LocateOptions, locate, surroundings } from '../../src/api/locate.ts';
+import { startHint } from '../../src/base/index.ts';
+import { systemClock } from '../../src/node/clock.ts';
+import { type Served, serve } from '../gateway/admin/serve.ts';
 
 let cwd: string;
 let systemDirectory: string;

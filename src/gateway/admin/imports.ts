@@ -4,8 +4,8 @@
  * its import is finished.
  */
 import type { ServerResponse } from 'node:http';
+import type { AdminService, VolumeView } from '../../api/admin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { AdminService, VolumeView } from '../admin.ts';
 
 interface OpenImport {
   response: ServerResponse;

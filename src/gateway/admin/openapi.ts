@@ -1,7 +1,7 @@
 /** The OpenAPI document, made of the route table. */
 import { z } from 'zod';
+import { errorView } from '../../api/schemas.ts';
 import type { Route } from './routes.ts';
-import { errorView } from './schemas.ts';
 
 interface JsonSchema {
   properties?: Record<string, JsonSchema>;

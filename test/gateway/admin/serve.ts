@@ -4,7 +4,7 @@ import { request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { silentLog } from '../../../src/base/index.ts';
-import { type HttpServer, type HttpServerOptions, startHttpServer } from '../../../src/gateway/http/server.ts';
+import { type HttpServer, type HttpServerOptions, startHttpServer } from '../../../src/gateway/admin/server.ts';
 import { type MemoryAdmin, memoryAdmin } from './memory-admin.ts';
 
 export interface Served {

@@ -11,7 +11,7 @@ import {
   SECTOR_BYTES,
   sizeProblem,
   volumeNameProblem,
-} from '../../base/index.ts';
+} from '../base/index.ts';
 
 /** Volumes in one answer, where pages are asked for. */
 const MAX_PAGE = 1000;

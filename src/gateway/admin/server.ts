@@ -2,11 +2,11 @@
 import type { Server, ServerResponse } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
+import type { AdminService } from '../../api/admin.ts';
 import { ArchipelagoError, abbreviate, isLoopback, type Log } from '../../base/index.ts';
-import type { AdminService } from '../admin.ts';
-import type { SocketAccess } from '../unix-socket.ts';
+import { listenOnTcp, listenOnUnix, type TcpListen } from '../sockets/listeners.ts';
+import type { SocketAccess } from '../sockets/unix-socket.ts';
 import { Imports } from './imports.ts';
-import { listenOnTcp, listenOnUnix, type TcpListen } from './listeners.ts';
 import type { Route } from './routes.ts';
 
 /** Of a body, in the log. */

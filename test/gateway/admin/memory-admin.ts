@@ -2,8 +2,8 @@
  * An AdminService that keeps everything in a Map: enough to see that the plumbing before it asks for the right things.
  */
 
+import type { AdminService, ClusterView, VolumeView } from '../../../src/api/admin.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import type { AdminService, ClusterView, VolumeView } from '../../../src/gateway/admin.ts';
 import { NO_INDEX_REPORT } from '../../../src/objects/index.ts';
 
 export interface MemoryAdmin extends AdminService {

@@ -1,5 +1,5 @@
 /** Sizes as people write and read them. */
-import { ArchipelagoError, blockSizeProblem, refuseProblem, sizeProblem } from '../../base/index.ts';
+import { ArchipelagoError, blockSizeProblem, refuseProblem, sizeProblem } from '../base/index.ts';
 
 const UNITS = ['', 'K', 'M', 'G', 'T', 'P'];
 

@@ -2,11 +2,11 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { AddressInfo, ListenOptions } from 'node:net';
+import { createServer } from '../../api/node-http.ts';
 import { ArchipelagoError, type Log } from '../../base/index.ts';
-import { bindUnixSocket, type SocketAccess } from '../unix-socket.ts';
 import { type ReloadableServer, type TlsFiles, tlsServer } from './certificates.ts';
 import { limitConnections } from './connection-limit.ts';
-import { createServer } from './node-http.ts';
+import { bindUnixSocket, type SocketAccess } from './unix-socket.ts';
 
 export interface TcpListen {
   host: string;

@@ -1,7 +1,7 @@
 /** The table of the admin API: the server's routes, their validation and the OpenAPI document all come from here. */
 import type { z } from 'zod';
-import type { AdminService } from '../admin.ts';
-import * as s from './schemas.ts';
+import type { AdminService } from '../../api/admin.ts';
+import * as s from '../../api/schemas.ts';
 
 /** What a handler gets once all parts have passed their schemas. */
 interface Call<P, Q, B> {

@@ -8,9 +8,9 @@ import { connect as connectTls } from 'node:tls';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import { startObjectServer } from '../../../src/gateway/objects/server.ts';
+import { serve } from '../admin/serve.ts';
 import { newWorld } from '../objects/world.ts';
 import { selfSignedCertificate } from './certificate.ts';
-import { serve } from './serve.ts';
 
 const host = '127.0.0.1';
 const { cert, key } = selfSignedCertificate();

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { formatSize, parseBlockSize, parseSize } from '../../../src/gateway/cli/sizes.ts';
+import { formatSize, parseBlockSize, parseSize } from '../../src/terminal/sizes.ts';
 
 const KIB = 1024;
 

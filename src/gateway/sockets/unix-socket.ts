@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { dirname } from 'node:path';
-import { ArchipelagoError } from '../base/index.ts';
+import { ArchipelagoError } from '../../base/index.ts';
 
 /** Who may connect: whom the mode lets write. */
 export interface SocketAccess {

@@ -2,8 +2,8 @@
  * The other end of the admin socket, for the CLI and for `up`. Imports nothing heavy: each run of the CLI pays for it.
  */
 import type { ClientRequest, IncomingMessage } from 'node:http';
-import { ArchipelagoError, type Clock, type ErrorBody, startHint } from '../../base/index.ts';
-import type { VolumeView } from '../admin.ts';
+import { ArchipelagoError, type Clock, type ErrorBody, startHint } from '../base/index.ts';
+import type { VolumeView } from './admin.ts';
 import { request as httpRequest } from './node-http.ts';
 
 type Method = 'GET' | 'POST' | 'DELETE';

@@ -1,5 +1,5 @@
 /** What commands print: one JSON value, or tables for eyes; errors in their two forms. */
-import { ArchipelagoError, escapeJsonControls, isJournal, JOURNAL_PREFIXES } from '../../base/index.ts';
+import { ArchipelagoError, escapeJsonControls, isJournal, JOURNAL_PREFIXES } from '../base/index.ts';
 import { visible, visibleLines, width, withoutControls } from './text.ts';
 
 /** What a command has to say, for programs and for people. */
