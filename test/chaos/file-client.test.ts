@@ -3,9 +3,9 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Violation } from '../../chaos/checkers/checker.ts';
 import { CONTAINER, FileClient } from '../../chaos/process/file-client.ts';
 import { Prng, silentLog } from '../../src/base/index.ts';
-import { startObjectServer } from '../../src/gateway/objects/server.ts';
+import { startObjectServer } from '../../src/gateway/object-http/server.ts';
 import { objectsIn } from '../../src/objects/packed-list.ts';
-import { newWorld, signedIn } from '../gateway/objects/world.ts';
+import { newWorld, signedIn } from '../gateway/swift/world.ts';
 
 const CHANGES = 150;
 

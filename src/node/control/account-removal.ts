@@ -5,7 +5,7 @@
 
 import type { PurgeView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
-import { REVOCATION_MS } from '../../gateway/objects/authentication.ts';
+import { REVOCATION_MS } from '../../gateway/swift/authentication.ts';
 import {
   type AccountRecord,
   type AskFiles,

@@ -5,9 +5,9 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
-import { Authentication } from '../../gateway/objects/authentication.ts';
-import { startObjectServer } from '../../gateway/objects/server.ts';
-import { Swift } from '../../gateway/objects/swift.ts';
+import { startObjectServer } from '../../gateway/object-http/server.ts';
+import { Authentication } from '../../gateway/swift/authentication.ts';
+import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
 import { GatewayNames, ObjectData, objectCalls } from '../../objects/index.ts';
 import { Channel } from '../channel.ts';

@@ -4,9 +4,9 @@
  */
 
 import type { BlockStore } from '../../blocker/index.ts';
-import type { Identity } from '../../gateway/objects/authentication.ts';
-import type { StoredObject } from '../../gateway/objects/contents.ts';
-import type { ObjectReader } from '../../gateway/objects/files.ts';
+import type { Identity } from '../../gateway/swift/authentication.ts';
+import type { StoredObject } from '../../gateway/swift/contents.ts';
+import type { ObjectReader } from '../../gateway/swift/files.ts';
 import type { PageCache } from '../../mapper/index.ts';
 import { type ListedContainer, type ListedObject, snapshotTag } from '../../objects/index.ts';
 import { readSnapshot } from '../../volume/index.ts';

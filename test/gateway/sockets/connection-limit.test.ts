@@ -7,9 +7,9 @@ import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
-import { startObjectServer } from '../../../src/gateway/objects/server.ts';
+import { startObjectServer } from '../../../src/gateway/object-http/server.ts';
 import { serve } from '../admin/serve.ts';
-import { newWorld } from '../objects/world.ts';
+import { newWorld } from '../swift/world.ts';
 import { selfSignedCertificate } from './certificate.ts';
 
 const host = '127.0.0.1';

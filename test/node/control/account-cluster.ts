@@ -5,7 +5,7 @@
 
 import type { NewUser } from '../../../src/api/admin.ts';
 import { ArchipelagoError, type Generation } from '../../../src/base/index.ts';
-import { Authentication } from '../../../src/gateway/objects/authentication.ts';
+import { Authentication } from '../../../src/gateway/swift/authentication.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { type AdminServiceOptions, NodeAdminService } from '../../../src/node/control/admin-service.ts';
 import { DiskLayouts } from '../../../src/node/objects/disk-layouts.ts';
@@ -14,8 +14,8 @@ import { type AskFiles, type DiskQuery, ObjectData } from '../../../src/objects/
 import { decodeCommand } from '../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../src/registry/index.ts';
 import { versionOf } from '../../../src/registry/levels.ts';
-import { type Request, type RequestHeaders, send } from '../../gateway/objects/client.ts';
-import { newWorld } from '../../gateway/objects/world.ts';
+import { type Request, type RequestHeaders, send } from '../../gateway/swift/client.ts';
+import { newWorld } from '../../gateway/swift/world.ts';
 import { Interceptor, settle, TestClock } from '../../objects/support.ts';
 
 const CREATED_AT = '2026-01-31T00:00:00.000Z';

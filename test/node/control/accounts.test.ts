@@ -1,11 +1,11 @@
 /** Removed accounts, purges, usage and keys, through the admin service and the object gateway. */
 import { createHmac } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { REVOCATION_MS } from '../../../src/gateway/objects/authentication.ts';
+import { REVOCATION_MS } from '../../../src/gateway/swift/authentication.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/control/lost-users.ts';
 import { encodeCommand } from '../../../src/registry/codec.ts';
 import { ACCOUNT_LABEL } from '../../../src/registry/index.ts';
-import type { Request, RequestHeaders } from '../../gateway/objects/client.ts';
+import type { Request, RequestHeaders } from '../../gateway/swift/client.ts';
 import { settle } from '../../objects/support.ts';
 import { type AccountCluster, newAccountCluster } from './account-cluster.ts';
 

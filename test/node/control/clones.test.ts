@@ -1,7 +1,7 @@
 /** The account of a clone. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ACCOUNT_LABEL } from '../../../src/registry/index.ts';
-import type { RequestHeaders } from '../../gateway/objects/client.ts';
+import type { RequestHeaders } from '../../gateway/swift/client.ts';
 import { type AccountCluster, newAccountCluster } from './account-cluster.ts';
 
 const IMAGE = '/demo/images/base.raw';

@@ -4,7 +4,7 @@ import { beforeEach, expect, it, vi } from 'vitest';
 import type { ImageSink } from '../../../src/gateway/images/copy.ts';
 import { limitedSink, type UnpackLimit } from '../../../src/gateway/images/limits.ts';
 import { unpackLimits } from '../../../src/node/objects/unpack-limits.ts';
-import type { RequestHeaders } from '../../gateway/objects/client.ts';
+import type { RequestHeaders } from '../../gateway/swift/client.ts';
 import { type AccountCluster, newAccountCluster } from '../control/account-cluster.ts';
 
 const MIB = 2 ** 20;

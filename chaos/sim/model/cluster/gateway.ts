@@ -3,9 +3,9 @@
  */
 import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
-import { Authentication } from '../../../../src/gateway/objects/authentication.ts';
-import { Swift } from '../../../../src/gateway/objects/swift.ts';
-import { signToken } from '../../../../src/gateway/objects/tokens.ts';
+import { Authentication } from '../../../../src/gateway/swift/authentication.ts';
+import { Swift } from '../../../../src/gateway/swift/swift.ts';
+import { signToken } from '../../../../src/gateway/swift/tokens.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
 import { ObjectChild } from '../../../../src/node/control/object-child.ts';

@@ -1,0 +1,250 @@
+/**
+ * The sockets behind the Object Storage API: bodies are streams here, so that a file of any size takes a few buffers.
+ */
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { Duplex } from 'node:stream';
+import { createServer } from '../../api/node-http.ts';
+import type { Log } from '../../base/index.ts';
+import { type TlsFiles, tlsServer } from '../sockets/certificates.ts';
+import { limitConnections } from '../sockets/connection-limit.ts';
+import { listenAt } from '../sockets/listeners.ts';
+import type { Swift } from '../swift/swift.ts';
+import { Connections } from './connections.ts';
+import { type Answer, decodePath, split, text } from './exchange.ts';
+import { createClientResolver, type ProxyOptions } from './proxies.ts';
+
+const MAX_CONNECTIONS = 1024;
+/** With TLS, this multiple of the connection limit includes the sockets that have not completed their handshake. */
+const SOCKETS_PER_CONNECTION = 2;
+/** For the headers of a request. */
+const HEADERS_TIMEOUT_MS = 10_000;
+/** Without a byte in either direction. */
+const IDLE_TIMEOUT_MS = 60_000;
+/** A file may take as long as it likes to come in, if only it does. */
+const LIMITS = {
+  headersTimeout: HEADERS_TIMEOUT_MS,
+  connectionsCheckingInterval: 2_000,
+  keepAliveTimeout: IDLE_TIMEOUT_MS,
+  requestTimeout: 0,
+  maxHeaderSize: 32 << 10,
+};
+/** Of a body that nobody reads: most clients look at an answer only when they have sent everything. */
+const MAX_DISCARDED_BYTES = 64 << 20;
+
+const ACCOUNT_BUSY = text(503, 'This account has too many requests in flight. Send the request again.');
+const TOO_MANY_REQUESTS: Answer = { ...ACCOUNT_BUSY, headers: { ...ACCOUNT_BUSY.headers, 'retry-after': 1 } };
+
+export interface ObjectServerOptions extends ProxyOptions {
+  readonly host: string;
+  readonly port: number;
+  /** Null: in the clear. */
+  readonly tls: TlsFiles | null;
+  readonly swift: Swift;
+  readonly log: Log;
+  /** 1024 by default. */
+  readonly maxConnections?: number;
+}
+
+export interface ObjectServer {
+  readonly port: number;
+  /** Reloads the TLS certificate, if there is one. */
+  reload(): void;
+  /** Ends what is under way too. */
+  close(): Promise<void>;
+}
+
+export async function startObjectServer(options: ObjectServerOptions): Promise<ObjectServer> {
+  const { host, port, tls, swift, log, maxConnections = MAX_CONNECTIONS } = options;
+  const scheme = tls === null ? 'http' : 'https';
+  const resolveClient = createClientResolver(options);
+  const unanswered = new WeakMap<Duplex, IncomingMessage>();
+  /** What follows their last request is none. */
+  const broken = new WeakSet<Duplex>();
+  /** The gateway has stopped reading their request body, for example because it waits for upload memory. */
+  const paused = new WeakSet<Duplex>();
+  const serve = (request: IncomingMessage, response: ServerResponse, waits: boolean) => {
+    const { method = '', url = '/', headers, socket } = request;
+    const { origin, address } = resolveClient(
+      { scheme, host: headers.host ?? `${host}:${port}`, peer: socket.remoteAddress ?? '' },
+      headers,
+    );
+    unanswered.set(socket, request);
+    connections.asked(socket);
+    const account = accountOf(url);
+    const release = account === null ? () => undefined : connections.admit(account);
+    // Otherwise the connection would stay busy with a body that is discarded.
+    if (release === null) response.shouldKeepAlive = false;
+    const body = bodyOf(request, response, waits, paused);
+    const answered =
+      release === null
+        ? Promise.resolve(TOO_MANY_REQUESTS)
+        : swift.answer({ method, url, origin, headers, address, body });
+    answered
+      .then((answer) => {
+        // An upload that the client aborted is not a failure of the server.
+        if (answer.error !== undefined && !request.errored) {
+          const { code, message, hint } = answer.error;
+          log.warn(
+            {
+              method,
+              path: split(url, '?')[0],
+              transaction: answer.headers['x-trans-id'],
+              code,
+              error: message,
+              ...(hint !== null && { hint }),
+            },
+            'a request failed',
+          );
+        }
+        return send(answer, request, response);
+      })
+      .catch((error: NodeJS.ErrnoException) => {
+        // A client may go whenever it likes. What is cut for our sake shows as cut: nobody takes a part for the whole.
+        if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
+          log.warn({ path: split(url, '?')[0], error: error.message }, 'an answer was cut');
+        response.destroy();
+      })
+      .finally(() => {
+        release?.();
+        // Another one may have followed it already.
+        if (unanswered.get(socket) !== request) return;
+        unanswered.delete(socket);
+        connections.answered(socket);
+        if (broken.has(socket)) socket.end();
+      });
+  };
+  const listener = (request: IncomingMessage, response: ServerResponse) => serve(request, response, false);
+  const { server, reload } =
+    tls === null
+      ? { server: createServer(LIMITS, listener), reload() {} }
+      : tlsServer('objects', tls, LIMITS, listener, log);
+  const established = tls === null ? 'connection' : 'secureConnection';
+  const connections = new Connections(server, established, maxConnections);
+  server.on('checkContinue', (request, response) => serve(request, response, true));
+  server.on('clientError', (error, socket) => {
+    // Else the client would take this for the answer to what it has asked before.
+    if (unanswered.get(socket)?.complete) broken.add(socket);
+    else refuseBroken(error, socket);
+  });
+  if (tls !== null) server.on(established, limitConnections(server, SOCKETS_PER_CONNECTION * maxConnections));
+  server.setTimeout(IDLE_TIMEOUT_MS, (socket) =>
+    paused.has(socket) ? socket.setTimeout(IDLE_TIMEOUT_MS) : socket.destroy(),
+  );
+  return { port: await listenAt(server, { host, port }, 'objects.listen'), reload, close: () => close(server) };
+}
+
+/** The account of a storage URL, with its prefix. Null for other URLs: authentication has its own limits. */
+function accountOf(url: string): string | null {
+  const segment = /^\/v1\/([^/?]+)/.exec(url)?.[1];
+  return segment === undefined ? null : (decodePath(segment)?.split('/')[0] ?? null);
+}
+
+/** With `waits` the client sends nothing before it is asked to. */
+async function* bodyOf(
+  request: IncomingMessage,
+  response: ServerResponse,
+  waits: boolean,
+  paused: WeakSet<Duplex>,
+): AsyncGenerator<Uint8Array> {
+  if (waits) response.writeContinue();
+  const { socket } = request;
+  // Whoever stops reading still has an answer to send.
+  for await (const piece of request.iterator({ destroyOnReturn: false })) {
+    paused.add(socket);
+    try {
+      yield piece;
+    } finally {
+      paused.delete(socket);
+    }
+  }
+}
+
+async function send(
+  { status, headers, body = '' }: Answer,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  const lines: (string | number)[] = [];
+  for (const name in headers) lines.push(titled(name), headers[name]!);
+  const hasLength = typeof body !== 'string' || status === 204 || status === 304;
+  if (!hasLength) lines.push('Content-Length', Buffer.byteLength(body));
+  // A client that was not asked for its body may send it or not, and nobody could tell it from the next request.
+  if (request.headers.expect !== undefined && !request.complete) response.shouldKeepAlive = false;
+  if (request.headers.connection === undefined && response.shouldKeepAlive) response.removeHeader('connection');
+  response.writeHead(status, lines);
+  if (request.method === 'HEAD') response.end();
+  // With a string, Node would encode the headers as UTF-8 too, although each of their characters is already one byte.
+  else if (typeof body === 'string') response.end(body === '' ? undefined : Buffer.from(body));
+  else await stream(body, Number(headers['content-length']), response);
+  if (!request.complete) discardRest(request);
+}
+
+/**
+ * A piece is given up when the system has taken it, so it is not asked for the next one before. The last one leaves
+ * with the end, and a short file with its headers.
+ */
+async function stream(body: AsyncIterable<Uint8Array>, length: number, response: ServerResponse): Promise<void> {
+  let wake: ((error?: Error | null) => void) | null = null;
+  response.once('close', () => wake?.(gone()));
+  let rest = length;
+  for await (const piece of body) {
+    rest -= piece.byteLength;
+    const error = await new Promise<Error | null | undefined>((resolve) => {
+      wake = resolve;
+      if (response.closed) resolve(gone());
+      else if (rest === 0) response.end(piece, () => resolve(null));
+      else response.write(piece, resolve);
+    });
+    wake = null;
+    if (error) throw error;
+  }
+  if (!response.writableEnded) response.end();
+}
+
+function gone(): Error {
+  return Object.assign(new Error('the client has gone'), { code: 'ERR_STREAM_PREMATURE_CLOSE' });
+}
+
+/** Of names that were written before. Clients make up some of them, so there is an end to it. */
+const titles = new Map<string, string>();
+const MAX_TITLES = 1_000;
+
+/** Scripts look for the names as Swift writes them. */
+function titled(name: string): string {
+  const known = titles.get(name);
+  if (known !== undefined) return known;
+  const title = name.replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
+  if (titles.size < MAX_TITLES) titles.set(name, title);
+  return title;
+}
+
+function discardRest(request: IncomingMessage): void {
+  let bytes = 0;
+  request.on('data', (piece: Uint8Array) => {
+    bytes += piece.byteLength;
+    if (bytes > MAX_DISCARDED_BYTES) request.socket.destroy();
+  });
+  request.resume();
+}
+
+const BROKEN: Readonly<Record<string, string>> = {
+  HPE_INVALID_METHOD: '405 Method Not Allowed',
+  HPE_HEADER_OVERFLOW: '431 Request Header Fields Too Large',
+  ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
+};
+
+/** What is no request of HTTP. */
+function refuseBroken(error: NodeJS.ErrnoException, socket: Duplex): void {
+  if (!socket.writable || error.code === 'ECONNRESET') socket.destroy();
+  else
+    socket.end(
+      `HTTP/1.1 ${BROKEN[error.code ?? ''] ?? '400 Bad Request'}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`,
+    );
+}
+
+function close(server: Server): Promise<void> {
+  return new Promise((resolve) => {
+    server.close(() => resolve());
+    server.closeAllConnections();
+  });
+}

@@ -1,0 +1,114 @@
+/** Many objects and containers removed by one request, whose body names one a line. */
+import { ArchipelagoError } from '../../base/index.ts';
+import { type Doomed, type ObjectCalls, REMOVED_AT_ONCE } from '../../objects/index.ts';
+import { type Answer, decoded, refused, type SwiftRequest, split, text } from '../object-http/exchange.ts';
+import { element } from '../object-http/xml.ts';
+import { FORMS, formOf, type ListForm } from './listing.ts';
+
+export const MAX_REMOVED = 10_000;
+/** Names of 256 and 1024 bytes, each byte as three characters, and two slashes. */
+const MAX_LINE_BYTES = 3 * (256 + 1024) + 2;
+const BYTE_ORDER_MARK = '\xef\xbb\xbf';
+const WHITE_SPACE = ' \t\v\f\r';
+
+interface Outcome {
+  removed: number;
+  missing: number;
+  readonly errors: [line: string, status: string][];
+}
+
+export async function answerBulkDelete(
+  request: SwiftRequest,
+  query: URLSearchParams,
+  account: string,
+  objects: ObjectCalls,
+): Promise<Answer> {
+  const form = formOf(query, request.headers);
+  if (form === null) return text(406, 'Answers are text/plain, application/json or application/xml.');
+  const outcome: Outcome = { removed: 0, missing: 0, errors: [] };
+  let count = 0;
+  let batch: string[] = [];
+  for await (const line of linesOf(request.body)) {
+    if (++count > MAX_REMOVED)
+      return text(413, `One request removes up to ${MAX_REMOVED} objects; the first of these are gone.`);
+    batch.push(line);
+    if (batch.length < REMOVED_AT_ONCE) continue;
+    await remove(batch, account, objects, outcome);
+    batch = [];
+  }
+  await remove(batch, account, objects, outcome);
+  return { status: 200, headers: { 'content-type': FORMS[form] }, body: formatted(outcome, form) };
+}
+
+async function remove(
+  lines: readonly string[],
+  account: string,
+  objects: ObjectCalls,
+  outcome: Outcome,
+): Promise<void> {
+  const named: { readonly line: string; readonly doomed: Doomed }[] = [];
+  for (const line of lines) {
+    const doomed = parseTarget(line);
+    const shown = Buffer.from(line, 'latin1').toString();
+    if (doomed === null) outcome.errors.push([shown, '412 Precondition Failed']);
+    else named.push({ line: shown, doomed });
+  }
+  const answers = await objects.removeAll({ account, doomed: named.map(({ doomed }) => doomed) });
+  for (const [place, answer] of answers.entries()) {
+    const { status } = answer === null ? { status: 204 } : refused(answer.refused);
+    if (status === 204) outcome.removed++;
+    else if (status === 404) outcome.missing++;
+    else outcome.errors.push([named[place]!.line, `${status} Conflict`]);
+  }
+}
+
+/** Returns null for a line that cannot be decoded. Only a line without an object name refers to the container. */
+function parseTarget(line: string): Doomed | null {
+  const [container, name = ''] = split(line.replace(/^\//, ''), '/').map((part) => decoded(part ?? ''));
+  return container && name !== null ? { container, name: name || null } : null;
+}
+
+/** Each character of a line is one byte, as `decoded` expects. */
+async function* linesOf(body: SwiftRequest['body']): AsyncGenerator<string> {
+  let rest = '';
+  for await (const piece of body ?? []) {
+    const lines = (rest + Buffer.from(piece).toString('latin1')).split('\n');
+    rest = lines.pop() ?? '';
+    if (rest.length > MAX_LINE_BYTES)
+      throw new ArchipelagoError('invalid-argument', 'a line of the body is longer than any name');
+    for (const line of lines) if (trimmed(line) !== '') yield trimmed(line);
+  }
+  if (trimmed(rest) !== '') yield trimmed(rest);
+}
+
+/**
+ * Removes a byte order mark and ASCII white space. `String.trim` would also remove the byte 0xa0, which is part of many
+ * UTF-8 characters.
+ */
+function trimmed(line: string): string {
+  let [start, end] = [line.startsWith(BYTE_ORDER_MARK) ? BYTE_ORDER_MARK.length : 0, line.length];
+  while (start < end && WHITE_SPACE.includes(line[start]!)) start++;
+  while (start < end && WHITE_SPACE.includes(line[end - 1]!)) end--;
+  return line.slice(start, end);
+}
+
+/** In the words that clients of Swift look for. */
+function formatted({ removed, missing, errors }: Outcome, form: ListForm): string {
+  const status = errors.length > 0 ? '400 Bad Request' : '200 OK';
+  const fields = {
+    'Number Deleted': removed,
+    'Number Not Found': missing,
+    'Response Body': '',
+    'Response Status': status,
+  };
+  if (form === 'json') return JSON.stringify({ ...fields, Errors: errors });
+  if (form === 'plain') {
+    const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\n`);
+    return `${lines.join('')}Errors:\n${errors.map((error) => `${error.join(', ')}\n`).join('')}`;
+  }
+  const inner = Object.entries(fields).map(
+    ([name, value]) => [name.toLowerCase().replaceAll(' ', '_'), value] as const,
+  );
+  const failures = errors.map(([name, reason]) => element('object', { name, status: reason }));
+  return `${element('delete', Object.fromEntries(inner)).replace('</delete>', '')}<errors>${failures.join('')}</errors></delete>`;
+}

@@ -1,0 +1,162 @@
+/**
+ * An object's bytes as HTTP gives them out: whole, a range, or several, and only where the client's conditions hold.
+ */
+import { createHash, randomBytes } from 'node:crypto';
+import parseRanges from 'range-parser';
+import type { VolumeId } from '../../base/index.ts';
+import { type Headers, judge, type ListedObject } from '../../objects/index.ts';
+import { conditionsOf, one, type SwiftRequest } from '../object-http/exchange.ts';
+
+/** More are refused: each costs a header of its own, however few bytes it asks for. */
+const MAX_RANGES = 50;
+
+export interface StoredObject extends ListedObject {
+  /**
+   * Its ETag is the MD5 of its bytes. Clients compare that, unless they are told that the object is a large one, made
+   * of segments.
+   */
+  readonly hasSum: boolean;
+  /** Of a snapshot, which a copy need not read. */
+  readonly snapshotId?: VolumeId;
+  /** Given back as they are. */
+  readonly headers?: Headers;
+  /**
+   * The bytes from `start` up to `end`, which is not among them, in pieces. One is good until the next is asked for.
+   * Rejects where some cannot be had.
+   */
+  read(start: number, end: number): AsyncIterable<Uint8Array>;
+}
+
+export interface Contents {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string | number>>;
+  /** Missing where the status says it all. */
+  readonly body?: AsyncIterable<Uint8Array>;
+}
+
+const NO_SEGMENTS = Buffer.from('[]');
+
+export function contentsOf(stored: StoredObject, asked: SwiftRequest['headers'], query: URLSearchParams): Contents {
+  const object = !stored.hasSum && query.get('multipart-manifest') === 'get' ? manifestOf(stored) : stored;
+  const { bytes, contentType, etag, hasSum, modifiedAtMs } = object;
+  const headers = {
+    ...object.headers,
+    'accept-ranges': 'bytes',
+    'content-type': contentType,
+    // Clients of Swift compare a sum as it stands, and expect quotes around anything else.
+    etag: hasSum ? etag : `"${etag}"`,
+    'last-modified': new Date(modifiedAtMs).toUTCString(),
+    ...(!hasSum && { 'x-static-large-object': 'True' }),
+  };
+  const verdict = judge(conditionsOf(asked), object);
+  if (verdict !== 'met') return { status: verdict === 'unmet' ? 412 : 304, headers };
+  const ranges = isUnchanged(object, one(asked, 'if-range')) ? rangesOf(bytes, one(asked, 'range')) : null;
+  if (ranges === null)
+    return { status: 200, headers: { ...headers, 'content-length': bytes }, body: object.read(0, bytes) };
+  const [first, ...others] = ranges;
+  if (first === undefined) return { status: 416, headers: { ...headers, 'content-range': `bytes */${bytes}` } };
+  if (others.length > 0) return { status: 206, ...inParts(object, ranges, headers) };
+  const length = first.end - first.start;
+  return {
+    status: 206,
+    headers: { ...headers, 'content-length': length, 'content-range': contentRange(first, bytes) },
+    body: object.read(first.start, first.end),
+  };
+}
+
+/**
+ * An object without an MD5 is presented as a static large object, so clients fetch its manifest to find the segments
+ * that they must delete with it. It has none. The manifest must carry `X-Static-Large-Object` too, or `swift download
+ * --skip-identical` saves it as the object's content.
+ */
+function manifestOf({ name, modifiedAtMs, headers }: StoredObject): StoredObject {
+  const { 'content-encoding': _, ...metadata } = headers ?? {};
+  return {
+    name,
+    modifiedAtMs,
+    bytes: NO_SEGMENTS.byteLength,
+    contentType: 'application/json; charset=utf-8',
+    etag: createHash('md5').update(NO_SEGMENTS).digest('hex'),
+    hasSum: true,
+    headers: { ...metadata, 'x-static-large-object': 'True' },
+    async *read(start, end) {
+      yield NO_SEGMENTS.subarray(start, end);
+    },
+  };
+}
+
+/**
+ * Evaluates `If-Range` (RFC 9110, section 13.1.5): only the strong ETag or the exact `Last-Modified` date matches.
+ * Clients return an ETag with or without quotes, as they received it.
+ */
+function isUnchanged({ etag, modifiedAtMs }: StoredObject, validator: string | undefined): boolean {
+  return (
+    validator === undefined ||
+    validator === etag ||
+    validator === `"${etag}"` ||
+    validator === new Date(modifiedAtMs).toUTCString()
+  );
+}
+
+export interface ByteRange {
+  readonly start: number;
+  /** Not among them. */
+  readonly end: number;
+}
+
+/** Null for the whole; empty where nothing can be had of what is asked for. */
+export function rangesOf(bytes: number, header: string | undefined): ByteRange[] | null {
+  if (header === undefined) return null;
+  const asked = header.replace(/\s/g, '').toLowerCase();
+  // The last bytes of less than that are all of them, which the parser does not know.
+  const found = parseRanges(
+    bytes,
+    asked.replace(/([=,])-(\d+)/g, (suffix, before, count) =>
+      Number(count) >= bytes && bytes > 0 ? `${before}0-` : suffix,
+    ),
+  );
+  if (found === -2 || (found !== -1 && found.type !== 'bytes')) return null;
+  if (found === -1 || found.length > MAX_RANGES) return [];
+  return found.map(({ start, end }) => ({ start, end: end + 1 }));
+}
+
+function contentRange({ start, end }: ByteRange, bytes: number): string {
+  return `bytes ${start}-${end - 1}/${bytes}`;
+}
+
+function inParts(
+  object: StoredObject,
+  ranges: readonly ByteRange[],
+  headers: Contents['headers'],
+): Omit<Contents, 'status'> {
+  const boundary = randomBytes(16).toString('hex');
+  const heads = ranges.map((range) =>
+    Buffer.from(
+      `--${boundary}\r\ncontent-type: ${object.contentType}\r\ncontent-range: ${contentRange(range, object.bytes)}\r\n\r\n`,
+      'latin1',
+    ),
+  );
+  const after = Buffer.from('\r\n');
+  const last = Buffer.from(`--${boundary}--`);
+  const length = ranges.reduce(
+    (sum, { start, end }, place) => sum + heads[place]!.byteLength + end - start + after.byteLength,
+    last.byteLength,
+  );
+  async function* body(): AsyncGenerator<Uint8Array> {
+    for (const [place, { start, end }] of ranges.entries()) {
+      // The head of a part waits for its first piece: a response that has not begun can still report a read error.
+      let head = heads[place];
+      for await (const piece of object.read(start, end)) {
+        if (head !== undefined) yield head;
+        head = undefined;
+        yield piece;
+      }
+      yield after;
+    }
+    yield last;
+  }
+  return {
+    headers: { ...headers, 'content-length': length, 'content-type': `multipart/byteranges; boundary=${boundary}` },
+    body: body(),
+  };
+}

@@ -1,0 +1,72 @@
+/** Which headers of a request are kept with an account, a container or an object, and given back with it. */
+import { ArchipelagoError } from '../../base/index.ts';
+import { type Headers, headersProblem } from '../../objects/index.ts';
+import { one, type SwiftRequest } from '../object-http/exchange.ts';
+import { accessList } from './access.ts';
+
+/** A header with more is refused; the parser has a limit for all together. */
+export const MAX_HEADER_BYTES = 8192;
+
+const OF_OBJECTS = [
+  'cache-control',
+  'content-disposition',
+  'content-encoding',
+  'content-language',
+  'expires',
+  'x-robots-tag',
+];
+const OF_CONTAINERS = ['x-container-read', 'x-container-write'];
+/** Whoever has them may do what the owner does. */
+const SECRET = /^x-container-(read|write)$|-meta-temp-url-key(-2)?$/;
+
+export type Level = 'account' | 'container' | 'object';
+
+/** What a request sets; an empty value takes a header away. */
+export function keptHeaders(level: Level, headers: SwiftRequest['headers']): Headers {
+  const kept: Record<string, string> = {};
+  for (const name of Object.keys(headers)) {
+    const value = one(headers, name) ?? '';
+    if (value.length > MAX_HEADER_BYTES) throw wrong(`The header ${name} is longer than ${MAX_HEADER_BYTES} bytes.`);
+    const removed = name.replace(/^x-remove-/, 'x-');
+    if (removed !== name && isKept(level, removed)) kept[removed] ??= '';
+    else if (isKept(level, name)) kept[name] = OF_CONTAINERS.includes(name) ? access(name, value) : value;
+  }
+  const problem = headersProblem(kept);
+  if (problem !== null) throw wrong(problem);
+  return kept;
+}
+
+function isKept(level: Level, name: string): boolean {
+  if (name.startsWith(`x-${level}-meta-`)) return true;
+  return (level === 'object' && OF_OBJECTS.includes(name)) || (level === 'container' && OF_CONTAINERS.includes(name));
+}
+
+function access(name: string, value: string): string {
+  const list = accessList(value, name === 'x-container-read');
+  if (list === null)
+    throw wrong(`${name} is a list of ACCOUNT or ACCOUNT:USER; for reading also .r:HOST, .r:* and .rlistings.`);
+  return list;
+}
+
+export function withoutSecrets(headers: Headers): Headers {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !SECRET.test(name)));
+}
+
+/** The largest that ten digits say, in the year 2286. */
+const LAST_SECOND = 9_999_999_999;
+
+/** When an object is to delete itself, in seconds; null: never. */
+export function deletionOf(headers: SwiftRequest['headers'], wallMs: number): number | null {
+  const now = wallMs / 1000;
+  const [after, at] = [one(headers, 'x-delete-after'), one(headers, 'x-delete-at')];
+  if (after !== undefined && !/^\d+$/.test(after)) throw wrong('Non-integer X-Delete-After');
+  if (after === undefined && at === undefined) return null;
+  if (after === undefined && !/^\d+$/.test(at ?? '')) throw wrong('Non-integer X-Delete-At');
+  const seconds = after === undefined ? Number(at) : Math.floor(now) + Number(after);
+  if (seconds <= now) throw wrong('X-Delete-At in past');
+  return Math.min(seconds, LAST_SECOND);
+}
+
+function wrong(message: string): ArchipelagoError {
+  return new ArchipelagoError('invalid-argument', message);
+}

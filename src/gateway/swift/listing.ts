@@ -1,0 +1,137 @@
+/** Lists of containers and objects, as clients ask for them and in the three forms that Swift has. */
+import { toText } from '../../mapper/index.ts';
+import type { ListedContainer, ListedObject, ListQuery, Subdirectory } from '../../objects/index.ts';
+import { isTrue, one, type SwiftRequest, split } from '../object-http/exchange.ts';
+import { element, escaped, type Fields } from '../object-http/xml.ts';
+
+export type ListForm = 'json' | 'xml' | 'plain';
+
+export const MAX_LISTED = 10_000;
+
+export const FORMS: Readonly<Record<ListForm, string>> = {
+  plain: 'text/plain; charset=utf-8',
+  json: 'application/json; charset=utf-8',
+  xml: 'application/xml; charset=utf-8',
+};
+
+/** In the order that Swift prefers where the client accepts several alike. */
+const MEDIA_TYPES: readonly (readonly [type: string, form: ListForm])[] = [
+  ['text/plain', 'plain'],
+  ['application/json', 'json'],
+  ['application/xml', 'xml'],
+  ['text/xml', 'xml'],
+];
+
+/** Null where the client takes none of them. */
+export function formOf(query: URLSearchParams, headers: SwiftRequest['headers']): ListForm | null {
+  const [format, accept] = [query.get('format')?.toLowerCase(), one(headers, 'accept')];
+  if (format) return format === 'json' || format === 'xml' ? format : 'plain';
+  return accept ? negotiate(accept) : 'plain';
+}
+
+/**
+ * As in Swift, the highest quality wins, then a type without a wildcard, then the first in the header. Quality 0
+ * excludes a type (RFC 9110, 12.4.2).
+ */
+function negotiate(accept: string): ListForm | null {
+  const ranges = accept.split(',').map((entry) => {
+    const range = split(entry, ';')[0].trim().toLowerCase();
+    const quality = Number(/;\s*q\s*=\s*(\d*\.?\d+)/i.exec(entry)?.[1] ?? 1);
+    return { range, quality, wildcards: range.split('*').length - 1 };
+  });
+  const candidates = MEDIA_TYPES.flatMap(([type, form]) => {
+    // The most specific range decides the quality of a type.
+    const [match] = [type, type.replace(/\/.*/, '/*'), '*/*'].flatMap(
+      (name) => ranges.find(({ range }) => range === name) ?? [],
+    );
+    return match === undefined || match.quality === 0 ? [] : [{ ...match, form, position: ranges.indexOf(match) }];
+  });
+  return (
+    candidates.sort((a, b) => b.quality - a.quality || a.wildcards - b.wildcards || a.position - b.position)[0]?.form ??
+    null
+  );
+}
+
+/** Null for a limit that is too high. What is no number means none, as with Swift. */
+export function listQueryOf(query: URLSearchParams): ListQuery | null {
+  const limit = query.get('limit') ?? '';
+  const asked = {
+    limit: /^\d+$/.test(limit) ? Number(limit) : MAX_LISTED,
+    prefix: query.get('prefix') ?? '',
+    delimiter: query.get('delimiter') ?? '',
+    marker: query.get('marker') ?? '',
+    endMarker: query.get('end_marker') ?? '',
+    reverse: isTrue(query.get('reverse')),
+  };
+  return asked.limit > MAX_LISTED ? null : asked;
+}
+
+export function formatContainers(
+  account: string,
+  entries: readonly (ListedContainer | Subdirectory)[],
+  form: ListForm,
+): string {
+  return formatted('account', account, 'container', entries, form, ({ name, objects, bytes, modifiedAtMs }) => {
+    return { name, count: objects, bytes, last_modified: time(modifiedAtMs) };
+  });
+}
+
+export function formatObjects(
+  container: string,
+  entries: readonly (ListedObject | Subdirectory)[],
+  form: ListForm,
+): string {
+  return formatted(
+    'container',
+    container,
+    'object',
+    entries,
+    form,
+    ({ name, etag, bytes, contentType, modifiedAtMs }) => {
+      return { name, hash: etag, bytes, content_type: toText(contentType), last_modified: time(modifiedAtMs) };
+    },
+  );
+}
+
+function formatted<Row extends { readonly name: string }>(
+  kind: string,
+  name: string,
+  rowKind: string,
+  entries: readonly (Row | Subdirectory)[],
+  form: ListForm,
+  fields: (row: Row) => Fields,
+): string {
+  if (form === 'plain') return lines(entries.map((entry) => ('subdir' in entry ? entry.subdir : entry.name)));
+  if (form === 'json') return JSON.stringify(entries.map((entry) => ('subdir' in entry ? entry : fields(entry))));
+  const rows = entries.map((entry) => {
+    if (!('subdir' in entry)) return element(rowKind, fields(entry));
+    return `<subdir name="${escaped(entry.subdir)}"><name>${escaped(entry.subdir)}</name></subdir>`;
+  });
+  return document(kind, name, rows);
+}
+
+const DAY_MS = 86_400_000;
+/** The files of a list are mostly of a few days, and a date costs as much as the rest of a row. */
+let lastDay = { day: Number.NaN, date: '' };
+
+const padded = (count: number, digits: number) =>
+  Array.from({ length: count }, (_, value) => String(value).padStart(digits, '0'));
+const SIXTY = padded(60, 2);
+const FRACTIONS = padded(1000, 3).map((ms) => `.${ms}000`);
+
+/** With microseconds and without a zone, which is UTC. */
+function time(ms: number): string {
+  const day = Math.floor(ms / DAY_MS);
+  if (day !== lastDay.day) lastDay = { day, date: new Date(day * DAY_MS).toISOString().slice(0, 11) };
+  const ofDay = Math.floor(ms - day * DAY_MS);
+  const minutes = Math.floor(ofDay / 60_000);
+  return `${lastDay.date}${SIXTY[Math.floor(minutes / 60)]}:${SIXTY[minutes % 60]}:${SIXTY[Math.floor(ofDay / 1000) % 60]}${FRACTIONS[ofDay % 1000]}`;
+}
+
+function lines(names: readonly string[]): string {
+  return names.map((name) => `${name}\n`).join('');
+}
+
+function document(kind: string, name: string, rows: readonly string[]): string {
+  return `<?xml version="1.0" encoding="UTF-8"?>\n<${kind} name="${escaped(name)}">${rows.join('')}</${kind}>`;
+}

@@ -1,0 +1,123 @@
+/**
+ * Addresses that anybody may use for a while, without signing in: TempURL of Swift, signed with a key that the account
+ * or the container has.
+ */
+import { createHmac, timingSafeEqual } from 'node:crypto';
+import { BlockList } from 'node:net';
+import type { Found, Headers } from '../../objects/index.ts';
+import { ACCOUNT_PREFIX, type Address, type Answer, type SwiftRequest } from '../object-http/exchange.ts';
+import type { Pass } from './access.ts';
+
+export const DIGESTS = ['sha256', 'sha512'] as const;
+export const SIGNED_METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
+/** Whoever may do one of these may look too. */
+const LOOKING = ['HEAD', 'GET', 'POST', 'PUT'];
+
+export function isSigned(query: URLSearchParams): boolean {
+  return query.has('temp_url_sig') || query.has('temp_url_expires');
+}
+
+/** Null for one that is over, or was signed for something else. */
+export function passOf(
+  request: SwiftRequest,
+  address: Address,
+  query: URLSearchParams,
+  found: Found,
+  wallMs: number,
+): Pass | null {
+  const { account, container, object } = address;
+  const [signed, prefix, range] = ['temp_url_sig', 'temp_url_prefix', 'temp_url_ip_range'].map((name) =>
+    query.get(name),
+  );
+  const expires = expiryOf(query);
+  if (
+    container === null ||
+    object === null ||
+    !signed ||
+    expires * 1000 < wallMs ||
+    !SIGNED_METHODS.includes(request.method)
+  )
+    return null;
+  if (prefix != null && !object.startsWith(prefix)) return null;
+  if (range != null && !isWithin(request.address, range)) return null;
+  const path = `/v1/${ACCOUNT_PREFIX}${account}/${container}/${prefix ?? object}`;
+  const methods = request.method === 'HEAD' ? LOOKING : [request.method];
+  const texts = methods.map(
+    (method) =>
+      `${range == null ? '' : `ip=${range}\n`}${method}\n${expires}\n${prefix == null ? '' : 'prefix:'}${path}`,
+  );
+  const isRight = (key: string) => texts.some((text) => isSignature(signed, key, text));
+  if (keysOf(found.account?.headers, 'account').some(isRight)) return { account, container: null };
+  return keysOf(found.container?.headers, 'container').some(isRight) ? { account, container } : null;
+}
+
+/** In seconds, as a number or a date; 0 for what is neither. */
+function expiryOf(query: URLSearchParams): number {
+  const given = query.get('temp_url_expires') ?? '';
+  if (/^\d{1,12}$/.test(given)) return Number(given);
+  return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(given) ? Date.parse(given) / 1000 || 0 : 0;
+}
+
+function keysOf(headers: Headers | undefined, level: string): string[] {
+  return ['', '-2']
+    .map((suffix) => headers?.[`x-${level}-meta-temp-url-key${suffix}`] ?? '')
+    .filter((key) => key !== '');
+}
+
+/** In hex, whose length says which digest it is, or as `DIGEST:BASE64`. */
+function isSignature(signed: string, key: string, text: string): boolean {
+  const [, named, base64 = ''] = /^(sha\d+):(.+)$/.exec(signed) ?? [];
+  const given = named === undefined ? Buffer.from(signed, 'hex') : Buffer.from(base64, 'base64');
+  const digest = DIGESTS.find((each) =>
+    named === undefined ? Number(each.slice(3)) === 4 * signed.length : each === named,
+  );
+  if (digest === undefined) return false;
+  // The bytes of a header are those of its characters.
+  const expected = createHmac(digest, Buffer.from(key, 'latin1')).update(text).digest();
+  return given.byteLength === expected.byteLength && timingSafeEqual(given, expected);
+}
+
+function isWithin(address: string | undefined, range: string): boolean {
+  // An empty prefix length must not be read as 0, which would admit every client.
+  const [, network = '', bits] = /^([^/]+)(?:\/(\d+))?$/.exec(range) ?? [];
+  const client = (address ?? '').replace(/^::ffff:/, '');
+  const kindOf = (ip: string) => (ip.includes(':') ? 'ipv6' : 'ipv4');
+  const list = new BlockList();
+  try {
+    list.addSubnet(network, Number(bits ?? (kindOf(network) === 'ipv4' ? 32 : 128)), kindOf(network));
+    return list.check(client, kindOf(client));
+  } catch {
+    // It is no range of addresses, so nobody is in it.
+    return false;
+  }
+}
+
+/**
+ * Who has no more than an address sees nothing of the object's own metadata, and keeps what he gets as a file unless
+ * the address says otherwise.
+ */
+export function signedAnswer(answer: Answer, method: string, query: URLSearchParams, object: string): Answer {
+  const shown = Object.entries(answer.headers).filter(
+    ([name]) => !name.startsWith('x-object-meta-') || name.startsWith('x-object-meta-public-'),
+  );
+  const headers = Object.fromEntries(shown);
+  if (!['GET', 'HEAD'].includes(method) || answer.status >= 300) return { ...answer, headers };
+  const disposition = dispositionOf(query, object, headers['content-disposition']);
+  return {
+    ...answer,
+    headers: {
+      ...headers,
+      'content-disposition': disposition,
+      expires: new Date(expiryOf(query) * 1000).toUTCString(),
+    },
+  };
+}
+
+function dispositionOf(query: URLSearchParams, object: string, own: string | number | undefined): string {
+  const filename = query.get('filename');
+  const named = (name: string) =>
+    `filename="${encodeURIComponent(name).replaceAll('%20', ' ')}"; filename*=UTF-8''${encodeURIComponent(name)}`;
+  if (query.has('inline')) return filename ? `inline; ${named(filename)}` : 'inline';
+  if (filename) return `attachment; ${named(filename)}`;
+  return own === undefined ? `attachment; ${named(object.replace(/\/+$/, '').split('/').at(-1) ?? '')}` : String(own);
+}

@@ -1,0 +1,78 @@
+/**
+ * Requests for features of Swift and Pithos that this server does not implement. Without its query parameter or header,
+ * each is an ordinary request with another effect: a hashmap would replace the object that it describes. They are
+ * therefore refused, never ignored.
+ */
+import { type Address, type Answer, isTrue, one, type SwiftRequest, text } from '../object-http/exchange.ts';
+
+const WRITING = ['PUT', 'POST', 'COPY'];
+
+const SEGMENTS = 'large objects made of segments (one upload may have 5 TiB)';
+const VERSIONS = 'object versioning';
+const PARTIAL = 'partial updates (upload the whole object)';
+const SHARING = 'sharing single objects (use a container ACL or a temporary URL)';
+
+/** The feature that each header asks for. An empty value asks for nothing. */
+const HEADERS = new Map([
+  ['content-range', PARTIAL],
+  ['x-container-sync-to', 'container synchronization'],
+  ['x-history-location', VERSIONS],
+  ['x-move-from', 'moving objects (copy, then delete)'],
+  ['x-object-bytes', PARTIAL],
+  ['x-object-manifest', SEGMENTS],
+  ['x-object-sharing', SHARING],
+  ['x-source-account', 'this way to name the source account (use X-Copy-From-Account)'],
+  ['x-source-object', PARTIAL],
+  ['x-source-version', VERSIONS],
+  ['x-symlink-target', 'symbolic links'],
+  ['x-versions-enabled', VERSIONS],
+  ['x-versions-location', VERSIONS],
+]);
+
+/** The part of the request that asks for the feature, and the feature. */
+type Unsupported = readonly [cause: string, feature: string];
+
+/** Returns null for a request that the server implements. */
+export function refuseUnsupported(request: SwiftRequest, query: URLSearchParams, address: Address): Answer | null {
+  const found = inQuery(request, query, address) ?? inHeaders(request) ?? inBody(request, query, address);
+  return found === null ? null : text(400, `${found[0]}: this server does not support ${found[1]}.`);
+}
+
+function inQuery({ method, headers }: SwiftRequest, query: URLSearchParams, { object }: Address): Unsupported | null {
+  if (query.size === 0) return null;
+  if (query.has('extract-archive')) return ['?extract-archive', 'unpacking archives'];
+  if (query.has('until')) return ['?until', VERSIONS];
+  const isReading = method === 'GET' || method === 'HEAD';
+  if (query.get('delimiter') && !isReading) return ['?delimiter', 'recursive copies and deletions'];
+  if (object === null) return null;
+  if (query.has('hashmap')) return ['?hashmap', 'hashmaps'];
+  if (query.has('update') && !isReading) return ['?update', 'merging object metadata (send all of it)'];
+  if (query.get('multipart-manifest') === 'put') return ['?multipart-manifest=put', SEGMENTS];
+  // In Swift, `null` is the version of an object in a container without versioning.
+  if ((query.get('version-id') || 'null') !== 'null') return ['?version-id', VERSIONS];
+  // Web pages add `?version` to the URLs of public objects to bypass caches. A Pithos client sends a token.
+  if (query.has('version') && (!isReading || headers['x-auth-token'] !== undefined)) return ['?version', VERSIONS];
+  return null;
+}
+
+function inHeaders({ method, headers }: SwiftRequest): Unsupported | null {
+  if (!WRITING.includes(method)) return null;
+  for (const name in headers) {
+    const feature = one(headers, name) ? featureOf(name) : undefined;
+    if (feature !== undefined) return [name, feature];
+  }
+  return isTrue(one(headers, 'x-object-public')) ? ['x-object-public', SHARING] : null;
+}
+
+function featureOf(header: string): string | undefined {
+  if (header.startsWith('x-container-policy-')) return 'container policies';
+  return header.startsWith('x-account-group-') ? 'groups of users' : HEADERS.get(header);
+}
+
+/** A POST changes only metadata here, so it would acknowledge uploaded data and discard it. */
+function inBody({ method, headers }: SwiftRequest, query: URLSearchParams, { container }: Address): Unsupported | null {
+  if (method !== 'POST' || container === null || query.has('bulk-delete')) return null;
+  const hasBody = Number(one(headers, 'content-length')) > 0 || headers['transfer-encoding'] !== undefined;
+  const isData = /^(application\/octet-stream|multipart\/form-data)\b/i.test(one(headers, 'content-type') ?? '');
+  return hasBody && isData ? ['POST with data', 'uploads of blocks or forms (use PUT)'] : null;
+}

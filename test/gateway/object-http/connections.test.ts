@@ -1,0 +1,16 @@
+import { EventEmitter } from 'node:events';
+import type { Server } from 'node:http';
+import { PassThrough } from 'node:stream';
+import { expect, it } from 'vitest';
+import { Connections } from '../../../src/gateway/object-http/connections.ts';
+
+it('as many go as there are too many, though all come before the first has closed', () => {
+  const server = new EventEmitter();
+  const connections = new Connections(server as Server, 'secureConnection', 3);
+  const sockets = Array.from({ length: 8 }, () => new PassThrough());
+  sockets.forEach((socket, place) => {
+    server.emit('secureConnection', socket);
+    if (place === 0) connections.asked(socket);
+  });
+  expect(sockets.map(({ destroyed }) => destroyed)).toEqual([false, true, true, true, true, true, false, false]);
+});

@@ -1,0 +1,144 @@
+/** The object gateway behind a reverse proxy, configured as in node.toml. */
+import { createHmac } from 'node:crypto';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { silentLog } from '../../../src/base/index.ts';
+import { createClientResolver } from '../../../src/gateway/object-http/proxies.ts';
+import { startObjectServer } from '../../../src/gateway/object-http/server.ts';
+import { systemClock } from '../../../src/node/clock.ts';
+import { parseConfig } from '../../../src/node/config.ts';
+import { type RequestHeaders, send } from '../swift/client.ts';
+import { Users } from '../swift/users.ts';
+import { newWorld } from '../swift/world.ts';
+
+const NODE = `
+name = "n1"
+clusterId = "00112233445566778899aabbccddeeff"
+listen = "/ip4/127.0.0.1/tcp/7001"
+dataListen = "/ip4/127.0.0.1/tcp/7002"
+store = { kind = "memory" }
+[objects]
+`;
+const configOf = (keys: string) => parseConfig(`${NODE}listen = "127.0.0.1:0"\n${keys}`, 'node.toml').objects!;
+const PROXIES = 'trustedProxies = ["10.0.0.0/24", "192.0.2.1", "fd00::/8"]';
+const FORWARDED = {
+  'x-forwarded-proto': 'https',
+  'x-forwarded-host': 'files.example.org',
+  'x-forwarded-for': '198.51.100.7',
+};
+
+const resolve = (keys: string, peer: string, headers: RequestHeaders) =>
+  createClientResolver(configOf(keys))({ scheme: 'http', host: 'node:8080', peer }, headers);
+
+describe('forwarding headers', () => {
+  it.each(['10.0.0.9', '::ffff:10.0.0.9', '192.0.2.1', 'fd00::1'])(
+    'of the listed proxy %s set the origin and the client address',
+    (peer) => {
+      expect(resolve(PROXIES, peer, FORWARDED)).toEqual({
+        origin: 'https://files.example.org',
+        address: '198.51.100.7',
+      });
+      expect(resolve(PROXIES, peer, {})).toEqual({ origin: 'http://node:8080', address: peer });
+    },
+  );
+
+  it.each(['127.0.0.1', '::ffff:127.0.0.1', '::1'])(
+    'of the loopback peer %s set only the origin by default',
+    (peer) => {
+      expect(resolve('', peer, FORWARDED)).toEqual({ origin: 'https://files.example.org', address: peer });
+    },
+  );
+
+  it.each([
+    ['10.0.0.9', ''],
+    ['10.0.1.9', PROXIES],
+    ['127.0.0.1', PROXIES],
+    ['127.0.0.1', 'trustedProxies = []'],
+    ['', PROXIES],
+  ])('of the peer %j are ignored with %j', (peer, keys) => {
+    expect(resolve(keys, peer, FORWARDED)).toEqual({ origin: 'http://node:8080', address: peer });
+  });
+
+  it.each([
+    ['203.0.113.1, 198.51.100.7', '198.51.100.7'],
+    ['203.0.113.1, 198.51.100.7, 10.0.0.2', '198.51.100.7'],
+    ['203.0.113.1, unknown', 'unknown'],
+    ['10.0.0.3, 10.0.0.2', '10.0.0.3'],
+  ])('with the chain %s name the client %s', (chain, address) => {
+    expect(resolve(PROXIES, '10.0.0.9', { 'x-forwarded-for': chain }).address).toBe(address);
+  });
+
+  it.each<[RequestHeaders, string]>([
+    [{ 'x-forwarded-proto': 'HTTPS, http' }, 'https://node:8080'],
+    [{ 'x-forwarded-host': '[2001:db8::1]:8443, inner' }, 'http://[2001:db8::1]:8443'],
+    [{ 'x-forwarded-proto': 'ftp', 'x-forwarded-host': 'user@host/path' }, 'http://node:8080'],
+  ])('%j give the origin %s', (headers, origin) => {
+    expect(resolve(PROXIES, '10.0.0.9', headers).origin).toBe(origin);
+  });
+});
+
+describe('the server', () => {
+  async function start(keys: string) {
+    const users = new Users(systemClock);
+    const token = await users.add('demo:anna', 'owner');
+    const { swift } = newWorld(systemClock, { authentication: users.authentication });
+    await send(
+      swift,
+      { method: 'PUT', path: 'demo/box', headers: { 'x-container-meta-temp-url-key': 'secret' } },
+      token,
+    );
+    await send(swift, { method: 'PUT', path: 'demo/box/a', body: '' }, token);
+    const server = await startObjectServer({ ...configOf(keys), swift, log: silentLog });
+    onTestFinished(() => server.close());
+    return (path: string, headers: RequestHeaders) =>
+      fetch(`http://127.0.0.1:${server.port}${path}`, { method: 'HEAD', headers });
+  }
+
+  it.each([
+    ['', 'https://files.example.org'],
+    ['publicUrl = "https://public.example.org/"', 'https://public.example.org'],
+    ['publicUrl = "https://public.example.org:8443/swift"', 'https://public.example.org:8443/swift'],
+  ])('with %j sends clients to %s', async (keys, url) => {
+    const head = await start(keys);
+    const { headers } = await head('/auth/v1.0', { ...FORWARDED, 'x-auth-user': 'demo:anna', 'x-auth-key': 'key' });
+    expect(headers.get('x-storage-url')).toBe(`${url}/v1/AUTH_demo`);
+  });
+
+  it.each([
+    ['trustedProxies = ["127.0.0.1"]', '198.51.100.7', 200],
+    ['trustedProxies = ["127.0.0.1"]', '198.51.100.7, 203.0.113.1', 401],
+    ['trustedProxies = ["127.0.0.1"]', 'unknown', 401],
+    ['', '198.51.100.7', 401],
+  ])('with %j answers a temporary URL for 198.51.100.0/24, forwarded for %s, with %i', async (keys, chain, status) => {
+    const head = await start(keys);
+    const [path, range, expires] = ['/v1/AUTH_demo/box/a', '198.51.100.0/24', 9_999_999_999];
+    const signature = createHmac('sha256', 'secret').update(`ip=${range}\nGET\n${expires}\n${path}`).digest('hex');
+    const url = `${path}?temp_url_sig=${signature}&temp_url_expires=${expires}&temp_url_ip_range=${range}`;
+    expect((await head(url, { 'x-forwarded-for': chain })).status).toBe(status);
+  });
+});
+
+describe('node.toml', () => {
+  it.each([
+    'example.org',
+    'ftp://example.org',
+    'https://a:b@example.org',
+    'https://example.org?a',
+    'https://example.org:x',
+    'https://example.org/auth/v1.0',
+  ])('rejects the public URL %s', (url) => {
+    expect(() => configOf(`publicUrl = "${url}"`)).toThrow('objects.publicUrl');
+  });
+
+  it.each(['proxy.example.org', '10.0.0.0/', '10.0.0.0/33', 'fd00::/129', ''])(
+    'rejects the trusted proxy %j',
+    (range) => {
+      expect(() => configOf(`trustedProxies = ["${range}"]`)).toThrow('objects.trustedProxies');
+    },
+  );
+
+  it('rejects a public URL on a node that serves no objects', () => {
+    expect(() => parseConfig(`${NODE}publicUrl = "https://example.org"`, 'node.toml')).toThrow(
+      "needs 'objects.listen'",
+    );
+  });
+});

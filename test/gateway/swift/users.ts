@@ -1,0 +1,60 @@
+/** The cluster's users in memory, behind the real `Authentication`. */
+import { scryptSync } from 'node:crypto';
+import type { Clock } from '../../../src/base/index.ts';
+import { Authentication, type KnownUser, type UserDirectory } from '../../../src/gateway/swift/authentication.ts';
+import type { RequestHeaders } from './client.ts';
+
+export const TOKEN_SECRET = 'ab'.repeat(32);
+
+/** A stored hash names its scrypt cost. The lowest one keeps these tests fast. */
+const COST = 2;
+
+/** Users are named `ACCOUNT:USER`. */
+export class Users implements UserDirectory {
+  readonly authentication: Authentication;
+  private readonly users = new Map<string, KnownUser>();
+  private salts = 0;
+
+  constructor(clock: Clock) {
+    this.authentication = new Authentication(this, clock);
+  }
+
+  async user(account: string, name: string): ReturnType<UserDirectory['user']> {
+    const user = this.users.get(`${account}:${name}`);
+    return user === undefined ? null : { user, tokenSecret: TOKEN_SECRET };
+  }
+
+  async hasUsers(account: string): Promise<boolean> {
+    return [...this.users.values()].some((user) => user.account === account);
+  }
+
+  async tokenSecret(): Promise<string | null> {
+    return this.users.size === 0 ? null : TOKEN_SECRET;
+  }
+
+  /** Adds or replaces a user. The hash has a new salt each time, as in the cluster. */
+  set(user: string, role: KnownUser['role'], key = 'key'): void {
+    const [account = '', name = ''] = user.split(':');
+    const salt = Buffer.from(`salt ${++this.salts}`);
+    const keyHash = [
+      'scrypt',
+      COST,
+      salt.toString('base64url'),
+      scryptSync(key, salt, 32, { cost: COST }).toString('base64url'),
+    ].join(':');
+    this.users.set(user, { account, name, role, keyHash, changedAtMs: 0 });
+  }
+
+  remove(user: string): void {
+    this.users.delete(user);
+  }
+
+  /** Adds a user and returns the header with that user's token. */
+  async add(user: string, role: KnownUser['role']): Promise<RequestHeaders> {
+    this.set(user, role);
+    const [account = '', name = ''] = user.split(':');
+    const issued = await this.authentication.signIn(account, name, 'key');
+    if (issued === null || issued === 'busy') throw new Error(`${user} could not authenticate`);
+    return { 'x-auth-token': issued.token };
+  }
+}

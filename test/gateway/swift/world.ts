@@ -1,0 +1,110 @@
+/**
+ * The Object Storage API over a table that is a sorted array and a store in memory, with a snapshot beside what is
+ * stored.
+ */
+
+import type { Clock, Generation } from '../../../src/base/index.ts';
+import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
+import { Authentication, type KnownUser } from '../../../src/gateway/swift/authentication.ts';
+import type { ObjectReader } from '../../../src/gateway/swift/files.ts';
+import { hashKey } from '../../../src/gateway/swift/keys.ts';
+import { Swift } from '../../../src/gateway/swift/swift.ts';
+import { PageCache } from '../../../src/mapper/index.ts';
+import { systemClock } from '../../../src/node/clock.ts';
+import { type BlockNames, ObjectData, ObjectService, type ObjectServiceOptions } from '../../../src/objects/index.ts';
+import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
+import { SortedTable } from '../../objects/sorted-table.ts';
+
+const users: KnownUser[] = [];
+const authentication = new Authentication(
+  {
+    user: async (account, name) => {
+      const user = users.find((each) => each.account === account && each.name === name);
+      return user ? { user, tokenSecret: 'ab'.repeat(32) } : null;
+    },
+    hasUsers: async (account) => users.some((user) => user.account === account),
+    tokenSecret: async () => 'ab'.repeat(32),
+  },
+  systemClock,
+);
+
+/** Makes users of two accounts, and signs them in: gives their tokens by their names. */
+export async function signedIn(): Promise<Record<string, string>> {
+  const tokens: Record<string, string> = {};
+  const add = async (account: string, name: string, role: KnownUser['role']) => {
+    users.push({ account, name, role, keyHash: await hashKey('key'), changedAtMs: 0 });
+    const issued = await authentication.signIn(account, name, 'key');
+    tokens[name] = (issued as { token: string }).token;
+  };
+  await Promise.all([add('demo', 'anna', 'owner'), add('demo', 'carl', 'member'), add('other', 'bob', 'owner')]);
+  return tokens;
+}
+
+const snapshot = {
+  name: 'monday',
+  bytes: 9,
+  etag: 'snapshot-1',
+  contentType: 'application/octet-stream',
+  modifiedAtMs: 1000,
+  hasSum: false,
+};
+const reader = {
+  has: (container: string) => container === 'snapshots',
+  containers: async () => [{ name: 'snapshots', objects: 1, bytes: 9, modifiedAtMs: 1000 }],
+  objects: async () => [snapshot],
+  object: async () => ({
+    ...snapshot,
+    async *read(start: number, end: number) {
+      yield Buffer.from('of monday').subarray(start, end);
+    },
+  }),
+};
+
+export interface World {
+  readonly swift: Swift;
+  readonly table: SortedTable;
+  readonly objects: ObjectService;
+  readonly blockStore: NodeStore;
+}
+
+/** The components that a test may replace, to share them between worlds or to inject faults. */
+export interface WorldParts {
+  readonly authentication: Authentication;
+  readonly reader: ObjectReader;
+  readonly table: SortedTable;
+  readonly blockStore: NodeStore;
+  readonly snapshots: ObjectServiceOptions['snapshots'];
+  readonly names: BlockNames;
+  readonly isOpen: ObjectServiceOptions['isOpen'];
+  readonly uploadBytes: number;
+}
+
+let lastGeneration = 0;
+
+export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> = {}): World {
+  const {
+    table = new SortedTable(),
+    blockStore = openMemoryStore(),
+    snapshots = new SnapshotsInMemory().of(1),
+  } = parts;
+  const {
+    names = { take: async () => ++lastGeneration as Generation, release: () => undefined },
+    isOpen = () => true,
+  } = parts;
+  const objects = new ObjectService({ table, clock, epoch: 1, isOpen, snapshots });
+  const data = new ObjectData({
+    blockStore,
+    names,
+    clock,
+    uploadBytes: parts.uploadBytes ?? 64 << 20,
+    pageCache: new PageCache(),
+  });
+  const swift = new Swift({
+    authentication: parts.authentication ?? authentication,
+    reader: parts.reader ?? reader,
+    store: { objects, data },
+    clock,
+    version: '1.2.3',
+  });
+  return { swift, table, objects, blockStore };
+}
