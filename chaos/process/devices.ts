@@ -13,7 +13,7 @@ import { prepareLinux } from './qemu/linux.ts';
 import { GuestShell } from './qemu/shell.ts';
 import { eventually } from './wait.ts';
 
-const KEEPER = join(import.meta.dirname, '../../src/gateway/host-device/keeper.pl');
+const KEEPER = join(import.meta.dirname, '../../src/integrations/host-device/keeper.pl');
 
 /** After a failure there may be devices that nobody serves any more. */
 const CLEAN_UP = `cd "$1" || exit

@@ -31,7 +31,7 @@ const MODULES = [
 ];
 const FILES = 64;
 /** The program that keeps a volume as a block device. */
-const KEEPER = join(import.meta.dirname, '../../../src/gateway/host-device');
+const KEEPER = join(import.meta.dirname, '../../../src/integrations/host-device');
 
 /**
  * The guest's first program. `$disk` is from the kernel's command line; without one, the guest does what it is told on

@@ -4,8 +4,8 @@ import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { BackupView } from '../../api/admin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
+import { descriptorOf } from '../../images/addresses.ts';
 import { visible } from '../../terminal/text.ts';
-import { descriptorOf } from '../images/addresses.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
 export function addBackupCommand(cluster: Command, session: CliSession): void {

@@ -1,7 +1,7 @@
 /** `archipelago csi`: volumes for Kubernetes. */
 import { type Command, Option } from 'commander';
+import type { DriverOptions } from '../../integrations/csi/server.ts';
 import { visible } from '../../terminal/text.ts';
-import type { DriverOptions } from '../csi/server.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
 export function addCsiCommand(program: Command, session: CliSession, version: string): void {
@@ -19,7 +19,7 @@ export function addCsiCommand(program: Command, session: CliSession, version: st
     examples: ['csi --endpoint unix:///var/lib/kubelet/plugins/csi.archipelago/csi.sock --mode node'],
     async run({ options: { endpoint, mode }, client, clock }) {
       // Other commands have no use for gRPC.
-      const { startDriver } = await import('../csi/server.ts');
+      const { startDriver } = await import('../../integrations/csi/server.ts');
       const note = (line: string) =>
         void process.stderr.write(`${new Date(clock.wallMs()).toISOString()} ${visible(line)}\n`);
       const ended = Promise.withResolvers<unknown>();

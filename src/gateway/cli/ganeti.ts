@@ -19,7 +19,7 @@ export function addGanetiCommands(program: Command, session: CliSession): void {
     examples: ['ganeti install', 'ganeti install --dir /srv/ganeti/extstorage --socket /run/archipelago/n1/admin.sock'],
     async run({ options, client }) {
       const { socketPath } = await client();
-      const { installProvider } = await import('../ganeti/install.ts');
+      const { installProvider } = await import('../../integrations/ganeti/install.ts');
       const directory = installProvider(resolve(options.dir), socketPath);
       const next = `gnt-instance add -t ext --disk 0:size=10g,provider=archipelago …`;
       return {

@@ -1,8 +1,8 @@
 /** `archipelago node prepare-shutdown`: what archipelago-host.service runs when it stops. */
 import type { Command } from 'commander';
+import type { MappedDevice } from '../../integrations/host-device/host-devices.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
-import type { MappedDevice } from '../host-device/host-devices.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
 export function addPrepareShutdown(node: Command, session: CliSession): void {
@@ -17,10 +17,10 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
     async run({ ask, clock }) {
       const [{ isShuttingDown, waitForStopJobs }, { releaseDevices }, { openHostDevices }, { run }] = await Promise.all(
         [
-          import('../host-shutdown/stop-jobs.ts'),
-          import('../host-shutdown/release.ts'),
-          import('../host-device/host-devices.ts'),
-          import('../host-device/programs.ts'),
+          import('../../integrations/host-shutdown/stop-jobs.ts'),
+          import('../../integrations/host-shutdown/release.ts'),
+          import('../../integrations/host-device/host-devices.ts'),
+          import('../../integrations/host-device/programs.ts'),
         ],
       );
       if (!(await isShuttingDown()))

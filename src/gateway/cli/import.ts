@@ -6,11 +6,11 @@
 import type { VolumeView } from '../../api/admin.ts';
 import { type AdminClient, volumePath } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, SECTOR_BYTES } from '../../base/index.ts';
+import { type CopyOptions, type CopyProgress, copyImage, type ImageSource } from '../../images/copy.ts';
+import type { Disk } from '../../images/disk.ts';
+import { nbdSink } from '../../images/ends.ts';
+import { type ImageRequest, openImage } from '../../images/open.ts';
 import { formatSize } from '../../terminal/sizes.ts';
-import { type CopyOptions, type CopyProgress, copyImage, type ImageSource } from '../images/copy.ts';
-import type { Disk } from '../images/disk.ts';
-import { nbdSink } from '../images/ends.ts';
-import { type ImageRequest, openImage } from '../images/open.ts';
 import { NbdClient } from '../nbd/client.ts';
 import { interruptible, type ProgressForm, progressOf } from './progress.ts';
 

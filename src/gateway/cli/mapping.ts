@@ -4,12 +4,12 @@ import { type Command, Option } from 'commander';
 import type { VolumeInfoView } from '../../api/admin.ts';
 import { volumePath } from '../../api/client.ts';
 import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
+import { FILE_SYSTEMS, type FileSystem } from '../../integrations/host-device/file-system-names.ts';
+import type { HostDevices, HostDevicesOptions, MappedDevice } from '../../integrations/host-device/host-devices.ts';
+import type { HostDeviceDriver } from '../../integrations/host-device/record.ts';
+import type { Ask } from '../../integrations/host-device/temporary-volumes.ts';
 import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
-import { FILE_SYSTEMS, type FileSystem } from '../host-device/file-system-names.ts';
-import type { HostDevices, HostDevicesOptions, MappedDevice } from '../host-device/host-devices.ts';
-import type { HostDeviceDriver } from '../host-device/record.ts';
-import type { Ask } from '../host-device/temporary-volumes.ts';
 import { addLeaf, type Call, type CliSession } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 
@@ -53,12 +53,12 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
       const readOnly = options.readOnly === true || volume.kind === 'snapshot';
       const devices = await hostDevices(call, { driver: wanted });
       if (path === undefined) {
-        const { cleanUpFormatting } = await import('../host-device/formatting.ts');
+        const { cleanUpFormatting } = await import('../../integrations/host-device/formatting.ts');
         if (!readOnly) await cleanUpFormatting(call.ask, devices, volume);
         const { device, driver } = await devices.attach({ id, name, readOnly });
         return { json: { name, id, device, driver }, text: device };
       }
-      const { mountMapped } = await import('../host-device/mounted-volumes.ts');
+      const { mountMapped } = await import('../../integrations/host-device/mounted-volumes.ts');
       const { device, driver } = await mountMapped(await call.client(), devices, {
         volume,
         path: resolve(path),
@@ -82,7 +82,7 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
     summary: 'List the volumes that are block devices of this host',
     examples: ['volume mapped', 'volume mapped --json'],
     async run(call) {
-      const { findVolume } = await import('../host-device/temporary-volumes.ts');
+      const { findVolume } = await import('../../integrations/host-device/temporary-volumes.ts');
       const withCurrentName = async (mapped: MappedDevice) => {
         // Without a node, the name at the time of mapping is the best there is.
         const volume = await findVolume(briefly(call), `id:${mapped.id}`).catch(() => null);
@@ -95,7 +95,7 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
 }
 
 async function unmap(call: Call<object>): Promise<Result> {
-  const { releaseMapped, unmountMapped } = await import('../host-device/mounted-volumes.ts');
+  const { releaseMapped, unmountMapped } = await import('../../integrations/host-device/mounted-volumes.ts');
   const devices = await hostDevices({ ask: briefly(call), clock: call.clock });
   const wanted = call.args[0]!;
   const mapped = await devices.list();
@@ -135,7 +135,7 @@ async function identify(
 ): Promise<{ id: string; name: string } | undefined> {
   const exact = mapped.find(({ id, device }) => device === wanted || id === String(volumeIdIn(wanted)));
   if (exact !== undefined || wanted.includes('/')) return exact;
-  const { findVolume } = await import('../host-device/temporary-volumes.ts');
+  const { findVolume } = await import('../../integrations/host-device/temporary-volumes.ts');
   const recorded = mapped.filter(({ name }) => name === wanted);
   try {
     const volume = await findVolume(ask, wanted);
@@ -158,7 +158,7 @@ async function hostDevices(
   { ask, clock }: Pick<Call<object>, 'ask' | 'clock'>,
   options: Partial<HostDevicesOptions> = {},
 ): Promise<HostDevices> {
-  const { openHostDevices } = await import('../host-device/host-devices.ts');
+  const { openHostDevices } = await import('../../integrations/host-device/host-devices.ts');
   return openHostDevices({ admin: { call: ask }, clock, ...options });
 }
 

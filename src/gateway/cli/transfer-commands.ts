@@ -1,9 +1,9 @@
 /** `archipelago volume import` and `export`: the command lines. The work is in files that only these two load. */
 import { type Command, Option } from 'commander';
+import { descriptorOf } from '../../images/addresses.ts';
+import { IMAGE_FORMATS, type ImageFormat } from '../../images/formats.ts';
 import { formatSize, parseBlockSize, parseSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
-import { descriptorOf } from '../images/addresses.ts';
-import { IMAGE_FORMATS, type ImageFormat } from '../images/formats.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import type { ProgressForm } from './progress.ts';
 import { allocatedText } from './views.ts';

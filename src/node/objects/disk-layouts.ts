@@ -6,11 +6,11 @@
 import { posix } from 'node:path';
 import { ArchipelagoError, type Clock, type Generation } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
-import { copyImage, type ImageSink, type ImageSource } from '../../gateway/images/copy.ts';
-import { isWebPage, MARKED_BYTES } from '../../gateway/images/formats.ts';
-import { limitedSink, type UnpackLimit } from '../../gateway/images/limits.ts';
-import { unwrapped } from '../../gateway/images/open.ts';
-import { ALLOW_BACKING_HINT } from '../../gateway/images/tree.ts';
+import { copyImage, type ImageSink, type ImageSource } from '../../images/copy.ts';
+import { isWebPage, MARKED_BYTES } from '../../images/formats.ts';
+import { limitedSink, type UnpackLimit } from '../../images/limits.ts';
+import { unwrapped } from '../../images/open.ts';
+import { ALLOW_BACKING_HINT } from '../../images/tree.ts';
 import {
   type AskFiles,
   DiskBlocks,

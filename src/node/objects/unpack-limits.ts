@@ -1,6 +1,6 @@
 /** How far the image in an object may unpack. Tenants upload the objects, and a few KiB can hold many GiB. */
 import { ArchipelagoError } from '../../base/index.ts';
-import type { UnpackLimit } from '../../gateway/images/limits.ts';
+import type { UnpackLimit } from '../../images/limits.ts';
 
 const MIB = 2 ** 20;
 /** Without a requested size, the limits are this multiple of the object's size, plus an allowance. */

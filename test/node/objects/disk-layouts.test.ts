@@ -1,8 +1,8 @@
 /** Clones of objects that unpack to too much, or are no images. */
 import { gzipSync } from 'node:zlib';
 import { beforeEach, expect, it, vi } from 'vitest';
-import type { ImageSink } from '../../../src/gateway/images/copy.ts';
-import { limitedSink, type UnpackLimit } from '../../../src/gateway/images/limits.ts';
+import type { ImageSink } from '../../../src/images/copy.ts';
+import { limitedSink, type UnpackLimit } from '../../../src/images/limits.ts';
 import { unpackLimits } from '../../../src/node/objects/unpack-limits.ts';
 import type { RequestHeaders } from '../../gateway/swift/client.ts';
 import { type AccountCluster, newAccountCluster } from '../control/account-cluster.ts';

@@ -10,9 +10,9 @@ import { parseArgs } from 'node:util';
 import { Client, connectivityState, credentials, type handleUnaryCall, Server, ServerCredentials } from '@grpc/grpc-js';
 import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeSpec } from 'kubernetes-types/core/v1.d.ts';
 import type { CSINode, StorageClass, VolumeAttachment } from 'kubernetes-types/storage/v1.d.ts';
-import { ACCESS_MODE, type VolumeCapability } from '../../../../src/gateway/csi/messages.ts';
-import { FLAG, list, message, TEXT } from '../../../../src/gateway/csi/protobuf.ts';
-import { callsOf } from '../../../gateway/csi/calls.ts';
+import { ACCESS_MODE, type VolumeCapability } from '../../../../src/integrations/csi/messages.ts';
+import { FLAG, list, message, TEXT } from '../../../../src/integrations/csi/protobuf.ts';
+import { callsOf } from '../../../integrations/csi/calls.ts';
 
 const POLL_MS = 1_000;
 const STORAGE = 'apis/storage.k8s.io/v1';

@@ -9,9 +9,9 @@ const SIDECAR = relative(CHECKOUT, join(import.meta.dirname, 'fake-sidecar.ts'))
 const SIDECAR_FILES = [
   SIDECAR,
   'package.json',
-  'test/gateway/csi/calls.ts',
-  'src/gateway/csi/messages.ts',
-  'src/gateway/csi/protobuf.ts',
+  'test/integrations/csi/calls.ts',
+  'src/integrations/csi/messages.ts',
+  'src/integrations/csi/protobuf.ts',
   ...['@grpc', '@js-sdsl', '@protobufjs', 'protobufjs', 'long', 'lodash.camelcase'].map(
     (name) => `node_modules/${name}`,
   ),

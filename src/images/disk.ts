@@ -1,0 +1,148 @@
+/** Images in the formats of QEMU: checked first, since QEMU reads zeros where an image ends too soon. */
+import { execFile, spawn } from 'node:child_process';
+import { stat } from 'node:fs/promises';
+import { createInterface } from 'node:readline';
+import { ArchipelagoError, type Clock } from '../base/index.ts';
+import { convert, type Following } from './convert.ts';
+import type { ImageSource } from './copy.ts';
+import { nbdSource } from './ends.ts';
+import { cannotStart, optionsOf, refused, serveImage } from './qemu-nbd.ts';
+import { type DiskImage, ImageTree, type Link } from './tree.ts';
+
+/** Answers of `qemu-img check`: no faults, only room that nothing uses, and a format that it cannot check. */
+const SOUND = [0, 3, 63];
+const ENVIRONMENT = { ...process.env, LC_ALL: 'C' };
+
+export interface DiskOptions {
+  /** The folder in which other files that the image names may lie; null for none. */
+  readonly allowBacking: string | null;
+  readonly signal: AbortSignal;
+}
+
+/** It copies itself, which is faster than to read it. */
+export interface Disk {
+  readonly sizeBytes: number;
+  /** Into an NBD export that reads as zeros. */
+  copyTo(uri: string, following: Following): Promise<void>;
+  /** What this resolves to is closed first. */
+  read(clock: Clock): Promise<ImageSource>;
+  close(): Promise<void>;
+}
+
+export async function openDisk(image: DiskImage, { allowBacking, signal }: DiskOptions): Promise<Disk> {
+  const { tree, links, close } = await ImageTree.of(image, allowBacking);
+  try {
+    let dataBytes = 0;
+    let sizeBytes = 0;
+    for (const link of links) {
+      const found = await checkWhole(link, signal);
+      dataBytes += found.dataBytes;
+      // The first is the image itself.
+      sizeBytes ||= found.sizeBytes;
+    }
+    return { sizeBytes, ...contentOf(optionsOf(tree), image.what, Math.min(dataBytes, sizeBytes)), close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** `image` is one of `optionsOf`. */
+function contentOf(image: string, what: string, dataBytes: number): Pick<Disk, 'copyTo' | 'read'> {
+  return {
+    copyTo: (uri, following) =>
+      convert(['-n', '-W', '--target-is-zero', '-O', 'raw', image, uri], `copying ${what}`, dataBytes, following),
+    async read(clock) {
+      const { client, close } = await serveImage({ image, what, readOnly: true }, clock);
+      return { ...nbdSource(client), close };
+    },
+  };
+}
+
+/** A raw file with holes, for which Node cannot ask. Null where QEMU is not installed. */
+export async function sparseFile(
+  path: string,
+  what: string,
+  sizeBytes: number,
+  dataBytes: number,
+): Promise<Disk | null> {
+  const isInstalled = await new Promise<boolean>((resolve) =>
+    execFile('qemu-img', ['--version'], (error) => resolve(error === null)),
+  );
+  if (!isInstalled) return null;
+  // Somebody may have the file open, as with any raw one that is read.
+  const image = optionsOf({ driver: 'raw', file: { driver: 'file', filename: path, locking: 'off' } });
+  return { sizeBytes, ...contentOf(image, what, dataBytes), close: async () => undefined };
+}
+
+async function checkWhole({ what, tree, dataPath }: Link, signal: AbortSignal): Promise<Content> {
+  const image = optionsOf(tree);
+  const { status, said } = await check(image, signal);
+  const complaint = said.replaceAll(image, what).split('\n')[0]!;
+  const [, unopened] = /^qemu-img: Could not open '.*?': (.*)/.exec(complaint) ?? [];
+  if (unopened !== undefined) throw refused(`cannot open ${what}`, unopened);
+  if (!SOUND.includes(status)) {
+    const hint = 'fetch it again; `qemu-img check` tells more';
+    throw new ArchipelagoError(
+      'corrupt',
+      `${what} is damaged or incomplete: ${complaint.replace(/^(ERROR|qemu-img): /, '')}`,
+      { hint },
+    );
+  }
+  const content = await extentsOf(image, signal);
+  const { end } = content;
+  const size = dataPath === null ? end : (await stat(dataPath)).size;
+  // The check overlooks what is less than a cluster, and all that a vdi lacks.
+  if (end > size)
+    throw new ArchipelagoError('corrupt', `${what} is incomplete: it has ${size} bytes, and its data ends at ${end}`, {
+      hint: 'fetch it again',
+    });
+  return content;
+}
+
+function check(image: string, signal: AbortSignal): Promise<{ status: number; said: string }> {
+  return new Promise((resolve, reject) => {
+    execFile('qemu-img', ['check', '-q', image], { signal, env: ENVIRONMENT }, (error, stdout, stderr) => {
+      const said = stderr + stdout;
+      if (error === null) resolve({ status: 0, said });
+      else if (typeof error.code === 'number') resolve({ status: error.code, said });
+      // Faults without end.
+      else if (error.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') resolve({ status: 2, said });
+      else reject(signal.aborted ? signal.reason : cannotStart('qemu-img', error as NodeJS.ErrnoException));
+    });
+  });
+}
+
+/** As the image has it. */
+interface Content {
+  readonly sizeBytes: number;
+  readonly dataBytes: number;
+  /** Where in its file the last of the data lies. */
+  readonly end: number;
+}
+
+async function extentsOf(image: string, signal: AbortSignal): Promise<Content> {
+  const child = spawn('qemu-img', ['map', '--output=json', image], {
+    signal,
+    env: ENVIRONMENT,
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  const ended = new Promise<void>((resolve, reject) => {
+    child.once('error', reject);
+    child.once('close', () => resolve());
+  });
+  let end = 0;
+  let dataBytes = 0;
+  let sizeBytes = 0;
+  // An extent a line, however many there are.
+  for await (const line of createInterface({ input: child.stdout })) {
+    const [, length = '0', isData, offset] =
+      /"length": (\d+),.*"data": (?:(true)|false)(?:.*"offset": (\d+))?/.exec(line) ?? [];
+    sizeBytes += Number(length);
+    if (isData === undefined) continue;
+    dataBytes += Number(length);
+    if (offset !== undefined) end = Math.max(end, Number(offset) + Number(length));
+  }
+  await ended;
+  return { sizeBytes, dataBytes, end };
+}

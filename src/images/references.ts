@@ -1,0 +1,122 @@
+/**
+ * The other files that an image names: backing files, parents, and files that hold the data. Whoever made the image
+ * chose them, so they are not to be opened just because they are named. Layouts: docs/interop/qcow2.txt of QEMU, and
+ * the Virtual Disk Format 5.0 of VMware.
+ */
+import type { FileHandle } from 'node:fs/promises';
+import { ArchipelagoError } from '../base/index.ts';
+import type { DiskFormat } from './formats.ts';
+
+const QCOW2_HEADER_BYTES = 104;
+const QCOW2_EXTERNAL_DATA = 4n;
+const QCOW2_BACKING_FORMAT = 0xe2792aca;
+const QCOW2_DATA_FILE = 0x44415441;
+/** Both lie in the first cluster, which has at most this many bytes; a descriptor of VMware is no longer either. */
+const MAX_HEADER_BYTES = 2 * 1024 * 1024;
+const MAX_DESCRIPTOR_BYTES = 1024 * 1024;
+const SECTOR_BYTES = 512;
+const NO_PARENT = 'ffffffff';
+const VHD_DIFFERENCING = 4;
+
+export interface References {
+  /** What the image says only where it differs. `format` is QEMU's name, or null where the image does not tell. */
+  readonly backing: { readonly name: string; readonly format: string | null } | null;
+  /** A qcow2 whose data is in a raw file beside it. */
+  readonly dataFile: string | null;
+  /** A text of VMware that says in which files the data is. */
+  readonly extents: readonly Extent[] | null;
+}
+
+/** A line of a descriptor; `fileName` null for a stretch of zeros. */
+export interface Extent {
+  readonly sectors: string;
+  readonly kind: string;
+  readonly fileName: string | null;
+  readonly offset: string;
+}
+
+const NONE: References = { backing: null, dataFile: null, extents: null };
+
+export async function referencesOf(file: FileHandle, format: DiskFormat, what: string): Promise<References> {
+  if (format === 'qcow2') return ofQcow2(await bytesAt(file, 0, MAX_HEADER_BYTES));
+  if (format === 'vmdk') return ofVmdk(file, what);
+  if (format === 'vhd') {
+    const { size } = await file.stat();
+    const footer = await bytesAt(file, Math.max(0, size - SECTOR_BYTES), SECTOR_BYTES);
+    if (footer.length === SECTOR_BYTES && footer.readUInt32BE(60) === VHD_DIFFERENCING) {
+      throw new ArchipelagoError('invalid-argument', `${what} has only what differs from another image`, {
+        hint: 'merge it into its parent first',
+      });
+    }
+  }
+  // QEMU refuses a vdi or vhdx with a parent by itself.
+  return NONE;
+}
+
+function ofQcow2(header: Buffer): References {
+  if (header.length < QCOW2_HEADER_BYTES) return NONE;
+  const isOld = header.readUInt32BE(4) < 3;
+  const extensions = extensionsOf(header, isOld ? 72 : header.readUInt32BE(100));
+  const nameAt = Number(header.readBigUInt64BE(8));
+  const name = header.toString('utf8', nameAt, nameAt + header.readUInt32BE(16));
+  const hasDataFile = !isOld && (header.readBigUInt64BE(72) & QCOW2_EXTERNAL_DATA) !== 0n;
+  return {
+    ...NONE,
+    backing: nameAt === 0 ? null : { name, format: extensions.get(QCOW2_BACKING_FORMAT) ?? null },
+    dataFile: hasDataFile ? (extensions.get(QCOW2_DATA_FILE) ?? '') : null,
+  };
+}
+
+/** Type (4), length (4), and that many bytes, padded to a multiple of 8; type 0 ends them. */
+function extensionsOf(header: Buffer, start: number): Map<number, string> {
+  const extensions = new Map<number, string>();
+  for (let at = start; at + 8 <= header.length; ) {
+    const type = header.readUInt32BE(at);
+    const length = header.readUInt32BE(at + 4);
+    if (type === 0) break;
+    extensions.set(type, header.toString('utf8', at + 8, at + 8 + length));
+    at += 8 + Math.ceil(length / 8) * 8;
+  }
+  return extensions;
+}
+
+async function ofVmdk(file: FileHandle, what: string): Promise<References> {
+  const header = await bytesAt(file, 0, SECTOR_BYTES);
+  const magic = header.toString('latin1', 0, 4);
+  if (magic === 'COWD') return NONE;
+  if (magic !== 'KDMV') return ofDescriptor(await bytesAt(file, 0, MAX_DESCRIPTOR_BYTES), what);
+  // QEMU would look for the data elsewhere.
+  if (header.length < SECTOR_BYTES || header.readBigUInt64LE(12) === 0n)
+    throw new ArchipelagoError('corrupt', `${what} has a header without a size`);
+  const at = Number(header.readBigUInt64LE(28)) * SECTOR_BYTES;
+  const length = Math.min(Number(header.readBigUInt64LE(36)) * SECTOR_BYTES, MAX_DESCRIPTOR_BYTES);
+  if (at === 0 || length === 0) return NONE;
+  // Of the files that the text names there, the data's is this one itself.
+  return { ...NONE, backing: parentOf((await bytesAt(file, at, length)).toString('utf8')) };
+}
+
+function ofDescriptor(bytes: Buffer, what: string): References {
+  const text = bytes.toString('utf8');
+  const lines = text.split(/\r?\n/).filter((line) => /^\s*(RW|RDONLY|NOACCESS)\s/i.test(line));
+  const extents = lines.map((line): Extent => {
+    const match = /^\s*\w+\s+(\d+)\s+(FLAT|SPARSE|ZERO|VMFS|VMFSSPARSE)(?:\s+"([^"]+)"(?:\s+(\d+))?)?\s*$/.exec(line);
+    if (match === null || (match[2] === 'ZERO') !== (match[3] === undefined)) {
+      throw new ArchipelagoError('invalid-argument', `${what} describes its data in an unknown way: ${line.trim()}`);
+    }
+    return { sectors: match[1]!, kind: match[2]!, fileName: match[3] ?? null, offset: match[4] ?? '0' };
+  });
+  if (extents.length === 0)
+    throw new ArchipelagoError('corrupt', `${what} is a descriptor of VMware that names no data`);
+  return { ...NONE, backing: parentOf(text), extents };
+}
+
+function parentOf(descriptor: string): References['backing'] {
+  const parent = /^\s*parentCID\s*=\s*([0-9a-f]+)/im.exec(descriptor)?.[1]?.toLowerCase() ?? NO_PARENT;
+  if (parent === NO_PARENT) return null;
+  return { name: /^\s*parentFileNameHint\s*=\s*"([^"]*)"/im.exec(descriptor)?.[1] ?? '', format: 'vmdk' };
+}
+
+async function bytesAt(file: FileHandle, offset: number, length: number): Promise<Buffer> {
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, offset);
+  return buffer.subarray(0, bytesRead);
+}

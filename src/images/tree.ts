@@ -1,0 +1,214 @@
+/**
+ * An image with all the files that belong to it, each told to QEMU by its real path: so QEMU never follows a name that
+ * the image itself gives, and no other file than those that the user allowed is opened, whatever is in the image.
+ */
+import { randomBytes } from 'node:crypto';
+import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve, sep } from 'node:path';
+import { ArchipelagoError, EMPTY } from '../base/index.ts';
+import { DISK_DRIVERS, type DiskFormat, formatByContent, isDisk, MARKED_BYTES } from './formats.ts';
+import { type Extent, referencesOf } from './references.ts';
+
+/** Backing files behind one another; more are taken for a circle. */
+const MAX_DEPTH = 64;
+const SECTOR_BYTES = 512;
+export const ALLOW_BACKING_HINT =
+  'if you trust the image, allow the folder in which that file lies: --allow-backing DIR';
+
+export interface DiskImage {
+  readonly what: string;
+  readonly path: string;
+  readonly format: DiskFormat;
+}
+
+/** A node as QEMU takes it. */
+export interface Tree {
+  readonly driver: string;
+  readonly file: FileNode;
+  readonly backing?: Tree | null;
+  readonly 'data-file'?: FileNode;
+}
+
+interface FileNode {
+  readonly driver: 'file';
+  readonly filename: string;
+}
+
+const fileNode = (filename: string): FileNode => ({ driver: 'file', filename });
+
+/** One image of a chain, to be checked by itself. */
+export interface Link {
+  readonly what: string;
+  readonly tree: Tree;
+  /** The file with its data; null where that is in several. */
+  readonly dataPath: string | null;
+}
+
+export class ImageTree {
+  readonly links: Link[] = [];
+  /** The real path of where other files may lie; null for nowhere. */
+  private readonly folder: string | null;
+  /** Without names, so that nothing stays behind. */
+  private readonly written: FileHandle[] = [];
+
+  private constructor(folder: string | null) {
+    this.folder = folder;
+  }
+
+  static async of(
+    image: DiskImage,
+    allowBacking: string | null,
+  ): Promise<{ tree: Tree; links: readonly Link[]; close(): Promise<void> }> {
+    const folder = allowBacking === null ? null : await realPath(allowBacking, `the folder ${allowBacking}`);
+    const whole = new ImageTree(folder);
+    const close = async () => {
+      for (const file of whole.written) await file.close();
+    };
+    try {
+      return { tree: await whole.link(image, 0), links: whole.links, close };
+    } catch (error) {
+      await close();
+      throw error;
+    }
+  }
+
+  private async link(image: DiskImage, depth: number): Promise<Tree> {
+    const { path, format, what } = image;
+    if (depth === MAX_DEPTH)
+      throw new ArchipelagoError('invalid-argument', `${what} is behind ${MAX_DEPTH} other images, or behind itself`);
+    const { backing, dataFile, extents } = await opened(path, (file) => referencesOf(file, format, what));
+    const descriptor = extents === null ? null : await this.descriptor(image, extents);
+    const dataPath = dataFile === null ? path : await this.allowed(image, 'a file with its data', dataFile);
+    const own: Tree = {
+      driver: DISK_DRIVERS[format],
+      file: fileNode(descriptor ?? path),
+      ...(dataFile === null ? {} : { 'data-file': fileNode(dataPath) }),
+    };
+    this.links.push({ what, tree: { ...own, backing: null }, dataPath: descriptor === null ? dataPath : null });
+    if (backing === null) return { ...own, backing: null };
+    const behind = await this.allowed(image, 'a backing file', backing.name);
+    return { ...own, backing: await this.backing(behind, backing.format, depth + 1) };
+  }
+
+  private async backing(path: string, told: string | null, depth: number): Promise<Tree> {
+    // Where an image does not tell, QEMU looks at the content too. The file is one of those that the user has allowed.
+    const format =
+      told === null
+        ? await opened(path, formatOf)
+        : (Object.entries(DISK_DRIVERS).find(([, driver]) => driver === told)?.[0] ?? told);
+    if (isDisk(format)) return this.link({ what: path, path, format }, depth);
+    if (format === 'raw') return { driver: 'raw', file: fileNode(path) };
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `the backing file ${path} has the format ${format}, which cannot be imported`,
+    );
+  }
+
+  /** The real path of a file that an image names, where that is allowed. */
+  private async allowed({ what, path }: DiskImage, role: string, name: string): Promise<string> {
+    const { folder } = this;
+    const named = `${what} names ${role}, '${name}'`;
+    if (folder === null) {
+      throw new ArchipelagoError('conflict', `${named}, and only the image itself is read`, {
+        hint: ALLOW_BACKING_HINT,
+      });
+    }
+    // QEMU would take it for an address, or for options of its own.
+    if (name === '' || /^[^/]*:/.test(name)) throw new ArchipelagoError('conflict', `${named}, which is no file`);
+    // Of an image that was unpacked nobody knows where it lay.
+    const from = path.startsWith('/proc/') ? folder : dirname(await realpath(path));
+    const real = await realPath(resolve(from, name), named);
+    if (real.startsWith(folder.endsWith(sep) ? folder : folder + sep)) return real;
+    throw new ArchipelagoError('conflict', `${named}, which does not lie in ${folder}`);
+  }
+
+  /** A text of our own that says the same as the image's, so that QEMU opens what was looked at and nothing else. */
+  private async descriptor(image: DiskImage, extents: readonly Extent[]): Promise<string> {
+    const lines: string[] = [];
+    for (const { sectors, kind, fileName, offset } of extents) {
+      if (fileName === null) {
+        lines.push(`RW ${sectors} ZERO`);
+        continue;
+      }
+      const path = await this.allowed(image, 'a file with its data', fileName);
+      if (/["\r\n]/.test(path))
+        throw new ArchipelagoError(
+          'invalid-argument',
+          `QEMU cannot open a part of ${image.what} that is named ${path}`,
+        );
+      if (kind.endsWith('SPARSE')) await checkSparse(path);
+      else await checkLength(path, (Number(sectors) + Number(offset)) * SECTOR_BYTES);
+      lines.push(`RW ${sectors} ${kind} "${path}"${kind === 'FLAT' ? ` ${offset}` : ''}`);
+    }
+    const family = extents.some(({ kind }) => kind.startsWith('VMFS'))
+      ? ['vmfs', 'vmfsSparse']
+      : ['twoGbMaxExtentFlat', 'twoGbMaxExtentSparse'];
+    const type = family[extents.some(({ kind }) => kind.endsWith('SPARSE')) ? 1 : 0];
+    const head = ['# Disk DescriptorFile', 'version=1', 'CID=fffffffe', 'parentCID=ffffffff', `createType="${type}"`];
+    const file = await unnamedFile();
+    this.written.push(file);
+    await file.writeFile([...head, ...lines, ''].join('\n'));
+    return pathOf(file);
+  }
+}
+
+/** A file that is gone with this process; other programs open it by `pathOf`. */
+export async function unnamedFile(): Promise<FileHandle> {
+  const name = join(tmpdir(), `archipelago-${randomBytes(8).toString('hex')}`);
+  let file: FileHandle;
+  try {
+    file = await open(name, 'wx+', 0o600);
+  } catch (error) {
+    throw ArchipelagoError.from(error, `making a temporary file in ${tmpdir()}`);
+  }
+  await rm(name);
+  return file;
+}
+
+export function pathOf(file: FileHandle): string {
+  return `/proc/${process.pid}/fd/${file.fd}`;
+}
+
+/** It may not lead further itself. */
+async function checkSparse(path: string): Promise<void> {
+  const { extents } = await opened(path, (file) => referencesOf(file, 'vmdk', path));
+  if (extents !== null)
+    throw new ArchipelagoError('invalid-argument', `${path} should be data, and is a description of it`);
+}
+
+async function checkLength(path: string, needed: number): Promise<void> {
+  const { size } = await stat(path);
+  if (size < needed)
+    throw new ArchipelagoError('corrupt', `${path} is incomplete: it has ${size} of ${needed} bytes`, {
+      hint: 'fetch it again',
+    });
+}
+
+async function opened<T>(path: string, read: (file: FileHandle) => Promise<T>): Promise<T> {
+  let file: FileHandle;
+  try {
+    file = await open(path);
+  } catch (error) {
+    throw ArchipelagoError.from(error, `opening ${path}`);
+  }
+  try {
+    return await read(file);
+  } finally {
+    await file.close();
+  }
+}
+
+async function formatOf(file: FileHandle): Promise<string> {
+  const { buffer, bytesRead } = await file.read(Buffer.alloc(MARKED_BYTES), 0, MARKED_BYTES, 0);
+  return formatByContent(buffer.subarray(0, bytesRead), EMPTY);
+}
+
+async function realPath(path: string, what: string): Promise<string> {
+  try {
+    return await realpath(path);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, what);
+    throw new ArchipelagoError('not-found', `${what}: there is no ${path}`, { cause: error });
+  }
+}

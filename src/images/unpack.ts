@@ -1,0 +1,173 @@
+/** Takes wrappings off an image with the system's own tools: compression, and the archive that an ova is. */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { tmpdir } from 'node:os';
+import { Readable } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
+import { ArchipelagoError } from '../base/index.ts';
+import { copyImage, type ImageSource } from './copy.ts';
+import { fileSource, handleSink, streamSource } from './ends.ts';
+import { type PackedFormat, UNPACKERS, withoutEnding } from './formats.ts';
+import { limitedSink, type UnpackLimit } from './limits.ts';
+import { cannotStart } from './qemu-nbd.ts';
+import { pathOf, unnamedFile } from './tree.ts';
+
+const PIECE_BYTES = 1024 * 1024;
+
+/** What import has in hand while it unwraps an image: a file in a compressed file in an archive. */
+export interface Layer {
+  /** For messages. */
+  readonly what: string;
+  /** Of a file, whose endings say what is in it; null for a pipe or a server. */
+  readonly fileName: string | null;
+  readonly source: ImageSource;
+  /** Where other programs can open it; null for what can only be read from here. */
+  readonly path: string | null;
+}
+
+/** Packages of Debian that have the programs. */
+const PACKAGES: Readonly<Record<string, string>> = { xz: 'xz-utils' };
+/** What an ova has besides its description and signatures: the same endings as files that are imported. */
+const DISK_ENTRY = /\.(vmdk|vhdx?|vpc|vdi|qcow2|raw|img)(\.(gz|xz|zst|bz2))?$/i;
+const MAX_LIST_BYTES = 16 * 1024 * 1024;
+
+export function unpacked(layer: Layer, format: PackedFormat): Layer {
+  const { what, source } = layer;
+  const [name, ...args] = UNPACKERS[format];
+  let failure: ArchipelagoError | null = null;
+  const program = start(name, args, `${what} is damaged or incomplete`, async () => {
+    await fed;
+    return failure;
+  });
+  // What the program makes of an end that comes too soon, it tells itself.
+  const fed = pipeline(Readable.from(piecesOf(source)), program.child.stdin).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE' && error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
+      failure = ArchipelagoError.from(error, `reading ${what}`);
+  });
+  return { what, fileName: withoutEnding(layer.fileName), path: null, source: sourceOf(program, source) };
+}
+
+/** The one disk of an archive. */
+export async function diskInArchive({ what, path, source }: Layer & { path: string }): Promise<Layer> {
+  // No name is ever taken for that of a tape on another host, nor for an option.
+  const archive = ['--force-local', `--file=${path}`];
+  const complaint = `${what} is damaged or incomplete`;
+  const entries = await textOf(start('tar', ['--list', '--quoting-style=literal', ...archive], complaint).output);
+  const disks = entries.split('\n').filter((entry) => DISK_ENTRY.test(entry));
+  const [disk] = disks;
+  if (disk === undefined || disks.length > 1) {
+    const count = disk === undefined ? 'no disk' : `${disks.length} disks: ${disks.slice(0, 8).join(', ')}`;
+    throw new ArchipelagoError('invalid-argument', `${what} holds ${count}`, {
+      hint: 'unpack it with tar, and import each disk by itself',
+    });
+  }
+  const program = start(
+    'tar',
+    ['--extract', '--to-stdout', '--occurrence=1', '--no-wildcards', ...archive, '--', disk],
+    complaint,
+  );
+  return { what: `${disk} in ${what}`, fileName: disk, path: null, source: sourceOf(program, source) };
+}
+
+/**
+ * Puts what can only be read forward into a file that has no name, and is gone with this process. `limit` applies to a
+ * source of unknown size.
+ */
+export async function spooled(
+  layer: Layer,
+  signal: AbortSignal,
+  limit?: UnpackLimit,
+): Promise<Layer & { path: string }> {
+  const { what, fileName, source } = layer;
+  const file = await unnamedFile();
+  try {
+    const sink = handleSink(file, `a copy of ${what} in ${tmpdir()}`, { isTemporary: true });
+    await copyImage({
+      source,
+      sink: limit !== undefined && source.sizeBytes === null ? limitedSink(sink, limit) : sink,
+      signal,
+    });
+    const copy = await fileSource(pathOf(file));
+    await source.close();
+    const close = async () => {
+      await copy.close();
+      await file.close();
+    };
+    return { what, fileName, path: pathOf(file), source: { ...copy, close } };
+  } catch (error) {
+    await file.close();
+    throw error;
+  }
+}
+
+async function* piecesOf(source: ImageSource): AsyncGenerator<Uint8Array> {
+  const end = source.sizeBytes ?? Number.MAX_SAFE_INTEGER;
+  for (let at = 0; at < end; ) {
+    const piece = await source.read(at, Math.min(PIECE_BYTES, end - at));
+    if (piece.length === 0) return;
+    yield piece;
+    at += piece.length;
+  }
+}
+
+interface Program {
+  readonly child: ChildProcessWithoutNullStreams;
+  /** Ends well only when the program did. */
+  readonly output: AsyncGenerator<Uint8Array>;
+}
+
+/** `otherFailure` is asked first why the output has ended. */
+function start(
+  name: string,
+  args: readonly string[],
+  complaint: string,
+  otherFailure?: () => Promise<ArchipelagoError | null>,
+): Program {
+  // A process group of its own: Ctrl-C on the terminal is for us.
+  const child = spawn(name, args, { detached: true, env: { ...process.env, LC_ALL: 'C' } });
+  let said = '';
+  child.stderr.setEncoding('utf8').on('data', (text: string) => {
+    said = (said + text).slice(0, 1_000);
+  });
+  const ended = new Promise<ArchipelagoError | null>((resolve) => {
+    child.once('error', (error: NodeJS.ErrnoException) => resolve(cannotStart(name, error, PACKAGES[name] ?? name)));
+    child.once('close', (status) => {
+      const why = said.trim().split('\n')[0] || `${name} ended with ${status}`;
+      resolve(status === 0 ? null : new ArchipelagoError('corrupt', `${complaint}: ${why}`));
+    });
+  });
+  async function* output(): AsyncGenerator<Uint8Array> {
+    yield* child.stdout as AsyncIterable<Uint8Array>;
+    const failure = (await otherFailure?.()) ?? (await ended);
+    if (failure !== null) throw failure;
+  }
+  return { child, output: output() };
+}
+
+/** Closes what the program reads too. */
+function sourceOf({ child, output }: Program, inner: ImageSource): ImageSource {
+  const source = streamSource(Readable.from(output, { objectMode: false }));
+  return {
+    ...source,
+    abort() {
+      child.kill();
+      inner.abort?.();
+    },
+    async close() {
+      child.kill();
+      await source.close();
+      await inner.close();
+    },
+  };
+}
+
+async function textOf(output: AsyncIterable<Uint8Array>): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  let length = 0;
+  for await (const chunk of output) {
+    length += chunk.length;
+    if (length > MAX_LIST_BYTES)
+      throw new ArchipelagoError('invalid-argument', 'the archive has too many entries for an ova');
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString('utf8');
+}

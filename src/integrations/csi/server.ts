@@ -1,0 +1,157 @@
+/** The driver on its socket. */
+import { createServer } from 'node:net';
+import { Server, ServerCredentials, type ServiceDefinition, type UntypedServiceImplementation } from '@grpc/grpc-js';
+import type { AdminClient } from '../../api/client.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { bindUnixSocket } from '../../gateway/sockets/unix-socket.ts';
+import { openHostDevices } from '../host-device/host-devices.ts';
+import { controllerService } from './controller.ts';
+import { identityService } from './identity.ts';
+import { InOrder } from './in-order.ts';
+import { SERVICES } from './messages.ts';
+import { nodeService } from './node.ts';
+import { NODE_DOWN_LIMIT_MS, NodeWatch } from './node-watch.ts';
+import type { Message } from './protobuf.ts';
+import { failureOf } from './refusal.ts';
+
+export const MODES = ['controller', 'node', 'both'] as const;
+
+export interface DriverOptions {
+  readonly endpoint: string;
+  readonly mode: (typeof MODES)[number];
+  readonly version: string;
+  readonly clock: Clock;
+  /** Looks for a node of this host, each time anew: it may not run yet. */
+  readonly client: () => Promise<AdminClient>;
+  /** A line for each call that changes something, and for each that fails. */
+  readonly note: (line: string) => void;
+  /** In mode `controller`, the driver has closed its socket and all connections because its node is down. */
+  readonly onNodeLost?: (error: ArchipelagoError) => void;
+}
+
+/** Longer than a node takes over anything that is asked here: who asks has given up by then, and comes again. */
+const ASK_TIMEOUT_MS = 150_000;
+const READY_TIMEOUT_MS = 5_000;
+/** Calls that change nothing wait for no other, and make no line. */
+const LOOKS = /Get|List|Validate|Probe/;
+
+interface Call {
+  readonly request: Message<unknown>;
+  readonly response: Message<unknown>;
+}
+
+type Handlers = Readonly<Record<string, (request: never) => Promise<object>>>;
+
+/** Resolves when it serves, to what ends it once the calls under way have their answers. */
+export async function startDriver(options: DriverOptions): Promise<() => Promise<void>> {
+  const { mode, version, clock, client } = options;
+  const path = socketPath(options.endpoint);
+  const ask: AdminClient['call'] = async (method, path, body) =>
+    (await client()).call(method, path, body, { timeoutMs: ASK_TIMEOUT_MS });
+  const devices = openHostDevices({ admin: { call: ask }, clock });
+  const watch = new NodeWatch(
+    async () => (await client()).call('GET', '/readyz', undefined, { timeoutMs: READY_TIMEOUT_MS }),
+    clock,
+  );
+  const grpc = new Server();
+  const calls = new InOrder();
+  const add = (service: keyof typeof SERVICES, handlers: Handlers) =>
+    grpc.addService(definitionOf(service), implement(handlers, calls, options));
+  add('Identity', identityService(watch, version));
+  if (mode !== 'node') add('Controller', controllerService(ask, devices));
+  if (mode !== 'controller') add('Node', nodeService({ ask, clock, devices }));
+  // The library could listen by itself, but neither keep others out from the first moment on nor replace what a killed
+  // driver has left.
+  const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
+  const server = createServer((socket) => injector.injectConnection(socket));
+  await bindUnixSocket(
+    path,
+    () =>
+      new Promise<void>((resolve, reject) => {
+        server.once('error', reject).listen(path, resolve);
+      }),
+    { group: null, mode: 0o600 },
+  );
+  const stopped = new AbortController();
+  const endIfLost = (isLost: boolean) => {
+    if (!isLost) return;
+    server.close();
+    grpc.forceShutdown();
+    const hint = "the controller of another host takes over; start this host's node";
+    options.onNodeLost?.(
+      new ArchipelagoError('unavailable', `the node has not been ready for ${NODE_DOWN_LIMIT_MS / 1000} seconds`, {
+        hint,
+      }),
+    );
+  };
+  if (mode === 'controller') void watch.waitForLoss(stopped.signal).then(endIfLost);
+  return async () => {
+    stopped.abort();
+    server.close();
+    await new Promise<void>((resolve) => grpc.tryShutdown(() => resolve()));
+  };
+}
+
+function socketPath(endpoint: string): string {
+  const path = /^unix:(?:\/\/)?(\/.+)$/.exec(endpoint)?.[1];
+  if (path !== undefined) return path;
+  throw new ArchipelagoError('invalid-argument', `'${endpoint}' is no socket of this host`, {
+    hint: 'as unix:///csi/csi.sock',
+  });
+}
+
+function definitionOf(service: keyof typeof SERVICES): ServiceDefinition {
+  const calls: [string, Call][] = Object.entries(SERVICES[service]);
+  return Object.fromEntries(
+    calls.map(([name, { request, response }]) => [
+      name,
+      {
+        path: `/csi.v1.${service}/${name}`,
+        requestStream: false,
+        responseStream: false,
+        requestSerialize: request.encode,
+        requestDeserialize: request.decode,
+        responseSerialize: response.encode,
+        responseDeserialize: response.decode,
+      },
+    ]),
+  );
+}
+
+function implement(handlers: Handlers, calls: InOrder, { note, clock }: DriverOptions): UntypedServiceImplementation {
+  return Object.fromEntries(
+    Object.entries(handlers).map(([name, handler]) => [
+      name,
+      ({ request }: { request: unknown }, answer: (error: object | null, response?: object) => void) => {
+        const subject = subjectOf(request as Subject);
+        const beganMs = clock.nowMs();
+        const tell = (outcome: string) =>
+          note(`${name} ${subject}: ${outcome}, after ${Math.round(clock.nowMs() - beganMs)} ms`);
+        const work = () => handler(request as never);
+        const looks = LOOKS.test(name);
+        (looks ? work() : calls.run(subject, work)).then(
+          (response) => {
+            if (!looks) tell('done');
+            answer(null, response);
+          },
+          (error: unknown) => {
+            const failure = failureOf(error, name);
+            tell(`failed with ${failure.code}: ${failure.details}`);
+            answer(failure);
+          },
+        );
+      },
+    ]),
+  );
+}
+
+interface Subject {
+  readonly volumeId?: string;
+  readonly snapshotId?: string;
+  readonly name?: string;
+}
+
+/** What calls wait for one another about. */
+function subjectOf({ volumeId, snapshotId, name }: Subject): string {
+  return volumeId || snapshotId || name || '';
+}

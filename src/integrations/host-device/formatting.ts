@@ -1,0 +1,203 @@
+/**
+ * Creates a file system on a blank volume. mkfs never runs on the volume itself: it runs on a template, a temporary
+ * volume of the same size, whose data is then copied, the superblock last. So a failed mkfs leaves the volume blank,
+ * and a recognisable file system is complete. After a crash during the copy the template shows exactly which sectors
+ * the attempt may have written: any other data is not ours, and is never overwritten.
+ */
+import { randomUUID } from 'node:crypto';
+import { constants } from 'node:fs';
+import { type FileHandle, open } from 'node:fs/promises';
+import type { UriView, VolumeInfoView, VolumeView } from '../../api/admin.ts';
+import { volumePath } from '../../api/client.ts';
+import { ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
+import { NbdClient } from '../../gateway/nbd/client.ts';
+import type { FileSystem } from './file-system-names.ts';
+import type { HostDevices } from './host-devices.ts';
+import { run } from './programs.ts';
+import { type Ask, findVolume, removeTemporary } from './temporary-volumes.ts';
+
+/** Version 0.3.0 ran mkfs on the volume itself, and set this label meanwhile. */
+const OLD_ATTEMPT_LABEL = 'archipelago/formatting';
+/** The first page has the superblock of ext4 and of XFS. */
+const PAGE_BYTES = 4096;
+const READ_BYTES = 1024 * 1024;
+const ZEROS = Buffer.alloc(PAGE_BYTES);
+
+export interface FormatTarget {
+  readonly volume: Pick<VolumeInfoView, 'id' | 'name' | 'labels'>;
+  /** Where the volume is attached. */
+  readonly device: string;
+}
+
+interface Page {
+  readonly offsetBytes: number;
+  readonly data: Buffer;
+}
+
+/** Fails with `conflict` if the volume has any data other than that of an interrupted attempt. */
+export async function format(
+  ask: Ask,
+  devices: HostDevices,
+  target: FormatTarget,
+  fileSystem: FileSystem,
+): Promise<void> {
+  const { volume, device } = target;
+  // Exclusive, so that only one process of the host formats the volume.
+  const file = await open(device, constants.O_WRONLY | constants.O_EXCL).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EBUSY') throw error;
+    throw new ArchipelagoError('in-use', `another program is using or formatting ${device}`, {
+      cause: error,
+      hint: 'try again when it has finished',
+    });
+  });
+  try {
+    await withClient(ask, volume.id, async (client) => {
+      await eraseInterruptedAttempt(ask, target, client, file);
+      await cleanUpFormatting(ask, devices, volume);
+      const template = await ask<VolumeView>('POST', '/v1/volumes', {
+        name: templateName(volume),
+        size: client.sizeBytes,
+      });
+      try {
+        await makeFileSystem(devices, template, fileSystem);
+        // An NBD client may have written while mkfs ran.
+        await refuseData(volume, client, null);
+      } catch (error) {
+        await cleanUpFormatting(ask, devices, volume);
+        throw error;
+      }
+      await withClient(ask, template.id, (source) => copy(source, file));
+    });
+    await cleanUpFormatting(ask, devices, volume);
+  } finally {
+    await file.close();
+  }
+}
+
+/** Removes what an attempt has left besides the data on the volume. Afterwards that data counts as the user's. */
+export async function cleanUpFormatting(ask: Ask, devices: HostDevices, volume: FormatTarget['volume']): Promise<void> {
+  if (volume.labels[OLD_ATTEMPT_LABEL] !== undefined)
+    await ask('POST', volumePath(`id:${volume.id}`, 'labels'), { [OLD_ATTEMPT_LABEL]: null });
+  const template = await findVolume(ask, templateName(volume));
+  if (template === null) return;
+  await devices.detach(template.id);
+  await removeTemporary(ask, template.name);
+}
+
+function templateName({ id }: Pick<VolumeView, 'id'>): string {
+  return `archipelago-format-${id}`;
+}
+
+async function eraseInterruptedAttempt(
+  ask: Ask,
+  { volume }: FormatTarget,
+  client: NbdClient,
+  file: FileHandle,
+): Promise<void> {
+  // A program that has the device open may have data in the host's page cache.
+  await file.sync();
+  const attempt = (await findVolume(ask, templateName(volume))) ?? (await snapshotOldAttempt(ask, volume, client));
+  if (attempt === null) return refuseData(volume, client, null);
+  await withClient(ask, attempt.id, async (source) => {
+    await refuseData(volume, client, source);
+    // Only the pages of the attempt: data that a client writes elsewhere meanwhile stays, and stops the formatting.
+    for await (const { offsetBytes, data } of pagesWithData(source))
+      await write(file, { offsetBytes, data: ZEROS.subarray(0, data.length) });
+  });
+  await file.sync();
+}
+
+/**
+ * The label of version 0.3.0 does not say which data is from mkfs, so a snapshot keeps all of it. Null if the data
+ * cannot be from such an attempt.
+ */
+async function snapshotOldAttempt(
+  ask: Ask,
+  volume: FormatTarget['volume'],
+  client: NbdClient,
+): Promise<VolumeView | null> {
+  if (!(await mayBeOldAttempt(volume, client))) return null;
+  return ask<VolumeView>('POST', volumePath(`id:${volume.id}`, 'snapshot'), {
+    name: `before-format-${volume.id}-${randomUUID().slice(0, 8)}`,
+  });
+}
+
+/** mkfs.ext4 writes the first page last, so data in that page is not from an interrupted run. */
+async function mayBeOldAttempt({ labels }: FormatTarget['volume'], client: NbdClient): Promise<boolean> {
+  if (labels[OLD_ATTEMPT_LABEL] !== 'ext4') return false;
+  for await (const { offsetBytes } of pagesWithData(client)) return offsetBytes > 0;
+  return false;
+}
+
+/** Each sector of the volume must be zero, or equal to that of the template. */
+async function refuseData(
+  { name }: FormatTarget['volume'],
+  client: NbdClient,
+  template: NbdClient | null,
+): Promise<void> {
+  for await (const { offsetBytes, data } of pagesWithData(client)) {
+    const expected =
+      template !== null && offsetBytes + data.length <= template.sizeBytes
+        ? await template.read(offsetBytes, data.length)
+        : ZEROS;
+    for (let at = 0; at < data.length; at += SECTOR_BYTES) {
+      const sector = data.subarray(at, at + SECTOR_BYTES);
+      if (isZero(sector) || sector.equals(expected.subarray(at, at + SECTOR_BYTES))) continue;
+      throw new ArchipelagoError(
+        'conflict',
+        `volume '${name}' has data, but no file system that is known here; it is not written over`,
+        {
+          hint: 'use it as a block device, or make a file system by hand on the device that `archipelago volume map` gives',
+        },
+      );
+    }
+  }
+}
+
+/** Nothing is discarded first: a new volume reads as zeros. */
+async function makeFileSystem(devices: HostDevices, { id, name }: VolumeView, fileSystem: FileSystem): Promise<void> {
+  const { device } = await devices.attach({ id, name, readOnly: false });
+  if (fileSystem === 'xfs') await run('mkfs.xfs', '-K', '-f', device);
+  else await run('mkfs.ext4', '-F', '-m', '0', '-E', 'nodiscard,lazy_itable_init=1,lazy_journal_init=1', device);
+  await run('sync', device);
+}
+
+async function copy(template: NbdClient, file: FileHandle): Promise<void> {
+  for await (const page of pagesWithData(template)) if (page.offsetBytes > 0) await write(file, page);
+  await file.sync();
+  await write(file, { offsetBytes: 0, data: Buffer.from(await template.read(0, PAGE_BYTES)) });
+  await file.sync();
+}
+
+async function write(file: FileHandle, { offsetBytes, data }: Page): Promise<void> {
+  const { bytesWritten } = await file.write(data, 0, data.length, offsetBytes);
+  if (bytesWritten < data.length)
+    throw new ArchipelagoError('io-error', `the device ends at byte ${offsetBytes + bytesWritten}, before its volume`);
+}
+
+/** In ascending order. Reads only allocated extents. */
+async function* pagesWithData(client: NbdClient): AsyncGenerator<Page> {
+  for (let start = 0; start < client.sizeBytes; ) {
+    for (const { lengthBytes, allocated } of await client.extents(start, client.sizeBytes - start)) {
+      const end = start + lengthBytes;
+      for (let at = start; allocated && at < end; at += READ_BYTES) {
+        const bytes = Buffer.from(await client.read(at, Math.min(READ_BYTES, end - at)));
+        for (let within = 0; within < bytes.length; within += PAGE_BYTES) {
+          const data = bytes.subarray(within, within + PAGE_BYTES);
+          if (!isZero(data)) yield { offsetBytes: at + within, data };
+        }
+      }
+      start = end;
+    }
+  }
+}
+
+function isZero(data: Buffer): boolean {
+  return data.equals(ZEROS.subarray(0, data.length));
+}
+
+async function withClient(ask: Ask, id: string, work: (client: NbdClient) => Promise<void>): Promise<void> {
+  const { uri } = await ask<UriView>('GET', volumePath(`id:${id}`, 'uri'));
+  const client = await NbdClient.connect(uri);
+  await work(client).finally(() => client.close());
+}

@@ -1,0 +1,230 @@
+/**
+ * Volumes as block devices of this host. Each has a keeper, a process that outlives all daemons; this here starts and
+ * ends those, and reads what they write.
+ */
+
+import type { UriView } from '../../api/admin.ts';
+import { type AdminClient, volumePath } from '../../api/client.ts';
+import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { parseNbdUri } from '../../gateway/nbd/uri.ts';
+import { startKeeper } from './keeper.ts';
+import { mountAt } from './mounts.ts';
+import { makePrivateDirectory } from './private-directory.ts';
+import { attachReadOnlyView, detachReadOnlyView } from './read-only-view.ts';
+import { type DeviceRecord, type HostDeviceDriver, isKept, readRecord, readRecords } from './record.ts';
+import { removeTemporary } from './temporary-volumes.ts';
+import { mountsOf, userOf } from './users.ts';
+
+const DEFAULT_DIRECTORY = '/run/archipelago/mapped';
+const POLL_MS = 50;
+/** For a keeper that another process has started: it may have to wait for an owner of the volume. */
+const START_TIMEOUT_MS = 60_000;
+/** udev looks into each device that somebody has just written to. */
+const FREE_TIMEOUT_MS = 3_000;
+const END_TIMEOUT_MS = 30_000;
+
+export interface MappedDevice {
+  readonly id: string;
+  /** Of the volume, when it was mapped. */
+  readonly name: string;
+  readonly device: string;
+  readonly driver: HostDeviceDriver;
+  readonly readOnly: boolean;
+  /** Where it is mounted. */
+  readonly mounts: readonly string[];
+  /** False: its keeper is gone. Attaching the volume again starts another. */
+  readonly kept: boolean;
+}
+
+export interface Attaching {
+  readonly id: string;
+  readonly name: string;
+  readonly readOnly: boolean;
+  /**
+   * As `HoldView` has it for this node: when the volume is not open here any more since then, all I/O of the device
+   * fails for good. What the host has in memory may be out of date from then on.
+   */
+  readonly opening?: number;
+  /**
+   * This volume is a temporary clone of the attached volume with that id. It is listed, detached and removed as a part
+   * of that volume.
+   */
+  readonly standsInFor?: string;
+}
+
+export interface HostDevices {
+  /** Where devices are noted. */
+  readonly directory: string;
+  /**
+   * The same device each time, and for all that ask at once. Fails with `in-use` while somebody uses one of an earlier
+   * opening.
+   */
+  attach(volume: Attaching): Promise<{ device: string; driver: HostDeviceDriver }>;
+  /** Does nothing for what is not attached. Fails with `in-use` while somebody uses the device. */
+  detach(id: string): Promise<void>;
+  /** Detaches and removes the temporary clone of a volume, if it has one. */
+  detachStandIn(id: string): Promise<void>;
+  /** A second device of an attached volume that refuses writes. It is detached with the volume. */
+  readOnlyView(id: string, device: string): Promise<string>;
+  /** Whether the topmost mount at the path is from the device of the volume, or from that of its temporary clone. */
+  isMountedAt(id: string, path: string): Promise<boolean>;
+  list(): Promise<MappedDevice[]>;
+}
+
+export interface HostDevicesOptions {
+  /** A node of this host. */
+  readonly admin: Pick<AdminClient, 'call'>;
+  readonly clock: Clock;
+  /** Where devices are noted, else what $ARCHIPELAGO_MAPPED says, else /run/archipelago/mapped. */
+  readonly directory?: string;
+  readonly driver?: HostDeviceDriver | 'auto';
+}
+
+export function openHostDevices(options: HostDevicesOptions): HostDevices {
+  return new KeptDevices(options);
+}
+
+class KeptDevices implements HostDevices {
+  private readonly options: HostDevicesOptions;
+  readonly directory: string;
+
+  constructor(options: HostDevicesOptions) {
+    this.options = options;
+    this.directory = options.directory ?? (process.env['ARCHIPELAGO_MAPPED'] || DEFAULT_DIRECTORY);
+  }
+
+  async attach(volume: Attaching): Promise<{ device: string; driver: HostDeviceDriver }> {
+    const { clock } = this.options;
+    const deadline = clock.nowMs() + START_TIMEOUT_MS;
+    const values = await this.valuesFor(volume);
+    await makePrivateDirectory(this.directory);
+    for (;;) {
+      const known = await readRecord(this.directory, volume.id);
+      if (known !== null) {
+        refuseOtherNode(known, values);
+        if (volume.opening !== undefined && volume.opening !== known.opening) {
+          await this.detach(volume.id);
+          continue;
+        }
+        refuseOtherAccess(known, volume);
+        if (await isKept(known)) return { device: known.device, driver: known.driver };
+      }
+      // What a dead keeper has left is for another one of its kind.
+      if (await startKeeper({ ...values, driver: known?.driver ?? this.options.driver ?? 'auto' })) continue;
+      // Another process was faster, and its keeper is not ready yet.
+      if (clock.nowMs() >= deadline)
+        throw new ArchipelagoError('timeout', `another process maps '${volume.name}', and that does not end`);
+      await pause(clock, POLL_MS);
+    }
+  }
+
+  async detach(id: string): Promise<void> {
+    const { clock } = this.options;
+    const record = await readRecord(this.directory, id);
+    await this.detachStandIn(id);
+    if (record === null) return;
+    await detachReadOnlyView(this.directory, id, record.device);
+    await this.whenFree(record);
+    if (await isKept(record)) process.kill(record.keeper, 'SIGTERM');
+    else await startKeeper({ directory: this.directory, id, forget: 'yes' });
+    const deadline = clock.nowMs() + END_TIMEOUT_MS;
+    while ((await readRecord(this.directory, id))?.keeper === record.keeper) {
+      if (clock.nowMs() >= deadline)
+        throw new ArchipelagoError('timeout', `${record.device} is still there`, { hint: 'somebody may use it again' });
+      await pause(clock, POLL_MS);
+    }
+  }
+
+  async detachStandIn(id: string): Promise<void> {
+    for (const clone of await readRecords(this.directory)) {
+      if (clone.standsInFor !== id) continue;
+      await this.detach(clone.id);
+      // A detach must work while the node is down. The next read-only mount on this host removes the clone then.
+      await removeTemporary((...call) => this.options.admin.call(...call), clone.name).catch(() => undefined);
+    }
+  }
+
+  readOnlyView(id: string, device: string): Promise<string> {
+    return attachReadOnlyView(this.directory, id, device);
+  }
+
+  async isMountedAt(id: string, path: string): Promise<boolean> {
+    const source = (await mountAt(path))?.source;
+    return (await readRecords(this.directory)).some(
+      (record) => record.device === source && (record.id === id || record.standsInFor === id),
+    );
+  }
+
+  async list(): Promise<MappedDevice[]> {
+    const records = await readRecords(this.directory);
+    const listed = records.filter(({ standsInFor }) => !records.some(({ id }) => id === standsInFor));
+    return Promise.all(
+      listed.map(async (record) => {
+        const { id, name, device, driver, readOnly } = record;
+        const parts = [record, ...records.filter(({ standsInFor }) => standsInFor === id)];
+        const mounts = (await Promise.all(parts.map((part) => mountsOf(part.device)))).flat();
+        return {
+          id,
+          name,
+          device,
+          driver,
+          readOnly,
+          mounts,
+          kept: (await Promise.all(parts.map(isKept))).every(Boolean),
+        };
+      }),
+    );
+  }
+
+  private async valuesFor({ id, name, readOnly, opening, standsInFor }: Attaching): Promise<Record<string, string>> {
+    // By its id: when the keeper connects again, another volume may have the name.
+    const { uri, reconnectSeconds = 300 } = await this.options.admin.call<UriView>(
+      'GET',
+      volumePath(`id:${id}`, 'uri'),
+    );
+    const target = parseNbdUri(uri);
+    const server = 'socket' in target ? target.socket : `${target.host}:${target.port}`;
+    return {
+      id,
+      name,
+      readOnly: readOnly ? 'yes' : 'no',
+      directory: this.directory,
+      server,
+      export: `device/${target.exportName}${opening === undefined ? '' : `/${opening}`}`,
+      ...(opening !== undefined && { opening: String(opening) }),
+      ...(standsInFor !== undefined && { standsInFor }),
+      waitSeconds: String(reconnectSeconds),
+    };
+  }
+
+  private async whenFree({ name, device }: DeviceRecord): Promise<void> {
+    const { clock } = this.options;
+    const deadline = clock.nowMs() + FREE_TIMEOUT_MS;
+    for (;;) {
+      const user = await userOf(device);
+      if (user === null) return;
+      if (clock.nowMs() >= deadline)
+        throw new ArchipelagoError('in-use', `${device} of volume '${name}' is in use: ${user}`);
+      await pause(clock, POLL_MS);
+    }
+  }
+}
+
+/** Another cluster has volumes of the same numbers. */
+function refuseOtherNode({ id, device, server }: DeviceRecord, values: Readonly<Record<string, string>>): void {
+  if (server === values['server']) return;
+  throw new ArchipelagoError(
+    'conflict',
+    `volume ${id} of the node at ${server} is mapped to ${device}, and the node that is asked is another one`,
+    {
+      hint: 'ask the same node, or let ARCHIPELAGO_MAPPED name a directory for each cluster',
+    },
+  );
+}
+
+function refuseOtherAccess(known: DeviceRecord, wanted: Attaching): void {
+  const { name, device } = known;
+  if (known.readOnly === wanted.readOnly) return;
+  const how = known.readOnly ? 'for reading only' : 'for writing';
+  throw new ArchipelagoError('conflict', `'${name}' is mapped ${how}, to ${device}`, { hint: 'unmap it first' });
+}

@@ -1,0 +1,93 @@
+/** The manifests against the types of Kubernetes' API, and against the driver that they start. */
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { CSIDriver } from 'kubernetes-types/storage/v1.d.ts';
+import { expect, it, onTestFinished } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { LAUNCHER, runToEnd } from '../../../chaos/process/programs.ts';
+import { DRIVER_NAME } from '../../../src/integrations/csi/identity.ts';
+
+const ROOT = join(import.meta.dirname, '../../..');
+const DIRECTORY = join(ROOT, 'kubernetes');
+
+interface Resource {
+  readonly apiVersion: string;
+  readonly kind: string;
+  readonly [key: string]: unknown;
+}
+
+/** As a program that the compiler refuses where a key or a value is not what Kubernetes takes. */
+function programOf(resources: readonly Resource[]): string {
+  return resources
+    .map((resource, index) => {
+      const [version = '', group = 'core'] = resource.apiVersion.split('/').reverse();
+      return `export const r${index}: import('kubernetes-types/${group.split('.')[0]}/${version}').${resource.kind} = ${JSON.stringify(resource)};\n`;
+    })
+    .join('');
+}
+
+async function problemsOf(resources: readonly Resource[]): Promise<string> {
+  const directory = mkdtempSync(join(tmpdir(), 'manifests-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
+  const program = join(directory, 'manifests.ts');
+  writeFileSync(program, programOf(resources));
+  const options = [
+    '--noEmit',
+    '--strict',
+    '--skipLibCheck',
+    '--module',
+    'esnext',
+    '--moduleResolution',
+    'bundler',
+    '--types',
+    '',
+  ];
+  return (await runToEnd(join(ROOT, 'node_modules/.bin/tsc'), [...options, program], { directory })).stdout;
+}
+
+const resources = readdirSync(DIRECTORY).flatMap((file) =>
+  parseAllDocuments(readFileSync(join(DIRECTORY, file), 'utf8')).map((document) => document.toJS() as Resource),
+);
+/** Types of their own are no part of Kubernetes. */
+const known = resources.filter(({ kind }) => kind !== 'VolumeSnapshotClass');
+
+it('are what Kubernetes takes', async () => {
+  expect(known.length).toBeGreaterThan(10);
+  expect(await problemsOf(known)).toBe('');
+  const [driver] = known as [Resource];
+  expect(await problemsOf([{ ...driver, spec: { attachRequired: 'yes' } }])).toContain(
+    "Type 'string' is not assignable to type 'boolean",
+  );
+  expect(await problemsOf([{ ...driver, spec: { attachRequird: true } }])).toContain(
+    `'"attachRequird"' does not exist`,
+  );
+});
+
+it('name the driver as it names itself, and start it with options that it has', async () => {
+  const named = resources.map(
+    (each) =>
+      each['provisioner'] ??
+      each['driver'] ??
+      (each.kind === 'CSIDriver' ? (each as unknown as CSIDriver).metadata?.name : undefined),
+  );
+  expect(new Set(named.filter((name) => name !== undefined))).toEqual(new Set([DRIVER_NAME]));
+  const text = readFileSync(join(DIRECTORY, 'driver.yaml'), 'utf8');
+  const lines = [...text.matchAll(/archipelago, csi\]\n\s+args: \[(.*)\]/g)].map((match) =>
+    (match[1] as string).split(', '),
+  );
+  expect(lines).toHaveLength(2);
+  for (const options of lines) {
+    const { stderr } = await runToEnd(process.execPath, [LAUNCHER, 'csi', ...options, '--help']);
+    expect(stderr).toBe('');
+  }
+});
+
+it('let the controller be updated without a spare host, and admit privileged pods', () => {
+  expect(resources.find(({ kind }) => kind === 'Deployment')).toMatchObject({
+    spec: { strategy: { type: 'Recreate' } },
+  });
+  const labels = { 'pod-security.kubernetes.io/enforce': 'privileged' };
+  expect(resources.find(({ kind }) => kind === 'Namespace')).toMatchObject({ metadata: { labels } });
+});

@@ -1,0 +1,138 @@
+/** The provider of Ganeti where its node is silent or gone; `test/e2e/ganeti.test.ts` has it at work. */
+
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it, vi } from 'vitest';
+import { installProvider } from '../../../src/integrations/ganeti/install.ts';
+import { runToEnd } from '../../e2e/support/processes.ts';
+import { serve } from '../../gateway/admin/serve.ts';
+import { requireTools } from '../../support/tools.ts';
+
+requireTools(['python3'])('the provider', () => {
+  let home: string;
+  beforeEach(() => {
+    home = mkdtempSync(join(tmpdir(), 'ganeti-'));
+  });
+  afterEach(() => rmSync(home, { recursive: true }));
+
+  const call = (folder: string, action: string, environment: Record<string, string> = {}) =>
+    runToEnd(join(folder, action), [], { environment: { VOL_NAME: 'd', VOL_SIZE: '1', ...environment } });
+  const set = (folder: string, name: string, value: string) => {
+    const settings = join(folder, 'settings');
+    writeFileSync(
+      settings,
+      readFileSync(settings, 'utf8').replace(new RegExp(`^${name} .*$`, 'm'), `${name} ${value}`),
+    );
+  };
+
+  it('is complete, and can be installed over itself', () => {
+    const folder = installProvider(home, '/a socket/é%');
+    const written = readdirSync(folder);
+    expect(installProvider(home, '/other')).toBe(folder);
+    expect(readdirSync(folder)).toEqual(written);
+    expect(readFileSync(join(folder, 'settings'), 'utf8')).toMatch(/^socket %2Fother$/m);
+    for (const line of readFileSync(join(folder, 'parameters.list'), 'utf8').trim().split('\n'))
+      expect(line).toMatch(/^\w+ \S/);
+    for (const script of ['create', 'attach', 'detach', 'remove', 'grow', 'setinfo', 'verify'])
+      expect(statSync(join(folder, script)).mode & 0o111).toBe(0o111);
+  });
+
+  it('says at which socket no node answers', async () => {
+    const folder = installProvider(home, join(home, 'é % b.sock'));
+    const ended = await call(folder, 'attach');
+    expect([ended.status, ended.stdout]).toEqual([1, '']);
+    expect(ended.stderr).toContain(`the node at ${join(home, 'é % b.sock')} does not answer`);
+    expect(ended.stderr).toContain('archipelago ganeti install');
+  });
+
+  it('does without a device where QEMU needs none and the host can have none', async () => {
+    const { admin, socketPath, stop } = await serve();
+    try {
+      admin.uriOf = (name) => `nbd+unix:///${name}?socket=/run/nbd.sock`;
+      const folder = installProvider(home, socketPath);
+      set(folder, 'node', '/bin/false');
+      await admin.createVolume({ name: 'd', size: 2 ** 20 });
+      const refused = await call(folder, 'attach');
+      expect([refused.status, refused.stdout, refused.stderr]).toEqual([
+        1,
+        '',
+        expect.stringContaining('volume map id:'),
+      ]);
+      const { status, stdout } = await call(folder, 'attach', { EXTP_ACCESS: 'userspace' });
+      expect([status, stdout]).toEqual([
+        0,
+        expect.stringMatching(/^\nkvm:json:\{"driver":"raw",,"file":\{"driver":"nbd",,.*\}\}\n$/),
+      ]);
+    } finally {
+      await stop();
+    }
+  });
+
+  it('passes the account of a clone on, or reports the one that is inherited', async () => {
+    const { admin, socketPath, stop } = await serve();
+    try {
+      const folder = installProvider(home, socketPath);
+      await admin.createVolume({ name: 'base', size: 2 ** 20, labels: { 'archipelago/account': 'demo' } });
+      const cloned = vi.spyOn(admin, 'cloneSnapshot');
+      // The admin service in memory does not find volumes by id, so `create` fails after the clone.
+      expect((await call(folder, 'create', { EXTP_ORIGIN: 'base' })).stderr).toContain(
+        'disk d belongs to account demo, as its origin does',
+      );
+      expect(
+        (await call(folder, 'create', { VOL_NAME: 'e', EXTP_ORIGIN: 'base', EXTP_ACCOUNT: 'other' })).stderr,
+      ).not.toContain('belongs');
+      expect(cloned.mock.calls.map(([, { account }]) => account)).toEqual([undefined, 'other']);
+    } finally {
+      await stop();
+    }
+  });
+
+  it('refuses an adopted or cloned disk that Ganeti would wipe', async () => {
+    const folder = installProvider(home, join(home, 'no-node.sock'));
+    const config = join(home, 'config.data');
+    set(folder, 'ganetiConfig', encodeURIComponent(config));
+    const complaint = async (environment: Record<string, string>) => (await call(folder, 'create', environment)).stderr;
+    writeFileSync(config, JSON.stringify({ cluster: { prealloc_wipe_disks: true } }));
+    expect(await complaint({ EXTP_REUSE_DATA: 'true' })).toContain('prealloc_wipe_disks is on');
+    expect(await complaint({ EXTP_ORIGIN: 'base' })).toContain('prealloc_wipe_disks is on');
+    expect(await complaint({}), 'an empty disk may be wiped').toContain('does not answer');
+    writeFileSync(config, JSON.stringify({ cluster: { prealloc_wipe_disks: false } }));
+    expect(await complaint({ EXTP_ORIGIN: 'base' })).toContain('does not answer');
+    writeFileSync(config, '{"cluster":');
+    expect(await complaint({ EXTP_ORIGIN: 'base' })).toContain(`cannot read prealloc_wipe_disks from ${config}`);
+  });
+
+  it('says why it cannot read the record of a device', async () => {
+    const { admin, socketPath, stop } = await serve();
+    try {
+      admin.uriOf = (name) => `nbd+unix:///${name}?socket=/run/nbd.sock`;
+      await admin.createVolume({ name: 'd', size: 2 ** 20 });
+      const folder = installProvider(home, socketPath);
+      // A file in place of the directory fails for root too.
+      const ended = await call(folder, 'attach', { ARCHIPELAGO_MAPPED: join(folder, 'settings') });
+      expect([ended.status, ended.stdout]).toEqual([1, '']);
+      expect(ended.stderr).toMatch(
+        /^archipelago: attach: cannot read the record of the device: .*Not a directory.* \(io-error\)\n/,
+      );
+    } finally {
+      await stop();
+    }
+  });
+
+  it('gives up on a node that does not answer in time', async () => {
+    const socket = join(home, 'silent.sock');
+    const server = createServer((connection) => connection.on('error', () => undefined).resume()).listen(socket);
+    const folder = installProvider(home, socket);
+    set(folder, 'seconds', '1');
+    for (const action of ['attach', 'create', 'detach']) {
+      const ended = await call(folder, action);
+      expect([ended.status, ended.stderr]).toEqual([
+        1,
+        expect.stringMatching(/not done within 1 seconds \(timeout\)\narchipelago: see `archipelago cluster status`/),
+      ]);
+    }
+    await new Promise((resolve) => server.close(resolve));
+  });
+});
