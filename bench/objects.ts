@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { startCeph, stopCeph } from '../chaos/ceph/cluster.ts';
 import { forEachBounded } from '../src/base/index.ts';
-import { groupMembers } from '../src/node/cluster/processes.ts';
+import { groupMembers } from '../src/node/local/processes.ts';
 import type { BenchResult } from './main.ts';
 import { cpuSeconds } from './support/cpu.ts';
 import { type Bar, figure, middlePair, type Pair } from './support/figures.ts';

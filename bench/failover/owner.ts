@@ -3,7 +3,7 @@ import { closeSync, fstatSync, openSync, readdirSync, readlinkSync, readSync, st
 import { eventually } from '../../chaos/process/wait.ts';
 import { volumePath } from '../../src/api/client.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
-import { groupMembers } from '../../src/node/cluster/processes.ts';
+import { groupMembers } from '../../src/node/local/processes.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { BLOCK_BYTES } from '../support/nbd.ts';

@@ -10,8 +10,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { AdminClient } from '../../src/api/client.ts';
 import { systemClock } from '../../src/node/clock.ts';
-import { nodePaths } from '../../src/node/cluster/layout.ts';
-import { groupMembers, type ProcessIdentity, readPidFile, signalProcess } from '../../src/node/cluster/processes.ts';
+import { nodePaths } from '../../src/node/local/layout.ts';
+import { groupMembers, type ProcessIdentity, readPidFile, signalProcess } from '../../src/node/local/processes.ts';
 
 const LAUNCHER = join(import.meta.dirname, '../../bin/archipelago.js');
 const execute = promisify(execFile);

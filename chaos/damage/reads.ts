@@ -2,9 +2,9 @@
 import { SECTOR_BYTES } from '../../src/base/index.ts';
 import type { NodeStore } from '../../src/blocker/index.ts';
 import { readCopies } from '../../src/node/data/copies.ts';
-import { noteIn } from '../../src/node/notes/note.ts';
-import { stateOfCopy } from '../../src/node/registry-copy/newest-state.ts';
-import { findCopies } from '../../src/node/registry-copy/reader.ts';
+import { stateOfCopy } from '../../src/node/recovery/registry-backup/newest-state.ts';
+import { findCopies } from '../../src/node/recovery/registry-backup/reader.ts';
+import { noteIn } from '../../src/node/recovery/status-records/note.ts';
 import type { Device } from '../../src/volume/index.ts';
 import { read } from '../sim/ownership/io.ts';
 import { type Client, CONTAINER, fingerprint } from './client.ts';

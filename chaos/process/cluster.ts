@@ -15,8 +15,10 @@ import { AdminClient, volumePath } from '../../src/api/client.ts';
 import { connect } from '../../src/api/locate.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
-import { startDaemon } from '../../src/node/cluster/daemons.ts';
-import { nodePaths } from '../../src/node/cluster/layout.ts';
+import { loadConfig } from '../../src/node/config.ts';
+import { frontAnswers } from '../../src/node/front/link.ts';
+import { startDaemon } from '../../src/node/local/daemons.ts';
+import { nodePaths } from '../../src/node/local/layout.ts';
 import {
   groupMembers,
   isRunning,
@@ -24,9 +26,7 @@ import {
   type ProcessIdentity,
   readPidFile,
   signalProcess,
-} from '../../src/node/cluster/processes.ts';
-import { loadConfig } from '../../src/node/config.ts';
-import { frontAnswers } from '../../src/node/front/link.ts';
+} from '../../src/node/local/processes.ts';
 import { CONTROL_NODE_FLAGS } from '../../src/node/runtime.ts';
 import { DATA_PID_FILE } from '../../src/node/start-checks.ts';
 import { parseSize } from '../../src/terminal/sizes.ts';

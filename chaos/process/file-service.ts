@@ -1,7 +1,7 @@
 /** Files at all nodes of a cluster, for a user that is made for that. */
 import { readFileSync } from 'node:fs';
-import { nodePaths } from '../../src/node/cluster/layout.ts';
 import { loadConfig } from '../../src/node/config.ts';
+import { nodePaths } from '../../src/node/local/layout.ts';
 import type { Cluster } from './cluster.ts';
 import { eventually } from './wait.ts';
 

@@ -4,9 +4,9 @@ import { fileURLToPath } from 'node:url';
 import type { CliHandlers } from '../gateway/cli/cluster.ts';
 import { runCli } from '../gateway/cli/run.ts';
 import { systemClock } from './clock.ts';
-import type { Executable } from './cluster/commands.ts';
 import type { NodeConfig } from './config.ts';
 import { stopOnlyAtTerminalHangup } from './hangup.ts';
+import type { Executable } from './local/commands.ts';
 import { CONTROL_NODE_FLAGS } from './runtime.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
@@ -67,15 +67,15 @@ const handlers: CliHandlers = {
     }
   },
   async up(options, output) {
-    const { upCommand } = await import('./cluster/commands.ts');
+    const { upCommand } = await import('./local/commands.ts');
     await upCommand(options, output, executable);
   },
   async down(directory, output) {
-    const { downCommand } = await import('./cluster/commands.ts');
+    const { downCommand } = await import('./local/commands.ts');
     await downCommand(directory, output, executable);
   },
   async join(options, output) {
-    const { joinCommand } = await import('./cluster/join.ts');
+    const { joinCommand } = await import('./local/join.ts');
     await joinCommand(options, output, { clock: systemClock, version });
   },
   async init(options, output) {

@@ -31,8 +31,8 @@ import type {
 } from '../volume/index.ts';
 import type { NodeConfig } from './config.ts';
 import type { KeptSnapshotQuery, MapReport, MapSource } from './data/left-logs.ts';
-import type { Note } from './notes/note.ts';
-import type { StoredPart } from './registry-copy/reader.ts';
+import type { StoredPart } from './recovery/registry-backup/reader.ts';
+import type { Note } from './recovery/status-records/note.ts';
 
 export interface StartData {
   readonly config: NodeConfig;

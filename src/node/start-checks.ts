@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError, type Log } from '../base/index.ts';
 import { closedDirectory } from '../gateway/sockets/unix-socket.ts';
-import * as layout from './cluster/layout.ts';
 import type { NodeConfig } from './config.ts';
+import * as layout from './local/layout.ts';
 
 type Home = Pick<NodeConfig, 'name' | 'dataDirectory'>;
 

@@ -1,6 +1,6 @@
 /**
  * Commands about who belongs to the cluster. Raft's configuration follows what they leave behind; see
- * `src/node/control/membership.ts`.
+ * `src/node/control/membership/membership.ts`.
  */
 import { z } from 'zod';
 import type { LivenessEpoch } from '../base/index.ts';

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { run } from '../../../chaos/process/programs.ts';
-import { freePorts } from '../../../src/node/cluster/ports.ts';
+import { freePorts } from '../../../src/node/local/ports.ts';
 
 /** What everybody here is called, and ours too. */
 export const ACCOUNT = 'demo';

@@ -1,11 +1,11 @@
 /** Mistakes that the model scenario must find. Each replaces a method of the product for one run. */
 import type { Epoch } from '../../../src/base/index.ts';
 import { Collection, OpenMap } from '../../../src/mapper/index.ts';
-import { AccountRemoval } from '../../../src/node/control/account-removal.ts';
-import { NodeAdminService } from '../../../src/node/control/admin-service.ts';
-import { AdoptionPlanner } from '../../../src/node/control/adoption-planner.ts';
-import { USERS_LOST_LABEL } from '../../../src/node/control/lost-users.ts';
-import { findCopies, type StoredPart } from '../../../src/node/registry-copy/reader.ts';
+import { AccountRemoval } from '../../../src/node/control/admin/account-removal.ts';
+import { NodeAdminService } from '../../../src/node/control/admin/admin-service.ts';
+import { AdoptionPlanner } from '../../../src/node/recovery/adoption-planner.ts';
+import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
+import { findCopies, type StoredPart } from '../../../src/node/recovery/registry-backup/reader.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
 import { Findings } from '../../../src/objects/repair/findings.ts';
 import { Survivor } from '../../../src/raft/index.ts';

@@ -5,7 +5,7 @@
  */
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { OpenMap } from '../../../src/mapper/index.ts';
-import { revertVolume } from '../../../src/node/control/reverting.ts';
+import { revertVolume } from '../../../src/node/control/admin/reverting.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import { SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
 import { Stuck } from '../scenario.ts';

@@ -1,8 +1,8 @@
 /** Disks that are put back to earlier copies, and the notes on another disk by which a member finds that out. */
 import { type Prng, silentLog } from '../../../src/base/index.ts';
-import { NodeNotes } from '../../../src/node/notes/node-notes.ts';
-import type { Note } from '../../../src/node/notes/note.ts';
-import type { RecordedStart } from '../../../src/node/notes/start-file.ts';
+import { NodeNotes } from '../../../src/node/recovery/status-records/node-notes.ts';
+import type { Note } from '../../../src/node/recovery/status-records/note.ts';
+import type { RecordedStart } from '../../../src/node/recovery/status-records/start-file.ts';
 import type { RaftNode } from '../../../src/raft/index.ts';
 import type { Host } from '../host.ts';
 import type { Disk } from './disk.ts';

@@ -6,6 +6,9 @@
 import module from 'node:module';
 import { ArchipelagoError, type Clock, type Log, pause } from '../../base/index.ts';
 import { Channel } from '../channel.ts';
+import type { NodeConfig } from '../config.ts';
+import type { FrontLink } from '../front/link.ts';
+import type { LinePort } from '../line-port.ts';
 import {
   identityOf,
   isRunning,
@@ -13,10 +16,7 @@ import {
   type ProcessIdentity,
   readPidFile,
   signalProcess,
-} from '../cluster/processes.ts';
-import type { NodeConfig } from '../config.ts';
-import type { FrontLink } from '../front/link.ts';
-import type { LinePort } from '../line-port.ts';
+} from '../local/processes.ts';
 import type { Answer, ControlMethods, DataMethods, Given, Served } from '../protocol.ts';
 import { BYTES_ENVIRONMENT, DATA_NODE_FLAGS } from '../runtime.ts';
 import { exitIfUpgraded } from '../upgrade-guard.ts';

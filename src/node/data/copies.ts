@@ -1,7 +1,7 @@
 /** Copies of the registry in the store, as the control process reads and writes them. */
 import type { CopyParts } from '../../blocker/index.ts';
-import type { StoredPart } from '../registry-copy/reader.ts';
-import { LAST_PART } from '../registry-copy/sets.ts';
+import type { StoredPart } from '../recovery/registry-backup/reader.ts';
+import { LAST_PART } from '../recovery/registry-backup/sets.ts';
 
 export async function readCopies(copies: CopyParts): Promise<StoredPart[]> {
   const parts: StoredPart[] = [];

@@ -7,7 +7,7 @@ import type { CollectionView } from '../../api/admin.ts';
 import { type Surroundings, surroundings } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
-import { MEASURE_LEVEL } from '../control/diagnostics.ts';
+import { MEASURE_LEVEL } from '../control/admin/diagnostics.ts';
 import { checkMembers, checkQuorum, checkSpace, checkVersions } from './cluster-checks.ts';
 import { error, remedyOf, sentence, unchecked } from './findings.ts';
 import { checkGcCycles, checkGcSchedule } from './gc-checks.ts';

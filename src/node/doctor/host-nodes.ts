@@ -4,8 +4,8 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { dataDirectories, locate, type Surroundings } from '../../api/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { DoctorOptions } from '../../gateway/cli/doctor.ts';
-import { nodePaths, wasRemoved } from '../cluster/layout.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
+import { nodePaths, wasRemoved } from '../local/layout.ts';
 
 export interface HostNode {
   readonly socket: string;

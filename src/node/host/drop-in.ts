@@ -4,9 +4,9 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ArchipelagoError, frontUnitOf, UNIT_DIRECTORY, unitOf } from '../../base/index.ts';
-import { resolvedPath, writeAtomically } from '../cluster/layout.ts';
-import { listeners } from '../cluster/ports.ts';
 import type { NodeConfig } from '../config.ts';
+import { resolvedPath, writeAtomically } from '../local/layout.ts';
+import { listeners } from '../local/ports.ts';
 import { configuredFiles } from './configured-files.ts';
 import type { SystemUser } from './users.ts';
 

@@ -12,10 +12,10 @@ import {
 } from '../../base/index.ts';
 import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
 import { storeOwner } from '../access-check/files.ts';
-import { runningDaemon } from '../cluster/daemons.ts';
-import { nodePaths } from '../cluster/layout.ts';
-import { lockDirectory } from '../cluster/lock.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
+import { runningDaemon } from '../local/daemons.ts';
+import { nodePaths } from '../local/layout.ts';
+import { lockDirectory } from '../local/lock.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { checkAccess } from './access.ts';
 import {

@@ -12,12 +12,12 @@ import { ArchipelagoError, HOST_DIRECTORY, installation, nodeNameProblem, refuse
 import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
 import { checkSocketPath } from '../../gateway/sockets/unix-socket.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
-import { checkedAddress, nextPort } from '../cluster/addresses.ts';
-import { cephTable, notForStore } from '../cluster/directory.ts';
-import { type NodePaths, nodePaths, readDirectoryFile, writeAtomically } from '../cluster/layout.ts';
-import { lockDirectory } from '../cluster/lock.ts';
-import { objectsTable, refuseOtherSettings, refuseUsed } from '../cluster/new-node.ts';
 import { loadConfig, type NodeConfig, parseConfig } from '../config.ts';
+import { checkedAddress, nextPort } from '../local/addresses.ts';
+import { cephTable, notForStore } from '../local/directory.ts';
+import { type NodePaths, nodePaths, readDirectoryFile, writeAtomically } from '../local/layout.ts';
+import { lockDirectory } from '../local/lock.ts';
+import { objectsTable, refuseOtherSettings, refuseUsed } from '../local/new-node.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { prepareStoreDirectory } from './new-store.ts';
 import {

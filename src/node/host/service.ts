@@ -15,9 +15,9 @@ import {
   serviceNodes,
   unitOf,
 } from '../../base/index.ts';
-import { nodePaths } from '../cluster/layout.ts';
-import { isFree, listeners } from '../cluster/ports.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
+import { nodePaths } from '../local/layout.ts';
+import { isFree, listeners } from '../local/ports.ts';
 import { checkAccess } from './access.ts';
 import { dropInText, withTargets, writeDropIns } from './drop-in.ts';
 import { installUnits, isServiceRunning, journalTail, refuseUnmounted, systemctl, unitProperties } from './systemd.ts';

@@ -21,9 +21,9 @@ import {
 } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { listLogs } from '../data/left-logs.ts';
-import { encodeNote, voteOf } from '../notes/note.ts';
-import { startFile } from '../notes/start-file.ts';
 import type { Notes } from './other-nodes.ts';
+import { encodeNote, voteOf } from './status-records/note.ts';
+import { startFile } from './status-records/start-file.ts';
 
 /** Who the node is; it need not have been a member. */
 export type Identity = Omit<NodeRecord, 'livenessEpoch' | 'alive'>;

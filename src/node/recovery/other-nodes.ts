@@ -1,8 +1,8 @@
 /** What the store's notes say of the nodes that a cluster is to go on without. */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
-import { WATCH_MS } from '../notes/node-notes.ts';
-import { decodeNote, type Note } from '../notes/note.ts';
+import { WATCH_MS } from './status-records/node-notes.ts';
+import { decodeNote, type Note } from './status-records/note.ts';
 
 /** By name; null for a node that has never written one. */
 export type Notes = ReadonlyMap<string, Note | null>;

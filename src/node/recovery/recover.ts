@@ -11,14 +11,14 @@ import { LevelStorage, Survivor } from '../../raft/index.ts';
 import { type NodeRecord, Registry, withMember } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { readCopies } from '../data/copies.ts';
-import { startFile } from '../notes/start-file.ts';
 import { openStore } from '../open-store.ts';
-import { storeBase } from '../registry-copy/base.ts';
-import { newestState, type SavedState, savedState, stateOfCopy } from '../registry-copy/newest-state.ts';
-import { findCopies } from '../registry-copy/reader.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { goOnAlone, type Other } from './go-on-alone.ts';
 import { checkNobodyRuns, readNotes } from './other-nodes.ts';
+import { storeBase } from './registry-backup/base.ts';
+import { newestState, type SavedState, savedState, stateOfCopy } from './registry-backup/newest-state.ts';
+import { findCopies } from './registry-backup/reader.ts';
+import { startFile } from './status-records/start-file.ts';
 
 export interface RecoveryEnvironment {
   readonly clock: Clock;

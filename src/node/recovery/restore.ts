@@ -11,18 +11,18 @@ import type { Restoration } from '../../gateway/cli/restore.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import { LevelStorage, Survivor } from '../../raft/index.ts';
 import { Registry } from '../../registry/index.ts';
-import { lockDirectory } from '../cluster/lock.ts';
 import type { NodeConfig } from '../config.ts';
 import { readCopies } from '../data/copies.ts';
+import { lockDirectory } from '../local/lock.ts';
 import { openStore } from '../open-store.ts';
-import { storeBase } from '../registry-copy/base.ts';
-import { decodeCopy } from '../registry-copy/format.ts';
-import { isNewer, newestState, type SavedState, savedState, stateOfCopy } from '../registry-copy/newest-state.ts';
-import { findCopies } from '../registry-copy/reader.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { goOnAlone, type Identity, type Other } from './go-on-alone.ts';
 import { checkNobodyRuns, readNotes } from './other-nodes.ts';
 import type { RecoveryEnvironment } from './recover.ts';
+import { storeBase } from './registry-backup/base.ts';
+import { decodeCopy } from './registry-backup/format.ts';
+import { isNewer, newestState, type SavedState, savedState, stateOfCopy } from './registry-backup/newest-state.ts';
+import { findCopies } from './registry-backup/reader.ts';
 
 export interface RestoreEnvironment extends RecoveryEnvironment {
   /** Runs after the backup file was read and before the first write. It may give up the permissions of root. */

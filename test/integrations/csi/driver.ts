@@ -11,9 +11,9 @@ import { type DriverOptions, startDriver } from '../../../src/integrations/csi/s
 import type { Ask } from '../../../src/integrations/csi/volume-ids.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { prepareDirectory } from '../../../src/node/cluster/directory.ts';
-import { down } from '../../../src/node/cluster/down.ts';
-import { up } from '../../../src/node/cluster/up.ts';
+import { prepareDirectory } from '../../../src/node/local/directory.ts';
+import { down } from '../../../src/node/local/down.ts';
+import { up } from '../../../src/node/local/up.ts';
 import { LATEST_LEVEL, versionOf } from '../../../src/registry/levels.ts';
 import { callsOf } from './calls.ts';
 

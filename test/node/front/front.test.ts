@@ -6,10 +6,10 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { isRunning, readPidFile } from '../../../src/node/cluster/processes.ts';
 import { Front } from '../../../src/node/front/front.ts';
 import { endFront, FrontLink } from '../../../src/node/front/link.ts';
 import type { Launch } from '../../../src/node/front/messages.ts';
+import { isRunning, readPidFile } from '../../../src/node/local/processes.ts';
 
 const LONG_MS = 600_000;
 

@@ -5,7 +5,7 @@ import type { ImageSink } from '../../../src/images/copy.ts';
 import { limitedSink, type UnpackLimit } from '../../../src/images/limits.ts';
 import { unpackLimits } from '../../../src/node/objects/unpack-limits.ts';
 import type { RequestHeaders } from '../../gateway/swift/client.ts';
-import { type AccountCluster, newAccountCluster } from '../control/account-cluster.ts';
+import { type AccountCluster, newAccountCluster } from '../control/admin/account-cluster.ts';
 
 const MIB = 2 ** 20;
 const PAGE = '\n<!DOCTYPE html><html><body>404 Not Found</body></html>';

@@ -4,12 +4,12 @@
  */
 import { ArchipelagoError, type Log, silentLog } from '../../../../src/base/index.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
-import { type AdminServiceOptions, NodeAdminService } from '../../../../src/node/control/admin-service.ts';
-import { CollectionSchedule } from '../../../../src/node/control/collection-schedule.ts';
-import { Draining } from '../../../../src/node/control/draining.ts';
-import { NodeLife } from '../../../../src/node/control/life.ts';
+import { type AdminServiceOptions, NodeAdminService } from '../../../../src/node/control/admin/admin-service.ts';
+import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
+import { Draining } from '../../../../src/node/control/jobs/draining.ts';
+import { NodeLife } from '../../../../src/node/control/leases/life.ts';
 import type { Ask, DataMethods, NodeMethods, Served } from '../../../../src/node/protocol.ts';
-import { CopyWriter } from '../../../../src/node/registry-copy/writer.ts';
+import { CopyWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { type Command, type CommandValues, propose, type Registry } from '../../../../src/registry/index.ts';
 import { Host } from '../../host.ts';

@@ -1,13 +1,13 @@
 /** The control process of a simulated node, put together as `src/node/control/main.ts` does it. */
 import { ArchipelagoError, type ErrorBody, type Prng, silentLog, type VolumeId } from '../../../../src/base/index.ts';
 import { Channel, type MessagePort } from '../../../../src/node/channel.ts';
+import { VolumeLocks } from '../../../../src/node/control/admin/locks.ts';
+import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
-import { type Drained, drain } from '../../../../src/node/control/drain.ts';
-import { NodeLeases } from '../../../../src/node/control/leases.ts';
-import { NodeLife } from '../../../../src/node/control/life.ts';
-import { VolumeLocks } from '../../../../src/node/control/locks.ts';
+import { type Drained, drain } from '../../../../src/node/control/jobs/drain.ts';
+import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
+import { NodeLife } from '../../../../src/node/control/leases/life.ts';
 import { proposeUntilKnown } from '../../../../src/node/control/proposing.ts';
-import { revertVolume } from '../../../../src/node/control/reverting.ts';
 import type { Answer, ControlMethods, DataMethods, Given, NodeMethods, Served } from '../../../../src/node/protocol.ts';
 import { RaftNode, type RaftStorage } from '../../../../src/raft/index.ts';
 import {

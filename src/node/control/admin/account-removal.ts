@@ -1,0 +1,227 @@
+/**
+ * What an account leaves behind after its last user: it is purged, or passed to a new user who explicitly reuses the
+ * name.
+ */
+
+import type { PurgeView } from '../../../api/admin.ts';
+import { ArchipelagoError, type Clock, pause } from '../../../base/index.ts';
+import { REVOCATION_MS } from '../../../gateway/swift/authentication.ts';
+import {
+  type AccountRecord,
+  type AskFiles,
+  containersIn,
+  type Headers,
+  LISTED_AT_ONCE,
+  type ListedContainer,
+  objectsIn,
+  REMOVED_AT_ONCE,
+} from '../../../objects/index.ts';
+import type { RaftNode } from '../../../raft/index.ts';
+import { ACCOUNT_LABEL, propose, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import { beforeUserRemoval, hasLostUsers } from '../../recovery/lost-users.ts';
+
+const BARRIER = { timeoutMs: 5_000 };
+const PROPOSE = { timeoutMs: 10_000 };
+/** An expired object cannot be deleted, and occupies its container until the index owner's next maintenance run. */
+const STALL_TIMEOUT_MS = 60_000;
+const STALL_RETRY_MS = 500;
+const EVERYTHING = { prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
+const TEMPORARY_URL_KEY = /-meta-temp-url-key(-2)?$/;
+
+export interface AccountRemovalOptions {
+  readonly raft: Pick<RaftNode, 'propose' | 'readBarrier'>;
+  readonly registry: Registry;
+  readonly files: AskFiles;
+  readonly clock: Clock;
+}
+
+export class AccountRemoval {
+  private readonly options: AccountRemovalOptions;
+
+  constructor(options: AccountRemovalOptions) {
+    this.options = options;
+  }
+
+  /**
+   * Must succeed before a user is added. With `reuse`, it deletes the temporary URL keys that the previous users know.
+   */
+  async prepareForUser(account: string, reuse: boolean): Promise<void> {
+    const { raft, registry } = this.options;
+    await raft.readBarrier(BARRIER);
+    if (this.usersOf(account).length > 0) return;
+    if (!reuse && registry.table() === null && registry.collection().suspended) {
+      const hint = 'run `archipelago gc adopt` first, or add --reuse';
+      throw new ArchipelagoError(
+        'unavailable',
+        `recovery is not finished, so account '${account}' may still have objects`,
+        { hint },
+      );
+    }
+    const record = await this.recordOf(account);
+    if (reuse) return record === null ? undefined : this.deleteTemporaryUrlKeys(account, record);
+    if (record !== null && hasLostUsers(registry, record)) return this.deleteTemporaryUrlKeys(account, record);
+    const remains = describeRemains(record, this.volumesOf(account).length);
+    if (remains === '') return;
+    const hint = `add --reuse to give them to the new user, or first run \`archipelago account rm ${account} --purge\``;
+    throw new ArchipelagoError('exists', `account '${account}' has no user, but still has ${remains}`, { hint });
+  }
+
+  /**
+   * One bounded step. Users go first and metadata last, so an interrupted purge leaves an account that is closed and
+   * whose name is reserved.
+   */
+  async purge(account: string, { resume }: { resume: boolean }): Promise<PurgeView> {
+    const { raft, clock } = this.options;
+    await raft.readBarrier(BARRIER);
+    const users = resume ? [] : this.usersOf(account);
+    // Also without users: the remains of an interrupted purge must not pass for an account whose users a recovery has
+    // lost.
+    if (users.length > 0 || (await this.recordOf(account)) !== null)
+      await beforeUserRemoval(raft, this.options.registry);
+    for (const name of users)
+      await ignoreMissing(propose<'removeUser'>(raft, { type: 'removeUser', account, name }, PROPOSE));
+    if (!resume) {
+      // Until then, gateways may still accept requests of users who were removed by this call or just before it.
+      await pause(clock, REVOCATION_MS);
+      await raft.readBarrier(BARRIER);
+    }
+    if (this.usersOf(account).length > 0)
+      throw new ArchipelagoError(
+        'conflict',
+        `the purge of account '${account}' has stopped, because a user was added to it`,
+      );
+    const volumes = await this.unlabelVolumes(account);
+    const before = await this.recordOf(account);
+    if (!resume && before === null && users.length + volumes === 0)
+      throw new ArchipelagoError('not-found', `there is no account '${account}'`, {
+        hint: 'list them with `archipelago account ls`',
+      });
+    const after = before === null || before.containers === 0 ? before : await this.deleteSome(account, before);
+    const done = after === null || after.containers === 0;
+    if (done && after !== null) await this.deleteAccountHeaders(account, after.headers, /./);
+    const deleted = (count: 'containers' | 'objects' | 'bytes') =>
+      Math.max(0, (before?.[count] ?? 0) - (after?.[count] ?? 0));
+    const counts = {
+      users: users.length,
+      volumes,
+      containers: deleted('containers'),
+      objects: deleted('objects'),
+      bytes: deleted('bytes'),
+    };
+    return { account, ...counts, remainingBytes: after?.bytes ?? 0, done };
+  }
+
+  private async unlabelVolumes(account: string): Promise<number> {
+    let count = 0;
+    // A snapshot that is taken meanwhile inherits the label.
+    for (let volumes = this.volumesOf(account); volumes.length > 0; volumes = this.volumesOf(account)) {
+      for (const { id } of volumes)
+        await ignoreMissing(
+          propose<'label'>(this.options.raft, { type: 'label', id, labels: { [ACCOUNT_LABEL]: null } }, PROPOSE),
+        );
+      count += volumes.length;
+      await this.options.raft.readBarrier(BARRIER);
+    }
+    return count;
+  }
+
+  /** Returns the account's record once it has fewer objects or containers. */
+  private async deleteSome(account: string, before: AccountRecord): Promise<AccountRecord | null> {
+    const { clock } = this.options;
+    const deadlineMs = clock.nowMs() + STALL_TIMEOUT_MS;
+    for (;;) {
+      await this.deleteBatch(account);
+      const after = await this.recordOf(account);
+      if (after === null || after.objects < before.objects || after.containers < before.containers) return after;
+      if (clock.nowMs() >= deadlineMs) {
+        const hint = 'stop operators that upload to it, and run `archipelago objects check`';
+        throw new ArchipelagoError(
+          'conflict',
+          `account '${account}' still has ${describeRemains(after, 0)} that could not be deleted`,
+          { hint },
+        );
+      }
+      await pause(clock, STALL_RETRY_MS);
+    }
+  }
+
+  private async deleteBatch(account: string): Promise<void> {
+    const { files } = this.options;
+    const targets: { container: string; name: string | null }[] = [];
+    for (const { name: container } of await this.containersOf(account, '')) {
+      const limit = REMOVED_AT_ONCE - targets.length - 1;
+      if (limit <= 0) break;
+      const rows = objectsIn(await files('objects', { account, container, query: { ...EVERYTHING, limit } }));
+      // The owner refuses to delete a container that still has objects.
+      targets.push(...rows.flatMap((row) => ('name' in row ? { container, name: row.name } : [])), {
+        container,
+        name: null,
+      });
+    }
+    await files('removeAll', { account, doomed: targets });
+  }
+
+  private async deleteTemporaryUrlKeys(account: string, record: AccountRecord): Promise<void> {
+    const { files } = this.options;
+    await this.deleteAccountHeaders(account, record.headers, TEMPORARY_URL_KEY);
+    for (
+      let page = await this.containersOf(account, '');
+      page.length > 0;
+      page = await this.containersOf(account, page.at(-1)!.name)
+    ) {
+      for (const { name: container } of page) {
+        const found = await files('look', { account, container, name: null });
+        const headers = removalOf(found.container?.headers ?? {}, TEMPORARY_URL_KEY);
+        if (headers !== null) await files('changeContainer', { account, container, headers, mayCreate: false });
+      }
+    }
+  }
+
+  private async deleteAccountHeaders(account: string, present: Headers, names: RegExp): Promise<void> {
+    const headers = removalOf(present, names);
+    if (headers !== null) await this.options.files('changeAccount', { account, headers });
+  }
+
+  private async containersOf(account: string, marker: string): Promise<ListedContainer[]> {
+    const rows = containersIn(
+      await this.options.files('containers', { account, query: { ...EVERYTHING, marker, limit: LISTED_AT_ONCE } }),
+    );
+    return rows.filter((row) => 'name' in row);
+  }
+
+  private async recordOf(account: string): Promise<AccountRecord | null> {
+    // A request would create the index.
+    if (this.options.registry.table() === null) return null;
+    return (await this.options.files('look', { account, container: null, name: null })).account;
+  }
+
+  private usersOf(account: string): string[] {
+    return this.options.registry.users().flatMap((user) => (user.account === account ? user.name : []));
+  }
+
+  private volumesOf(account: string): VolumeRecord[] {
+    return [...this.options.registry.volumes()].filter(({ labels }) => labels[ACCOUNT_LABEL] === account);
+  }
+}
+
+/** The change that removes the matching headers, or null if none matches. */
+function removalOf(headers: Headers, names: RegExp): Headers | null {
+  const matching = Object.keys(headers).filter((name) => names.test(name));
+  return matching.length === 0 ? null : Object.fromEntries(matching.map((name) => [name, '']));
+}
+
+/** For example "2 objects, 1 container, metadata". Empty if the account has nothing. */
+function describeRemains(record: AccountRecord | null, volumes: number): string {
+  const counts = Object.entries({ object: record?.objects ?? 0, container: record?.containers ?? 0, volume: volumes });
+  const parts = counts.flatMap(([noun, count]) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? '' : 's'}`));
+  return [...parts, ...(Object.keys(record?.headers ?? {}).length > 0 ? ['metadata'] : [])].join(', ');
+}
+
+/** A concurrent request may have removed the user or volume, which is the intended result. */
+async function ignoreMissing(change: Promise<unknown>): Promise<void> {
+  try {
+    await change;
+  } catch (error) {
+    if (ArchipelagoError.from(error, 'purging an account').code !== 'not-found') throw error;
+  }
+}

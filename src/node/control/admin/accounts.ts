@@ -1,0 +1,102 @@
+/**
+ * Accounts as an operator sees them. An account has no record of its own in the registry: it consists of users,
+ * labelled volumes and index entries.
+ */
+
+import type { AccountView } from '../../../api/admin.ts';
+import { ArchipelagoError, type Clock, withTimeout } from '../../../base/index.ts';
+import { ACCOUNT_USAGE_LEVEL, type AskFiles } from '../../../objects/index.ts';
+import { ACCOUNT_LABEL, type Registry } from '../../../registry/index.ts';
+
+/** Concurrent lookups below feature level 4, where the index cannot list its accounts. */
+const LOOKUPS_IN_FLIGHT = 64;
+const NO_USAGE = { containers: 0, objects: 0, bytes: 0, unpackedBytes: 0 };
+const UNKNOWN_USAGE = { containers: null, objects: null, bytes: null, unpackedBytes: null };
+
+type Usage = Pick<AccountView, keyof typeof NO_USAGE>;
+
+export interface AccountListOptions {
+  readonly registry: Pick<Registry, 'level' | 'table' | 'users' | 'volumes'>;
+  readonly files: AskFiles;
+  readonly clock: Clock;
+}
+
+export class AccountList {
+  private readonly options: AccountListOptions;
+  /** Callers share one read, so that requests do not pile up while the index is unavailable. */
+  private reading: Promise<Map<string, Usage>> | null = null;
+
+  constructor(options: AccountListOptions) {
+    this.options = options;
+  }
+
+  /**
+   * Every account with a user, a volume or a container, in name order. The usage is null if the index does not respond
+   * within `timeoutMs`.
+   */
+  async list(timeoutMs: number): Promise<AccountView[]> {
+    const usage = await this.usageWithin(timeoutMs);
+    const { users, volumes } = this.registryCounts();
+    const stored = [...(usage ?? [])].flatMap(([account, { containers }]) => (containers === 0 ? [] : account));
+    return [...new Set([...users.keys(), ...volumes.keys(), ...stored])].sort().map((account) => ({
+      account,
+      users: users.get(account) ?? 0,
+      volumes: volumes.get(account) ?? 0,
+      ...(usage === null ? UNKNOWN_USAGE : (usage.get(account) ?? NO_USAGE)),
+    }));
+  }
+
+  private registryCounts(): { users: Map<string, number>; volumes: Map<string, number> } {
+    const { registry } = this.options;
+    const volumeAccounts = [...registry.volumes()].flatMap(({ labels }) => labels[ACCOUNT_LABEL] || []);
+    return { users: countByName(registry.users().map(({ account }) => account)), volumes: countByName(volumeAccounts) };
+  }
+
+  private async usageWithin(timeoutMs: number): Promise<Map<string, Usage> | null> {
+    // A request would create the index.
+    if (this.options.registry.table() === null) return new Map();
+    this.reading ??= (this.options.registry.level >= ACCOUNT_USAGE_LEVEL ? this.readAll() : this.readKnown()).finally(
+      () => {
+        this.reading = null;
+      },
+    );
+    const { reading } = this;
+    try {
+      await withTimeout(reading, timeoutMs, this.options.clock);
+      return await reading;
+    } catch (error) {
+      // Users and volumes are still listed, and the caller shows the usage as unknown.
+      if (error instanceof ArchipelagoError) return null;
+      throw error;
+    }
+  }
+
+  private async readAll(): Promise<Map<string, Usage>> {
+    const usage = new Map<string, Usage>();
+    for (let after = ''; ; ) {
+      const page = await this.options.files('accountUsage', { after });
+      for (const { account, ...counts } of page.accounts) usage.set(account, counts);
+      if (page.next === null) return usage;
+      after = page.next;
+    }
+  }
+
+  private async readKnown(): Promise<Map<string, Usage>> {
+    const { users, volumes } = this.registryCounts();
+    const names = [...new Set([...users.keys(), ...volumes.keys()])];
+    const usage = new Map<string, Usage>();
+    const read = async (account: string) => {
+      const { containers, objects, bytes } =
+        (await this.options.files('look', { account, container: null, name: null })).account ?? NO_USAGE;
+      usage.set(account, { containers, objects, bytes, unpackedBytes: null });
+    };
+    while (names.length > 0) await Promise.all(names.splice(0, LOOKUPS_IN_FLIGHT).map(read));
+    return usage;
+  }
+}
+
+function countByName(names: readonly string[]): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (const name of names) counts.set(name, (counts.get(name) ?? 0) + 1);
+  return counts;
+}

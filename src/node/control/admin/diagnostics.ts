@@ -1,0 +1,94 @@
+/**
+ * Serves `GET /v1/diagnostics`: measures this node, and collects the measurements of the others. It needs no quorum.
+ */
+import { readFileSync } from 'node:fs';
+import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../../api/diagnostics.ts';
+import type { Clock } from '../../../base/index.ts';
+import type { Registry } from '../../../registry/index.ts';
+import type { NodeConfig } from '../../config.ts';
+import { openFileLimit } from '../../data/open-files.ts';
+import type { Answer, NodeMethods } from '../../protocol.ts';
+import type { ClusterLinks } from '../cluster-links.ts';
+
+/** The feature level of the request `measure`. */
+export const MEASURE_LEVEL = 4;
+const RESPONSE_TIMEOUT_MS = 3000;
+const MAX_SYNCS = 20;
+const MAX_SYNC_AGE_MS = 15 * 60_000;
+
+export interface DiagnosticsOptions {
+  readonly config: Pick<NodeConfig, 'name' | 'file' | 'gc'>;
+  readonly registry: Pick<Registry, 'level' | 'collection'>;
+  readonly links: () => Pick<ClusterLinks, 'memberNames' | 'call'>;
+  readonly dataPid: () => number | null;
+  readonly clock: Clock;
+}
+
+export class Diagnostics {
+  private readonly options: DiagnosticsOptions;
+  /** The histogram of the metrics counts since the start, so it shows neither a recent slowdown nor its repair. */
+  private readonly syncs: { readonly atMs: number; readonly elapsedMs: number }[] = [];
+
+  constructor(options: DiagnosticsOptions) {
+    this.options = options;
+  }
+
+  logSynced(elapsedMs: number): void {
+    if (this.syncs.push({ atMs: this.options.clock.nowMs(), elapsedMs }) > MAX_SYNCS) this.syncs.shift();
+  }
+
+  measure(): Answer<NodeMethods, 'measure'> {
+    const { config, clock, dataPid } = this.options;
+    const recent = this.syncs.filter(({ atMs }) => clock.nowMs() - atMs <= MAX_SYNC_AGE_MS);
+    return {
+      logSyncsMs: recent.map(({ elapsedMs }) => elapsedMs),
+      openFileLimits: openFileLimits(dataPid()),
+      gcIntervalMs: config.gc.intervalMs,
+      wallMs: clock.wallMs(),
+    };
+  }
+
+  async view(): Promise<DiagnosticsView> {
+    const { config, registry, links } = this.options;
+    const { wallMs: _, ...own } = this.measure();
+    const peers = registry.level < MEASURE_LEVEL ? [] : links().memberNames();
+    const others = await Promise.all(
+      peers.filter((name) => name !== config.name).map((name) => this.measurePeer(name)),
+    );
+    const { suspended = false, wanted, cycle } = registry.collection();
+    return {
+      configFile: config.file,
+      gc: { suspended, pending: wanted > cycle },
+      nodes: [
+        { name: config.name, ...own, clockOffsetMs: 0, roundTripMs: 0 },
+        ...others.filter((node) => node !== null),
+      ],
+    };
+  }
+
+  private async measurePeer(name: string): Promise<NodeDiagnostics | null> {
+    const { links, clock } = this.options;
+    const sentMs = clock.nowMs();
+    try {
+      const { wallMs, ...measurements } = await links().call(name, 'measure', {}, RESPONSE_TIMEOUT_MS);
+      const roundTripMs = clock.nowMs() - sentMs;
+      return { name, ...measurements, clockOffsetMs: wallMs + roundTripMs / 2 - clock.wallMs(), roundTripMs };
+    } catch {
+      // The node is missing from the response, which `doctor` reports.
+      return null;
+    }
+  }
+}
+
+function openFileLimits(dataPid: number | null): NodeMeasurements['openFileLimits'] {
+  const limits: NodeMeasurements['openFileLimits'] = [{ process: 'control', limit: openFileLimit('self') }];
+  if (dataPid === null) return limits;
+  try {
+    limits.push({ process: 'data', limit: openFileLimit(dataPid) });
+    const frontPid = Number(/^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${dataPid}/status`, 'latin1'))?.[1]);
+    if (frontPid !== process.pid) limits.push({ process: 'front', limit: openFileLimit(frontPid) });
+  } catch {
+    // The process has just exited, and has no limit any more.
+  }
+  return limits;
+}

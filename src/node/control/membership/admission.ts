@@ -1,0 +1,79 @@
+/**
+ * Lets this node take part in Raft once the store has shown that its directory is the newest, and notes in the store
+ * how far it is.
+ */
+import { randomBytes } from 'node:crypto';
+import { ArchipelagoError, type Log } from '../../../base/index.ts';
+import type { RaftNode } from '../../../raft/index.ts';
+import { systemClock } from '../../clock.ts';
+import type { NodeConfig } from '../../config.ts';
+import { NodeNotes } from '../../recovery/status-records/node-notes.ts';
+import type { OwnNote } from '../../recovery/status-records/note.ts';
+import { startFile } from '../../recovery/status-records/start-file.ts';
+import type { DataChannel } from '../data-child.ts';
+
+/** What no other attempt changes. */
+const FINAL: readonly string[] = ['corrupt', 'in-use', 'removed', 'unsupported-version'];
+
+export class Admission {
+  /** Resolves when this node may take part. */
+  readonly granted: Promise<void>;
+  /** Resolves when no other process can be this node; at once where its last start has ended here. */
+  readonly alone: Promise<void>;
+  private readonly grant: () => void;
+  private readonly notes: NodeNotes;
+  private readonly refuse: (error: ArchipelagoError) => void;
+
+  /** `refuse` has to end the process. */
+  constructor(config: NodeConfig, log: Log, raft: () => RaftNode, refuse: (error: ArchipelagoError) => void) {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.granted = promise;
+    this.grant = resolve;
+    this.refuse = refuse;
+    const record = startFile(config.raftDirectory);
+    // One that cannot be read is what this node is refused for.
+    this.alone = record.read().then(
+      (last) => (last === null || last.hasEnded ? undefined : promise),
+      () => promise,
+    );
+    this.notes = new NodeNotes({
+      node: config.name,
+      record,
+      raft,
+      clock: systemClock,
+      log,
+      drawRun: () => randomBytes(8).toString('hex'),
+      onReplaced: refuse,
+    });
+  }
+
+  /** For each new data process, as soon as it has opened the store. */
+  async ask(channel: DataChannel): Promise<void> {
+    const store = {
+      read: () => channel.request('readNote', {}),
+      write: (note) => channel.request('writeNote', note),
+      incarnation: () => channel.request('incarnation', {}),
+    } satisfies OwnNote;
+    try {
+      await this.notes.use(store);
+    } catch (error) {
+      const failure = ArchipelagoError.from(error, 'asking the store for the note of this node');
+      if (FINAL.includes(failure.code)) this.refuse(failure);
+      throw failure;
+    }
+    this.grant();
+  }
+
+  get isStoreSilent(): boolean {
+    return this.notes.isStoreSilent;
+  }
+
+  termChanged(): void {
+    this.notes.termChanged();
+  }
+
+  /** When Raft has stopped. */
+  end(): Promise<void> {
+    return this.notes.end();
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * Where the members were last found, in a file of this node: the registry tells only what is known to be committed, and
+ * that a node hears from the others. Some of them may have moved since its last state, and it too.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { z } from 'zod';
+import type { Log } from '../../../base/index.ts';
+import type { Member } from '../cluster-links.ts';
+
+const FORMAT_VERSION = 1;
+
+const schema = z.object({
+  formatVersion: z.literal(FORMAT_VERSION),
+  members: z.array(z.object({ name: z.string(), peerId: z.string(), controlAddresses: z.array(z.string()) })),
+});
+
+export class LastAddresses {
+  private readonly path: string;
+  private readonly log: Log;
+  private known = '';
+  private written: Promise<void> = Promise.resolve();
+
+  constructor(dataDirectory: string, log: Log) {
+    this.path = join(dataDirectory, 'members.json');
+    this.log = log;
+  }
+
+  /** `members` with the addresses that are known beside theirs, and others that are known. */
+  addTo(members: readonly Member[]): Member[] {
+    const merged = new Map(members.map((member) => [member.name, member]));
+    for (const last of this.read()) {
+      const given = merged.get(last.name);
+      const others = given?.peerId === last.peerId ? given.controlAddresses : [];
+      merged.set(last.name, { ...last, controlAddresses: [...new Set([...last.controlAddresses, ...others])] });
+    }
+    return [...merged.values()];
+  }
+
+  note(members: readonly Member[]): void {
+    const shown = members.map(({ name, peerId, controlAddresses }) => ({ name, peerId, controlAddresses }));
+    const text = `${JSON.stringify({ formatVersion: FORMAT_VERSION, members: shown })}\n`;
+    if (text === this.known) return;
+    this.known = text;
+    this.written = this.written.then(() => this.write(text));
+  }
+
+  /** Not synced: the control process waits for no disk, and a file that a power failure damages is left aside. */
+  private async write(text: string): Promise<void> {
+    try {
+      await writeFile(`${this.path}.new`, text);
+      await rename(`${this.path}.new`, this.path);
+    } catch (error) {
+      this.log.warn({ error: String(error) }, 'the addresses of the members were not noted');
+    }
+  }
+
+  /** Nothing depends on it, so one that cannot be read is as good as none. */
+  private read(): Member[] {
+    try {
+      return existsSync(this.path) ? schema.parse(JSON.parse(readFileSync(this.path, 'utf8'))).members : [];
+    } catch (error) {
+      this.log.warn({ error: String(error) }, 'the addresses that were noted cannot be read');
+      return [];
+    }
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * Whether the hosts of a cluster may use its store together. On the store `file` all hosts have
+ * `store.sharedDirectory`, or there is one host only: without the key each trusts its own page cache, which another
+ * host does not see. So nodes tell each other about both when they connect, and where that does not fit they do not. Up
+ * to feature level 2 clusters that span hosts without the key go on as they did, and say each minute what is wrong.
+ */
+import { z } from 'zod';
+import { ArchipelagoError, type Clock, type Log, type Timer } from '../../../base/index.ts';
+import type { HostAgreement, LinkState } from '../../../net/index.ts';
+import { bootId } from '../../boot-id.ts';
+import type { NodeConfig } from '../../config.ts';
+import { HOW_TO_SHARE, KEY, lackingKey } from '../../shared-key.ts';
+
+/** From this feature level on a cluster that spans hosts has the key. */
+export const KEY_LEVEL = 3;
+const WARN_EVERY_MS = 60_000;
+/** Others that fit together are in service by then, and whoever is not is the one that differs. */
+const REFUSED_FOR_MS = 10_000;
+const LOOK_EVERY_MS = 1_000;
+/** How a handshake fails for good; all else may pass. */
+const DISAGREEMENTS: readonly string[] = ['conflict', 'unsupported-version'];
+
+const accessSchema = z.object({ bootId: z.string(), sharedDirectory: z.boolean() });
+
+export type StoreAccess = z.output<typeof accessSchema>;
+
+export class StoreHosts implements HostAgreement {
+  readonly told: StoreAccess | Record<string, never>;
+  private readonly ours: StoreAccess | null;
+  private readonly level: () => number;
+  private readonly clock: Clock;
+  private readonly log: Log;
+  private warning: Timer | null = null;
+
+  constructor(
+    { store }: Pick<NodeConfig, 'store'>,
+    options: { level: () => number; clock: Clock; log: Log; bootId?: string },
+  ) {
+    const { sharedDirectory } = { sharedDirectory: false, ...store };
+    this.ours = store.kind === 'file' ? { bootId: options.bootId ?? bootId(), sharedDirectory } : null;
+    this.told = this.ours ?? {};
+    this.level = options.level;
+    this.clock = options.clock;
+    this.log = options.log;
+  }
+
+  /** True once a node of another host was seen that uses the directory as if it were alone. */
+  get lackKey(): boolean {
+    return this.warning !== null;
+  }
+
+  check(told: unknown): void {
+    if (this.ours === null) return;
+    const { success, data: theirs } = accessSchema.safeParse(told);
+    if (!success) {
+      this.checkOlder();
+      return;
+    }
+    const { sharedDirectory } = this.ours;
+    if (theirs.sharedDirectory !== sharedDirectory) {
+      throw new ArchipelagoError(
+        'conflict',
+        `${KEY} is ${theirs.sharedDirectory} at one node and ${sharedDirectory} at another`,
+        {
+          hint: HOW_TO_SHARE,
+        },
+      );
+    }
+    if (sharedDirectory || theirs.bootId === this.ours.bootId) return;
+    if (this.level() >= KEY_LEVEL) throw lackingKey();
+    if (this.warning === null) this.warn();
+  }
+
+  /** Versions up to 0.2 ignore the key. */
+  private checkOlder(): void {
+    if (!this.ours?.sharedDirectory) return;
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `an older version uses the store's directory as if its host were the only one, whatever ${KEY} says`,
+      {
+        hint: 'stop all nodes, and start them with the new version',
+      },
+    );
+  }
+
+  private warn(): void {
+    const { message, hint } = lackingKey();
+    this.log.error({ hint }, message);
+    this.warning = this.clock.setTimer(WARN_EVERY_MS, () => this.warn());
+  }
+
+  stop(): void {
+    this.warning?.cancel();
+  }
+}
+
+export interface Refusals {
+  /** Of the links to all other members. */
+  readonly states: () => readonly LinkState[];
+  readonly isInService: () => boolean;
+  readonly clock: Clock;
+  readonly end: (error: ArchipelagoError) => void;
+}
+
+/** Ends a node that others have refused for as long as they need to come into service without it. */
+export function endWhenRefused({ states, isInService, clock, end }: Refusals): void {
+  let sinceMs: number | null = null;
+  const look = () => {
+    if (isInService()) return;
+    const refusal = states().find(({ error }) => error !== null && DISAGREEMENTS.includes(error.code))?.error ?? null;
+    const nowMs = clock.nowMs();
+    sinceMs = refusal === null ? null : (sinceMs ?? nowMs);
+    if (refusal !== null && sinceMs !== null && nowMs - sinceMs >= REFUSED_FOR_MS) return end(refusal);
+    clock.setTimer(LOOK_EVERY_MS, look);
+  };
+  look();
+}

@@ -1,0 +1,57 @@
+/** Metrics whose values are known elsewhere, in the form that prom-client writes out. */
+import type { Metric } from 'prom-client';
+import { TIMING_BOUNDS_MS, type TimingFigures } from '../../../base/index.ts';
+
+export interface Sample {
+  readonly value: number;
+  readonly labels?: Readonly<Record<string, string | number>>;
+  /** Of a part of a histogram. */
+  readonly metricName?: string;
+}
+
+export interface MetricFamily {
+  readonly name: string;
+  readonly type: 'counter' | 'gauge' | 'histogram';
+  readonly help: string;
+  readonly values: readonly Sample[];
+}
+
+type Values = number | readonly Sample[];
+
+export const counter = (name: string, help: string, values: Values): MetricFamily =>
+  told('counter', name, help, values);
+export const gauge = (name: string, help: string, values: Values): MetricFamily => told('gauge', name, help, values);
+
+function told(type: MetricFamily['type'], name: string, help: string, values: Values): MetricFamily {
+  return { name: `archipelago_${name}`, type, help, values: typeof values === 'number' ? [{ value: values }] : values };
+}
+
+interface HistogramRow {
+  readonly labels?: Readonly<Record<string, string>>;
+  readonly figures: TimingFigures;
+}
+
+export function histogram(name: string, help: string, rows: readonly HistogramRow[]): MetricFamily {
+  const part = (suffix: string, value: number, labels: Sample['labels'] = {}): Sample => ({
+    metricName: `archipelago_${name}_${suffix}`,
+    value,
+    labels,
+  });
+  const values = rows.flatMap(({ labels, figures: { counts, sumMs } }) => {
+    let count = 0;
+    const buckets = counts.map((more, place) => {
+      count += more;
+      const boundMs = TIMING_BOUNDS_MS[place];
+      return part('bucket', count, { ...labels, le: boundMs === undefined ? '+Inf' : boundMs / 1000 });
+    });
+    return [...buckets, part('sum', sumMs / 1000, labels), part('count', count, labels)];
+  });
+  return told('histogram', name, help, values);
+}
+
+/**
+ * As a registry of prom-client takes it, which asks a metric for no more. Its own classes want to count by themselves.
+ */
+export function known(metric: MetricFamily): Metric {
+  return { name: metric.name, get: async () => metric } as unknown as Metric;
+}

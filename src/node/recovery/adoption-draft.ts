@@ -1,0 +1,186 @@
+/**
+ * The plan of a `gc adopt` while it is made: its commands, which are applied to a private copy of the registry, and its
+ * report.
+ */
+
+import type { AdoptedView, AdoptionView } from '../../api/admin.ts';
+import { type Clock, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
+import {
+  type Command,
+  type CommandValues,
+  canBeMarked,
+  doubtLabel,
+  doubtOf,
+  LOG_IS_MISSING,
+  logOf,
+  propose,
+  Registry,
+  ROTATION_LEVEL,
+  type VolumeRecord,
+} from '../../registry/index.ts';
+import type { Ask, DataMethods } from '../protocol.ts';
+import type { UserChange } from './registry-backup/newer-changes.ts';
+import { bare } from './registry-backup/update-known.ts';
+
+export interface Step {
+  readonly command: Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' }> | UserChange;
+  /** The log that the volume has after the command in the plan; null for a command that is not about a volume. */
+  readonly expected: VolumeId | null;
+}
+
+export interface Plan {
+  /** Removals and updates. They run first and in order, because one may free a name for the next. */
+  readonly ordered: Step[];
+  /** New records, independent of each other. */
+  readonly additions: Step[];
+  /** Labels that a record among the additions gets later in the plan. They run last. */
+  readonly marks: Step[];
+  /** Data that is given up although nothing proves that it had been removed. The operator must accept these. */
+  readonly losses: string[];
+  readonly outcome: Required<
+    Pick<AdoptionView, 'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated'>
+  >;
+}
+
+export interface PlannerOptions {
+  readonly registry: Registry;
+  readonly clock: Clock;
+  readonly request: Ask<DataMethods>;
+}
+
+type Subject = Pick<VolumeRecord, 'id' | 'name' | 'kind'>;
+
+export class AdoptionDraft {
+  /** As the commands so far would leave it. */
+  readonly registry = new Registry();
+  private readonly result: Plan = {
+    ordered: [],
+    additions: [],
+    marks: [],
+    losses: [],
+    outcome: { adopted: [], changed: [], gone: [], doubtful: [], users: [], secretRotated: false },
+  };
+  private readonly options: PlannerOptions;
+
+  constructor(options: PlannerOptions) {
+    this.options = options;
+    this.registry.load(options.registry.entries());
+  }
+
+  finish(): Plan {
+    const { registry, result } = this;
+    const { adopted, changed, gone } = result.outcome;
+    for (const record of registry.records()) {
+      const reason = doubtOf(record);
+      if (reason !== null) this.reportDoubt(record, reason);
+    }
+    for (const list of [adopted, changed, gone, result.outcome.doubtful])
+      list.sort((a, b) => Number(a.id) - Number(b.id));
+    return result;
+  }
+
+  /** A command about a record or a user that the cluster's registry has, or about a new user. */
+  change<Type extends Step['command']['type']>(
+    command: Extract<Step['command'], { type: Type }>,
+  ): Promise<CommandValues[Type]> {
+    return this.apply<Type>(this.result.ordered, command);
+  }
+
+  reportUser(user: Plan['outcome']['users'][number]): void {
+    this.result.outcome.users.push(user);
+  }
+
+  /** The recovered secret must not stay in use, because it may have been replaced after a leak. */
+  async rotateSecret(tokenSecret: string): Promise<void> {
+    if (this.registry.level < ROTATION_LEVEL) {
+      return this.risk(
+        'the token signing secret had been rotated, and stays the old one unless `archipelago cluster upgrade --finish` runs first',
+      );
+    }
+    await this.change<'rotateSecret'>({ type: 'rotateSecret', tokenSecret });
+    this.result.outcome.secretRotated = true;
+  }
+
+  /** Something may be lost, which the operator must accept. */
+  risk(reason: string): void {
+    this.result.losses.push(reason);
+  }
+
+  /** A doubtful volume is marked by the command that adds it, so it is never served unmarked. */
+  async add(record: VolumeRecord, from: AdoptedView['from'], doubt: string | null = null): Promise<VolumeRecord> {
+    // One that this incarnation had opened, and removed, is taken back above the epochs that it had here.
+    const epoch =
+      record.kind !== 'snapshot' ? await this.options.request('epochOf', { id: logOf(record) }) : record.epoch;
+    let { name } = record;
+    for (let attempt = 1; this.registry.isTaken(name); attempt++)
+      name = withSuffix(record.name, attempt === 1 ? '-adopted' : `-adopted-${attempt}`);
+    const labels = { ...record.labels, ...(doubt !== null && this.markOf(record, doubt)) };
+    const volume = { ...bare(record, this.registry.level), name, epoch, labels };
+    const added = await this.apply<'adopt'>(this.result.additions, { type: 'adopt', volume });
+    this.result.outcome.adopted.push({
+      id: String(added.id),
+      name,
+      kind: added.kind,
+      size: added.sizeBytes,
+      was: record.name,
+      from,
+    });
+    return added;
+  }
+
+  private async apply<Type extends Step['command']['type']>(
+    steps: Step[],
+    command: Extract<Step['command'], { type: Type }>,
+  ): Promise<CommandValues[Type]> {
+    const log = { propose: async (bytes: Uint8Array) => this.registry.apply(bytes, 0, 0).result };
+    const value = await propose<Type>(log, command as never);
+    steps.push({ command, expected: 'id' in value ? logOf(value as VolumeRecord) : null });
+    return value;
+  }
+
+  /** For a record that the registry has. */
+  async doubt(record: VolumeRecord, reason: string): Promise<void> {
+    // That reason keeps an empty log from taking the place of the missing one.
+    if (doubtOf(this.registry.byId(record.id) ?? record) === LOG_IS_MISSING) return;
+    const labels = this.markOf(record, reason);
+    if (labels !== null) await this.label(record, labels);
+  }
+
+  async label({ id }: VolumeRecord, labels: Record<string, string>): Promise<void> {
+    const steps = this.options.registry.byId(id) === null ? this.result.marks : this.result.ordered;
+    await this.apply<'label'>(steps, { type: 'label', id, labels });
+  }
+
+  private markOf(record: VolumeRecord, reason: string): Record<string, string> | null {
+    if (canBeMarked(record)) return doubtLabel(reason);
+    this.risk(
+      `${record.kind} '${record.name}' has too many labels to be marked as doubtful, and would be served although ${reason}`,
+    );
+    this.reportDoubt(record, reason);
+    return null;
+  }
+
+  reportChange(was: string, { id, name, kind, sizeBytes: size }: VolumeRecord): void {
+    const { changed } = this.result.outcome;
+    if (!changed.some((change) => change.id === String(id))) changed.push({ id: String(id), name, kind, was, size });
+  }
+
+  private reportDoubt({ id, name, kind }: Subject, reason: string): void {
+    this.result.outcome.doubtful.push({ id: String(id), name, kind, reason });
+  }
+
+  giveUp({ id, name, kind }: Subject, reason: string): void {
+    this.result.outcome.gone.push({ id: String(id), name, kind, reason });
+  }
+
+  lose(subject: Subject, reason: string): void {
+    this.risk(reason);
+    this.giveUp(subject, reason);
+  }
+}
+
+function withSuffix(name: string, suffix: string): string {
+  let kept = name;
+  while (Buffer.byteLength(kept) + suffix.length > MAX_VOLUME_NAME_BYTES) kept = [...kept].slice(0, -1).join('');
+  return kept + suffix;
+}

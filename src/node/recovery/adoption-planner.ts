@@ -1,0 +1,277 @@
+/**
+ * Computes what `gc adopt` does. The planner only reads the store.
+ *
+ * A record leaves the registry only if a registry backup proves that it had been removed, its data is incomplete, and
+ * no client has opened it since the recovery. Any other damaged volume stays, and is marked as doubtful.
+ */
+import { ArchipelagoError, MIN_BLOCK_BYTES, type VolumeId } from '../../base/index.ts';
+import type { SnapshotReferences } from '../../objects/index.ts';
+import {
+  DOUBT_LABEL,
+  doubtOf,
+  hadLog,
+  incarnationOf,
+  keptName,
+  keptUnder,
+  LOG_IS_MISSING,
+  logOf,
+  type Registry,
+  TABLE_NAME,
+  type VolumeRecord,
+  wasOpenedSinceRecovery,
+} from '../../registry/index.ts';
+import type { MapReport } from '../data/left-logs.ts';
+import { AdoptionDraft, type Plan, type PlannerOptions } from './adoption-draft.ts';
+import { USERS_LOST_LABEL } from './lost-users.ts';
+import { planAdoption } from './registry-backup/adoption-plan.ts';
+import {
+  labelChanges,
+  newerSecret,
+  type States,
+  type UserChange,
+  userChanges,
+} from './registry-backup/newer-changes.ts';
+import { updateKnown } from './registry-backup/update-known.ts';
+
+/** A log does not record the block size. */
+const USUAL_BLOCK_BYTES = 4 << 20;
+
+export interface Backups {
+  /** Of earlier incarnations, the last one first. */
+  readonly copies: readonly Registry[];
+  /** The newest backup is missing or may be damaged, so the others may refer to collected data. */
+  readonly mayBeOutdated: boolean;
+  /**
+   * By incarnation, oldest first: the state that it was recovered from, and the newer one that the store has of the
+   * time before.
+   */
+  readonly since: ReadonlyMap<number, Omit<States, 'current'>>;
+  /** Without a backup in the store: the time of the recovered state. */
+  readonly usersLostSince: string | null;
+}
+
+export class AdoptionPlanner {
+  private readonly options: PlannerOptions;
+  private readonly logs: ReadonlySet<VolumeId>;
+  private readonly draft: AdoptionDraft;
+  /** The draft's. */
+  private readonly registry: Registry;
+
+  /** `logs` are all that the store has. */
+  constructor(options: PlannerOptions, logs: readonly VolumeId[]) {
+    this.options = options;
+    this.logs = new Set(logs);
+    this.draft = new AdoptionDraft(options);
+    this.registry = this.draft.registry;
+  }
+
+  async plan({ copies, mayBeOutdated, since, usersLostSince }: Backups): Promise<Plan> {
+    const { registry, draft } = this;
+    const outdated = new Map(Array.from(since, ([incarnation, { base }]) => [incarnation, base]));
+    const { copied, missedReverts, doubtful, unknown } = planAdoption(registry, copies, [...this.logs], outdated);
+    for (const record of doubtful) await this.planRemoved(record);
+    const updates = await updateKnown(registry, copied, (volume) =>
+      this.draft.change<'adopt'>({ type: 'adopt', volume }),
+    );
+    for (const { before, after } of updates) {
+      if (after.name !== before.name || after.sizeBytes !== before.sizeBytes || logOf(after) !== logOf(before))
+        this.draft.reportChange(before.name, after);
+    }
+    for (const states of since.values()) await this.planNewer({ ...states, current: registry });
+    await this.planFoundLogs(copied);
+    for (const record of copied) if (!isKept(record)) await this.planCopied(record, mayBeOutdated);
+    for (const record of missedReverts) await this.planMissedRevert(record);
+    for (const id of unknown) await this.planUnknown(id);
+    await this.planKeptSnapshots(copied.filter(isKept), mayBeOutdated);
+    const table = registry.table();
+    if (table !== null && usersLostSince !== null) await draft.label(table, { [USERS_LOST_LABEL]: usersLostSince });
+    return draft.finish();
+  }
+
+  /** A backup that the recovery could not use has turned up. */
+  private async planNewer(states: States): Promise<void> {
+    for (const command of labelChanges(states)) {
+      const record = await this.draft.change<'label'>(command);
+      this.draft.reportChange(record.name, record);
+    }
+    const secret = newerSecret(states);
+    if (secret !== null) await this.draft.rotateSecret(secret);
+    for (const command of userChanges(states)) {
+      const { account, name } = await this.draft.change<UserChange['type']>(command);
+      this.draft.reportUser({ account, name, change: USER_CHANGES[command.type] });
+    }
+  }
+
+  /**
+   * The recovery has marked volumes whose log was missing. It may have been put back since, or a later revert has
+   * replaced it by one that has no owner yet.
+   */
+  private async planFoundLogs(copied: readonly VolumeRecord[]): Promise<void> {
+    const neverCreated = new Set(copied.filter((record) => !hadLog(record)).map(logOf));
+    for (const record of [...this.registry.records()]) {
+      const log = logOf(record);
+      if (doubtOf(record) !== LOG_IS_MISSING || !(this.logs.has(log) || neverCreated.has(log))) continue;
+      await this.draft.change<'label'>({ type: 'label', id: record.id, labels: { [DOUBT_LABEL]: null } });
+    }
+  }
+
+  /** The record was removed before the cluster was lost, so garbage collection may have deleted some of its data. */
+  private async planRemoved(record: VolumeRecord): Promise<void> {
+    if (wasOpenedSinceRecovery(record) || record.hold?.mode === 'locked')
+      return this.draft.doubt(record, 'it had been removed, but a client has used it');
+    const hasNoLog = record.kind === 'volume' && !this.logs.has(logOf(record));
+    const problem = hasNoLog && record.root === null ? 'it has no data any more' : (await this.inspect(record)).problem;
+    if (problem !== null) {
+      await this.draft.change<'remove'>({ type: 'remove', id: record.id, epoch: record.epoch });
+      this.draft.giveUp(record, `it had been removed, and ${problem}`);
+    } else if (hasNoLog && doubtOf(record) === null)
+      await this.draft.doubt(
+        record,
+        'it had been removed, and has only the data of the snapshot or object that it started from',
+      );
+  }
+
+  private async planCopied(copied: VolumeRecord, mayBeOutdated: boolean): Promise<void> {
+    const known = this.registry.byId(copied.id);
+    if (known !== null && wasOpenedSinceRecovery(known)) await this.planMissedRevert(copied);
+    if (known === null && copied.kind === 'table' && this.registry.table() !== null)
+      return this.loseSecondTable(copied);
+    const lacksLog = logOf(known ?? copied) === logOf(copied) && hadLog(copied) && !this.logs.has(logOf(copied));
+    // The owner of the object index verifies its pages when it reads them.
+    const report = mayBeOutdated && !lacksLog && copied.kind !== 'table' ? await this.inspect(known ?? copied) : null;
+    // Nothing can be reached from a snapshot without its root page.
+    if (known === null && copied.kind === 'snapshot' && report?.isRootMissing)
+      return this.draft.giveUp(copied, `${report.problem}`);
+    const doubt = lacksLog ? LOG_IS_MISSING : report && doubtFrom(report, known ?? copied);
+    if (known === null) await this.draft.add(copied, 'copy', doubt);
+    else if (doubt !== null) await this.draft.doubt(known, doubt);
+  }
+
+  /**
+   * A volume that was opened with its log from before a revert has two histories. The one after the revert becomes a
+   * volume of its own.
+   */
+  private async planMissedRevert({ reverted, ...copied }: VolumeRecord): Promise<void> {
+    const known = this.registry.byId(copied.id);
+    if (
+      known === null ||
+      reverted === undefined ||
+      reverted.logId <= logOf(known) ||
+      this.registry.byId(reverted.logId) !== null
+    )
+      return;
+    const { name } = await this.draft.add({ ...copied, id: reverted.logId }, 'copy');
+    await this.draft.doubt(
+      known,
+      `it was opened in its state before a revert; '${name}' has the data that it had when the cluster was lost`,
+    );
+  }
+
+  /** The log belongs to no record of any registry. */
+  private async planUnknown(id: VolumeId): Promise<void> {
+    const { request, clock } = this.options;
+    const found = { ...UNUSED, id, name: `found-${id}`, createdAt: new Date(clock.wallMs()).toISOString() };
+    const { content, blocks, hasCheckpoint, problem } = await request('blocksOf', { id, root: null });
+    if (content === 'table') {
+      const table = {
+        ...found,
+        name: TABLE_NAME,
+        kind: 'table',
+        sizeBytes: 0,
+        blockSizeBytes: MIN_BLOCK_BYTES,
+      } as const;
+      if (this.registry.table() === null) await this.draft.add(table, 'log');
+      else this.loseSecondTable(table);
+      return;
+    }
+    if (content === 'unreadable' || (blocks === 0 && problem !== null)) {
+      const risk = this.registry.table() === null ? ', which may be the object index with all objects,' : '';
+      return this.draft.lose(found, `log ${id}${risk} cannot be read: ${problem}`);
+    }
+    if (blocks === 0) return;
+    const doubt =
+      problem ??
+      (hasCheckpoint ? null : 'if it was a clone or had been reverted, the blocks that it shared read as zeros');
+    await this.draft.add({ ...found, sizeBytes: blocks * USUAL_BLOCK_BYTES }, 'log', doubt);
+  }
+
+  /**
+   * The object index says which hidden snapshots are needed. One that was made after the last backup is in no registry.
+   */
+  private async planKeptSnapshots(copied: readonly VolumeRecord[], mayBeOutdated: boolean): Promise<void> {
+    const { registry } = this;
+    // Clients may be copying snapshots right now.
+    const isEarlier = ({ id }: { id: VolumeId }) => incarnationOf(id) < registry.incarnation;
+    const known = [...registry.records()].filter(isKept).filter(isEarlier);
+    const references = await this.referencesOfIndex([...known, ...copied].map(({ id }) => id));
+    const named = references && new Set(references.named);
+    const isUnnamed = ({ id }: VolumeRecord) => named?.has(id) === false;
+    for (const record of known.filter(isUnnamed)) {
+      const { problem } = await this.inspect(record);
+      if (problem === null) continue;
+      await this.draft.change<'remove'>({ type: 'remove', id: record.id, epoch: record.epoch });
+      this.draft.giveUp(record, `its object had been deleted, and ${problem}`);
+    }
+    for (const record of copied) if (!isUnnamed(record)) await this.planCopied(record, mayBeOutdated);
+    const createdAt = new Date(this.options.clock.wallMs()).toISOString();
+    for (const snapshot of references?.unknown.filter(isEarlier) ?? []) {
+      await this.draft.add(
+        { ...UNUSED, ...snapshot, kind: 'snapshot', name: keptName(UNUSED.epoch, snapshot.id), createdAt },
+        'log',
+      );
+    }
+  }
+
+  /** Null where there is no index that could tell. */
+  private async referencesOfIndex(known: readonly VolumeId[]): Promise<SnapshotReferences | null> {
+    const table = this.registry.table();
+    if (table === null) return null;
+    try {
+      return await this.options.request('keptSnapshots', { id: table.id, known });
+    } catch (error) {
+      if (!(error instanceof ArchipelagoError) || (error.code !== 'corrupt' && error.code !== 'not-found')) throw error;
+      this.draft.risk(
+        `the object index cannot be searched for objects that were copied from snapshots: ${error.message}`,
+      );
+      return null;
+    }
+  }
+
+  private loseSecondTable(record: VolumeRecord): void {
+    this.draft.lose(record, `log ${record.id} is a second object index, whose objects cannot be adopted`);
+  }
+
+  private inspect(record: VolumeRecord): Promise<MapReport> {
+    return this.options.request('blocksOf', {
+      id: record.kind === 'snapshot' ? null : logOf(record),
+      root: record.root,
+    });
+  }
+}
+
+const isKept = ({ name }: VolumeRecord) => keptUnder(name) !== null;
+
+const USER_CHANGES = { addUser: 'added', changeKey: 'key', removeUser: 'removed' } as const;
+
+function doubtFrom({ problem, blocks }: MapReport, { sizeBytes, blockSizeBytes }: VolumeRecord): string | null {
+  const hasGrown = blocks > Math.ceil(sizeBytes / blockSizeBytes);
+  return problem ?? (hasGrown ? `it may have grown: it has data up to byte ${blocks * blockSizeBytes}` : null);
+}
+
+const UNUSED = {
+  kind: 'volume',
+  blockSizeBytes: USUAL_BLOCK_BYTES,
+  originId: null,
+  owner: null,
+  epoch: 0 as VolumeRecord['epoch'],
+  clean: false,
+  revoked: false,
+  hold: null,
+  fenced: [],
+  root: null,
+  openGenerations: [],
+  reservation: null,
+  zeroFromBytes: null,
+  importer: null,
+  labels: {},
+} as const;

@@ -1,0 +1,135 @@
+/**
+ * `gc adopt`: adopts what earlier incarnations of the cluster have left in the store, and resumes garbage collection.
+ * It first computes a plan without changing anything; a dry run stops there. An interrupted run can be repeated. It
+ * removes nothing from the store.
+ */
+
+import type { AdoptionView } from '../../api/admin.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import { type Command, type CommandValues, logOf, type Registry } from '../../registry/index.ts';
+import type { Ask, DataMethods } from '../protocol.ts';
+import type { Step } from './adoption-draft.ts';
+import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
+import { baseSetOf } from './registry-backup/base.ts';
+import type { States } from './registry-backup/newer-changes.ts';
+import { newestState, stateOfCopy } from './registry-backup/newest-state.ts';
+import { findCopies, type StoredPart } from './registry-backup/reader.ts';
+
+/** Commands in flight at a time. */
+const PARALLEL = 64;
+
+export interface AdoptionOptions {
+  readonly clusterId: string;
+  readonly registry: Registry;
+  readonly clock: Clock;
+  readonly propose: <Type extends Command['type']>(
+    command: Extract<Command, { type: Type }>,
+  ) => Promise<CommandValues[Type]>;
+  /** Of this node's data process. */
+  readonly request: Ask<DataMethods>;
+}
+
+export interface AdoptionRequest {
+  readonly dryRun: boolean;
+  /**
+   * Continues without a registry backup in the store, which loses unknown snapshots, and gives up unreadable logs that
+   * no registry has.
+   */
+  readonly acceptsLoss: boolean;
+}
+
+/** The registry is that of a moment ago at least. */
+export async function adopt(options: AdoptionOptions, { dryRun, acceptsLoss }: AdoptionRequest): Promise<AdoptionView> {
+  const { registry, request, propose } = options;
+  if (registry.collection().suspended !== true) return { ...NOTHING, collects: true };
+  const { copy, problems, ...backups } = backupsIn(await request('readCopies', {}), options);
+  const plan = await new AdoptionPlanner(options, await request('listLogs', {})).plan(backups);
+  const view = { copy, problems, ...plan.outcome };
+  if (dryRun) return { ...view, collects: false };
+  if (!acceptsLoss && (copy === null || plan.losses.length > 0))
+    throw lossRefusal(copy !== null, problems, plan.losses);
+  for (const step of plan.ordered) await execute(options, step);
+  for (let at = 0; at < plan.additions.length; at += PARALLEL) {
+    await Promise.all(plan.additions.slice(at, at + PARALLEL).map((step) => execute(options, step)));
+  }
+  for (const step of plan.marks) await execute(options, step);
+  await propose<'endAdoption'>({ type: 'endAdoption' });
+  return { ...view, collects: true };
+}
+
+const NOTHING = {
+  copy: null,
+  problems: [],
+  adopted: [],
+  changed: [],
+  gone: [],
+  doubtful: [],
+  users: [],
+  secretRotated: false,
+} satisfies Partial<AdoptionView>;
+
+function backupsIn(
+  parts: readonly StoredPart[],
+  { registry, clusterId }: AdoptionOptions,
+): Backups & Pick<AdoptionView, 'copy' | 'problems'> {
+  const earlierIn = (some: readonly StoredPart[]) => {
+    const { copies, problems } = findCopies(some, clusterId);
+    return { copies: copies.filter(({ origin }) => origin.incarnation < registry.incarnation), problems };
+  };
+  const { copies, problems } = earlierIn(parts);
+  const states = copies.map(stateOfCopy);
+  // A base may be an old file. Only what a leader wrote is known to be as new as the store.
+  const bases = new Set(Array.from({ length: registry.incarnation }, (_, before) => baseSetOf(before + 1)));
+  const origin =
+    earlierIn(parts.filter(({ set }) => !bases.has(set))).copies.length > 0 ? copies[0]?.origin : undefined;
+  let baseSavedAt: string | null = null;
+  const since = new Map<number, Omit<States, 'current'>>();
+  // Each recovery since the last adoption may have missed a backup.
+  const adopted = states.find((state) => state.registry.collection().suspended !== true)?.origin.incarnation ?? 0;
+  for (let incarnation = adopted + 1; incarnation <= registry.incarnation; incarnation++) {
+    const [base] = earlierIn(parts.filter(({ set }) => set === baseSetOf(incarnation))).copies.map(stateOfCopy);
+    baseSavedAt ??= base?.origin.savedAt ?? null;
+    const before = states.filter((state) => state.origin.incarnation < incarnation);
+    const newer = base && newestState(base, before);
+    if (base && newer && newer !== base) since.set(incarnation, { base: base.registry, newer: newer.registry });
+  }
+  return {
+    copy: origin === undefined ? null : { savedAt: origin.savedAt, index: origin.index },
+    problems: [...problems],
+    copies: states.map((state) => state.registry),
+    mayBeOutdated: problems.length > 0 || origin === undefined,
+    since,
+    usersLostSince: origin === undefined ? baseSavedAt : null,
+  };
+}
+
+/**
+ * A client may have attached since the plan was computed. The registry then refuses a removal, and does not switch the
+ * volume to another log.
+ */
+async function execute({ propose }: AdoptionOptions, { command, expected }: Step): Promise<void> {
+  const record = await propose<Step['command']['type']>(command);
+  if (!('id' in record) || expected === null || logOf(record) === expected) return;
+  throw new ArchipelagoError('conflict', `volume '${record.name}' changed during the adoption`, {
+    hint: 'run `archipelago gc adopt` again',
+  });
+}
+
+function lossRefusal(hasCopy: boolean, problems: readonly string[], losses: readonly string[]): ArchipelagoError {
+  if (hasCopy) {
+    return new ArchipelagoError('conflict', `nothing was adopted: ${losses.join('; ')}`, {
+      hint: 'put the missing or damaged objects back into the store, or give that data up with --i-accept-loss',
+    });
+  }
+  const why =
+    problems[0] === undefined
+      ? 'the store has no copy of the registry that was lost'
+      : `no copy of it can be read: ${problems[0]}`;
+  return new ArchipelagoError(
+    'conflict',
+    [`snapshots that this registry does not know cannot be found: ${why}`, ...losses].join('; '),
+    {
+      hint: 'restore a newer backup of the registry instead; or give them up with --i-accept-loss, and volumes are found by their logs',
+    },
+  );
+}

@@ -1,0 +1,26 @@
+/** What `cluster backup` writes: the registry of this moment, as the copy in the store has it. */
+
+import type { BackupView } from '../../../api/admin.ts';
+import type { Clock } from '../../../base/index.ts';
+import type { RaftNode } from '../../../raft/index.ts';
+import type { Registry } from '../../../registry/index.ts';
+import { packCopy } from './whole.ts';
+
+export interface BackupOptions {
+  readonly clusterId: string;
+  readonly registry: Registry;
+  readonly raft: Pick<RaftNode, 'status'>;
+  readonly clock: Clock;
+}
+
+/** `registry` has what the caller wants to be in it. */
+export async function backupOf({ clusterId, registry, raft, clock }: BackupOptions): Promise<BackupView> {
+  const { appliedIndex: index, term } = raft.status();
+  const savedAt = new Date(clock.wallMs()).toISOString();
+  const origin = { clusterId, incarnation: registry.incarnation, index, term, savedAt };
+  const entries = registry.entries();
+  const records = [...registry.volumes()];
+  const volumes = records.filter(({ kind }) => kind === 'volume').length;
+  const view = { ...origin, level: registry.level, volumes, snapshots: records.length - volumes };
+  return { ...view, content: (await packCopy(origin, entries)).toString('base64') };
+}

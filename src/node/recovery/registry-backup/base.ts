@@ -1,0 +1,36 @@
+/**
+ * The base of an incarnation: the registry state that its recovery started from. The recovery stores it next to the
+ * backups, because the recovered registry does not record where it came from. `gc adopt` then applies no backup that is
+ * older than the base, and only the changes of one that is newer.
+ */
+import { ArchipelagoError } from '../../../base/index.ts';
+import type { CopyParts } from '../../../blocker/index.ts';
+import { readCopies, removeSets } from '../../data/copies.ts';
+import type { Copy } from './format.ts';
+import { findCopies } from './reader.ts';
+import { setOf } from './sets.ts';
+import { packCopy } from './whole.ts';
+
+/** No node can have this name. */
+const WRITER = '/recovery';
+
+export function baseSetOf(incarnation: number): number {
+  return setOf(incarnation, WRITER);
+}
+
+/** `incarnation` is the one that is about to begin. */
+export async function storeBase(store: CopyParts, incarnation: number, { origin, entries }: Copy): Promise<void> {
+  try {
+    await store.writePart({ set: baseSetOf(incarnation), part: 0 }, await packCopy(origin, entries));
+  } catch (error) {
+    if (ArchipelagoError.from(error, 'storing the registry backup').code !== 'no-space') throw error;
+    // A full store must not prevent the recovery. The older backups go instead, so that none of them is applied.
+    const parts = await readCopies(store);
+    const isOlder = (set: number) => {
+      const ofSet = parts.filter((part) => part.set === set);
+      const found = findCopies(ofSet, origin.clusterId).copies[0]?.origin;
+      return found?.incarnation === origin.incarnation && found.index < origin.index;
+    };
+    await removeSets(store, [...new Set(parts.map(({ set }) => set))].filter(isOlder));
+  }
+}

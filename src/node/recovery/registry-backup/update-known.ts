@@ -1,0 +1,51 @@
+/** Brings the volumes of a recovered registry up to date with a registry backup: names, larger sizes and reverts. */
+import { LOG_END_LEVEL, logOf, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+
+export interface Update {
+  readonly before: VolumeRecord;
+  readonly after: VolumeRecord;
+}
+
+/** `adopt` applies the command of that name to `registry`. Records that the registry does not have are skipped. */
+export async function updateKnown(
+  registry: Registry,
+  copied: readonly VolumeRecord[],
+  adopt: (volume: VolumeRecord) => Promise<VolumeRecord>,
+): Promise<Update[]> {
+  const updates: Update[] = [];
+  let waiting = copied.flatMap((record) => {
+    const before = registry.byId(record.id);
+    // An earlier adoption has made a volume of that log, and two volumes must never share one.
+    if (record.reverted !== undefined && registry.byId(record.reverted.logId) !== null) return [];
+    return before !== null && isUpdate(before, record) ? [{ before, record }] : [];
+  });
+  // One rename may free the name for another.
+  for (let count = Number.POSITIVE_INFINITY; waiting.length < count; ) {
+    count = waiting.length;
+    const blocked: typeof waiting = [];
+    for (const { before, record } of waiting) {
+      if (record.name !== before.name && registry.isTaken(record.name)) blocked.push({ before, record });
+      else updates.push({ before, after: await adopt(bare(record, registry.level)) });
+    }
+    waiting = blocked;
+  }
+  // A volume whose new name is taken still needs its size and its log.
+  for (const { before, record } of waiting)
+    updates.push({ before, after: await adopt({ ...bare(record, registry.level), name: before.name }) });
+  return updates;
+}
+
+function isUpdate(known: VolumeRecord, copied: VolumeRecord): boolean {
+  // Each revert takes a higher log id, so this record is older than the registry's.
+  if (logOf(copied) < logOf(known)) return false;
+  return copied.name !== known.name || copied.sizeBytes > known.sizeBytes || logOf(copied) !== logOf(known);
+}
+
+/**
+ * Without the fields that applied only in the record's own incarnation, and without those that a registry at `level`
+ * must not store.
+ */
+export function bare({ logEnd, ...record }: VolumeRecord, level: number): VolumeRecord {
+  const unused = { owner: null, hold: null, fenced: [], openGenerations: [], reservation: null };
+  return { ...record, ...unused, ...(level >= LOG_END_LEVEL && logEnd !== undefined && { logEnd }) };
+}

@@ -1,0 +1,154 @@
+/**
+ * The admin service and the object gateway of one node, in this process: the real registry, object service and layouts
+ * over a store in memory.
+ */
+
+import type { NewUser } from '../../../../src/api/admin.ts';
+import { ArchipelagoError, type Generation } from '../../../../src/base/index.ts';
+import { Authentication } from '../../../../src/gateway/swift/authentication.ts';
+import { PageCache } from '../../../../src/mapper/index.ts';
+import { type AdminServiceOptions, NodeAdminService } from '../../../../src/node/control/admin/admin-service.ts';
+import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
+import { accountUsage } from '../../../../src/objects/account-usage.ts';
+import { type AskFiles, type DiskQuery, ObjectData } from '../../../../src/objects/index.ts';
+import { decodeCommand } from '../../../../src/registry/codec.ts';
+import { type Command, LATEST_LEVEL, propose, Registry } from '../../../../src/registry/index.ts';
+import { versionOf } from '../../../../src/registry/levels.ts';
+import { type Request, type RequestHeaders, send } from '../../../gateway/swift/client.ts';
+import { newWorld } from '../../../gateway/swift/world.ts';
+import { Interceptor, settle, TestClock } from '../../../objects/support.ts';
+
+const CREATED_AT = '2026-01-31T00:00:00.000Z';
+
+export type AccountCluster = Awaited<ReturnType<typeof newAccountCluster>>;
+
+async function newRegistry(level: number, calls: Interceptor) {
+  const registry = new Registry();
+  let index = 0;
+  const raft = {
+    propose: (command: Uint8Array) =>
+      calls.run(decodeCommand(command).type, () => registry.apply(command, ++index, 1).result),
+    readBarrier: async () => undefined,
+  };
+  const apply = <Type extends Command['type']>(command: Extract<Command, { type: Type }>) =>
+    propose<Type>(raft, command);
+  const addresses = { peerId: 'peer', controlAddresses: [], dataAddresses: [] };
+  const { livenessEpoch } = await apply<'startNode'>({
+    type: 'startNode',
+    name: 'n1',
+    ...addresses,
+    version: versionOf(level),
+  });
+  for (let next = 2; next <= level; next++) await apply({ type: 'raiseLevel', level: next });
+  const own = async (id: Parameters<Registry['byId']>[0]) => {
+    const { record } = await apply<'acquire'>({
+      type: 'acquire',
+      id,
+      node: 'n1',
+      livenessEpoch,
+      epoch: registry.byId(id)!.epoch,
+    });
+    return { id, epoch: record.epoch };
+  };
+  const table = await own((await apply<'createTable'>({ type: 'createTable', createdAt: CREATED_AT })).id);
+  const openGeneration = async () =>
+    (await apply<'openUploads'>({ type: 'openUploads', ...table, count: 1 }))[0] as Generation;
+  /** Takes the first snapshot of a volume. */
+  async function snapshot(volume: string, name: string): Promise<void> {
+    const owned = await own(registry.byName(volume)!.id);
+    const generation = await apply<'reserveGeneration'>({ type: 'reserveGeneration', ...owned });
+    await apply({ type: 'snapshot', ...owned, generation, name, root: null, createdAt: CREATED_AT });
+  }
+  return { registry, raft, openGeneration, snapshot };
+}
+
+export async function newAccountCluster(level: number = LATEST_LEVEL) {
+  const clock = new TestClock();
+  /** Registry commands by type, and requests to the object index by name. */
+  const calls = new Interceptor();
+  const { registry, raft, openGeneration, snapshot } = await newRegistry(level, calls);
+  const authentication = new Authentication(
+    {
+      user: async (account, name) => {
+        const user = registry.user(account, name);
+        return user && { user, tokenSecret: registry.tokenSecret! };
+      },
+      hasUsers: async (account) => registry.users().some((user) => user.account === account),
+      tokenSecret: async () => registry.tokenSecret,
+    },
+    clock,
+  );
+  const names = { take: openGeneration, release: () => undefined };
+  const { swift, objects, table, blockStore } = newWorld(clock, { authentication, names });
+  const indexCalls = Object.assign(Object.create(objects), {
+    accountUsage: (request: { after: string }) => accountUsage(table, request),
+    keepGenerations: async () => null,
+    async mapDisk(query: DiskQuery) {
+      const disk = await objects.disk(query);
+      return disk && { ...disk, root: null, generation: await openGeneration() };
+    },
+  });
+  const files = ((name, request) => calls.run(name, () => indexCalls[name](request))) as AskFiles;
+  const data = new ObjectData({ blockStore, names, clock, uploadBytes: 8 << 20, pageCache: new PageCache() });
+  const layouts = new DiskLayouts({ blockStore, data, files, clock });
+  const admin = new NodeAdminService({
+    config: { name: 'n1', objects: null },
+    clock,
+    raft,
+    registry,
+    links: { memberNames: () => ['n1'] },
+    serve: async () => [],
+    files,
+    layOut: layouts.layOut.bind(layouts),
+  } as unknown as AdminServiceOptions);
+
+  /** Adds `ACCOUNT:USER`, and returns the header with its token. */
+  async function addUser(fullName: string, fields: Partial<NewUser> = {}): Promise<RequestHeaders> {
+    const [account = '', user = ''] = fullName.split(':');
+    const { key } = await admin.users.add({
+      account,
+      user,
+      operator: false,
+      member: false,
+      key: null,
+      reuse: false,
+      ...fields,
+    });
+    const issued = await authentication.signIn(account, user, key);
+    if (issued === null || issued === 'busy')
+      throw new ArchipelagoError('forbidden', `${fullName} could not authenticate`);
+    return { 'x-auth-token': issued.token };
+  }
+
+  /** Advances the clock until `work` has ended. */
+  async function finish<Result>(work: Promise<Result>): Promise<Result> {
+    let hasEnded = false;
+    void Promise.allSettled([work]).then(() => (hasEnded = true));
+    for (await settle(); !hasEnded; await settle()) clock.advance(500);
+    return work;
+  }
+
+  const request = (each: Request, credentials?: RequestHeaders) => send(swift, each, credentials);
+  /** Sends requests that must succeed. */
+  async function store(credentials: RequestHeaders, ...requests: Request[]): Promise<void> {
+    for (const each of requests) {
+      const { status } = await request(each, credentials);
+      if (status >= 300) throw new Error(`${each.method} ${each.path} failed with ${status}`);
+    }
+  }
+  return {
+    admin,
+    registry,
+    clock,
+    calls,
+    swift,
+    table,
+    objects,
+    blockStore,
+    snapshot,
+    addUser,
+    finish,
+    request,
+    store,
+  };
+}

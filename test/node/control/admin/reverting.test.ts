@@ -1,0 +1,58 @@
+/** A volume that is taken back to its snapshot, where answers are lost and others are in the way. */
+import { expect, it } from 'vitest';
+import { ArchipelagoError } from '../../../../src/base/index.ts';
+import { systemClock } from '../../../../src/node/clock.ts';
+import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
+import { epoch, id, ownedDisk } from '../../../registry/story.ts';
+
+/** Node a owns volume 1, and 2 is a snapshot of it. */
+function cluster() {
+  const story = ownedDisk();
+  for (const level of [2, 3]) story.do({ type: 'raiseLevel', level });
+  const clients = new Map([['a', 0]]);
+  const { registry } = story;
+  let index = 1_000;
+  let answersLost = 0;
+  const options = {
+    clock: systemClock,
+    raft: {
+      async propose(command: Uint8Array) {
+        const { result } = registry.apply(command, ++index, 1);
+        if (answersLost-- > 0) throw new ArchipelagoError('timeout', 'no answer');
+        return result;
+      },
+    },
+    registry,
+    members: () => ['a', 'b'],
+    find: async (name: string) =>
+      name.startsWith('id:') ? story.volume(id(Number(name.slice(3)))) : registry.byName(name)!,
+    clientsAt: async (node: string) => clients.get(node) ?? 0,
+    release: async () => void story.release(id(1)),
+    settle: async () => undefined,
+  };
+  return {
+    story,
+    clients,
+    revert: () => revertVolume(options, 'disk', 'base'),
+    loseAnswers: (count: number) => (answersLost = count),
+  };
+}
+
+it('asks the owner to give it up, and reverts once though the answer is lost', async () => {
+  const { story, revert, loseAnswers } = cluster();
+  loseAnswers(1);
+  const reverted = await revert();
+  expect(reverted).toMatchObject({ owner: null, epoch: 2, reverted: { snapshotId: 2, epoch: 2 } });
+  expect(story.volume(id(1)), 'it was not done again').toBe(reverted);
+  expect((await revert()).epoch, 'whoever asks again wants it again').toBe(epoch(3));
+});
+
+it('waits a moment for clients that are leaving, and refuses where they stay', async () => {
+  const { story, clients, revert } = cluster();
+  clients.set('b', 1);
+  await expect(revert()).rejects.toMatchObject({ code: 'in-use', message: "volume 'disk' has 1 attached client" });
+  expect(story.volume(id(1)).owner).not.toBeNull();
+  const reverted = revert();
+  clients.set('b', 0);
+  expect(await reverted).toMatchObject({ epoch: 2 });
+});

@@ -1,0 +1,24 @@
+/** `cluster rotate-secret`, through the admin service and the object gateway. */
+import { expect, it } from 'vitest';
+import { signToken } from '../../../../src/gateway/swift/tokens.ts';
+import { newAccountCluster } from './account-cluster.ts';
+
+it('refuses cached tokens, and tokens that are made with the old secret, as soon as it returns', async () => {
+  const cluster = await newAccountCluster();
+  const anna = await cluster.addUser('demo:anna');
+  // As anyone with a backup can make it, in the form of 0.3.0 and without an expiry.
+  const claims = {
+    account: 'demo',
+    user: 'anna',
+    issuedAtMs: Number.MAX_SAFE_INTEGER,
+    expiresAtMs: Number.MAX_SAFE_INTEGER,
+    keySign: null,
+  };
+  const forged = { 'x-auth-token': signToken(cluster.registry.tokenSecret!, claims) };
+  const statuses = (...tokens: (typeof anna)[]) =>
+    Promise.all(tokens.map(async (token) => (await cluster.request({ method: 'HEAD', path: 'demo' }, token)).status));
+  expect(await statuses(anna, forged)).toEqual([204, 204]);
+
+  expect(await cluster.finish(cluster.admin.users.rotateSecret())).toEqual({ rotated: true });
+  expect(await statuses(anna, forged, await cluster.addUser('demo:bob'))).toEqual([401, 401, 204]);
+});

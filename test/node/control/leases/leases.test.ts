@@ -1,0 +1,119 @@
+/** What a leader answers to heartbeats while it may be losing its place. */
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
+import { type LivenessEpoch, nextTurn, silentLog } from '../../../../src/base/index.ts';
+import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
+import type { RaftNode } from '../../../../src/raft/index.ts';
+import { decodeFrame } from '../../../../src/raft/wire.ts';
+import { Cluster } from '../../../raft/support/cluster.ts';
+import { Story } from '../../../registry/story.ts';
+
+const NODES = ['a', 'b', 'c'];
+/** Longer than it takes to elect others. */
+const TIMING = { leaseMs: 30_000, driftMs: 1_000 };
+
+let cluster: Cluster;
+let leader: string;
+let leases: NodeLeases;
+let livenessEpoch: LivenessEpoch;
+
+beforeEach(async () => {
+  cluster = await Cluster.start(NODES);
+  leader = await cluster.leader();
+  const story = new Story();
+  livenessEpoch = story.startNode('far');
+  leases = new NodeLeases({
+    node: leader,
+    timing: TIMING,
+    renewMs: 1_000,
+    clock: cluster.clock,
+    log: silentLog,
+    raft: cluster.node(leader),
+    registry: story.registry,
+    send: () => Promise.resolve(null),
+    askData: () => Promise.resolve(),
+    isDataStopped: () => false,
+    onDeadline: () => undefined,
+  });
+});
+
+afterEach(async () => {
+  leases.stop();
+  await cluster.stop();
+});
+
+const renew = () => leases.answer({ node: 'far', livenessEpoch });
+
+/** Others elect a leader, while the one before asks whether it still leads. */
+async function replaceLeader(): Promise<void> {
+  const others = NODES.filter((id) => id !== leader);
+  cluster.partition([leader], others);
+  await cluster.leader(others);
+}
+
+it('renews the lease of a node that reaches it', async () => {
+  expect(await cluster.settle(renew())).toMatchObject({ livenessEpoch, leaseMs: TIMING.leaseMs });
+});
+
+// Counterexample: a node reaches only the old leader, whose question the new one answers. The new one has never heard
+// of the node, and gives its volumes away.
+it('renews none when another leads by the time at which its question is answered', async () => {
+  await cluster.settle(renew());
+  const refused = expect(cluster.settle(renew())).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('does not lead'),
+  });
+  await replaceLeader();
+  cluster.heal();
+  await refused;
+});
+
+it('renews none for a term that is over, though it leads again', async () => {
+  cluster.allow = (_from, _to, frame) => {
+    const decoded = decodeFrame(frame);
+    return !('raft' in decoded && decoded.raft.type === 'readIndex');
+  };
+  const refused = expect(cluster.settle(renew())).rejects.toMatchObject({
+    code: 'unavailable',
+    message: expect.stringContaining('does not lead'),
+  });
+  await replaceLeader();
+  cluster.heal();
+  const { term } = cluster.node(await cluster.leader()).status();
+  cluster.node(leader).transferLeadership(leader);
+  await cluster.until(() => cluster.leaders().includes(leader), 'the first leader leads again');
+  expect(cluster.node(leader).status().term).toBeGreaterThan(term);
+  await refused;
+});
+
+it.each([
+  ['stands still', true, 0.5],
+  ['is busy', false, 5],
+])('a node whose data process %s renews its lease as long as that may take', async (_, isStopped, most) => {
+  const clock = new ManualClock();
+  const heartbeats: number[] = [];
+  const node = new NodeLeases({
+    node: 'far',
+    timing: TIMING,
+    renewMs: 1_000,
+    clock,
+    log: silentLog,
+    raft: { status: () => ({ leader: 'other', role: 'follower', term: 1, appliedIndex: 0 }) } as unknown as RaftNode,
+    registry: new Story().registry,
+    send: async () => {
+      heartbeats.push(clock.nowMs());
+      return null;
+    },
+    // Once, and never again.
+    askData: () => (clock.nowMs() === 0 ? Promise.resolve() : new Promise(() => undefined)),
+    isDataStopped: () => isStopped,
+    onDeadline: () => undefined,
+  });
+  node.begin(livenessEpoch);
+  for (let second = 0; second < 200; second++) {
+    await nextTurn();
+    clock.advance(1_000);
+  }
+  node.stop();
+  expect(heartbeats.at(-1)).toBe(most * TIMING.leaseMs);
+});

@@ -1,0 +1,176 @@
+/**
+ * What `/metrics` tells of what the registry has, and of a node whose data process or peers are silent.
+ * `test/e2e/metrics.test.ts` asks real nodes.
+ */
+import { expect, it } from 'vitest';
+import { ArchipelagoError, pause } from '../../../../src/base/index.ts';
+import { systemClock } from '../../../../src/node/clock.ts';
+import { ControlCounts } from '../../../../src/node/control/metrics/counts.ts';
+import { type MetricSources, NodeMetrics } from '../../../../src/node/control/metrics/metrics.ts';
+import { LATEST_LEVEL } from '../../../../src/registry/index.ts';
+import { Story } from '../../../registry/story.ts';
+
+const AT = (second: number) => `2026-01-31T12:00:0${second}.000Z`;
+
+/** As a link to a node that does not answer. */
+async function silence(_node: string, _method: string, _parameters: object, timeoutMs: number): Promise<never> {
+  await pause(systemClock, timeoutMs);
+  throw new ArchipelagoError('timeout', 'no answer');
+}
+
+function nodeMetrics(story: Story, sources: Partial<MetricSources> = {}): NodeMetrics {
+  const { registry } = story;
+  return new NodeMetrics({
+    version: '1.2.3',
+    node: 'a',
+    clock: systemClock,
+    registry,
+    accounts: { list: async () => [] },
+    schedule: { seen: 0 },
+    raft: {
+      status: () => ({
+        id: 'a',
+        role: 'leader',
+        term: 7,
+        leader: 'a',
+        commitIndex: 5,
+        appliedIndex: 5,
+        voters: ['a', 'b', 'c'],
+        learners: [],
+      }),
+    },
+    links: { memberNames: () => ['a', 'b', 'c'], isConnected: (name) => name === 'b', call: silence },
+    counts: new ControlCounts('a'),
+    life: { expirations: 0 },
+    isReady: () => true,
+    store: async () => ({ kind: 'memory', location: '', usedBytes: 0, availableBytes: null, copyBehindMs: 0 }),
+    dataFigures: () => Promise.reject(new Error('no data process')),
+    ...sources,
+  });
+}
+
+async function values(metrics: NodeMetrics, prefix: string): Promise<Record<string, number>> {
+  const lines = (await metrics.metrics()).split('\n').filter((line) => line.startsWith(prefix));
+  return Object.fromEntries(
+    lines.map((line) => line.split(' ')).map(([name = '', value]) => [name.replace(prefix, ''), Number(value)]),
+  );
+}
+
+it('tells what the registry knows of collection, each time anew', async () => {
+  const story = new Story();
+  story.startNode('a');
+  const schedule = { seen: 0 };
+  const links = { memberNames: () => [], isConnected: () => false, call: () => Promise.reject(new Error('nobody')) };
+  const metrics = nodeMetrics(story, { schedule, links });
+  const told = () => values(metrics, 'archipelago_collection_');
+  const nothing = {
+    cycles_total: 0,
+    freed_objects_total: 0,
+    freed_bytes_total: 0,
+    seen_objects_total: 0,
+    running: 0,
+    backlog: 0,
+    last_seconds: 0,
+    last_failed: 0,
+  };
+  expect(await told()).toEqual(nothing);
+  story.do({ type: 'requestCollection' });
+  expect(await told()).toEqual({ ...nothing, backlog: 1 });
+  const { cycle } = story.do({
+    type: 'beginCollection',
+    node: 'a',
+    livenessEpoch: story.lifeOf('a'),
+    startedAt: AT(1),
+  });
+  expect(await told()).toEqual({ ...nothing, running: 1 });
+  schedule.seen = 9;
+  const error = { code: 'corrupt', message: 'planted', hint: null } as const;
+  story.do({ type: 'finishCollection', cycle, finishedAt: AT(4), freedObjects: 2, freedBytes: 8192, error });
+  const ended = {
+    ...nothing,
+    cycles_total: 1,
+    freed_objects_total: 2,
+    freed_bytes_total: 8192,
+    seen_objects_total: 9,
+    last_seconds: 3,
+    last_failed: 1,
+  };
+  expect(await told()).toEqual(ended);
+  expect(await told()).toEqual(ended);
+});
+
+it('ends although neither the data process nor another node answers', async () => {
+  const metrics = nodeMetrics(new Story(), { dataFigures: () => new Promise(() => undefined) });
+  const told = await values(metrics, 'archipelago_');
+  expect(told).toMatchObject({
+    data_process_up: 0,
+    cluster_voters: 3,
+    cluster_voters_up: 2,
+    'link_up{peer="b",process="control"}': 1,
+    'link_up{peer="c",process="control"}': 0,
+  });
+  expect(told['link_rtt_seconds{peer="b"}']).toBeGreaterThan(0.9);
+  expect(Object.keys(told).filter((name) => /^(io|nbd)_/.test(name))).toEqual([]);
+});
+
+it('counts what a node takes over, and the times that it began with nothing', async () => {
+  const story = new Story();
+  const counts = new ControlCounts('b');
+  story.registry.onChange((change) => counts.registryChanged(change));
+  const metrics = nodeMetrics(story, { counts });
+  story.startNode('a');
+  story.startNode('b');
+  const { id } = story.create('disk');
+  story.acquire(id, 'a');
+  story.release(id);
+  story.acquire(id, 'b');
+  expect(counts.takeovers).toBe(0);
+  story.do({ type: 'releaseUnclean', id, epoch: story.volume(id).epoch });
+  story.acquire(id, 'b');
+  story.startNode('a');
+  expect(await values(metrics, 'archipelago_')).toMatchObject({
+    takeovers_total: 1,
+    'node_lives_total{node="a"}': 2,
+    'node_lives_total{node="b"}': 1,
+  });
+});
+
+it('names the volumes that have lost writes, with the time', async () => {
+  const story = new Story();
+  story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
+  story.startNode('a');
+  const { id } = story.create('disk');
+  story.create('other');
+  const { epoch } = story.acquire(id, 'a').record;
+  const lost = () => values(nodeMetrics(story), 'archipelago_lost_writes_timestamp_seconds');
+  expect(await lost()).toEqual({});
+  story.do({ type: 'noteLoss', id, epoch, lostEpoch: epoch, noticedAt: AT(3) });
+  expect(await lost()).toEqual({ '{volume="disk"}': Date.parse(AT(3)) / 1000 });
+});
+
+it('shows the 100 largest accounts and the sum of the rest, without making the node own the object index', async () => {
+  const usage = (bytes: number) => ({
+    account: `a${bytes}`,
+    users: 1,
+    volumes: 0,
+    containers: 1,
+    objects: 1,
+    bytes,
+    unpackedBytes: null,
+  });
+  const accounts = { list: async () => Array.from({ length: 103 }, (_, index) => usage(index + 1)) };
+  const links = { memberNames: () => [], isConnected: () => false, call: () => Promise.reject(new Error('no peer')) };
+  const story = new Story();
+  const scrape = (owner: object | null) => {
+    const registry = Object.assign(Object.create(story.registry), { table: () => ({ owner }) });
+    return values(nodeMetrics(story, { accounts, links, registry }), 'archipelago_account_');
+  };
+  const series = await scrape({ node: 'b' });
+  expect(Object.keys(series)).toHaveLength(2 * 101);
+  expect(series).toMatchObject({
+    'used_bytes{account="a4"}': 4,
+    'used_bytes{account="_other"}': 6,
+    'objects{account="_other"}': 3,
+  });
+  expect(await scrape(null)).toEqual({});
+});

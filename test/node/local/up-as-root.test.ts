@@ -1,0 +1,33 @@
+/** `up` as root, in a directory that another user can write to. */
+import { existsSync, lchownSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { down } from '../../../src/node/local/down.ts';
+import { up } from '../../../src/node/local/up.ts';
+import { temporaryDirectory } from '../../e2e/support/clients.ts';
+import { atTestEnd } from '../../e2e/support/processes.ts';
+import { requireTools } from '../../support/tools.ts';
+import { fakeExecutable } from './fakes.ts';
+
+const environment = { ...fakeExecutable, note: () => undefined, progress: () => undefined };
+const ceph = { conf: null, user: null, mapsPool: null, blocksPool: null, namespace: null };
+const DEFAULTS = { nodes: 1, store: null, ceph, listen: null, storeDirectory: null, keepLevel: false, timeoutMs: null };
+
+requireTools(['root'])('the first up of root', () => {
+  it('follows no link that another user has made, and any of its own', async () => {
+    const directory = temporaryDirectory();
+    const start = () => up({ ...DEFAULTS, directory }, environment, new AbortController().signal);
+    const [store, elsewhere] = [join(directory, 'store'), join(directory, 'elsewhere')];
+    mkdirSync(elsewhere);
+    symlinkSync(elsewhere, store);
+    lchownSync(store, 65534, 65534);
+    await expect(start()).rejects.toMatchObject({
+      code: 'conflict',
+      message: `${store} is a link that another user has made`,
+    });
+    expect([readdirSync(elsewhere), existsSync(join(directory, 'n1'))]).toEqual([[], false]);
+    lchownSync(store, 0, 0);
+    atTestEnd(() => down(directory, environment));
+    expect(await start()).toMatchObject({ started: ['n1'] });
+  });
+});

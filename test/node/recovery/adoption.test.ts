@@ -1,0 +1,707 @@
+/** `gc adopt` over a real registry, real maps and a store in memory: what a copy cannot tell, or tells wrongly. */
+import { describe, expect, it, vi } from 'vitest';
+import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
+import type { NodeStore } from '../../../src/blocker/index.ts';
+import { OpenTable, PageCache, type TableEntry } from '../../../src/mapper/index.ts';
+import { readCopies } from '../../../src/node/data/copies.ts';
+import {
+  blocksOf,
+  epochOf,
+  type KeptSnapshotQuery,
+  keptSnapshotsOf,
+  listLogs,
+  type MapSource,
+} from '../../../src/node/data/left-logs.ts';
+import { adopt } from '../../../src/node/recovery/adoption.ts';
+import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
+import { storeBase } from '../../../src/node/recovery/registry-backup/base.ts';
+import { type CopyOrigin, changesText } from '../../../src/node/recovery/registry-backup/format.ts';
+import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
+import { packCopy } from '../../../src/node/recovery/registry-backup/whole.ts';
+import { bareEntry, objectEntry } from '../../../src/objects/codec.ts';
+import { objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
+import { doubtLabel, doubtOf, LOG_IS_MISSING, logOf, type VolumeRecord } from '../../../src/registry/index.ts';
+import { CollectionStory } from '../../mapper/collection/story.ts';
+import { NOON, Story } from '../../registry/story.ts';
+
+const CLUSTER = 'c'.repeat(32);
+const SET = setOf(0, 'a');
+const MIB = 1024 ** 2;
+const ENTRY = { key: Buffer.from('key'), value: Buffer.from('value'), blocks: [] };
+
+class Lost {
+  readonly story = new CollectionStory();
+  readonly store = this.story.store as NodeStore;
+  readonly here = new Story();
+  beforeCommand: () => unknown = () => undefined;
+
+  constructor() {
+    this.story.registry.do({ type: 'raiseLevel', level: 3 });
+  }
+
+  async copy(): Promise<CopyOrigin> {
+    const origin = { clusterId: CLUSTER, incarnation: 0, index: 1, term: 1, savedAt: '2026-01-31T12:00:00.000Z' };
+    await this.store.copies.writePart(
+      { set: SET, part: 0 },
+      await packCopy(origin, this.story.registry.registry.entries()),
+    );
+    return origin;
+  }
+
+  /** With one block of data. */
+  async volume(name: string): Promise<VolumeId> {
+    const id = this.story.create(name);
+    await this.story.open(id);
+    await this.story.write(id, 2);
+    await this.story.release(id);
+    return id;
+  }
+
+  /** A registry that has heard of nothing goes on. */
+  goOn(): void {
+    this.here.startNode('z', { version: '0.3.0' });
+    this.here.do({ type: 'raiseLevel', level: 3 });
+    this.here.do({ type: 'recover', incarnation: 1 });
+  }
+
+  finishUpgrade(): void {
+    for (const { name } of this.here.registry.nodes()) this.here.startNode(name, { version: '0.4.0' });
+    this.here.do({ type: 'raiseLevel', level: 4 });
+  }
+
+  /** The registry of this moment is the one that the cluster is later recovered from. */
+  backUp(): void {
+    this.here.registry.load(this.story.registry.registry.entries());
+  }
+
+  /** As `backUp`, with what a recovery stores of it. The store's backup counts as newer. */
+  async backUpAsBase(): Promise<void> {
+    this.backUp();
+    await this.storeBase(1, 0, 0);
+  }
+
+  /** Stores the recovered registry as the base of an incarnation. */
+  storeBase(of: number, incarnation: number, index: number): Promise<void> {
+    const origin = { clusterId: CLUSTER, incarnation, index, term: 1, savedAt: NOON };
+    return storeBase(this.store.copies, of, { origin, entries: [...this.here.registry.entries()] });
+  }
+
+  /** By name, why each marked volume is doubtful. */
+  marks(): Record<string, string | null> {
+    return Object.fromEntries(
+      [...this.here.registry.records()].flatMap((record) =>
+        doubtOf(record) === null ? [] : [[record.name, doubtOf(record)]],
+      ),
+    );
+  }
+
+  /** An outdated backup of an earlier leader that cannot be read. */
+  damageOtherCopy(): Promise<void> {
+    return this.store.copies.writePart({ set: setOf(0, 'b'), part: 0 }, Buffer.from('damaged'));
+  }
+
+  /** With a block of data and a snapshot of it; the volume stays open. */
+  async withSnapshot(name: string) {
+    const id = this.story.create(name);
+    await this.story.open(id);
+    await this.story.write(id, 1);
+    const snapshot = await this.story.snapshot(id, `${name}-snapshot`);
+    return { id, snapshot, root: this.story.registry.volume(snapshot).root! };
+  }
+
+  /** The object index with one entry, in its journal or in a checkpoint. */
+  async table(place: string, entries: (held: { id: VolumeId; epoch: Epoch }) => TableEntry[] = () => [ENTRY]) {
+    const { store, story } = this;
+    const { id } = story.registry.do({ type: 'createTable', createdAt: NOON });
+    const { record, generation } = story.registry.acquire(id, 'a');
+    const { epoch } = record;
+    const takeover = await store.takeOver(id, epoch, true);
+    const context = { blockStore: store, bootId: 'boot', cache: new PageCache(), log: silentLog };
+    const table = await OpenTable.open({
+      ...context,
+      takeover,
+      volume: id,
+      epoch,
+      initialRoot: null,
+      naming: { generation },
+    });
+    await table.change([], () => ({ put: entries({ id, epoch }), remove: [], result: null }));
+    const root = place === 'checkpoint' ? await table.fold() : null;
+    await table.close();
+    story.registry.release(id);
+    return { id, root };
+  }
+
+  names(): string[] {
+    return Array.from(this.here.registry.records(), ({ name }) => name);
+  }
+
+  /** The dry run must change nothing, and report what the real run does. */
+  async adoptAsPlanned(acceptsLoss = false) {
+    const state = async () => [
+      [...this.here.registry.entries()],
+      await listLogs(this.store),
+      await this.store.copies.listParts(),
+    ];
+    const before = await state();
+    const plan = await this.adopt({ dryRun: true });
+    expect(await state()).toEqual(before);
+    expect(await this.adopt({ acceptsLoss })).toEqual({ ...plan, collects: true });
+    return plan;
+  }
+
+  adopt(options: { dryRun?: boolean; acceptsLoss?: boolean } = {}) {
+    const { store, here } = this;
+    const served = {
+      readCopies: () => readCopies(store.copies),
+      keptSnapshots: (query: KeptSnapshotQuery) => keptSnapshotsOf(store, query),
+      listLogs: () => listLogs(store),
+      epochOf: ({ id }: { id: VolumeId }) => epochOf(store, id),
+      blocksOf: (source: MapSource) => blocksOf(store, source),
+    };
+    return adopt(
+      {
+        clusterId: CLUSTER,
+        registry: here.registry,
+        clock: { wallMs: () => 0 } as Clock,
+        propose: async (command) => {
+          this.beforeCommand();
+          return here.do(command);
+        },
+        request: ((method: keyof typeof served, parameters: never) => served[method](parameters)) as never,
+      },
+      { dryRun: false, acceptsLoss: false, ...options },
+    );
+  }
+}
+
+it('finds by its log what was made after the last copy, and keeps it from collection', async () => {
+  const lost = new Lost();
+  await lost.copy();
+  const id = await lost.volume('unseen');
+  lost.story.create('empty');
+  lost.goOn();
+  const adopted = [
+    { id: String(id), name: `found-${id}`, kind: 'volume', size: 12 * MIB, was: `found-${id}`, from: 'log' },
+  ];
+  expect(await lost.adopt({ dryRun: true })).toMatchObject({ adopted, gone: [], collects: false });
+  expect([...lost.here.registry.volumes()]).toEqual([]);
+  expect(await lost.adopt()).toMatchObject({ adopted, gone: [], collects: true });
+  expect(lost.here.registry.byName(`found-${id}`)?.id).toBe(id);
+  // The backup of this incarnation does not have the volume yet.
+  expect(await lost.store.copies.listParts()).toHaveLength(1);
+});
+
+it('does not believe a copy whose end is damaged: it gives up what was collected since', async () => {
+  const lost = new Lost();
+  const { story } = lost;
+  const id = story.create('disk');
+  await story.open(id);
+  await story.write(id, 1);
+  const monday = await story.snapshot(id, 'monday');
+  await story.record(id, { kind: 'absent', index: 1 });
+  const tuesday = await story.snapshot(id, 'tuesday');
+  const origin = await lost.copy();
+  story.remove(monday);
+  await story.collect();
+  await story.release(id);
+  const part = Buffer.from(changesText({ ...origin, index: 2, base: 1, part: 1 }, []));
+  await lost.store.copies.writePart({ set: SET, part: 1 }, part);
+  lost.goOn();
+  const { problems, adopted, gone } = await lost.adoptAsPlanned();
+  expect(problems).toEqual([expect.stringMatching(/^part 1 of a copy of the registry .* is damaged/)]);
+  expect(adopted.map((view) => view.id)).toEqual([String(id), String(tuesday)]);
+  expect(gone).toEqual([
+    { id: String(monday), name: 'monday', kind: 'snapshot', reason: expect.stringContaining('does not exist') },
+  ]);
+  expect(lost.here.registry.byId(monday)).toBeNull();
+});
+
+it('goes on without any copy only where that is said, since snapshots are lost then', async () => {
+  const lost = new Lost();
+  const id = await lost.volume('disk');
+  lost.goOn();
+  await expect(lost.adopt()).rejects.toMatchObject({
+    code: 'conflict',
+    hint: expect.stringContaining('--i-accept-loss'),
+  });
+  expect(lost.here.registry.collection().suspended).toBe(true);
+  expect(await lost.adopt({ acceptsLoss: true })).toMatchObject({ adopted: [{ id: String(id) }], collects: true });
+});
+
+it.each(['has', 'lacks'])(
+  'keeps clones and reverted volumes without a log that the registry %s, when a backup is damaged',
+  async (registry) => {
+    const lost = new Lost();
+    const { id, snapshot } = await lost.withSnapshot('reverted');
+    lost.story.clone(snapshot, 'clone');
+    await lost.story.revert(id, snapshot);
+    lost.story.remove(snapshot);
+    lost.story.create('empty');
+    await lost.story.collect();
+    await lost.copy();
+    await lost.damageOtherCopy();
+    if (registry === 'has') lost.backUp();
+    lost.goOn();
+    expect(await lost.adoptAsPlanned()).toMatchObject({ problems: [expect.any(String)], gone: [], doubtful: [] });
+    expect(lost.names()).toEqual(['clone', 'empty', 'reverted']);
+  },
+);
+
+it('keeps and marks volumes that lack a block or their log, or have grown since the backup', async () => {
+  const lost = new Lost();
+  const { story } = lost;
+  await lost.volume('holed');
+  const [generation, index] = (await story.stored())[0]!.split('/').map(Number);
+  await lost.store.remove('object', [{ generation: story.generation(generation!), index: index! }]);
+  const grown = story.create('grown');
+  await lost.store.removeLog(await lost.volume('logless'));
+  await lost.copy();
+  await lost.damageOtherCopy();
+  lost.backUp();
+  story.registry.resize(grown, 2048 * MIB);
+  await story.open(grown);
+  await story.write(grown, 20_000);
+  await story.release(grown);
+  lost.goOn();
+  expect(await lost.adoptAsPlanned()).toMatchObject({
+    gone: [],
+    doubtful: [
+      { name: 'holed', reason: expect.stringMatching(/^block 2: .* is missing/) },
+      { name: 'grown', reason: expect.stringContaining(`up to byte ${20_001 * 65_536}`) },
+      { name: 'logless', reason: 'its log is missing' },
+    ],
+  });
+  expect(Object.keys(lost.marks())).toEqual(['grown', 'holed', 'logless']);
+});
+
+it('removes a volume only if it had been removed, is incomplete and was not opened since the recovery', async () => {
+  const lost = new Lost();
+  const { story } = lost;
+  const { id, snapshot } = await lost.withSnapshot('disk');
+  await story.release(id);
+  const [clone, collected, opened, whole] = [
+    story.clone(snapshot, 'clone'),
+    await lost.volume('collected'),
+    await lost.volume('opened'),
+    await lost.volume('whole'),
+  ];
+  lost.backUp();
+  for (const each of [clone, collected, opened]) story.remove(each);
+  await story.collect();
+  story.remove(whole);
+  await lost.copy();
+  lost.goOn();
+  lost.here.acquire(opened, 'z');
+  expect(await lost.adoptAsPlanned()).toMatchObject({
+    gone: [{ name: 'collected' }],
+    doubtful: [{ name: 'clone' }, { name: 'opened' }],
+  });
+  expect(lost.names()).toEqual(['clone', 'disk', 'disk-snapshot', 'opened', 'whole']);
+});
+
+it('gives up an unreadable log only if the loss is accepted, and never for a store timeout', async () => {
+  const lost = new Lost();
+  await lost.copy();
+  const { id, root } = await lost.withSnapshot('unseen');
+  await lost.story.release(id);
+  lost.goOn();
+  vi.spyOn(lost.store, 'readPage').mockRejectedValueOnce(new ArchipelagoError('timeout', 'the store is slow'));
+  await expect(lost.adopt({ acceptsLoss: true })).rejects.toMatchObject({ code: 'timeout' });
+  await lost.store.remove('page', [{ generation: root.generation, index: root.sequence }]);
+  await expect(lost.adopt()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining(`log ${id}`) });
+  expect(lost.here.registry.collection().suspended).toBe(true);
+  expect(await lost.adoptAsPlanned(true)).toMatchObject({ adopted: [], gone: [{ id: String(id) }] });
+});
+
+it('warns that a volume found by a log without a checkpoint may lack shared blocks', async () => {
+  const lost = new Lost();
+  const { snapshot } = await lost.withSnapshot('disk');
+  await lost.copy();
+  const clone = lost.story.clone(snapshot, 'clone');
+  await lost.story.open(clone);
+  await lost.story.write(clone, 5);
+  await lost.story.map(clone).flush();
+  lost.goOn();
+  expect((await lost.adoptAsPlanned()).doubtful).toMatchObject([
+    { name: `found-${clone}`, reason: expect.stringContaining('read as zeros') },
+  ]);
+  expect(Object.keys(lost.marks())).toEqual([`found-${clone}`]);
+});
+
+/** The recovered registry has missed a revert, and the writes after it. */
+async function missRevert(lost: Lost) {
+  const { story } = lost;
+  const { id, snapshot, root } = await lost.withSnapshot('disk');
+  lost.backUp();
+  await story.revert(id, snapshot);
+  await story.open(id);
+  await story.write(id, 7);
+  await story.release(id);
+  return { id, root, logId: story.registry.volume(id).reverted!.logId };
+}
+
+it('follows a revert although the new name of the volume is taken', async () => {
+  const lost = new Lost();
+  const { id, logId } = await missRevert(lost);
+  lost.story.registry.do({ type: 'rename', id, name: 'taken' });
+  await lost.copy();
+  lost.goOn();
+  lost.here.create('taken');
+  expect(await lost.adoptAsPlanned()).toMatchObject({ changed: [{ name: 'disk' }] });
+  expect(lost.here.volume(id).reverted?.logId).toBe(logId);
+});
+
+it('does not resume garbage collection when a client attaches between the plan and a revert', async () => {
+  const lost = new Lost();
+  const { id } = await missRevert(lost);
+  await lost.copy();
+  lost.goOn();
+  lost.beforeCommand = vi.fn().mockImplementationOnce(() => lost.here.acquire(id, 'z'));
+  await expect(lost.adopt()).rejects.toMatchObject({
+    code: 'conflict',
+    message: expect.stringContaining('changed during the adoption'),
+  });
+  expect(lost.here.registry.collection().suspended).toBe(true);
+});
+
+it('does not return a volume to the log and name of an older backup', async () => {
+  const lost = new Lost();
+  const { story } = lost;
+  const { id, snapshot } = await lost.withSnapshot('test');
+  await story.revert(id, snapshot);
+  await lost.copy();
+  await story.open(id);
+  await story.revert(id, snapshot);
+  const { reverted } = story.registry.do({ type: 'rename', id, name: 'database' });
+  lost.backUp();
+  lost.goOn();
+  expect(await lost.adoptAsPlanned()).toMatchObject({ changed: [], gone: [] });
+  expect(lost.here.volume(id)).toMatchObject({ name: 'database', reverted });
+});
+
+it.each(['journal', 'checkpoint'])('finds the object index by its log, with entries in the %s', async (place) => {
+  const lost = new Lost();
+  const { id } = await lost.table(place);
+  lost.goOn();
+  expect(await lost.adoptAsPlanned(true)).toMatchObject({
+    adopted: [{ name: '/files', kind: 'table', from: 'log' }],
+    gone: [],
+  });
+  expect(lost.here.registry.table()?.id).toBe(id);
+});
+
+it('does not take the object index of the registry for an unknown log', async () => {
+  const lost = new Lost();
+  await lost.table('checkpoint');
+  lost.backUp();
+  lost.goOn();
+  expect(await lost.adoptAsPlanned(true)).toMatchObject({ adopted: [], gone: [] });
+});
+
+it.each(['its root page is missing', 'the registry has another'])(
+  'names the object index as a loss when %s',
+  async (fault) => {
+    const lost = new Lost();
+    if (fault === 'its root page is missing') await lost.copy();
+    const { id, root } = await lost.table('checkpoint');
+    if (fault === 'its root page is missing')
+      await lost.store.remove('page', [{ generation: root!.generation, index: root!.sequence }]);
+    else await lost.copy();
+    lost.goOn();
+    if (fault === 'the registry has another')
+      lost.here.do({ type: 'adopt', volume: { ...lost.story.registry.volume(id), id: (id + 1) as VolumeId } });
+    await expect(lost.adopt()).rejects.toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('object index'),
+    });
+    expect(lost.here.registry.collection().suspended).toBe(true);
+  },
+);
+
+it('adopts the log of a missed revert as a volume of its own when a client has opened the old log', async () => {
+  const lost = new Lost();
+  const { id, root, logId } = await missRevert(lost);
+  await lost.copy();
+  lost.goOn();
+  lost.here.acquire(id, 'z');
+  const plan = await lost.adopt({ dryRun: true });
+  expect(plan).toMatchObject({
+    adopted: [{ name: 'disk-adopted' }],
+    doubtful: [{ name: 'disk', reason: expect.stringContaining("'disk-adopted'") }],
+  });
+  lost.beforeCommand = () => {
+    if (lost.names().includes('disk-adopted')) throw new Error('interrupted');
+  };
+  await expect(lost.adopt()).rejects.toThrow('interrupted');
+  lost.beforeCommand = () => undefined;
+  // After another recovery the volume counts as unopened again.
+  lost.here.do({ type: 'recover', incarnation: 2 });
+  lost.here.acquire(logId, 'z');
+  expect(await lost.adoptAsPlanned()).toMatchObject({
+    adopted: [],
+    changed: [],
+    gone: [],
+    doubtful: [{ name: 'disk' }],
+  });
+  expect(lost.here.registry.byName('disk-adopted')).toMatchObject({ id: logId, root });
+  expect([id, logId].map((each) => logOf(lost.here.volume(each)))).toEqual([id, logId]);
+});
+
+it('keeps and marks a volume and an object index that only the backup has, when their logs are missing', async () => {
+  const lost = new Lost();
+  const ids = [await lost.volume('disk'), (await lost.table('checkpoint')).id];
+  await lost.copy();
+  for (const id of ids) await lost.store.removeLog(id);
+  lost.goOn();
+  expect(await lost.adoptAsPlanned()).toMatchObject({ gone: [], doubtful: [{ name: 'disk' }, { name: '/files' }] });
+  expect(lost.marks()).toEqual({ disk: LOG_IS_MISSING, '/files': LOG_IS_MISSING });
+});
+
+it('clears the mark of a volume whose log was put back', async () => {
+  const lost = new Lost();
+  const id = await lost.volume('disk');
+  await lost.copy();
+  lost.backUp();
+  lost.goOn();
+  lost.here.do({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
+  expect(await lost.adoptAsPlanned()).toMatchObject({ doubtful: [] });
+  expect(lost.marks()).toEqual({});
+});
+
+it('asks before it serves a doubtful volume that has no room for the mark', async () => {
+  const lost = new Lost();
+  const id = await lost.volume('disk');
+  lost.story.registry.do({
+    type: 'label',
+    id,
+    labels: Object.fromEntries(Array.from({ length: 64 }, (_, key) => [key, ''])),
+  });
+  await lost.copy();
+  await lost.store.removeLog(id);
+  lost.goOn();
+  await expect(lost.adopt()).rejects.toMatchObject({
+    code: 'conflict',
+    message: expect.stringContaining('too many labels'),
+  });
+  expect(await lost.adoptAsPlanned(true)).toMatchObject({ doubtful: [{ name: 'disk' }] });
+});
+
+it('verifies the volumes of an old file, which does not count as a backup of the store', async () => {
+  const lost = new Lost();
+  const { id, snapshot } = await lost.withSnapshot('disk');
+  await lost.backUpAsBase();
+  await lost.story.record(id, { kind: 'absent', index: 1 });
+  await lost.story.release(id);
+  lost.story.remove(snapshot);
+  await lost.story.collect();
+  lost.goOn();
+  await expect(lost.adopt()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('no copy') });
+  expect(await lost.adoptAsPlanned(true)).toMatchObject({ copy: null, doubtful: [{ name: 'disk-snapshot' }] });
+});
+
+it('applies the users and labels of a newer backup, except those that were changed since the recovery', async () => {
+  const lost = new Lost();
+  const [before, after] = [lost.story.registry, lost.here];
+  const add = (name: string, role: 'owner' | 'member' = 'owner') =>
+    before.do({
+      type: 'addUser',
+      user: { account: 'demo', name, role, keyHash: 'old', changedAtMs: 0 },
+      tokenSecret: 'f'.repeat(64),
+    });
+  const id = await lost.volume('disk');
+  for (const name of ['changed', 'demoted', 'removed', 'revoked', 'twice']) add(name);
+  before.do({ type: 'label', id, labels: { dropped: 'old', twice: 'old' } });
+  await lost.backUpAsBase();
+  for (const name of ['demoted', 'removed']) before.do({ type: 'removeUser', account: 'demo', name });
+  add('demoted', 'member');
+  add('made');
+  for (const name of ['changed', 'revoked', 'twice'])
+    before.do({ type: 'changeKey', account: 'demo', name, keyHash: 'new', changedAtMs: 1 });
+  before.do({ type: 'label', id, labels: { dropped: null, twice: 'new', constructor: 'new' } });
+  await lost.copy();
+  lost.goOn();
+  after.do({ type: 'removeUser', account: 'demo', name: 'revoked' });
+  after.do({ type: 'changeKey', account: 'demo', name: 'twice', keyHash: 'newest', changedAtMs: 2 });
+  after.do({ type: 'label', id, labels: { twice: 'newest' } });
+  const { changed, users = [] } = await lost.adoptAsPlanned();
+  expect(changed).toMatchObject([{ name: 'disk' }]);
+  expect(users.map(({ name, change }) => `${name} ${change}`)).toEqual([
+    'changed key',
+    'demoted removed',
+    'demoted added',
+    'removed removed',
+    'made added',
+  ]);
+  const now = after.registry.users().map(({ name, role, keyHash }) => `${name} ${role} ${keyHash}`);
+  expect(now).toEqual(['changed owner new', 'demoted member old', 'made owner old', 'twice owner newest']);
+  expect(after.volume(id).labels).toEqual({ constructor: 'new', twice: 'newest' });
+});
+
+describe('a token signing secret that was rotated after the recovered state', () => {
+  const [LEAKED, ROTATED, NEWEST] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [string, string, string];
+
+  /** The recovered cluster is at level 3. */
+  async function lostAfterRotation(): Promise<Lost> {
+    const lost = new Lost();
+    const before = lost.story.registry;
+    before.do({
+      type: 'addUser',
+      user: { account: 'demo', name: 'anna', role: 'owner', keyHash: 'k', changedAtMs: 0 },
+      tokenSecret: LEAKED,
+    });
+    await lost.backUpAsBase();
+    before.do({ type: 'raiseLevel', level: 4 });
+    before.do({ type: 'rotateSecret', tokenSecret: ROTATED });
+    await lost.copy();
+    lost.goOn();
+    return lost;
+  }
+
+  it('replaces the recovered one, or needs the consent of the operator below level 4', async () => {
+    const lost = await lostAfterRotation();
+    await expect(lost.adopt()).rejects.toMatchObject({
+      code: 'conflict',
+      message: expect.stringContaining('cluster upgrade --finish'),
+    });
+    lost.finishUpgrade();
+    expect(await lost.adoptAsPlanned()).toMatchObject({ secretRotated: true });
+    expect(lost.here.registry.tokenSecret).toBe(ROTATED);
+  });
+
+  it('does not replace one that was rotated since the recovery', async () => {
+    const lost = await lostAfterRotation();
+    lost.finishUpgrade();
+    lost.here.do({ type: 'rotateSecret', tokenSecret: NEWEST });
+    expect(await lost.adoptAsPlanned()).toMatchObject({ secretRotated: false });
+    expect(lost.here.registry.tokenSecret).toBe(NEWEST);
+  });
+});
+
+it.each(['journal', 'checkpoint'])(
+  'finds the snapshot of an object that was copied after the last backup, in the %s',
+  async (place) => {
+    const lost = new Lost();
+    const { snapshot: snapshotId, root } = await lost.withSnapshot('disk');
+    await lost.copy();
+    await lost.table(place, (held) => {
+      const {
+        id,
+        sizeBytes: size,
+        blockSizeBytes: blockBytes,
+      } = lost.story.registry.do({ type: 'keepSnapshot', ...held, snapshotId, createdAt: NOON });
+      const metadata = { upload: 'u', etag: '', contentType: '', headers: {}, deleteAt: null, modifiedAtMs: 0 };
+      const key = objectKey({ account: 'demo', container: 'box', name: 'archive' });
+      return [
+        objectEntry(key, { size, blockBytes, blocks: [], snapshot: { id, root }, ...metadata }),
+        bareEntry(snapshotKey(id)),
+      ];
+    });
+    const [{ id, sizeBytes }] = [...lost.story.registry.registry.records()].filter(({ name }) =>
+      name.startsWith('/files/'),
+    ) as [VolumeRecord];
+    lost.goOn();
+    await lost.adoptAsPlanned();
+    expect(lost.here.volume(id)).toMatchObject({ kind: 'snapshot', name: `/files/0/${id}`, root, sizeBytes });
+  },
+);
+
+it('gives up a hidden snapshot that no object refers to and whose data was collected', async () => {
+  const lost = new Lost();
+  const { id, snapshot: snapshotId } = await lost.withSnapshot('disk');
+  let kept = snapshotId;
+  const table = await lost.table('journal', (held) => {
+    kept = lost.story.registry.do({ type: 'keepSnapshot', ...held, snapshotId, createdAt: NOON }).id;
+    return [ENTRY];
+  });
+  await lost.story.release(id);
+  for (const each of [id, snapshotId]) lost.story.remove(each);
+  await lost.store.removeLog(id);
+  lost.backUp();
+  await lost.store.remove('page', [
+    { generation: lost.here.volume(kept).root!.generation, index: lost.here.volume(kept).root!.sequence },
+  ]);
+  lost.goOn();
+  expect(await lost.adoptAsPlanned(true)).toMatchObject({ gone: [{ id: String(kept) }], doubtful: [] });
+  expect(Array.from(lost.here.registry.records(), (record) => record.id)).toEqual([table.id]);
+});
+
+it('does not doubt a volume for blocks that its journal has dropped', async () => {
+  const lost = new Lost();
+  const { story } = lost;
+  const id = story.create('disk');
+  await story.open(id);
+  await story.write(id, 0, 1, 2);
+  await story.map(id).fold();
+  await story.write(id, 3);
+  await story.record(id, { kind: 'absent', index: 1 });
+  await story.record(id, { kind: 'truncate', index: 2 });
+  const generation = story.map(id).naming;
+  await lost.store.remove(
+    'object',
+    [1, 2, 3].map((index) => ({ generation, index })),
+  );
+  story.registry.resize(id, 2 * 65_536, true);
+  await lost.copy();
+  await lost.damageOtherCopy();
+  lost.goOn();
+  expect(await lost.adoptAsPlanned()).toMatchObject({ adopted: [{ name: 'disk' }], doubtful: [] });
+});
+
+it.each(['unopened', 'opened'])(
+  'follows a backup that two recoveries in a row have missed, for an %s volume',
+  async (use) => {
+    const lost = new Lost();
+    const { id, logId } = await missRevert(lost);
+    await lost.storeBase(1, 0, 0);
+    lost.story.registry.do({ type: 'rename', id, name: 'database' });
+    lost.story.registry.do({
+      type: 'addUser',
+      user: { account: 'demo', name: 'new', role: 'owner', keyHash: 'k', changedAtMs: 0 },
+      tokenSecret: 'f'.repeat(64),
+    });
+    await lost.copy();
+    lost.goOn();
+    if (use === 'opened') lost.here.acquire(id, 'z');
+    await lost.storeBase(2, 1, 5);
+    lost.here.do({ type: 'recover', incarnation: 2 });
+    await lost.adoptAsPlanned();
+    expect(Array.from(lost.here.registry.volumes(), logOf).filter((log) => [id, logId].includes(log))).toEqual(
+      use === 'opened' ? [id, logId] : [logId],
+    );
+    expect(Object.keys(lost.marks())).toEqual(use === 'opened' ? ['database'] : []);
+    expect(lost.here.volume(id).name).toBe('database');
+    expect(lost.here.registry.users()).toMatchObject([{ name: 'new' }]);
+  },
+);
+
+it('clears the mark of a volume whose missing log a revert has replaced, also after an interruption', async () => {
+  const lost = new Lost();
+  const { id, snapshot } = await lost.withSnapshot('disk');
+  lost.backUp();
+  await lost.story.revert(id, snapshot);
+  await lost.story.collect();
+  await lost.copy();
+  lost.goOn();
+  lost.here.do({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
+  lost.beforeCommand = () => {
+    if (lost.here.volume(id).reverted) throw new Error('interrupted');
+  };
+  await expect(lost.adopt()).rejects.toThrow('interrupted');
+  lost.beforeCommand = () => undefined;
+  await lost.adoptAsPlanned();
+  expect(lost.marks()).toEqual({});
+});
+
+it.each([
+  ['no backup', { [USERS_LOST_LABEL]: NOON }],
+  ['a backup', {}],
+])('notes on the object index whether users were lost, when the store has %s', async (store, labels) => {
+  const lost = new Lost();
+  await lost.backUpAsBase();
+  await lost.table('journal');
+  if (store === 'a backup') await lost.copy();
+  lost.goOn();
+  await lost.adoptAsPlanned(true);
+  expect(lost.here.registry.table()?.labels).toEqual(labels);
+});

@@ -1,0 +1,67 @@
+/** What becomes of volumes that a registry does not know, or that were removed after it was saved. */
+import { expect, it } from 'vitest';
+import type { VolumeId } from '../../../../src/base/index.ts';
+import { planAdoption } from '../../../../src/node/recovery/registry-backup/adoption-plan.ts';
+import type { Registry } from '../../../../src/registry/index.ts';
+import { NUMBERS } from '../../../../src/registry/recovery.ts';
+import { epoch, id, Story } from '../../../registry/story.ts';
+
+/** With volumes 1 to `count`. */
+function cluster(count: number, incarnation = 0): Story {
+  const story = new Story();
+  story.do({ type: 'raiseLevel', level: 3 });
+  for (let number = 1; number <= count; number++) story.create(`v${number}`);
+  if (incarnation > 0) story.do({ type: 'recover', incarnation });
+  return story;
+}
+
+function planned(here: Story, copies: readonly Story[], logs: readonly number[]) {
+  const registries: Registry[] = copies.map(({ registry }) => registry);
+  const { copied, doubtful, unknown } = planAdoption(here.registry, registries, logs as VolumeId[]);
+  return { copied: copied.map((record) => record.id), doubtful: doubtful.map((record) => record.id), unknown };
+}
+
+it('takes what the copy has, doubts what it has no more, and finds by its log what came after it', () => {
+  const lost = cluster(5);
+  lost.do({ type: 'remove', id: id(2), epoch: epoch(0) });
+  lost.do({ type: 'remove', id: id(4), epoch: epoch(0) });
+  const here = cluster(3, 1);
+  const { id: fresh } = here.create('new');
+  // 4 was removed, and 6 made after the copy.
+  expect(planned(here, [lost], [1, 2, 4, 5, 6, fresh])).toEqual({ copied: [1, 3, 5], doubtful: [2], unknown: [6] });
+});
+
+it('keeps what this registry alone knows, where it is newer than the copy', () => {
+  expect(planned(cluster(4, 1), [cluster(3)], [1, 4])).toEqual({ copied: [1, 2, 3], doubtful: [], unknown: [] });
+});
+
+it('goes back over each incarnation that was lost before it had adopted, and no further', () => {
+  const [first, second] = [cluster(9), cluster(2, 1)];
+  second.create('of-1');
+  expect(planned(cluster(1, 2), [second, first], [1, 9, 10, NUMBERS, NUMBERS + 1])).toEqual({
+    copied: [1, 2, 3, 4, 5, 6, 7, 8, 9, NUMBERS],
+    doubtful: [],
+    unknown: [10, NUMBERS + 1],
+  });
+  second.do({ type: 'endAdoption' });
+  expect(planned(cluster(1, 2), [second, first], [1, 9, 10, NUMBERS, NUMBERS + 1])).toEqual({
+    copied: [1, 2, NUMBERS],
+    doubtful: [],
+    unknown: [NUMBERS + 1],
+  });
+});
+
+it('finds everything by its log without a copy', () => {
+  expect(planned(cluster(1, 1), [], [1, 2, 3])).toEqual({ copied: [], doubtful: [], unknown: [2, 3] });
+});
+
+it('takes neither the log of a volume that has reverted to a snapshot for another volume, nor the one that it had before', () => {
+  const story = cluster(1);
+  story.startNode('a');
+  story.acquire(id(1), 'a');
+  const { id: snapshotId } = story.snapshot(id(1), 's');
+  story.release(id(1));
+  const { reverted } = story.do({ type: 'revert', id: id(1), epoch: epoch(1), snapshotId });
+  story.do({ type: 'recover', incarnation: 1 });
+  expect(planned(story, [], [1, reverted!.logId, 9])).toEqual({ copied: [], doubtful: [], unknown: [9] });
+});

@@ -1,0 +1,33 @@
+/** A recovery stores the state that it starts from. */
+import { expect, it, vi } from 'vitest';
+import { ArchipelagoError } from '../../../../src/base/index.ts';
+import { openMemoryStore } from '../../../../src/blocker/index.ts';
+import { readCopies } from '../../../../src/node/data/copies.ts';
+import { storeBase } from '../../../../src/node/recovery/registry-backup/base.ts';
+import { findCopies } from '../../../../src/node/recovery/registry-backup/reader.ts';
+import { setOf } from '../../../../src/node/recovery/registry-backup/sets.ts';
+import { packCopy } from '../../../../src/node/recovery/registry-backup/whole.ts';
+import { NOON } from '../../../registry/story.ts';
+
+const CLUSTER = 'c'.repeat(32);
+const originAt = (place: string) => {
+  const [incarnation, index] = place.split('/').map(Number) as [number, number];
+  return { clusterId: CLUSTER, incarnation, index, term: 1, savedAt: NOON };
+};
+
+it.each([
+  ['an older backup', ['1/40'], false, ['1/50']],
+  ['a backup of an earlier incarnation', ['0/99'], false, ['1/50', '0/99']],
+  ['an older backup and one of a later incarnation', ['1/40', '2/45'], false, ['2/45', '1/50']],
+  ['a newer backup', ['1/40', '1/60'], false, ['1/60']],
+  ['no backup', [], false, ['1/50']],
+  ['older backups and no free space', ['0/9', '1/30', '1/40', '2/45'], true, ['2/45', '0/9']],
+  ['that very backup and no free space', ['1/40', '1/50'], true, ['1/50']],
+])('state 1/50 is recovered from a store with %s', async (_, before, isFull, after) => {
+  const { copies } = openMemoryStore();
+  for (const place of before)
+    await copies.writePart({ set: setOf(0, place), part: 0 }, await packCopy(originAt(place), []));
+  if (isFull) vi.spyOn(copies, 'writePart').mockRejectedValue(new ArchipelagoError('no-space', 'the store is full'));
+  await storeBase(copies, 3, { origin: originAt('1/50'), entries: [] });
+  expect(findCopies(await readCopies(copies), CLUSTER).copies.map(({ origin }) => origin)).toEqual(after.map(originAt));
+});

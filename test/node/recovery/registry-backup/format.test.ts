@@ -1,0 +1,50 @@
+/** The file of a backup: what was written comes back, and nothing else is taken for one. */
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { expect, it } from 'vitest';
+import { Prng } from '../../../../src/base/index.ts';
+import { decodeCopy } from '../../../../src/node/recovery/registry-backup/format.ts';
+import { packCopy } from '../../../../src/node/recovery/registry-backup/whole.ts';
+import { Registry } from '../../../../src/registry/index.ts';
+import { hashOf, Story } from '../../../registry/story.ts';
+
+const ORIGIN = { clusterId: 'c'.repeat(32), incarnation: 0, index: 7, term: 2, savedAt: '2026-01-31T12:00:00.000Z' };
+
+async function backup(): Promise<{ story: Story; bytes: Buffer }> {
+  const story = new Story();
+  story.startNode('a');
+  story.create('ä\u2028"\\', { labels: { 2: 'two', 10: '', a: '𝄞' } });
+  for (let count = 0; count < 200; count++) story.create(`v${count}`);
+  story.do({ type: 'invite', invitation: { id: 'i', secretHash: hashOf('secret'), expiresAtMs: 2 }, nowMs: 1 });
+  return { story, bytes: await packCopy(ORIGIN, story.registry.entries()) };
+}
+
+it('has the whole registry, without what lets strangers in', async () => {
+  const { story, bytes } = await backup();
+  const { origin, entries } = decodeCopy(bytes, 'it');
+  expect(origin).toEqual(ORIGIN);
+  const registry = new Registry();
+  registry.load(entries);
+  expect([...registry.volumes()]).toEqual([...story.registry.volumes()]);
+  expect(registry.nodes()).toEqual(story.registry.nodes());
+  expect(gunzipSync(bytes).toString()).not.toContain(hashOf('secret'));
+});
+
+it('is refused where any of it is damaged, missing, or of a newer version', async () => {
+  const { bytes } = await backup();
+  const chance = new Prng(1);
+  for (let attempt = 0; attempt < 100; attempt++) {
+    const damaged = Buffer.from(bytes);
+    const at = 10 + chance.below(bytes.length - 10);
+    damaged[at] = damaged[at]! ^ (1 << chance.below(8));
+    expect(() => decodeCopy(damaged, 'it'), `byte ${at}`).toThrow(/it is damaged, or no copy of a registry/);
+  }
+  const text = gunzipSync(bytes).toString();
+  const lines = text.split('\n');
+  const changed = (content: string) => () => decodeCopy(gzipSync(content), 'it');
+  expect(changed(text.replace('v17"', 'v71"'))).toThrow('its checksum is wrong');
+  expect(changed(lines.slice(0, -2).join('\n'))).toThrow('its end is missing');
+  expect(changed(text.replace('"version":1', '"version":2'))).toThrow('it has version 2; this program knows 1');
+  for (const content of ['', 'no JSON\n', '{}\n', '[]\n{}\n']) expect(changed(content)).toThrow(/damaged, or no copy/);
+  expect(() => decodeCopy(Buffer.from('a disk image'), 'it')).toThrow('it cannot be unpacked');
+  expect(() => decodeCopy(Buffer.alloc(0), 'it')).toThrow('it is empty');
+});

@@ -1,0 +1,223 @@
+/**
+ * Nodes that were started from an earlier copy of their directory, or from two: real directories and logs, and a store
+ * that all have.
+ */
+import { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
+import { type ArchipelagoError, Prng, silentLog } from '../../../../src/base/index.ts';
+import { type NodeStore, openMemoryStore } from '../../../../src/blocker/index.ts';
+import { NodeNotes } from '../../../../src/node/recovery/status-records/node-notes.ts';
+import { decodeNote, encodeNote, noteIn } from '../../../../src/node/recovery/status-records/note.ts';
+import { startFile } from '../../../../src/node/recovery/status-records/start-file.ts';
+import { RaftNode } from '../../../../src/raft/index.ts';
+import { Registers } from '../../../raft/support/register.ts';
+
+interface Running {
+  readonly raft: RaftNode;
+  readonly notes: NodeNotes;
+  readonly replaced: ArchipelagoError[];
+  /** As after a crash: the store hears nothing of it. */
+  kill(): Promise<void>;
+}
+
+let root: string;
+let store: NodeStore;
+let clock: ManualClock;
+let lastRun = 0;
+const ended: (() => Promise<void>)[] = [];
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'notes-'));
+  store = openMemoryStore();
+  clock = new ManualClock();
+});
+
+afterEach(async () => {
+  for (const end of ended.splice(0)) await end();
+  rmSync(root, { recursive: true });
+});
+
+/** Lets simulated time pass, and what it sets off happen, until the promise is settled. */
+async function pass<Value>(promise: Promise<Value>): Promise<Value> {
+  let settled = false;
+  const noted = promise.finally(() => {
+    settled = true;
+  });
+  noted.catch(() => undefined); // heard by whoever awaits it
+  while (!settled) {
+    await new Promise((resolve) => setImmediate(resolve));
+    clock.advance(10);
+  }
+  return noted;
+}
+
+const note = async () => decodeNote((await store.readNote('n1')) as Uint8Array, 'n1');
+
+async function start(directory: string): Promise<Running> {
+  const admission = Promise.withResolvers<void>();
+  const path = join(root, directory);
+  const raft = await RaftNode.open({
+    id: 'n1',
+    directory: path,
+    bootstrap: ['n1'],
+    stateMachine: new Registers(),
+    transport: { send: () => undefined },
+    clock,
+    log: silentLog,
+    random: new Prng(1),
+    admission: admission.promise,
+    fatal: (error) => {
+      throw error;
+    },
+  });
+  const replaced: ArchipelagoError[] = [];
+  const notes = new NodeNotes({
+    node: 'n1',
+    record: startFile(path),
+    raft: () => raft,
+    clock,
+    log: silentLog,
+    drawRun: () => (++lastRun).toString(16).padStart(16, '0'),
+    onReplaced: (error) => replaced.push(error),
+  });
+  let reachable = true;
+  const through = <Value>(value: Promise<Value>) => (reachable ? value : new Promise<Value>(() => undefined));
+  const kill = () => {
+    reachable = false;
+    return raft.stop();
+  };
+  ended.push(kill);
+  const own = noteIn(store, 'n1');
+  await pass(
+    notes.use({
+      read: () => through(own.read()),
+      write: (each) => through(own.write(each)),
+      incarnation: () => through(own.incarnation()),
+    }),
+  ).catch(async (error: unknown) => {
+    await kill();
+    throw error;
+  });
+  admission.resolve();
+  return { raft, notes, replaced, kill };
+}
+
+/** Simulated time does not wait for the disk, so the proposal has all of it. */
+const append = ({ raft }: Running, text: string) =>
+  pass(raft.propose(Registers.command({ key: 'k', append: text }), { timeoutMs: 1e9 }));
+const copy = (from: string, to: string) => cpSync(join(root, from), join(root, to), { recursive: true });
+const putBack = (from: string, to: string) => {
+  rmSync(join(root, to), { recursive: true });
+  renameSync(join(root, from), join(root, to));
+};
+/** Until the node has noted how far it is. */
+const noted = async ({ raft }: Running) => {
+  const { commitIndex } = raft.status();
+  while ((await note()).index < commitIndex) await pass(new Promise<void>((resolve) => clock.setTimer(100, resolve)));
+};
+
+describe('a node', () => {
+  it('counts its starts, and notes how far it is', async () => {
+    for (let starts = 1; starts <= 3; starts++) {
+      const node = await start('n1');
+      await append(node, 'x');
+      await noted(node);
+      expect(await note()).toMatchObject({
+        starts,
+        term: node.raft.status().term,
+        index: node.raft.status().commitIndex,
+        stopped: false,
+      });
+      await node.kill();
+    }
+  });
+
+  it('is refused from a copy of before its last start, however often it is tried', async () => {
+    await (await start('n1')).kill();
+    copy('n1', 'backup');
+    await (await start('n1')).kill();
+    putBack('backup', 'n1');
+    for (let attempt = 0; attempt < 5; attempt++)
+      await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /1 starts.*of 2/ });
+  });
+
+  it('is refused from a copy that lacks what it has acknowledged since, of the same start', async () => {
+    const node = await start('n1');
+    await append(node, 'x');
+    copy('n1', 'backup');
+    await append(node, 'y');
+    await noted(node);
+    await node.kill();
+    putBack('backup', 'n1');
+    await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /it lacks entry/ });
+  });
+
+  it('goes on from a copy that lacks nothing', async () => {
+    const node = await start('n1');
+    await append(node, 'x');
+    await node.kill();
+    copy('n1', 'backup');
+    putBack('backup', 'n1');
+    expect((await (await start('n1')).raft.durablePlace())?.index).toBeGreaterThan(0);
+  });
+
+  it('is refused from a copy while it runs elsewhere, and does not mind', async () => {
+    const node = await start('n1');
+    copy('n1', 'copy');
+    await expect(start('copy')).rejects.toMatchObject({ code: 'in-use' });
+    await append(node, 'x');
+    await noted(node);
+    expect(node.replaced).toEqual([]);
+  });
+
+  it('ends where a later start from a copy has taken its place meanwhile', async () => {
+    const node = await start('n1');
+    const { starts, ...rest } = await note();
+    await store.writeNote('n1', encodeNote({ ...rest, starts: starts + 1, run: 'f'.repeat(16) }));
+    await pass(new Promise<void>((resolve) => clock.setTimer(5_000, resolve)));
+    expect(node.replaced[0]).toMatchObject({ code: 'in-use' });
+  });
+
+  it('writes over what an earlier start had still under way', async () => {
+    const first = await start('n1');
+    const late = await note();
+    await first.kill();
+    const node = await start('n1');
+    await store.writeNote('n1', encodeNote(late));
+    await pass(new Promise<void>((resolve) => clock.setTimer(5_000, resolve)));
+    expect(await note()).toMatchObject({ starts: 2 });
+    expect(node.replaced).toEqual([]);
+  });
+
+  it('is not looked for elsewhere after a clean stop', async () => {
+    const node = await start('n1');
+    await node.raft.stop();
+    await pass(node.notes.end());
+    copy('n1', 'moved');
+    const beforeMs = clock.nowMs();
+    await start('moved');
+    expect(clock.nowMs() - beforeMs).toBeLessThan(1_000);
+  });
+
+  it('stays away, and ends where it runs, when the cluster has gone on without it', async () => {
+    const node = await start('n1');
+    await store.beginIncarnation(1);
+    await pass(new Promise<void>((resolve) => clock.setTimer(5_000, resolve)));
+    expect(node.replaced[0]).toMatchObject({ code: 'removed' });
+    await node.kill();
+    await expect(start('n1')).rejects.toMatchObject({ code: 'removed', message: /recovered without node n1/ });
+    await store.beginIncarnation(0);
+    await start('n1');
+  });
+
+  it('belongs to the incarnation that it finds at its first start', async () => {
+    await store.beginIncarnation(2);
+    await (await start('n1')).kill();
+    await (await start('n1')).kill();
+    await store.beginIncarnation(1);
+    await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /the store is an earlier copy/ });
+  });
+});
