@@ -1,5 +1,5 @@
 /**
- * The import rules of docs/architecture.md. Imports go one way:
+ * The import rules of docs/design/architecture.md. Imports go one way:
  *
  *   base <- raft, net, blocker <- registry <- mapper <- volume <- objects <- gateway <- node <- chaos
  *

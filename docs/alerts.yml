@@ -1,4 +1,4 @@
-# Rules for Prometheus, which takes this file under `rule_files`. docs/operating.md says how to scrape the nodes, and what to do about each alert:
+# Rules for Prometheus, which takes this file under `rule_files`. docs/guides/operating.md says how to scrape the nodes, and what to do about each alert:
 # `runbook` names the section. A cluster is what one scrape job has.
 groups:
   - name: archipelago
@@ -10,7 +10,7 @@ groups:
         annotations:
           summary: The cluster {{ $labels.job }} has no leader
           description: Fewer than half of the voters reach one another. Clients wait, and no volume can be made, changed or moved.
-          runbook: docs/operating.md#lost-majority
+          runbook: docs/guides/operating.md#lost-majority
 
       - alert: ArchipelagoOneFailureLeft
         expr: |
@@ -21,7 +21,7 @@ groups:
         annotations:
           summary: One more failure stops the cluster {{ $labels.job }}
           description: Only {{ $value }} voters are up, and all of them are needed.
-          runbook: docs/operating.md#replacing-a-dead-node
+          runbook: docs/guides/operating.md#replacing-a-dead-node
 
       - alert: ArchipelagoNodeDown
         expr: max by (job, peer) (archipelago_link_up{process="control"}) == 0
@@ -30,7 +30,7 @@ groups:
         annotations:
           summary: Node {{ $labels.peer }} is down
           description: No other node of {{ $labels.job }} has had a connection to it for five minutes.
-          runbook: docs/operating.md#replacing-a-dead-node
+          runbook: docs/guides/operating.md#replacing-a-dead-node
 
       - alert: ArchipelagoLinkDown
         expr: archipelago_link_up == 0 and on (job, peer) (max by (job, peer) (archipelago_link_up) == 1)
@@ -39,7 +39,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach node {{ $labels.peer }}"
           description: Others can. It is the link of the {{ $labels.process }} processes.
-          runbook: docs/operating.md#slow-disks-and-links
+          runbook: docs/guides/operating.md#slow-disks-and-links
 
       - alert: ArchipelagoSlowLink
         expr: quantile_over_time(0.9, archipelago_link_rtt_seconds[10m]) > 0.15
@@ -48,7 +48,7 @@ groups:
         annotations:
           summary: Node {{ $labels.peer }} answers {{ $labels.instance }} slowly
           description: One answer in ten takes {{ $value | humanizeDuration }} or longer. From half a second on, leases and elections suffer.
-          runbook: docs/operating.md#slow-disks-and-links
+          runbook: docs/guides/operating.md#slow-disks-and-links
 
       - alert: ArchipelagoSlowLog
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(archipelago_raft_log_sync_seconds_bucket[5m]))) > 0.5
@@ -57,7 +57,7 @@ groups:
         annotations:
           summary: The disk of {{ $labels.instance }} is too slow for Raft's log
           description: One write in a hundred takes {{ $value | humanizeDuration }} or longer to be on the disk.
-          runbook: docs/operating.md#slow-disks-and-links
+          runbook: docs/guides/operating.md#slow-disks-and-links
 
       - alert: ArchipelagoLeaderChanges
         expr: max by (job) (increase(archipelago_raft_leader_changes_total[15m])) >= 4
@@ -65,7 +65,7 @@ groups:
         annotations:
           summary: The cluster {{ $labels.job }} keeps changing its leader
           description: There were {{ $value | humanize }} elections in 15 minutes. Each one stops changes of volumes for about a second.
-          runbook: docs/operating.md#slow-disks-and-links
+          runbook: docs/guides/operating.md#slow-disks-and-links
 
       - alert: ArchipelagoNoLease
         expr: archipelago_lease_valid == 0
@@ -74,7 +74,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} serves no client"
           description: It has no lease, because it does not reach the leader, or its data process or its store does not answer.
-          runbook: docs/operating.md#a-node-that-serves-nobody
+          runbook: docs/guides/operating.md#a-node-that-serves-nobody
 
       - alert: ArchipelagoLeaseLost
         expr: increase(archipelago_lease_lost_total[15m]) > 0
@@ -82,7 +82,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has lost its lease while it ran"
           description: It was paused, overloaded or cut off for longer than a lease, and its volumes were given to others.
-          runbook: docs/operating.md#a-node-that-serves-nobody
+          runbook: docs/guides/operating.md#a-node-that-serves-nobody
 
       - alert: ArchipelagoTakeovers
         expr: max by (job, node) (increase(archipelago_node_lives_total[10m])) > 3
@@ -90,7 +90,7 @@ groups:
         annotations:
           summary: The volumes of node {{ $labels.node }} are taken over again and again
           description: It has begun anew {{ $value | humanize }} times in ten minutes, each time without what it owned.
-          runbook: docs/operating.md#a-node-that-serves-nobody
+          runbook: docs/guides/operating.md#a-node-that-serves-nobody
 
       - alert: ArchipelagoDataProcessSilent
         expr: archipelago_data_process_up == 0
@@ -99,7 +99,7 @@ groups:
         annotations:
           summary: The data process of {{ $labels.instance }} does not answer
           description: Its clients wait, and what it counts is missing from the metrics.
-          runbook: docs/operating.md#a-node-that-serves-nobody
+          runbook: docs/guides/operating.md#a-node-that-serves-nobody
 
       - alert: ArchipelagoErrors
         expr: sum by (job, instance, op, code) (increase(archipelago_io_errors_total[5m])) > 0
@@ -107,7 +107,7 @@ groups:
         annotations:
           summary: "Clients of {{ $labels.instance }} get errors: {{ $labels.op }}, {{ $labels.code }}"
           description: A guest may have turned its file systems read-only, or been paused by its hypervisor.
-          runbook: docs/operating.md#clients-that-wait-or-get-errors
+          runbook: docs/guides/operating.md#clients-that-wait-or-get-errors
 
       - alert: ArchipelagoWaiting
         expr: archipelago_io_oldest_seconds > 10
@@ -115,7 +115,7 @@ groups:
         annotations:
           summary: Clients of {{ $labels.instance }} wait
           description: The oldest request has waited for {{ $value | humanizeDuration }}.
-          runbook: docs/operating.md#clients-that-wait-or-get-errors
+          runbook: docs/guides/operating.md#clients-that-wait-or-get-errors
 
       - alert: ArchipelagoStoreNearlyFull
         expr: |
@@ -126,7 +126,7 @@ groups:
         annotations:
           summary: The store of {{ $labels.job }} is nearly full
           description: "{{ $value | humanizePercentage }} of it are free."
-          runbook: docs/operating.md#full-store
+          runbook: docs/guides/operating.md#full-store
 
       - alert: ArchipelagoStoreFull
         expr: |
@@ -137,7 +137,7 @@ groups:
         annotations:
           summary: The store of {{ $labels.job }} is about to be full
           description: "{{ $value | humanizePercentage }} of it are free. When nothing is, writes of new data fail."
-          runbook: docs/operating.md#full-store
+          runbook: docs/guides/operating.md#full-store
 
       - alert: ArchipelagoStoreFillsUp
         expr: max by (job) (predict_linear(archipelago_store_available_bytes[6h], 4 * 86400)) < 0
@@ -146,7 +146,7 @@ groups:
         annotations:
           summary: The store of {{ $labels.job }} will be full within four days
           description: It would be if it went on as in the last six hours.
-          runbook: docs/operating.md#full-store
+          runbook: docs/guides/operating.md#full-store
 
       - alert: ArchipelagoStoreSilent
         expr: archipelago_store_silent == 1
@@ -155,7 +155,7 @@ groups:
         annotations:
           summary: The store does not answer {{ $labels.instance }}
           description: Its clients wait. The node goes on voting, and could not be started now.
-          runbook: docs/operating.md#clients-that-wait-or-get-errors
+          runbook: docs/guides/operating.md#clients-that-wait-or-get-errors
 
       - alert: ArchipelagoOldCopy
         expr: max by (job) (archipelago_store_copy_behind_seconds) > 60
@@ -164,7 +164,7 @@ groups:
         annotations:
           summary: The store's copy of the registry of {{ $labels.job }} is old
           description: It lacks the changes of the last {{ $value | humanizeDuration }}. If all nodes were lost now, volumes made since would have to be searched for.
-          runbook: docs/operating.md#backup
+          runbook: docs/guides/operating.md#backup
 
       - alert: ArchipelagoLostWrites
         expr: time() - max by (job, volume) (archipelago_lost_writes_timestamp_seconds) < 86400
@@ -172,7 +172,7 @@ groups:
         annotations:
           summary: Volume {{ $labels.volume }} may have lost writes
           description: The disk of the store did not take all that was written, {{ $value | humanizeDuration }} ago.
-          runbook: docs/operating.md#lost-writes
+          runbook: docs/guides/operating.md#lost-writes
 
       - alert: ArchipelagoCollectionFails
         expr: max by (job) (archipelago_collection_last_failed) == 1
@@ -181,7 +181,7 @@ groups:
         annotations:
           summary: Collection does not come to its end in {{ $labels.job }}
           description: Removed volumes keep their room in the store. A volume whose map is damaged is the usual reason.
-          runbook: docs/operating.md#damaged-map
+          runbook: docs/guides/operating.md#damaged-map
 
       - alert: ArchipelagoTwoVersions
         expr: count by (job) (count by (job, version) (archipelago_build_info)) > 1
@@ -190,4 +190,4 @@ groups:
         annotations:
           summary: The upgrade of {{ $labels.job }} is not finished
           description: Its nodes have had {{ $value }} versions for more than a day.
-          runbook: docs/operating.md#upgrading
+          runbook: docs/guides/operating.md#upgrading

@@ -1,4 +1,4 @@
-/** Which test files belong to which tier. docs/testing.md says what each tier may require. */
+/** Which test files belong to which tier. docs/design/testing.md says what each tier may require. */
 import { globSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 

@@ -22,7 +22,7 @@ export interface CephOptions {
 export interface CephCluster {
   readonly confFile: string;
   /**
-   * As in `client.USER`: one that may do no more than docs/rados.md asks for, in namespaces that begin with
+   * As in `client.USER`: one that may do no more than docs/guides/rados.md asks for, in namespaces that begin with
    * `NAMESPACE_PREFIX`.
    */
   readonly user: string;

@@ -1,6 +1,6 @@
 /**
  * The only wrong reads that the sweep accepts: damage that leaves what a crash can leave too. "Lost logs" in
- * docs/architecture.md states each one.
+ * docs/design/architecture.md states each one.
  */
 import { logOf, type VolumeRecord } from '../../src/registry/index.ts';
 import { ABSENT, type Contents } from './contents.ts';

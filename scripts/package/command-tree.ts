@@ -1,4 +1,4 @@
-/** Reads the CLI's command definitions, for the man page and docs/cli.md. */
+/** Reads the CLI's command definitions, for the man page and docs/reference/cli.md. */
 import type { Argument, Command, Option } from 'commander';
 
 /** The commands that have an action, in the order of the help. */

@@ -1,6 +1,6 @@
 /**
  * The errors that users, scripts and other nodes see: one coded union from the store to the CLI.
- * `docs/errors.md` has the table; a test keeps it equal to this list.
+ * `docs/reference/errors.md` has the table; a test keeps it equal to this list.
  */
 
 /** Each code with its CLI exit status (see `ArchipelagoError.exitStatus`) and HTTP status. */

@@ -1,5 +1,5 @@
 /**
- * `node.toml`: what one daemon is told. docs/configuration.md has the table of keys; a test keeps it equal to the
+ * `node.toml`: what one daemon is told. docs/reference/configuration.md has the table of keys; a test keeps it equal to the
  * schema here.
  */
 import { readFileSync } from 'node:fs';
@@ -267,7 +267,7 @@ export function loadConfig(file: string): NodeConfig {
     text = readFileSync(file, 'utf8');
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, `cannot read ${file}`);
-    const hint = 'it is the node.toml in the directory of a node; see docs/configuration.md';
+    const hint = 'it is the node.toml in the directory of a node; see docs/reference/configuration.md';
     throw new ArchipelagoError('not-found', `there is no configuration file ${file}`, { cause: error, hint });
   }
   return parseConfig(text, resolve(file));
@@ -277,7 +277,7 @@ export function loadConfig(file: string): NodeConfig {
 export function parseConfig(text: string, file: string): NodeConfig {
   const invalid = (message: string, cause?: unknown) =>
     new ArchipelagoError('invalid-argument', `${file}: ${abbreviate(message, MAX_ERROR_CHARACTERS)}`, {
-      hint: 'see docs/configuration.md',
+      hint: 'see docs/reference/configuration.md',
       cause,
     });
   if (text.includes('\0')) throw invalid('the file is not UTF-8 text');

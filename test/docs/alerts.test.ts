@@ -144,7 +144,7 @@ requireTools(['promtool'])('alerts', () => {
 it('the guide lists every alert, with where to go on', () => {
   const rules = [...TEXT.matchAll(/- alert: (\w+)[\s\S]*?severity: (\w+)[\s\S]*?runbook: docs\/operating.md(#\S+)/g)];
   const rows = [
-    ...readFileSync('docs/operating.md', 'utf8').matchAll(
+    ...readFileSync('docs/guides/operating.md', 'utf8').matchAll(
       /^\| `(Archipelago\w+)` \| (\w+) \| .{20,} \| \[.+\]\((#\S+)\) \|$/gm,
     ),
   ];
@@ -154,7 +154,7 @@ it('the guide lists every alert, with where to go on', () => {
 
 it('alerts speak of metrics that there are, and say what it is and how bad', () => {
   const metrics = new Map(
-    [...readFileSync('docs/metrics.md', 'utf8').matchAll(/^\| `(archipelago_\w+)` \| (\w+) \|/gm)].map(
+    [...readFileSync('docs/reference/metrics.md', 'utf8').matchAll(/^\| `(archipelago_\w+)` \| (\w+) \|/gm)].map(
       ([, name, type]) => [name, type],
     ),
   );

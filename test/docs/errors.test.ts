@@ -1,10 +1,10 @@
-/** Keeps the table of docs/errors.md equal to the codes of src/base. */
+/** Keeps the table of docs/reference/errors.md equal to the codes of src/base. */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { ArchipelagoError, ERROR_CODES } from '../../src/base/index.ts';
 
-it('docs/errors.md lists every code with its exit and HTTP status, in the order of the source', () => {
-  const text = readFileSync(new URL('../../docs/errors.md', import.meta.url), 'utf8');
+it('docs/reference/errors.md lists every code with its exit and HTTP status, in the order of the source', () => {
+  const text = readFileSync(new URL('../../docs/reference/errors.md', import.meta.url), 'utf8');
   const rows = [...text.matchAll(/^\| `([^`]+)` \| (\d+) \| (\d+) \| (.+) \|$/gm)];
   expect(rows.map(([, code, exit, http]) => ({ code, exit: Number(exit), http: Number(http) }))).toEqual(
     ERROR_CODES.map((code) => {

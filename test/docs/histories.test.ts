@@ -1,4 +1,4 @@
-/** Keeps docs/histories.md equal to what the simulator tells and plants. */
+/** Keeps docs/design/histories.md equal to what the simulator tells and plants. */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { CUT_HISTORIES } from '../../chaos/sim/ownership/histories/cuts.ts';
@@ -17,7 +17,7 @@ const FILES = {
   'first-writes.ts': FIRST_WRITE_HISTORIES,
 };
 
-const TEXT = readFileSync(new URL('../../docs/histories.md', import.meta.url), 'utf8');
+const TEXT = readFileSync(new URL('../../docs/design/histories.md', import.meta.url), 'utf8');
 
 it('lists every history with its rule, the file that tells it, and its planted bug', () => {
   const rows = [...TEXT.matchAll(/^\| (.+) \| .{15,} \| `([a-z-]+\.ts)` \| `([a-z-]+)`( \*)? \|$/gm)];

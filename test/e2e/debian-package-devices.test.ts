@@ -1,4 +1,4 @@
-/** docs/devices.md and the Ganeti provider on a packaged host, where root maps the volumes of a confined node. */
+/** docs/guides/devices.md and the Ganeti provider on a packaged host, where root maps the volumes of a confined node. */
 import { copyFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -6,7 +6,7 @@ import { requireTools } from '../support/tools.ts';
 import { buildPackage, PACKAGE_TOOLS } from './support/debian-package.ts';
 import { HOST_TOOLS, Hosts } from './support/hosts.ts';
 
-const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/devices.md'), 'utf8');
+const GUIDE = readFileSync(join(import.meta.dirname, '../../docs/guides/devices.md'), 'utf8');
 const firstCommandsOf = (heading: string) => GUIDE.split(`\n## ${heading}\n`)[1]!.split('```')[1]!;
 
 requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('a packaged host', () => {

@@ -151,7 +151,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('the Debian package on a host', 
       archipelago volume create web --size 100M; archipelago volume map web --mount /mnt/web`);
     const before = { front: await pidOf(FRONT), owners: await owners() };
     const steps = /## Moving from npm.*?```\n(.*?)```/s.exec(
-      readFileSync(join(ROOT, 'docs/installing.md'), 'utf8'),
+      readFileSync(join(ROOT, 'docs/getting-started/installing.md'), 'utf8'),
     )![1]!;
     // npm cannot uninstall the checkout, which is a read-only mount.
     const uninstall =

@@ -1,4 +1,4 @@
-/** `archipelago doctor` on a real Ceph, with the user and keyring that docs/rados.md creates. */
+/** `archipelago doctor` on a real Ceph, with the user and keyring that docs/guides/rados.md creates. */
 import {
   appendFileSync,
   chmodSync,
@@ -25,7 +25,7 @@ import { applyRemedy, doctor, finding, problems } from './support/doctor.ts';
 import { atTestEnd, run } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
-const GUIDE = readFileSync(join(ROOT, 'docs/rados.md'), 'utf8');
+const GUIDE = readFileSync(join(ROOT, 'docs/guides/rados.md'), 'utf8');
 
 /** A node whose Ceph user and keyring come from the commands of the guide. */
 async function startByGuide(user: string) {

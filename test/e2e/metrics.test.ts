@@ -1,5 +1,5 @@
 /**
- * `/metrics` of real nodes: every one is in docs/metrics.md, Prometheus can read them, they tell of I/O, and come
+ * `/metrics` of real nodes: every one is in docs/reference/metrics.md, Prometheus can read them, they tell of I/O, and come
  * although the data process stands still.
  */
 import { readFileSync } from 'node:fs';
@@ -10,9 +10,9 @@ import { type Cluster, shareCluster } from './support/cluster.ts';
 import { run } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
-const DOCUMENTED = [...readFileSync('docs/metrics.md', 'utf8').matchAll(/^\| `(archipelago_\w+)` \| (\w+) \|/gm)].map(
-  ([, name, type]) => `${name} ${type}`,
-);
+const DOCUMENTED = [
+  ...readFileSync('docs/reference/metrics.md', 'utf8').matchAll(/^\| `(archipelago_\w+)` \| (\w+) \|/gm),
+].map(([, name, type]) => `${name} ${type}`);
 
 const scrape = (cluster: Cluster, node: string) =>
   run('curl', ['--silent', '--fail', '--unix-socket', cluster.node(node).adminSocket, 'http://node/metrics']);

@@ -1,5 +1,5 @@
 /**
- * Types every command of docs/operating.md on clean hosts under real systemd. One cluster on real Ceph lives through
+ * Types every command of docs/guides/operating.md on clean hosts under real systemd. One cluster on real Ceph lives through
  * all sections that apply to it.
  */
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -235,7 +235,7 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
       );
       return { ...place, user, confFile };
     };
-    // All that the least capabilities of docs/rados.md have to allow.
+    // All that the least capabilities of docs/guides/rados.md have to allow.
     const store = await open(await withUser('least', at()));
     const volume = await owner(store, 1, 1);
     await done((waiter) => volume.object(generation, 1).create(0, pattern(1, 4096), waiter));

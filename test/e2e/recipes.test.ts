@@ -1,5 +1,5 @@
 /**
- * The recipes of docs/secrets.md and docs/from-rbd.md, typed from those pages, with a guest that reports each write.
+ * The recipes of docs/guides/secrets.md and docs/getting-started/from-rbd.md, typed from those pages, with a guest that reports each write.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,4 @@
-/** docs/configuration.md, made of the schema of node.toml. */
+/** docs/reference/configuration.md, made of the schema of node.toml. */
 import { z } from 'zod';
 import { nodeFileSchema } from '../../src/node/config.ts';
 

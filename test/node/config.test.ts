@@ -6,7 +6,7 @@ import { loadConfig, parseConfig } from '../../src/node/config.ts';
 import { renderConfiguration } from './config-table.ts';
 
 const FILE = '/etc/archipelago/n1/node.toml';
-const DOCUMENT = join(import.meta.dirname, '../../docs/configuration.md');
+const DOCUMENT = join(import.meta.dirname, '../../docs/reference/configuration.md');
 
 const TOP = `
 name = "n1"
@@ -259,7 +259,7 @@ describe('node.toml', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it('has all its keys in docs/configuration.md', () => {
+  it('has all its keys in docs/reference/configuration.md', () => {
     // To write the document anew: UPDATE_DOCS=1 npx vitest run test/node/config.test.ts
     if (process.env['UPDATE_DOCS']) writeFileSync(DOCUMENT, renderConfiguration());
     expect(readFileSync(DOCUMENT, 'utf8')).toBe(renderConfiguration());

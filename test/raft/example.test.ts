@@ -1,4 +1,4 @@
-/** The example of `docs/raft.md`: it runs, and the document quotes it as it is. */
+/** The example of `docs/design/raft.md`: it runs, and the document quotes it as it is. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -6,7 +6,7 @@ import { DEFAULT_CORE_OPTIONS } from '../../src/raft/core/types.ts';
 import { DEFAULTS } from '../../src/raft/options.ts';
 import { main } from './example.ts';
 
-const document = readFileSync(join(import.meta.dirname, '../../docs/raft.md'), 'utf8');
+const document = readFileSync(join(import.meta.dirname, '../../docs/design/raft.md'), 'utf8');
 
 describe('the example of the library', () => {
   it('adds up, at the member that was asked and at another', async () => {

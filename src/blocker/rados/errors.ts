@@ -23,7 +23,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     {
       code: 'io-error',
       what: 'lies in a pool that is gone',
-      hint: 'no copy of the data is left in Ceph; see docs/rados.md',
+      hint: 'no copy of the data is left in Ceph; see docs/guides/rados.md',
     },
   ],
   [
@@ -45,11 +45,19 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
   ],
   [
     errno.EACCES,
-    { code: 'forbidden', what: 'is not allowed', hint: 'give the user the capabilities that docs/rados.md lists' },
+    {
+      code: 'forbidden',
+      what: 'is not allowed',
+      hint: 'give the user the capabilities that docs/guides/rados.md lists',
+    },
   ],
   [
     errno.EPERM,
-    { code: 'forbidden', what: 'is not allowed', hint: 'give the user the capabilities that docs/rados.md lists' },
+    {
+      code: 'forbidden',
+      what: 'is not allowed',
+      hint: 'give the user the capabilities that docs/guides/rados.md lists',
+    },
   ],
 ]);
 
@@ -76,7 +84,7 @@ export function connectError(result: number, step: string, user: string, confFil
     'not-found',
     `there is no keyring for client.${user} where ${confFile} or Ceph's defaults say`,
     {
-      hint: 'copy the keyring to this host; docs/rados.md says how to make one',
+      hint: 'copy the keyring to this host; docs/guides/rados.md says how to make one',
     },
   );
 }

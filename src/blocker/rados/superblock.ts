@@ -48,7 +48,7 @@ export class Superblocks {
     const where = this.nameOf(pool);
     if (bytes === null) {
       throw new ArchipelagoError('not-found', `there is no store in ${where}`, {
-        hint: 'name the pools and the namespace where it is, as in docs/rados.md',
+        hint: 'name the pools and the namespace where it is, as in docs/guides/rados.md',
       });
     }
     return decodeSuperblock(bytes, FORMAT, `the object 'superblock' in ${where}`, this.place.clusterId);

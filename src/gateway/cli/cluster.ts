@@ -135,7 +135,8 @@ export function addClusterCommands(program: Command, session: CliSession, handle
   addLeaf<{ config: string }>(node, session, {
     usage: 'front',
     summary: "Keep a node's NBD connections while it restarts",
-    details: 'A service of its own, started before `node start` and with the same configuration; see docs/guests.md.',
+    details:
+      'A service of its own, started before `node start` and with the same configuration; see docs/guides/guests.md.',
     options: [configOption()],
     examples: ['node front --config /etc/archipelago/node.toml'],
     local: true,
@@ -162,7 +163,7 @@ export function addClusterCommands(program: Command, session: CliSession, handle
 }
 
 const configOption = () =>
-  new Option('--config <file>', 'its node.toml; see docs/configuration.md').makeOptionMandatory();
+  new Option('--config <file>', 'its node.toml; see docs/reference/configuration.md').makeOptionMandatory();
 
 const dataOption = () => new Option('--data <dir>', 'the directory of the cluster').default(DEFAULT_DIRECTORY);
 

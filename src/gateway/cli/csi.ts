@@ -9,7 +9,7 @@ export function addCsiCommand(program: Command, session: CliSession, version: st
     usage: 'csi',
     summary: 'Serve volumes to Kubernetes',
     details:
-      'Runs in the foreground, beside a node of the cluster, as the manifests in `kubernetes/` start it: docs/kubernetes.md. With --mode controller it exits when its node has been down for 20 seconds, so that another controller takes over.',
+      'Runs in the foreground, beside a node of the cluster, as the manifests in `kubernetes/` start it: docs/guides/kubernetes.md. With --mode controller it exits when its node has been down for 20 seconds, so that another controller takes over.',
     options: [
       new Option('--endpoint <address>', 'the socket to serve on').env('CSI_ENDPOINT').default('unix:///csi/csi.sock'),
       new Option('--mode <mode>', 'what to serve: requests about all nodes, about this host, or both')

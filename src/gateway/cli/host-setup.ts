@@ -65,7 +65,7 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
     summary: 'Create a cluster, with its first node as a service of this host',
     details:
       'Needs root and systemd. It checks access to the store, creates the node in /srv/archipelago-data, enables and starts its units, and returns when ' +
-      'the node serves. It is safe to repeat, also after an interruption. See docs/systemd.md.',
+      'the node serves. It is safe to repeat, also after an interruption. See docs/guides/systemd.md.',
     options: [
       new Option(
         '--listen <address>',

@@ -11,7 +11,7 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
     summary: 'Flush and unmap all volumes while systemd shuts the host down',
     details:
       'archipelago-host.service runs it before the node stops. It waits for other units to stop, and terminates processes that still use a ' +
-      'volume. It does nothing unless the host is shutting down. See docs/systemd.md.',
+      'volume. It does nothing unless the host is shutting down. See docs/guides/systemd.md.',
     examples: ['node prepare-shutdown'],
     local: true,
     async run({ ask, clock }) {

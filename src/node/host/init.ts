@@ -91,7 +91,7 @@ function nodeToml(options: InitOptions, clusterId: string, peerId: string): stri
     ...objectsTable(options.objects),
     bootstrap: { members: [{ name, peerId, control, data }] },
   };
-  return `# Written by \`archipelago cluster init\`; all keys are explained in docs/configuration.md.\n\n${stringify(content)}`;
+  return `# Written by \`archipelago cluster init\`; all keys are explained in docs/reference/configuration.md.\n\n${stringify(content)}`;
 }
 
 function storeTable({ store, storeDirectory, ceph }: InitOptions): object {

@@ -237,5 +237,5 @@ function nodeToml(
     ...keys,
     bootstrap: { members },
   };
-  return `# Written by \`archipelago up\`; all keys are explained in docs/configuration.md.\n# Of [bootstrap] only addresses are read once raft/ is there.\n\n${stringify(content)}`;
+  return `# Written by \`archipelago up\`; all keys are explained in docs/reference/configuration.md.\n# Of [bootstrap] only addresses are read once raft/ is there.\n\n${stringify(content)}`;
 }

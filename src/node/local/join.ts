@@ -133,7 +133,7 @@ async function planNode(options: JoinOptions, token: Token, directory: string): 
     ...objectsTable(options.objects),
   };
   const toml = ({ raft, lease, members }: Joined) =>
-    `# Written by \`archipelago cluster join\`; all keys are explained in docs/configuration.md.\n\n${stringify({ ...own, raft, lease, join: { members } })}`;
+    `# Written by \`archipelago cluster join\`; all keys are explained in docs/reference/configuration.md.\n\n${stringify({ ...own, raft, lease, join: { members } })}`;
   const config = parseConfig(
     toml({ members: [{ name, peerId: 'unknown', control, data }], raft: {}, lease: {} }),
     paths.config,
@@ -211,7 +211,7 @@ function joinedBefore({ token, paths, config }: Plan, isComparable: boolean): No
   const foreign = hostNodes().find(({ clusterId }) => clusterId !== token.cluster);
   if (foreign !== undefined) {
     throw new ArchipelagoError('conflict', `this host already has the node ${foreign.name} of another cluster`, {
-      hint: 'a host serves one cluster; docs/systemd.md describes how to remove a node from a host',
+      hint: 'a host serves one cluster; docs/guides/systemd.md describes how to remove a node from a host',
     });
   }
   refuseRemoved(config);

@@ -78,7 +78,9 @@ async function restoreFrom(
       problems.length === 0
         ? 'the store has no copy of its registry'
         : `the store has no copy of its registry that can be read: ${problems[0]}`;
-    throw new ArchipelagoError('not-found', message, { hint: 'name the file of a backup; see docs/disaster.md' });
+    throw new ArchipelagoError('not-found', message, {
+      hint: 'name the file of a backup; see docs/guides/disaster-recovery.md',
+    });
   }
   const { peerId } = await loadOrCreateIdentity(config.identityFile);
   const self = { name, peerId, controlAddresses: [config.listen], dataAddresses: [config.dataListen], version };

@@ -1,9 +1,9 @@
-/** The commands of docs/operating.md, as a reader types them. */
+/** The commands of docs/guides/operating.md, as a reader types them. */
 import { readFileSync } from 'node:fs';
 import type { Host } from './host.ts';
 
 export const SECTIONS = new Map(
-  readFileSync('docs/operating.md', 'utf8')
+  readFileSync('docs/guides/operating.md', 'utf8')
     .split(/^## /m)
     .slice(1)
     .map((text) => [text.slice(0, text.indexOf('\n')), text]),

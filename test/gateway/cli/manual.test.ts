@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { renderManual } from './manual.ts';
 
-const DOCUMENT = join(import.meta.dirname, '../../../docs/cli.md');
+const DOCUMENT = join(import.meta.dirname, '../../../docs/reference/cli.md');
 
-it('has every command in docs/cli.md', () => {
+it('has every command in docs/reference/cli.md', () => {
   // To write the document anew: UPDATE_DOCS=1 npx vitest run test/gateway/cli/manual.test.ts
   if (process.env['UPDATE_DOCS']) writeFileSync(DOCUMENT, renderManual());
   expect(readFileSync(DOCUMENT, 'utf8')).toBe(renderManual());

@@ -1,4 +1,4 @@
-/** docs/cli.md, made of the commands themselves. */
+/** docs/reference/cli.md, made of the commands themselves. */
 import type { Command, Option } from 'commander';
 import {
   describeOption,

@@ -61,6 +61,10 @@ export class MountTrial {
     this.tried.add(node);
     if (old.length === 0) return;
     const message = `the mount of the store's directory shows old ${old.join(', ')} after node ${node} has changed them`;
-    end(new ArchipelagoError('conflict', message, { hint: 'mount it with the options in docs/shared-directory.md' }));
+    end(
+      new ArchipelagoError('conflict', message, {
+        hint: 'mount it with the options in docs/guides/shared-directory.md',
+      }),
+    );
   }
 }

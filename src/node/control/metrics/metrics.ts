@@ -1,6 +1,6 @@
 /**
  * What `/metrics` tells, gathered anew for each scrape: what the registry, Raft and the links say here, what this
- * process has counted, and what the data process has. docs/metrics.md explains each of our own.
+ * process has counted, and what the data process has. docs/reference/metrics.md explains each of our own.
  */
 import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client';
 import type { AccountView } from '../../../api/admin.ts';

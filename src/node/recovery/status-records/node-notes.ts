@@ -204,7 +204,7 @@ export class NodeNotes {
 
 function refused(node: string, lack: string): ArchipelagoError {
   return new ArchipelagoError('corrupt', `the directory of node ${node} is an earlier copy: ${lack}`, {
-    hint: `put it back as it was last, or remove ${node} from the cluster and let a new node join; see docs/restored-nodes.md`,
+    hint: `put it back as it was last, or remove ${node} from the cluster and let a new node join; see docs/guides/restored-nodes.md`,
   });
 }
 
