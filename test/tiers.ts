@@ -46,15 +46,15 @@ export const SYSTEM = [
     'chaos/recorded-seeds/*',
     'docs/alerts',
     'gateway/cli/{attaching-qemu,transfer-qcow2}',
-    'gateway/ganeti/provider',
-    'gateway/http/tls',
+    'integrations/ganeti/provider',
+    'gateway/admin/tls',
     'gateway/nbd/{clients,silent-clients}',
-    'node/cluster/{process-threads,up-as-root}',
+    'node/local/{process-threads,up-as-root}',
     'node/front/units',
     'registry/released',
   ),
   // These need no tool, but are too slow for the fast tier.
-  ...files('chaos/fleet', 'gateway/cli/transfer', 'node/cluster/{commands,slow-up}'),
+  ...files('chaos/fleet', 'gateway/cli/transfer', 'node/local/{commands,slow-up}'),
 ];
 
 export const FAST = without(files('**/*'), SYSTEM, SYSTEM_ON_CEPH, LONG_ONLY);
