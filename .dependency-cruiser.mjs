@@ -1,30 +1,39 @@
-/**
- * The import rules of docs/design/architecture.md. Imports go one way:
- *
- *   base <- raft, net, blocker <- registry <- mapper <- volume <- objects <- gateway <- node <- chaos
- *
- * A folder of src is entered through its index.ts; tests, benches and chaos may reach inside.
- */
+/** The import rules of docs/design/architecture.md. Tests, benchmarks and the chaos harness may import any file. */
 
-/** Each layer with everything that it may import, itself aside. */
-const LAYERS = {
+const STORAGE = ['base', 'raft', 'net', 'blocker', 'registry', 'mapper', 'volume', 'objects'];
+const below = (layer) => STORAGE.slice(0, STORAGE.indexOf(layer));
+
+/** Each layer with the other layers that it may import. The list has no cycle: a layer names only earlier ones. */
+const COMPONENTS = {
   base: [],
+  terminal: ['base'],
   raft: ['base'],
   net: ['base'],
+  rpc: ['base', 'net'],
   blocker: ['base'],
-  registry: ['base', 'raft', 'net', 'blocker'],
-  mapper: ['base', 'raft', 'net', 'blocker', 'registry'],
-  volume: ['base', 'raft', 'net', 'blocker', 'registry', 'mapper'],
-  objects: ['base', 'raft', 'net', 'blocker', 'registry', 'mapper', 'volume'],
-  gateway: ['base', 'raft', 'net', 'blocker', 'registry', 'mapper', 'volume', 'objects'],
-  node: ['base', 'raft', 'net', 'blocker', 'registry', 'mapper', 'volume', 'objects', 'gateway'],
+  registry: below('registry'),
+  mapper: below('mapper'),
+  volume: below('volume'),
+  objects: below('objects'),
+  api: ['base', 'objects'],
+  'gateway/sockets': ['base', 'api'],
+  'gateway/nbd': ['base', 'volume', 'gateway/sockets'],
+  'gateway/admin': ['base', 'api', 'gateway/sockets'],
+  'gateway/object-http': ['base', 'api', 'objects', 'gateway/sockets', 'gateway/swift'],
+  'gateway/swift': ['base', 'mapper', 'objects', 'gateway/object-http'],
+  images: ['base', 'terminal', 'volume', 'gateway/nbd'],
+  integrations: ['base', 'terminal', 'api', 'gateway/sockets', 'gateway/nbd'],
+  'gateway/cli': ['base', 'terminal', 'api', 'gateway/nbd', 'images', 'integrations'],
 };
+
+/** `node` assembles the components into processes. */
+const LAYERS = { ...COMPONENTS, node: Object.keys(COMPONENTS) };
 
 /**
  * Layers that export their interface from an index.ts. The other layers are imported file by file, so that a command
  * or a child process loads only the modules that it runs.
  */
-const LIBRARIES = ['base', 'raft', 'net', 'blocker', 'registry', 'mapper', 'volume', 'objects'];
+const LIBRARIES = [...STORAGE, 'rpc'];
 
 const layerRules = Object.entries(LAYERS).map(([layer, allowed]) => ({
   name: `layer-${layer}`,
@@ -39,7 +48,7 @@ export default {
     ...layerRules,
     {
       name: 'known-layer',
-      comment: 'Every file of src lies in a layer; a new folder needs a line in LAYERS.',
+      comment: 'Every file of src belongs to a layer. A new folder needs a line in COMPONENTS.',
       severity: 'error',
       from: { path: '^src/', pathNot: `^src/(${Object.keys(LAYERS).join('|')})/` },
       to: {},
@@ -63,43 +72,42 @@ export default {
     },
     {
       name: 'src-stands-alone',
-      comment: 'What is shipped imports no test, bench, simulator or script.',
+      comment: 'Shipped code imports no test, bench, simulator or script.',
       severity: 'error',
       from: { path: '^src/' },
       to: { path: '^(test|bench|chaos|scripts|bin)/' },
     },
     {
       name: 'core-is-pure',
-      comment:
-        'A core imports its own files and base: no Node module, no package, no shell. Types of others do nothing.',
+      comment: 'A core imports its own files and base: no Node module, no package, no shell. It may import any type.',
       severity: 'error',
       from: { path: '^src/(.+)/core/' },
       to: { pathNot: ['^src/$1/core/', '^src/base/'], dependencyTypesNot: ['type-only'] },
     },
     {
       name: 'no-circles',
-      comment: 'Two files that need each other are one file, or need a third.',
+      comment: 'Imports must not form a cycle, except for types.',
       severity: 'error',
       from: {},
       to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } },
     },
     {
       name: 'resolvable',
-      comment: 'An import that leads nowhere.',
+      comment: 'Every import must resolve.',
       severity: 'error',
       from: {},
       to: { couldNotResolve: true },
     },
     {
       name: 'shipped-dependencies',
-      comment: 'What is shipped needs only what package.json lists under dependencies.',
+      comment: 'Shipped code may import only the packages under `dependencies`.',
       severity: 'error',
       from: { path: '^src/' },
       to: { dependencyTypes: ['npm-dev', 'npm-no-pkg', 'npm-unknown'], dependencyTypesNot: ['type-only'] },
     },
   ],
   options: {
-    // The TypeScript compiler in use has no programming interface; swc also tells type-only imports apart.
+    // The TypeScript compiler in use has no API. swc also recognizes type-only imports.
     parser: 'swc',
     doNotFollow: { path: 'node_modules' },
     exclude: { path: '(^|/)dist/' },

@@ -62,7 +62,7 @@ export {
 export { permissionHint } from './permissions.ts';
 export { Prng } from './prng.ts';
 export { readAhead } from './read-ahead.ts';
-export { abbreviate, escapeJsonControls } from './text.ts';
+export { abbreviate, escapeJsonControls, NOT_IN_XML } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingFigures, Timings } from './timings.ts';
 export { nextTurn, Turns } from './turns.ts';
 export { pause, withTimeout } from './waiting.ts';

@@ -18,3 +18,6 @@ export function abbreviate(text: string, maxLength: number): string {
   const half = Math.floor((maxLength - 1) / 2);
   return `${text.slice(0, half)}…${text.slice(-half)}`.toWellFormed();
 }
+
+/** Matches a character outside XML 1.0's `Char`. Not even a character reference can represent it. */
+export const NOT_IN_XML = /[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;

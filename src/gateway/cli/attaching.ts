@@ -1,7 +1,6 @@
 /** How each program is told to attach to a volume, and to come back when the node restarts. */
-import { ArchipelagoError, crc32, escapeJsonControls } from '../../base/index.ts';
+import { ArchipelagoError, crc32, escapeJsonControls, NOT_IN_XML } from '../../base/index.ts';
 import { parseNbdUri } from '../nbd/uri.ts';
-import { NOT_IN_XML } from '../object-http/xml.ts';
 
 export const ATTACH_FORMATS = ['uri', 'qemu', 'libvirt', 'ganeti'] as const;
 export type AttachFormat = (typeof ATTACH_FORMATS)[number];

@@ -1,4 +1,5 @@
 /** XML as answers have it: a few flat elements. */
+import { NOT_IN_XML } from '../../base/index.ts';
 
 export type Fields = Readonly<Record<string, string | number>>;
 
@@ -19,8 +20,6 @@ const ENTITIES: Readonly<Record<string, string>> = {
   '\r': '&#13;',
 };
 
-/** Everything outside XML 1.0's `Char`. Not even a character reference can represent it. */
-export const NOT_IN_XML = /[^\t\n\r -\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;
 const SPECIAL = new RegExp(`[&<>"'\\t\\n\\r]|${NOT_IN_XML.source}`, 'gu');
 
 /** Replaces forbidden characters with U+FFFD, so that one name does not make a whole listing unreadable. */
