@@ -65,4 +65,4 @@ export { readAhead } from './read-ahead.ts';
 export { abbreviate, escapeJsonControls, NOT_IN_XML } from './text.ts';
 export { TIMING_BOUNDS_MS, type TimingFigures, Timings } from './timings.ts';
 export { nextTurn, Turns } from './turns.ts';
-export { pause, withTimeout } from './waiting.ts';
+export { pause, retryUntil, withTimeout } from './waiting.ts';
