@@ -3,7 +3,7 @@
  * control process starts it, tells it what the registry says, and ends it; it never outlives that one.
  */
 import { Socket } from 'node:net';
-import { type Log, noMetrics, Turns } from '../../base/index.ts';
+import { type Log, Turns } from '../../base/index.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
 import { type DeviceDirectory, IoMeter } from '../../volume/index.ts';
@@ -141,7 +141,6 @@ function serveNbd({ name, nbd, ioTimeoutMs }: NodeConfig, directory: DeviceDirec
     name,
     directory,
     log,
-    metrics: noMetrics,
     clock: systemClock,
     maxConnections,
     ioTimeoutMs,
