@@ -270,7 +270,7 @@ suite('up', () => {
     const { pid } = cluster().node('n1');
     child.kill('SIGINT');
     expect(await ended).toEqual([0, null]);
-    expect(said).toContain('What to type next:');
+    expect(said).toContain('Next steps:');
     expect(existsSync(`/proc/${pid}`)).toBe(false);
     expect(existsSync(file('cluster.json'))).toBe(false);
     await cluster().up();

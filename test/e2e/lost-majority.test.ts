@@ -29,7 +29,7 @@ suite('the last node', () => {
     for (const lost of ['n2', 'n3']) renameSync(file(lost), file(`elsewhere/${lost}`));
     expect(await recover()).toMatchObject({
       status: 4,
-      error: { code: 'conflict', message: expect.stringMatching(/n1 would be the whole cluster/) },
+      error: { code: 'conflict', message: expect.stringMatching(/n1 would become the only member/) },
     });
     const { value } = await recover('--i-accept-loss');
     expect(value).toMatchObject({

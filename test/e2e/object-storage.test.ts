@@ -85,7 +85,7 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
     });
     expect((await cluster.cli(['account', 'rm', 'demo'])).error).toMatchObject({
       code: 'conflict',
-      hint: 'name one, as demo:anna',
+      hint: 'specify one as ACCOUNT:USER, for example demo:anna',
     });
     const carl = await cluster.json<Key>('account', 'key', 'carl');
     const { headers } = await fetch(carl.authUrl, { headers: { 'x-auth-user': 'demo:carl', 'x-auth-key': carl.key } });

@@ -1,4 +1,4 @@
-/** `archipelago account …`: who may use files. */
+/** `archipelago account …`: object storage accounts and their users. */
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
@@ -11,24 +11,25 @@ import { addLeaf, type Call, type CliSession } from './leaf.ts';
 import { progressOf } from './progress.ts';
 
 const FIRST_USER = 'admin';
-const NAMING = 'A user is ACCOUNT:USER, or either of both where that leaves no doubt.';
+const NAMING = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
 
-const userOption = () => new Option('--user <name>', 'the user, where the argument is an account');
+const userOption = () => new Option('--user <name>', 'user name, if the argument is an account');
 const keyOption = () =>
-  new Option('--key-file <file>', 'take the key from a file, or from standard input with -, and make none');
+  new Option('--key-file <file>', 'read the key from a file (- for standard input) instead of generating one');
 
 export function addAccountCommands(account: Command, session: CliSession): void {
   addLeaf<{ user: string; operator?: true; member?: true; reuse?: true; keyFile?: string }>(account, session, {
     usage: 'create <account>',
-    summary: 'Make an account, or another user of one, and print the key',
-    details: 'The key is shown this once. A user may do everything in the account, unless an option says otherwise.',
+    summary: 'Create an account, or add a user to one, and print the key',
+    details: 'The key is shown only once. By default the user has full access to the account.',
     options: [
-      new Option('--user <name>', 'the user').default(FIRST_USER),
-      new Option('--operator', 'of the cluster: may use every account, and sees all snapshots'),
-      new Option('--member', 'may do only what the ACLs of containers allow').conflicts('operator'),
+      new Option('--user <name>', 'user name').default(FIRST_USER),
+      new Option('--operator', 'create a cluster operator, with access to all accounts and snapshots'),
+      new Option('--member', 'limit the user to the access that container ACLs grant').conflicts('operator'),
       new Option(
         '--reuse',
-        'take over the objects, metadata and volumes of an account that has no user; its temporary URL keys are deleted',
+        'take over the objects, metadata and volumes of an account that has no user; ' +
+          'its temporary URL keys are deleted',
       ),
       keyOption(),
     ],
@@ -40,7 +41,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
         operator: options.operator === true,
         member: options.member === true,
         key: keyFrom(options.keyFile),
-        // A node of an older version refuses the field.
+        // Omitted unless set, because older nodes reject the field.
         reuse: options.reuse,
       };
       const view = await ask<KeyView>('POST', '/v1/users', body);
@@ -49,9 +50,10 @@ export function addAccountCommands(account: Command, session: CliSession): void 
   });
   addLeaf<{ all?: true }>(account, session, {
     usage: 'ls',
-    summary: 'List accounts, their users, and the space that they use',
+    summary: 'List accounts with their users and space usage',
     details:
-      'UNPACKED is the space of images that were unpacked for clones. A count is shown as ? while the object index is unavailable.',
+      'UNPACKED is the space of images that were unpacked for clones. ' +
+      'A count is shown as ? while the object index is unavailable.',
     options: [new Option('--all', 'with --json, include accounts without users, as the table does')],
     examples: ['account ls', 'account ls --json --all'],
     async run({ options, ask }) {
@@ -61,8 +63,10 @@ export function addAccountCommands(account: Command, session: CliSession): void 
   });
   addLeaf<{ user?: string; keyFile?: string }>(account, session, {
     usage: 'key <user>',
-    summary: 'Give a user another key, and print it',
-    details: `${NAMING} Of an account with several users, ${FIRST_USER} is meant. The key before, and all that was signed in with it, is worth nothing from then on.`,
+    summary: "Rotate a user's key and print the new one",
+    details:
+      `${NAMING} For an account with several users, the default is ${FIRST_USER}. ` +
+      'The old key and all tokens issued for it become invalid.',
     options: [userOption(), keyOption()],
     examples: ['account key demo:anna', 'account key demo --user anna'],
     async run({ args, options, ask }) {
@@ -74,12 +78,14 @@ export function addAccountCommands(account: Command, session: CliSession): void 
   addLeaf<{ user?: string; purge?: true }>(account, session, {
     usage: 'rm <user>',
     summary: 'Remove a user, or purge an account',
-    details: `${NAMING} An account without users keeps its objects and volumes, and serves only operators. --purge takes only an account name; it can be interrupted and repeated.`,
+    details:
+      `${NAMING} An account without users keeps its objects and volumes, and only operators can access it. ` +
+      '--purge takes an account name only; it is safe to interrupt and repeat.',
     options: [
       userOption(),
       new Option(
         '--purge',
-        "delete the account's users, keys, objects and metadata; its volumes stay, and lose its label",
+        "delete the account's users, keys, objects and metadata; its volumes are kept, without the account label",
       ).conflicts('user'),
     ],
     examples: ['account rm demo:anna', 'account rm demo --purge'],
@@ -97,7 +103,7 @@ async function purge(
   { ask, clock, asJson }: Pick<Call<unknown>, 'ask' | 'clock' | 'asJson'>,
 ): Promise<Result> {
   if (account.includes(':')) {
-    const hint = `to remove only this user, leave --purge out`;
+    const hint = 'to remove only this user, omit --purge';
     throw new ArchipelagoError('invalid-argument', `--purge takes an account name, and '${account}' names a user`, {
       hint,
     });
@@ -124,8 +130,8 @@ async function purge(
 }
 
 /**
- * A single word is an account where there is one of that name, else a user. `usual` is who is meant of an account with
- * several.
+ * Resolves a name to a user. A single word is an account if one has that name, and otherwise a user. `usual` is the
+ * default user of an account with several users.
  */
 async function userPath(
   ask: Call<unknown>['ask'],
@@ -146,14 +152,14 @@ async function userPath(
     throw new ArchipelagoError('not-found', `there is no account or user '${named}'`, {
       hint: 'list them with `archipelago account ls`',
     });
-  throw new ArchipelagoError('conflict', `'${named}' may be ${fitting.length} users`, {
-    hint: `name one, as ${fullName(fitting[0]!)}`,
+  throw new ArchipelagoError('conflict', `'${named}' is ambiguous: it matches ${fitting.length} users`, {
+    hint: `specify one as ACCOUNT:USER, for example ${fullName(fitting[0]!)}`,
   });
 }
 
 const fullName = ({ account, user }: UserView) => `${account}:${user}`;
 
-/** Not from the command line, which every user of the host can read. */
+/** Reads a key from a file. Keys are never arguments, because every local user can read the command line. */
 function keyFrom(file: string | undefined): string | null {
   if (file === undefined) return null;
   const source = file === '-' ? 'standard input' : file;
@@ -180,19 +186,22 @@ function keySheet({ account, user, key, authUrl }: KeyView): string {
   const credentials = sheet([
     ['user', `${account}:${user}`],
     ['key', key],
-    ['sign in at', authUrl ?? 'no address: this node has no objects.listen in node.toml'],
+    ['auth URL', authUrl ?? "none: objects.listen is not set in this node's node.toml"],
   ]);
   if (authUrl === null) return credentials;
-  return `${credentials}\n\nexport ST_AUTH=${quoted(authUrl)} ST_USER=${quoted(`${account}:${user}`)} ST_KEY=${quoted(key)}`;
+  return (
+    `${credentials}\n\nexport ST_AUTH=${quoted(authUrl)} ST_USER=${quoted(`${account}:${user}`)} ` +
+    `ST_KEY=${quoted(key)}`
+  );
 }
 
-/** A user with the usage of the whole account, or an account that has no user. */
+/** A user with the usage of the whole account, or an account without users. */
 type AccountRow = (UserView | { account: string; user: null }) & Partial<Omit<AccountView, 'account' | 'users'>>;
 
 async function accountRows(ask: Call<unknown>['ask']): Promise<AccountRow[]> {
   const users = await ask<UserView[]>('GET', '/v1/users');
   const accounts = await ask<AccountView[]>('GET', '/v1/accounts').catch((error: unknown) => {
-    // A node of an older version does not have this route.
+    // Older nodes do not have this route.
     if (ArchipelagoError.from(error, 'listing accounts').code === 'not-found') return null;
     throw error;
   });
@@ -207,7 +216,7 @@ async function accountRows(ask: Call<unknown>['ask']): Promise<AccountRow[]> {
 }
 
 function accountTable(rows: readonly AccountRow[]): string {
-  if (rows.length === 0) return 'No accounts. Make one with `archipelago account create NAME`.';
+  if (rows.length === 0) return 'No accounts. Create one with `archipelago account create NAME`.';
   const shown = (value: number | null | undefined, format: (value: number) => string) =>
     typeof value === 'number' ? format(value) : '?';
   const cells = rows.map((row, place) => {
@@ -224,5 +233,5 @@ function accountTable(rows: readonly AccountRow[]): string {
     return [row.account, ...user, ...(rows[place - 1]?.account === row.account ? usage.map(() => '') : usage)];
   });
   const usageColumns = ['OBJECTS', 'SIZE', 'UNPACKED', 'VOLUMES'];
-  return table(['ACCOUNT', 'USER', 'ROLE', 'KEY OF', ...usageColumns], cells, usageColumns);
+  return table(['ACCOUNT', 'USER', 'ROLE', 'KEY CHANGED', ...usageColumns], cells, usageColumns);
 }

@@ -1,11 +1,11 @@
-/** How each program is told to attach to a volume, and to come back when the node restarts. */
+/** Client configuration snippets that attach a volume and reconnect after a node restart. */
 import { ArchipelagoError, crc32, escapeJsonControls, NOT_IN_XML } from '../../base/index.ts';
 import { parseNbdUri } from '../nbd/uri.ts';
 
 export const ATTACH_FORMATS = ['uri', 'qemu', 'libvirt', 'ganeti'] as const;
 export type AttachFormat = (typeof ATTACH_FORMATS)[number];
 
-/** `reconnectSeconds`: for how long the program tries to reach a node that has gone, while its guest waits. */
+/** Renders the snippet. `reconnectSeconds` is how long the client tries to reconnect while guest I/O is paused. */
 export function attachText(format: AttachFormat, uri: string, reconnectSeconds: number): string {
   if (format === 'uri') return uri;
   const target = parseNbdUri(uri);
@@ -29,12 +29,12 @@ export function attachText(format: AttachFormat, uri: string, reconnectSeconds: 
     ? { type: 'unix', path: target.socket }
     : { type: 'inet', host: target.host, port: String(target.port) };
   const node = { driver: 'nbd', server, export: target.exportName, 'reconnect-delay': reconnectSeconds };
-  // QEMU wants a name of at most 31 plain characters for each, and no name twice.
+  // QEMU requires unique node names of at most 31 plain characters.
   if (format === 'qemu') {
     const name = `volume-${crc32(Buffer.from(target.exportName)).toString(16).padStart(8, '0')}`;
     return escapeJsonControls(JSON.stringify({ 'node-name': name, ...node }));
   }
-  // Ganeti makes it the value of `file=`, where a comma is written twice.
+  // Ganeti passes this as the value of `file=`, where commas must be doubled.
   return `json:${escapeJsonControls(JSON.stringify({ driver: 'raw', file: node }))}`.replaceAll(',', ',,');
 }
 
@@ -42,7 +42,8 @@ function xml(text: string): string {
   const forbidden = NOT_IN_XML.exec(text)?.[0];
   if (forbidden !== undefined) {
     const code = `U+${forbidden.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
-    const hint = 'for a volume, give its id instead of its name, as id:42; `archipelago volume info` shows the id';
+    const hint =
+      'specify the volume by id instead of by name, for example id:42; `archipelago volume info` shows the id';
     throw new ArchipelagoError('invalid-argument', `'${text}' contains ${code}, which libvirt's XML cannot represent`, {
       hint,
     });

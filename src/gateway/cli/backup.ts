@@ -1,4 +1,4 @@
-/** `archipelago cluster backup`: what the cluster knows of its volumes, in a file. */
+/** `archipelago cluster backup`: writes a registry backup to a file. */
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
@@ -11,10 +11,12 @@ import { addLeaf, type CliSession } from './leaf.ts';
 export function addBackupCommand(cluster: Command, session: CliSession): void {
   addLeaf(cluster, session, {
     usage: 'backup <file>',
-    summary: 'Write to a file what the cluster knows of its volumes',
+    summary: 'Back up the registry (cluster metadata) to a file',
     details:
-      'Names, sizes, snapshots and nodes, not the data, which is in the store. The file is replaced when all has been written beside it; - is for ' +
-      'standard output. The store has a copy too, which is newer: a file is for the day on which that is damaged.',
+      'The backup contains the names and sizes of volumes and snapshots, and the list of nodes. It does not ' +
+      'contain volume data, which is in the store. The file is replaced atomically; use - for standard output. ' +
+      'The cluster also keeps a more recent registry backup in the store, so the file is needed only if that one ' +
+      'is damaged.',
     examples: [
       'cluster backup /mnt/backup/archipelago.gz',
       'archipelago cluster backup - | ssh backup "cat > archipelago.gz"',
@@ -29,13 +31,15 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
       }
       await replaceFile(file, bytes);
       const { volumes, snapshots, index, savedAt } = view;
-      const text = `Wrote ${visible(file)}: ${volumes} volumes and ${snapshots} snapshots as of ${savedAt}, entry ${index} of the log.`;
+      const text =
+        `Wrote ${visible(file)}: ${volumes} volumes and ${snapshots} snapshots as of ` +
+        `${savedAt}, log index ${index}.`;
       return { json: { file: resolve(file), ...view }, text };
     },
   });
 }
 
-/** Readers see the old content or the new, also after a power failure. */
+/** Replaces a file atomically: readers see the old or the new content, even after a power failure. */
 async function replaceFile(file: string, bytes: Uint8Array): Promise<void> {
   const folder = dirname(resolve(file));
   const written = join(folder, `.archipelago-${process.pid}.new`);
@@ -51,7 +55,7 @@ async function replaceFile(file: string, bytes: Uint8Array): Promise<void> {
   } catch (error) {
     await rm(written, { force: true });
     if ((error as NodeJS.ErrnoException).code === 'ENOENT')
-      throw new ArchipelagoError('not-found', `there is no folder for ${file}`, { cause: error });
+      throw new ArchipelagoError('not-found', `the directory of ${file} does not exist`, { cause: error });
     throw ArchipelagoError.from(error, `writing ${file}`);
   }
 }

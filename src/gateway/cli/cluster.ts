@@ -1,6 +1,6 @@
 /**
- * `archipelago cluster …`, `node …`, `up` and `down`. What starts and stops daemons is handed in: this folder knows
- * nothing of them.
+ * `archipelago cluster …`, `node …`, `up` and `down`. The handlers that start and stop daemons are injected, because
+ * the CLI must not import src/node.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { ClusterView } from '../../api/admin.ts';
@@ -27,7 +27,7 @@ const DEFAULT_DIRECTORY = './archipelago-data';
 
 export type { CliOutput };
 
-/** Where the store `rados` is; null where the command line says nothing. */
+/** Location of a `rados` store. A field is null if its option was not given. */
 export interface CephOptions {
   conf: string | null;
   user: string | null;
@@ -41,17 +41,17 @@ export interface UpOptions {
   nodes: number | null;
   store: string | null;
   ceph: CephOptions;
-  /** Where nodes of other hosts reach the first one. */
+  /** Address at which nodes on other hosts reach the first node. */
   listen: string | null;
   storeDirectory: string | null;
   detach: boolean;
-  /** Leaves the feature level as it is, so that an older version can go on with the cluster. */
+  /** Keeps the current feature level, so that the cluster can still be downgraded. */
   keepLevel: boolean;
   /** Limit for the whole start; null waits as long as the nodes make progress. */
   timeoutMs: number | null;
 }
 
-/** As commander calls the options. */
+/** The options under commander's names. */
 interface UpFlags extends CephFlags {
   nodes?: number;
   data: string;
@@ -76,7 +76,7 @@ export interface JoinOptions extends Partial<ServiceOptions> {
 }
 
 export interface StartOptions {
-  /** The daemon waits for the front that keeps its connections. */
+  /** Wait for the node's front (its NBD connection holder). */
   front: boolean;
   /** A new cluster stays at feature level 1. */
   keepLevel: boolean;
@@ -85,7 +85,7 @@ export interface StartOptions {
 export interface CliHandlers {
   /** Runs one daemon until it is stopped. */
   start(configFile: string, options: StartOptions): Promise<void>;
-  /** Keeps a node's connections until it is stopped. */
+  /** Runs the front, which holds a node's NBD connections, until it is stopped. */
   front(configFile: string): Promise<void>;
   up(options: UpOptions, output: CliOutput): Promise<void>;
   down(directory: string, output: CliOutput): Promise<void>;
@@ -97,32 +97,33 @@ export interface CliHandlers {
   readonly restore: Restore;
 }
 
-/** Returns the group `cluster`, which has more commands in `members.ts`. */
+/** Returns the `cluster` group, to which `members.ts` adds more commands. */
 export function addClusterCommands(program: Command, session: CliSession, handlers: CliHandlers): Command {
   addStarting(program, session, handlers);
-  const cluster = addGroup(program, 'cluster', 'The cluster as a whole');
+  const cluster = addGroup(program, 'cluster', 'Manage cluster membership, upgrades and backups');
   addInit(cluster, session, handlers);
   addLeaf(cluster, session, {
     usage: 'status',
-    summary: 'Show nodes, leader, quorum and store',
-    details: 'Answered without a quorum too.',
+    summary: 'Show cluster health: nodes, leader, quorum and store',
+    details: 'Also works without a quorum.',
     examples: ['cluster status', 'cluster status --node n2 --json'],
     async run({ ask }) {
       const view = await ask<ClusterView>('GET', '/v1/cluster');
       return { json: view, text: clusterReport(view) };
     },
   });
-  const node = addGroup(program, 'node', 'Single nodes');
+  const node = addGroup(program, 'node', 'Run, drain and recover individual nodes');
   addLeaf<{ config: string; front?: true; keepLevel?: true }>(node, session, {
     usage: 'start',
-    summary: 'Run one daemon in the foreground',
-    details: 'For systemd and containers. SIGTERM hands its volumes over to other nodes and stops it.',
+    summary: 'Run a node in the foreground',
+    details:
+      'Intended for systemd and containers. On SIGTERM the node hands its volumes over to other nodes and exits.',
     options: [
       configOption(),
-      new Option('--front', "wait for the node's `node front`, so that no restart closes a connection"),
+      new Option('--front', "wait for this node's `node front`, so that restarts never close NBD connections"),
       new Option(
         '--keep-level',
-        'on all first members of a new cluster: stay at feature level 1, so that older versions can join',
+        'keep a new cluster at feature level 1, so that older versions can join; set it on all initial members',
       ),
     ],
     examples: ['node start --config /etc/archipelago/node.toml'],
@@ -134,9 +135,10 @@ export function addClusterCommands(program: Command, session: CliSession, handle
   });
   addLeaf<{ config: string }>(node, session, {
     usage: 'front',
-    summary: "Keep a node's NBD connections while it restarts",
+    summary: "Hold a node's NBD connections open across restarts",
     details:
-      'A service of its own, started before `node start` and with the same configuration; see docs/guides/guests.md.',
+      'Run the front as a separate service with the same configuration, and start it before `node start`. ' +
+      'See docs/guides/guests.md.',
     options: [configOption()],
     examples: ['node front --config /etc/archipelago/node.toml'],
     local: true,
@@ -150,9 +152,10 @@ export function addClusterCommands(program: Command, session: CliSession, handle
   addRecover(node, session, handlers.recover);
   addLeaf(node, session, {
     usage: 'drain <node>',
-    summary: 'Hand all volumes of a node over to the others',
+    summary: "Hand all of a node's volumes over to other nodes",
     details:
-      'The object index moves too. Until it is restarted, the node takes the index back only if all other nodes are drained or unreachable.',
+      'The object index moves too. ' +
+      'Until the node restarts, it takes the index back only if all other nodes are drained or unreachable.',
     examples: ['node drain n2'],
     async run({ args, ask }) {
       const view = await ask<{ node: string; moved: number }>('POST', '/v1/node/drain', { node: args[0]! });
@@ -163,39 +166,41 @@ export function addClusterCommands(program: Command, session: CliSession, handle
 }
 
 const configOption = () =>
-  new Option('--config <file>', 'its node.toml; see docs/reference/configuration.md').makeOptionMandatory();
+  new Option('--config <file>', 'path to node.toml; see docs/reference/configuration.md').makeOptionMandatory();
 
-const dataOption = () => new Option('--data <dir>', 'the directory of the cluster').default(DEFAULT_DIRECTORY);
+const dataOption = () => new Option('--data <dir>', 'cluster data directory').default(DEFAULT_DIRECTORY);
 
 function addStarting(program: Command, session: CliSession, handlers: CliHandlers): void {
   addLeaf<UpFlags>(program, session, {
     usage: 'up',
-    summary: 'Start a cluster on this host, or go on with one',
+    summary: 'Start or resume a cluster on this host',
     details:
-      'The first run creates the directory and a cluster at the newest feature level. A slow start prints its progress on standard error. Without ' +
-      '--detach it runs until Ctrl-C. For a node that systemd runs, use `cluster init`.',
+      'The first run creates the data directory and a cluster at the latest feature level. A slow start reports ' +
+      'progress on standard error. Without --detach the cluster runs until Ctrl-C. To run a node under systemd, ' +
+      'use `cluster init`.',
     options: [
-      new Option('--nodes <count>', '1, 3, 5 or 7 (default: 3)').argParser(wholeNumber),
+      new Option('--nodes <count>', 'number of nodes: 1, 3, 5 or 7 (default: 3)').argParser(wholeNumber),
       dataOption(),
-      new Option('--store <kind>', 'file, memory (one node only) or rados (default: file)').choices([
+      new Option('--store <kind>', 'store backend; memory supports one node only (default: file)').choices([
         'file',
         'memory',
         'rados',
       ]),
-      new Option('--store-directory <dir>', 'where the store `file` is (default: in the data directory)'),
+      new Option('--store-directory <dir>', 'directory of the `file` store (default: inside the data directory)'),
       new Option(
         '--listen <multiaddr>',
-        'for a first node that others of other hosts join: where they reach it, as /ip4/10.0.0.1/tcp/7001',
+        'address at which nodes on other hosts reach the first node, for example /ip4/10.0.0.1/tcp/7001',
       ),
-      ...cephOptions("Ceph's configuration, for --store rados"),
-      new Option('--detach', 'return as soon as the cluster has a leader and every node answers'),
+      ...cephOptions('Ceph configuration file, for --store rados'),
+      new Option('--detach', 'run in the background, and return when the cluster has a leader and every node responds'),
       new Option(
         '--timeout <time>',
-        'give up if the cluster is not ready by then: seconds, or a number with s, m, h or d (default: wait while the nodes make progress)',
+        'fail if the cluster is not ready within this time: seconds, or a number with s, m, h or d (default: ' +
+          'wait while the nodes make progress)',
       ),
       new Option(
         '--keep-level',
-        'after an upgrade: use nothing new yet, so that the older version can go on with the cluster',
+        'do not raise the feature level after an upgrade, so that a downgrade remains possible',
       ),
     ],
     examples: [
@@ -228,8 +233,8 @@ function addStarting(program: Command, session: CliSession, handlers: CliHandler
   });
   addLeaf<{ data: string }>(program, session, {
     usage: 'down',
-    summary: 'Stop the cluster of a directory, cleanly',
-    details: 'Its data stays; `archipelago up` goes on with it.',
+    summary: 'Gracefully stop a cluster started with `up`',
+    details: 'The data is kept; `archipelago up` starts the cluster again.',
     options: [dataOption()],
     examples: ['down', 'down --data /srv/archipelago'],
     local: true,

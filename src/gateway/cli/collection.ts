@@ -1,4 +1,4 @@
-/** `archipelago gc …`: removing from the store what nothing refers to any more. */
+/** `archipelago gc …`: garbage collection of unreferenced objects in the store. */
 import { type Command, Option } from 'commander';
 import type { AdoptionView, CollectionView, FinishedCollectionView } from '../../api/admin.ts';
 import { condition } from '../../api/client.ts';
@@ -11,21 +11,24 @@ import { interruptible, progressOf } from './progress.ts';
 
 const POLL_MS = 200;
 const DOUBTFUL_ADVICE =
-  'Decide about what is not served: `volume check`, then `volume accept` or `volume rm`. For /files: `objects check`.';
+  'Doubtful volumes are not served. Run `volume check` on each, then `volume accept` or `volume rm`. ' +
+  'For /files, run `objects check`.';
 
 export function addCollectionCommands(program: Command, session: CliSession): void {
-  const gc = addGroup(program, 'gc', 'Collection of what nothing refers to any more');
+  const gc = addGroup(program, 'gc', 'Run and monitor garbage collection');
   addAdopt(gc, session);
   addLeaf<{ now?: true }>(gc, session, {
     usage: 'run',
-    summary: 'Free the space of removed volumes and snapshots now',
+    summary: 'Run garbage collection to reclaim space',
     details:
-      'Waits until it is done. The cluster does so by itself, too, after removals and from time to time. Deleted files are kept for two hours, for those who still read them.',
-    options: [new Option('--now', 'free the room of deleted files too, and cut off those who still read them')],
+      'Reclaims the space of removed volumes, snapshots and objects, and waits until the cycle ends. Garbage ' +
+      'collection also runs automatically, after removals and periodically. The data of deleted objects is kept ' +
+      'for two hours, so that running downloads can finish.',
+    options: [new Option('--now', 'also reclaim recently deleted objects; running downloads of them fail')],
     examples: ['gc run', 'gc run --now --json'],
     async run({ options, ask, clock, asJson }) {
       const path = `/v1/gc${condition('now', options.now)}`;
-      const done = await interruptible('waiting for the collection', (signal) =>
+      const done = await interruptible('waiting for garbage collection', (signal) =>
         waitForCycle(ask, path, clock, asJson, signal),
       );
       return { json: done, text: `Freed ${freedText(done)}.` };
@@ -33,7 +36,7 @@ export function addCollectionCommands(program: Command, session: CliSession): vo
   });
   addLeaf(gc, session, {
     usage: 'status',
-    summary: 'Show the collection that runs, the last one, and what was freed in all',
+    summary: 'Show the running and the last GC cycle, and the total space freed',
     examples: ['gc status', 'gc status --json'],
     async run({ ask }) {
       const view = await ask<CollectionView>('GET', '/v1/gc');
@@ -45,15 +48,16 @@ export function addCollectionCommands(program: Command, session: CliSession): vo
 function addAdopt(gc: Command, session: CliSession): void {
   addLeaf<{ dryRun?: true; iAcceptLoss?: true }>(gc, session, {
     usage: 'adopt',
-    summary: 'After a recovery: take in what the store has and the registry does not know',
+    summary: 'After a recovery, adopt volumes that are in the store but not in the registry',
     details:
-      'Names, sizes and snapshots come from the copy of the registry that the store has. Collection goes on then, and removes nothing that was taken in. ' +
-      'It may be repeated.',
+      'Names, sizes and snapshots are taken from the registry backup in the store. ' +
+      'Garbage collection then resumes, and keeps all adopted data. The command is idempotent.',
     options: [
-      new Option('--dry-run', 'only show the plan'),
+      new Option('--dry-run', 'show the plan without changing anything'),
       new Option(
         '--i-accept-loss',
-        'give up unreadable logs of unknown volumes and, if the store has no copy, snapshots that the registry does not know',
+        'discard unreadable logs of unknown volumes and, if the store has no registry ' +
+          'backup, snapshots that are not in the registry',
       ),
     ],
     examples: ['gc adopt --dry-run', 'gc adopt'],
@@ -76,38 +80,36 @@ function adoptionReport({
   secretRotated,
   collects,
 }: AdoptionView): string {
-  const taken = (name: string, was: string) => (name === was ? 'taken in' : `taken in; it was '${was}'`);
+  const taken = (name: string, was: string) => (name === was ? 'adopted' : `adopted; formerly '${was}'`);
   const rows = [
     ...adopted.map(({ name, was, kind, size, from }) => [
       name,
       kind,
       formatSize(size),
-      from === 'log' ? 'found by its data alone' : taken(name, was),
+      from === 'log' ? 'adopted from its data alone' : taken(name, was),
     ]),
     ...changed.map(({ name, was, kind, size }) => [
       name,
       kind,
       formatSize(size),
-      name === was ? 'has its newer size, labels or data' : `has its new name; it was '${was}'`,
+      name === was ? 'size, labels or data updated' : `renamed; formerly '${was}'`,
     ]),
-    ...gone.map(({ name, kind, reason }) => [name, kind, '-', `given up: ${reason}`]),
+    ...gone.map(({ name, kind, reason }) => [name, kind, '-', `discarded: ${reason}`]),
     ...doubtful.map(({ name, kind, reason }) => [name, kind, '-', `kept, not served: ${reason}`]),
     ...users.map(({ account, name, change }) => [
       `${account}:${name}`,
       'user',
       '-',
-      change === 'key' ? 'has its newer key' : change,
+      change === 'key' ? 'key updated' : change,
     ]),
-    ...(secretRotated ? [['token signing secret', 'secret', '-', 'has its newer value']] : []),
+    ...(secretRotated ? [['token signing secret', 'secret', '-', 'value updated']] : []),
   ];
   return [
     ...problems.map((problem) => `Not used: ${visible(problem)}`),
-    ...(copy === null ? [] : [`The store's copy of the registry is of ${copy.savedAt}.`]),
-    rows.length === 0
-      ? 'There is nothing to take in.'
-      : table(['NAME', 'KIND', 'SIZE', 'WHAT BECOMES OF IT'], rows, ['SIZE']),
+    ...(copy === null ? [] : [`The registry backup in the store was saved at ${copy.savedAt}.`]),
+    rows.length === 0 ? 'There is nothing to adopt.' : table(['NAME', 'KIND', 'SIZE', 'OUTCOME'], rows, ['SIZE']),
     ...(doubtful.length === 0 ? [] : [DOUBTFUL_ADVICE]),
-    collects ? 'Collection runs.' : 'Nothing was changed yet, and nothing is collected.',
+    collects ? 'Garbage collection is enabled.' : 'Nothing was changed yet, and garbage collection is suspended.',
   ].join('\n');
 }
 
@@ -144,7 +146,8 @@ function collectionReport({ running, last, cycles, freedBytes, freedObjects }: C
   const now =
     running === null
       ? 'nothing'
-      : `cycle ${running.cycle} at ${running.node}, ${running.phase}: ${running.volumesRead} of ${running.volumes} maps read, ${freedText(running)} freed`;
+      : `cycle ${running.cycle} at ${running.node}, ${running.phase}: ` +
+        `${running.volumesRead} of ${running.volumes} maps read, ${freedText(running)} freed`;
   const before =
     last === null
       ? 'none yet'
@@ -152,6 +155,6 @@ function collectionReport({ running, last, cycles, freedBytes, freedObjects }: C
   return sheet([
     ['running', now],
     ['last', before],
-    ['in all', `${freedText({ freedBytes, freedObjects })} freed by ${cycles} cycle${cycles === 1 ? '' : 's'}`],
+    ['total', `${freedText({ freedBytes, freedObjects })} freed by ${cycles} cycle${cycles === 1 ? '' : 's'}`],
   ]);
 }

@@ -1,7 +1,6 @@
 /**
- * Shell completion. The scripts ask the program itself for candidates, so they know every command and the names of
- * volumes, and need no update. Names are handed to the shell as data, never expanded by it: a volume may be called
- * `$(reboot)`.
+ * Shell completion. The scripts call the CLI for candidates, so they cover every command and volume name and never need
+ * an update. The shell receives names as data and must not expand them: a volume may be called `$(reboot)`.
  */
 import type { Argument, Command } from 'commander';
 import type { ClusterView, VolumeView } from '../../api/admin.ts';
@@ -47,14 +46,14 @@ export function addCompletion(program: Command, session: CliSession): void {
   const shells = Object.keys(SCRIPTS);
   addLeaf(program, session, {
     usage: 'completion <shell>',
-    summary: 'Print the completion script for bash, zsh or fish',
+    summary: 'Print the shell completion script for bash, zsh or fish',
     examples: ['completion bash > /etc/bash_completion.d/archipelago', 'completion fish | source'],
     local: true,
     async run({ args }) {
       const script = SCRIPTS[args[0]!];
       if (script === undefined)
         throw new ArchipelagoError('invalid-argument', `no completion for '${args[0]}'`, {
-          hint: `there is one for ${shells.join(', ')}`,
+          hint: `supported shells: ${shells.join(', ')}`,
         });
       return { json: { shell: args[0], script }, text: script.trimEnd() };
     },
@@ -68,7 +67,7 @@ export function addCompletion(program: Command, session: CliSession): void {
     });
 }
 
-/** What the last word may become; nothing where a file name, or anything at all, may stand. */
+/** Returns the completions of the last word; none where a file name or free text is expected. */
 async function candidatesFor(program: Command, words: readonly string[], session: CliSession): Promise<string[]> {
   const current = words.at(-1) ?? '';
   const { command, values, pending } = walk(program, words.slice(0, -1));
@@ -92,7 +91,7 @@ async function candidatesFor(program: Command, words: readonly string[], session
   );
 }
 
-/** Follows the words before the current one: into commands, over options and their values. */
+/** Parses the preceding words: descends into subcommands, and skips options and their values. */
 function walk(
   program: Command,
   words: readonly string[],
@@ -102,7 +101,7 @@ function walk(
   let pending: string | null = null;
   for (const word of words) {
     if (pending !== null) {
-      // Remembered, so that names are asked of the node that the line names.
+      // Store the value, so that names are fetched from the node that the command line selects.
       command.setOptionValue(pending.replace(/^--/, ''), word);
       pending = null;
       continue;
@@ -142,7 +141,7 @@ async function ask<T>(path: string, options: LocateOptions, { clock }: CliSessio
     const client = await connect({ socket: options.socket }, clock, surroundings());
     return await client.call<T>('GET', path, undefined, { timeoutMs: 1_000 });
   } catch {
-    // Whoever presses Tab wants no error in the middle of the line.
+    // Completion must not print an error in the middle of the command line.
     return null;
   }
 }

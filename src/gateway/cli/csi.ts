@@ -1,4 +1,4 @@
-/** `archipelago csi`: volumes for Kubernetes. */
+/** `archipelago csi`: the Kubernetes CSI driver. */
 import { type Command, Option } from 'commander';
 import type { DriverOptions } from '../../integrations/csi/server.ts';
 import { visible } from '../../terminal/text.ts';
@@ -7,18 +7,20 @@ import { addLeaf, type CliSession } from './leaf.ts';
 export function addCsiCommand(program: Command, session: CliSession, version: string): void {
   addLeaf<Pick<DriverOptions, 'endpoint' | 'mode'>>(program, session, {
     usage: 'csi',
-    summary: 'Serve volumes to Kubernetes',
+    summary: 'Run the Kubernetes CSI driver',
     details:
-      'Runs in the foreground, beside a node of the cluster, as the manifests in `kubernetes/` start it: docs/guides/kubernetes.md. With --mode controller it exits when its node has been down for 20 seconds, so that another controller takes over.',
+      'Runs in the foreground on a host that has a node; the manifests in `kubernetes/` start it. With --mode ' +
+      'controller it exits when its node has been down for 20 seconds, so that another controller takes over. ' +
+      'See docs/guides/kubernetes.md.',
     options: [
-      new Option('--endpoint <address>', 'the socket to serve on').env('CSI_ENDPOINT').default('unix:///csi/csi.sock'),
-      new Option('--mode <mode>', 'what to serve: requests about all nodes, about this host, or both')
-        .choices(['controller', 'node', 'both'])
-        .default('both'),
+      new Option('--endpoint <address>', 'Unix socket to listen on')
+        .env('CSI_ENDPOINT')
+        .default('unix:///csi/csi.sock'),
+      new Option('--mode <mode>', 'CSI services to provide').choices(['controller', 'node', 'both']).default('both'),
     ],
     examples: ['csi --endpoint unix:///var/lib/kubelet/plugins/csi.archipelago/csi.sock --mode node'],
     async run({ options: { endpoint, mode }, client, clock }) {
-      // Other commands have no use for gRPC.
+      // Imported lazily: no other command needs gRPC.
       const { startDriver } = await import('../../integrations/csi/server.ts');
       const note = (line: string) =>
         void process.stderr.write(`${new Date(clock.wallMs()).toISOString()} ${visible(line)}\n`);

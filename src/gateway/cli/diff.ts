@@ -1,4 +1,4 @@
-/** `archipelago volume diff`: printed as it comes, however much differs. */
+/** `archipelago volume diff`. The output is streamed, because the number of extents is unbounded. */
 import type { Command } from 'commander';
 import type { DiffView } from '../../api/admin.ts';
 import { volumePath } from '../../api/client.ts';
@@ -7,16 +7,17 @@ import { checkedName } from './volume-names.ts';
 
 type DiffExtent = DiffView['extents'][number];
 
-/** Of numbers in the table: offsets of a petabyte have 16 digits. */
+/** Width of the numeric columns: petabyte offsets have 16 digits. */
 const COLUMN_WIDTH = 18;
 
 export function addDiffCommand(volume: Command, session: CliSession): void {
   addLeaf(volume, session, {
     usage: 'diff <snapshot> <volume>',
-    summary: 'List what differs between a snapshot and another one, or a volume',
+    summary: 'List the changed extents between a snapshot and a volume or another snapshot',
     details:
-      'Told from the maps, without reading data: bytes outside of the extents are equal, those inside may be. Extents lie within the second ' +
-      'one; where the first is shorter it counts as zeros. A volume is looked at in one moment.',
+      'Compares block maps and reads no data: bytes outside the listed extents are identical, and bytes inside ' +
+      'them may differ. Extents cover only the size of the second argument; if the first is smaller, it is ' +
+      'padded with zeros. A volume is compared at a single point in time.',
     examples: ['volume diff disk1@monday disk1@tuesday', 'volume diff disk1@monday disk1 --json'],
     async run({ args, ask, asJson }) {
       const [from, to] = [checkedName(args[0]!, 'snapshot'), checkedName(args[1]!)];
@@ -28,7 +29,7 @@ export function addDiffCommand(volume: Command, session: CliSession): void {
   });
 }
 
-/** All pages as one sequence, neighbours joined. */
+/** Yields the extents of all pages, merging adjacent ones. */
 async function* extentsOf(from: string, to: string, ask: Call<object>['ask']): AsyncGenerator<DiffExtent> {
   let open = null as DiffExtent | null;
   let cursor: string | null = null;
@@ -56,7 +57,7 @@ interface Printer {
   end(): string;
 }
 
-/** One JSON value in all. */
+/** Prints all extents as one JSON array. */
 function jsonPrinter(): Printer {
   let before = '[';
   return {
@@ -80,11 +81,11 @@ function tablePrinter(): Printer {
       bytes += length;
       return header + line([String(offset), String(length), zero ? 'zeros' : 'data']);
     },
-    end: () => (count === 0 ? 'Nothing differs.\n' : `${count} extent${count === 1 ? '' : 's'}, ${bytes} bytes.\n`),
+    end: () => (count === 0 ? 'No differences.\n' : `${count} extent${count === 1 ? '' : 's'}, ${bytes} bytes.\n`),
   };
 }
 
-/** Resolves when it was taken; to false when nobody takes any more, which `watchOutput` tells. */
+/** Resolves when the text is written; to false if standard output has failed, which `watchOutput` reports. */
 function write(text: string): Promise<boolean> {
   return new Promise((resolve) => process.stdout.write(text, (error) => resolve(error == null)));
 }

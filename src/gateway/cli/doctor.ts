@@ -4,7 +4,7 @@ import type { LocateOptions } from '../../api/locate.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
-/** Worst first. `unchecked`: the check could not run. Only notes leave the exit status at 0. */
+/** Most severe first. `unchecked` means that the check could not run. Only notes leave the exit status at 0. */
 const SEVERITIES = ['error', 'warning', 'unchecked', 'note'] as const;
 const WIDTH = 100;
 
@@ -28,7 +28,7 @@ export type CheckName =
 export interface Finding {
   readonly check: CheckName;
   readonly severity: (typeof SEVERITIES)[number];
-  /** What was observed. */
+  /** The observed condition. */
   readonly finding: string;
   /** Why it matters, or why the check could not run. */
   readonly reason: string;
@@ -44,11 +44,12 @@ export type Doctor = (options: DoctorOptions) => Promise<Finding[]>;
 export function addDoctorCommand(program: Command, session: CliSession, doctor: Doctor): void {
   addLeaf<{ config?: string }>(program, session, {
     usage: 'doctor',
-    summary: 'Check this host and its cluster, and show how to fix each problem',
+    summary: 'Diagnose this host and its cluster, and suggest fixes',
     details:
-      'Checks nodes, quorum, versions, clocks, file limits, the disk of the Raft log, garbage collection, the store, Ceph, sockets, systemd units, ' +
-      'kernel modules and tools. It changes nothing, and works while the node is down. Exits 1 if it finds an error or a warning, or cannot run a check.',
-    options: [new Option('--config <file>', 'the node.toml of a node that is down and is not in a default directory')],
+      "Checks nodes, quorum, versions, clocks, open file limits, the Raft log's disk, garbage collection, the " +
+      'store, Ceph, sockets, systemd units, kernel modules and tools. It changes nothing, and also works while ' +
+      'the node is down. Exits with status 1 if it finds an error or a warning, or cannot run a check.',
+    options: [new Option('--config <file>', 'path to node.toml, for a stopped node outside the default directories')],
     examples: ['doctor', 'doctor --json', 'doctor --config /etc/archipelago/node.toml'],
     async run({ options }) {
       const findings = (await doctor(options)).toSorted(
@@ -86,7 +87,7 @@ function report(findings: readonly Finding[]): string {
   ].join('\n\n');
 }
 
-/** A command in backquotes stays on one line, so that it can be copied. */
+/** Wraps text, keeping each command in backquotes on one line so that it can be copied. */
 function wrap(label: string, text: string): string {
   const lines: string[] = [];
   let line = label.trimEnd();

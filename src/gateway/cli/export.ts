@@ -1,4 +1,4 @@
-/** `volume export`: reads a volume through a snapshot of its own, so that I/O may go on meanwhile. */
+/** `volume export`. A volume is read through a temporary snapshot, so I/O can continue during the export. */
 import { randomBytes } from 'node:crypto';
 import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import { type AdminClient, type KeptSession, volumePath } from '../../api/client.ts';
@@ -10,7 +10,7 @@ import { NbdClient } from '../nbd/client.ts';
 import type { TransferContext } from './import.ts';
 import { interruptible, progressOf } from './progress.ts';
 
-/** A node learns of the end of a connection a moment after the client; until then the snapshot is in use. */
+/** The node detects a disconnect slightly after the client; until then the snapshot is still in use. */
 const REMOVE_TIMEOUT_MS = 10_000;
 const RETRY_MS = 50;
 
@@ -24,7 +24,7 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
   const { client, clock } = context;
   const { name, destination } = request;
   return interruptible('the export', async (signal) => {
-    // What only a look at the volume tells is no part of what was exported.
+    // Drop the fields that only `volume info` reports: they do not describe the exported image.
     const {
       attached: _,
       hold: __,
@@ -43,7 +43,7 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
       if (lost.aborted) throw lost.reason;
       throw error;
     } finally {
-      // The end of the connection would do it too, some time later.
+      // Closing the session would remove the snapshot too, but asynchronously.
       if (!lost.aborted) await removeSnapshot(snapshot.name, client, clock);
       close();
     }
@@ -51,7 +51,8 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
 }
 
 /**
- * A node of 0.1.0 keeps no snapshot by a connection, and so knows nothing of this path: there it is an ordinary one.
+ * Creates a snapshot that lives as long as the connection. Version 0.1.0 lacks this route, so it gets an ordinary
+ * snapshot.
  */
 async function openSnapshot(volume: string, client: AdminClient): Promise<KeptSession<VolumeView>> {
   const name = snapshotName(volume);
@@ -96,7 +97,7 @@ async function copyOut(
   }
 }
 
-/** Half an image is worse than none. Where it cannot be taken away again, the error says so. */
+/** Discards the partial image. If that is not possible, the returned error reports the incomplete destination. */
 async function afterFailure({ discard }: Destination, destination: string, error: unknown): Promise<ArchipelagoError> {
   const failure = ArchipelagoError.from(error, 'the export');
   try {
@@ -105,16 +106,16 @@ async function afterFailure({ discard }: Destination, destination: string, error
       return failure;
     }
   } catch {
-    // It is left, as the error says.
+    // The error below reports the partial image.
   }
   const { code, message, hint } = failure;
-  return new ArchipelagoError(code, `${message}; what is at ${destination} now is incomplete`, {
+  return new ArchipelagoError(code, `${message}; the image at ${destination} is incomplete`, {
     cause: failure,
     ...(hint === null ? {} : { hint }),
   });
 }
 
-/** NAME@export-xxxxxxxx, with NAME cut at a character where the whole would be too long. */
+/** Returns NAME@export-xxxxxxxx, truncating NAME at a character boundary if the result would be too long. */
 function snapshotName(name: string): string {
   const suffix = `@export-${randomBytes(4).toString('hex')}`;
   let kept = name;
@@ -133,7 +134,7 @@ async function removeSnapshot(name: string, client: AdminClient, clock: Clock): 
       if (code === 'not-found') return;
       if (code !== 'in-use' || clock.nowMs() >= deadline) {
         const hint = `remove it with \`archipelago volume rm '${name}'\``;
-        throw new ArchipelagoError(code, `the snapshot ${name} of this export is left: ${message}`, {
+        throw new ArchipelagoError(code, `cannot remove the export's temporary snapshot ${name}: ${message}`, {
           cause: error,
           hint,
         });

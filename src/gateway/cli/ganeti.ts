@@ -3,18 +3,19 @@ import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 
-/** One of those that Ganeti looks into, and the one that belongs to no package. */
+/** The only directory in Ganeti's provider search path that no package owns. */
 const DEFAULT_DIRECTORY = '/usr/local/lib/ganeti/extstorage';
 
 export function addGanetiCommands(program: Command, session: CliSession): void {
-  const ganeti = addGroup(program, 'ganeti', "Volumes as disks of Ganeti's instances");
+  const ganeti = addGroup(program, 'ganeti', 'Set up volumes as Ganeti instance disks');
   addLeaf<{ dir: string }>(ganeti, session, {
     usage: 'install',
-    summary: 'Install the ExtStorage provider `archipelago` on this host',
+    summary: 'Install the `archipelago` ExtStorage provider on this host',
     details:
-      'Ganeti wants it on every node. It asks the node of this host, and has to be installed again when the socket of that has moved.',
+      'Run it on every Ganeti node. The provider connects to the Archipelago node on the same host; ' +
+      "install it again if that node's admin socket moves.",
     options: [
-      new Option('--dir <folder>', 'one of those that Ganeti looks for providers in').default(DEFAULT_DIRECTORY),
+      new Option('--dir <folder>', "a directory in Ganeti's ExtStorage search path").default(DEFAULT_DIRECTORY),
     ],
     examples: ['ganeti install', 'ganeti install --dir /srv/ganeti/extstorage --socket /run/archipelago/n1/admin.sock'],
     async run({ options, client }) {
@@ -24,7 +25,7 @@ export function addGanetiCommands(program: Command, session: CliSession): void {
       const next = `gnt-instance add -t ext --disk 0:size=10g,provider=archipelago …`;
       return {
         json: { directory, socket: socketPath },
-        text: `Installed in ${directory}, for the node at ${socketPath}. A first disk:\n  ${next}`,
+        text: `Installed in ${directory}, for the node at ${socketPath}. To create an instance with a disk:\n  ${next}`,
       };
     },
   });

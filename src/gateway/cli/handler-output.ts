@@ -1,10 +1,10 @@
 import { printDiagnostic, printResult } from '../../terminal/output.ts';
 
-/** Where handlers put what they have to say. */
+/** The output interface of the injected command handlers. */
 export interface CliOutput {
-  /** The one result: JSON for programs, text for people. */
+  /** Prints the command's single result, as JSON or as text. */
   result(json: unknown, text: string): void;
-  /** A line for people, on standard error; silent with --json. */
+  /** Prints a progress line on standard error; suppressed by --json. */
   note(line: string): void;
 }
 

@@ -1,19 +1,20 @@
-/** What is wrong with a cluster and what to type about it, the worst first. */
+/** The health summary of `cluster status`: problems and their remedies, most severe first. */
 
 import type { ClusterView } from '../../api/admin.ts';
 import { hostPaths, serviceNodes, unitOf } from '../../base/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 
-/** Of the store, below which it is said. */
+/** Fraction of free space below which the store counts as nearly full. */
 const SCARCE_PART = 0.15;
 
-/** At least one line. `isService`: systemd runs the node of this host, and so probably the others. */
+/** Returns at least one line. `isService` means that systemd runs the local node, and so probably the others too. */
 export function healthLines(view: ClusterView, isService = serviceNodes(hostPaths()).length > 0): string[] {
-  // A node that has joined gets the list of voters with the leader's log, and knows nothing about the cluster before.
+  // A node that has just joined has no cluster state, not even the voter list, until it receives the leader's log.
   if (votersOf(view).all === 0) {
     return [
-      'THIS NODE IS STARTING: it has joined, and waits for the log from the leader. Another node reports the state of the cluster.',
-      '  If this lasts, check that the other nodes can reach its address, and that it can reach the store.',
+      "THIS NODE IS STARTING: it has joined and is waiting for the leader's log. " +
+        'Query another node for the cluster state.',
+      '  If this persists, check that the other nodes can reach its address, and that it can reach the store.',
     ];
   }
   const lines = [
@@ -27,9 +28,9 @@ export function healthLines(view: ClusterView, isService = serviceNodes(hostPath
   const { up, spare } = votersOf(view);
   const next =
     spare === 0
-      ? 'It is the only one that votes, so the cluster stops with it.'
-      : `${spare} of the ${up} that vote may fail.`;
-  return [`All is well: ${count(view.nodes.length, 'node')} up. ${next}`];
+      ? 'It is the only voter, so the cluster stops if it fails.'
+      : `The cluster tolerates the failure of ${spare} of its ${up} voters.`;
+  return [`Healthy: ${count(view.nodes.length, 'node')} up. ${next}`];
 }
 
 export function votersOf({ nodes }: ClusterView) {
@@ -44,30 +45,35 @@ function quorumLines(view: ClusterView, isService: boolean): string[] {
   const { all, up, needed } = votersOf(view);
   if (up >= needed)
     return [
-      'NO LEADER: clients wait, and so does every change. One is elected within seconds; if not, look at the links between the nodes.',
+      'NO LEADER: client I/O and all changes are blocked. An election normally takes seconds; ' +
+        'if it takes longer, check the network between the nodes.',
     ];
   const down = view.nodes.filter((node) => node.role !== 'learner' && !node.up).map(({ name }) => name);
   return [
-    `NO QUORUM: ${up} of ${count(all, 'voter')} up, and ${needed} are needed. Clients wait, and no volume can be made, changed or moved.`,
-    `  Start ${down.join(' or ')}: ${isService ? `systemctl start ${unitOf(down.length === 1 ? down[0]! : 'NODE')}, on its host` : 'archipelago node start --config FILE'}`,
-    '  Only if they are gone for good: archipelago node recover --help',
+    `NO QUORUM: ${up} of ${count(all, 'voter')} up, and ${needed} are needed. ` +
+      'Client I/O is blocked, and no volume can be created, changed or moved.',
+    `  Start ${down.join(' or ')}: ` +
+      `${isService ? `systemctl start ${unitOf(down.length === 1 ? down[0]! : 'NODE')}, on its host` : 'archipelago node start --config FILE'}`,
+    '  Only if they are permanently lost: archipelago node recover --help',
   ];
 }
 
 function nodeLines(view: ClusterView): string[] {
-  // Nobody can be removed or invited then.
+  // The remedies below, invite and remove, need a quorum.
   if (!view.quorum) return [];
   const down = view.nodes.filter(({ up }) => !up);
   const { spare, all } = votersOf(view);
   const isLast = spare === 0 && all > 1;
   const lines = view.nodes
     .filter(({ up, lease }) => up && !lease)
-    .map(({ name }) => `${name} SERVES NOBODY: it has no lease. Its log says why.`);
+    .map(({ name }) => `${name} HAS NO LEASE and serves no clients. See its log for the cause.`);
   if (down.length === 0) return lines;
   const names = down.map(({ name }) => name).join(' and ');
   return [
-    `${names} ${down.length === 1 ? 'IS' : 'ARE'} DOWN${isLast ? ', AND THE NEXT FAILURE STOPS THE CLUSTER' : ''}. Start what can be started; for what is gone for good:`,
-    '  archipelago cluster invite              and let a new node join first',
+    `${names} ${down.length === 1 ? 'IS' : 'ARE'} ` +
+      `DOWN${isLast ? ', AND THE NEXT FAILURE STOPS THE CLUSTER' : ''}. Restart each failed node, or replace it if ` +
+      'it is permanently lost:',
+    '  archipelago cluster invite              join the replacement node first',
     ...down.map(({ name }) => `  archipelago cluster remove ${name}`),
     ...lines,
   ];
@@ -77,7 +83,8 @@ function clientLines({ nodes }: ClusterView): string[] {
   const full = nodes.filter(({ clients }) => clients !== undefined && clients.attached >= clients.limit);
   return full.map(
     ({ name }) =>
-      `${name} TAKES NO MORE CLIENTS. Attach some elsewhere, or raise its limit of open files: LimitNOFILE, or ulimit -Hn.`,
+      `${name} IS AT ITS CLIENT LIMIT. ` +
+      'Attach clients to other nodes, or raise its open file limit (LimitNOFILE, or ulimit -Hn).',
   );
 }
 
@@ -92,11 +99,12 @@ export function isStoreScarce({
 
 function storeLines({ store }: ClusterView): string[] {
   if (store.silent)
-    return ['THE STORE DOES NOT ANSWER: clients wait. Nodes that run go on voting, and none can be started.'];
+    return ['THE STORE IS UNRESPONSIVE: client I/O is blocked. Running nodes still vote, but no node can start.'];
   const { availableBytes } = store;
   if (availableBytes === null || !isStoreScarce(store)) return [];
   return [
-    `THE STORE IS ${availableBytes === 0 ? 'FULL' : `NEARLY FULL: ${formatSize(availableBytes)} left`}. Remove volumes and snapshots, then:`,
+    `THE STORE IS ${availableBytes === 0 ? 'FULL' : `NEARLY FULL: ${formatSize(availableBytes)} left`}. ` +
+      'Remove volumes and snapshots, then:',
     '  archipelago gc run',
   ];
 }

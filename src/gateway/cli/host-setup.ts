@@ -9,7 +9,7 @@ import { addLeaf, type CliSession } from './leaf.ts';
 export interface ServiceOptions {
   /** The system user of a new node; null for the default. */
   user: string | null;
-  /** How long to wait for the node to serve; null for the default. */
+  /** How long to wait until the node is ready; null for the default. */
   timeoutMs: number | null;
 }
 
@@ -30,7 +30,7 @@ export interface InitOptions extends ServiceOptions {
   objects: GatewayOptions | null;
 }
 
-/** The types `…Flags` have the options as commander names them. */
+/** The `…Flags` types have the options under commander's names. */
 export interface ServiceFlags {
   user?: string;
   timeout?: string;
@@ -62,27 +62,32 @@ interface InitFlags extends ServiceFlags, GatewayFlags, CephFlags {
 export function addInit(cluster: Command, session: CliSession, handlers: CliHandlers): void {
   addLeaf<InitFlags>(cluster, session, {
     usage: 'init',
-    summary: 'Create a cluster, with its first node as a service of this host',
+    summary: 'Create a cluster and run its first node as a systemd service',
     details:
-      'Needs root and systemd. It checks access to the store, creates the node in /srv/archipelago-data, enables and starts its units, and returns when ' +
-      'the node serves. It is safe to repeat, also after an interruption. See docs/guides/systemd.md.',
+      'Requires root and systemd. Checks access to the store, creates the node in /srv/archipelago-data, enables ' +
+      'and starts its units, and waits until the node is ready. It is safe to repeat, also after an ' +
+      'interruption. See docs/guides/systemd.md.',
     options: [
       new Option(
         '--listen <address>',
-        'where other nodes reach this one: IP, IP:PORT or a multiaddr (default port: 7001)',
+        'address at which other nodes reach this one: IP, IP:PORT or a multiaddr (default port: 7001)',
       ).makeOptionMandatory(),
-      new Option('--data-listen <address>', 'the same for its data process (default: the next port)'),
-      new Option('--name <name>', 'the name of the node').default('n1'),
-      new Option('--store <kind>', 'the kind of store').choices(['file', 'rados']).default('file'),
-      new Option('--store-directory <dir>', 'an empty or new directory that all hosts mount, for the store `file`'),
-      ...cephOptions("Ceph's configuration, for --store rados (default: /etc/ceph/ceph.conf)"),
+      new Option('--data-listen <address>', "address of the node's data process (default: the next port)"),
+      new Option('--name <name>', 'node name').default('n1'),
+      new Option('--store <kind>', 'store backend').choices(['file', 'rados']).default('file'),
+      new Option(
+        '--store-directory <dir>',
+        'directory of the `file` store; must be empty or new, and mounted on all hosts',
+      ),
+      ...cephOptions('Ceph configuration file, for --store rados (default: /etc/ceph/ceph.conf)'),
       ...gatewayOptions(),
       ...serviceOptions(),
     ],
     examples: [
       'cluster init --listen 10.0.0.1 --store-directory /mnt/archipelago',
       'cluster init --listen 10.0.0.1 --store rados --ceph-user client.archipelago --ceph-namespace prod',
-      'cluster init --listen 10.0.0.1 --store-directory /mnt/archipelago --objects 10.0.0.1:443 --objects-cert cert.pem --objects-key key.pem',
+      'cluster init --listen 10.0.0.1 --store-directory /mnt/archipelago --objects 10.0.0.1:443 --objects-cert ' +
+        'cert.pem --objects-key key.pem',
     ],
     local: true,
     async run({ options, asJson }) {
@@ -105,10 +110,11 @@ export function addInit(cluster: Command, session: CliSession, handlers: CliHand
 export function addEnable(node: Command, session: CliSession, handlers: CliHandlers): void {
   addLeaf<ServiceFlags>(node, session, {
     usage: 'enable <node>',
-    summary: 'Run a node of /srv/archipelago-data as a service',
+    summary: 'Run a node in /srv/archipelago-data as a systemd service',
     details:
-      'Needs root and systemd. It checks access to the store, writes the drop-ins, enables and starts the units, and returns when the node serves. ' +
-      '`cluster init` and `cluster join` do this themselves; repeat it after changing paths or ports in node.toml. A node that has run keeps its user.',
+      'Requires root and systemd. Checks access to the store, writes the drop-ins, enables and starts the units, ' +
+      'and waits until the node is ready. `cluster init` and `cluster join` do this automatically; run it ' +
+      'again after changing paths or ports in node.toml. A node that has run before keeps its system user.',
     options: serviceOptions(),
     examples: ['node enable n1'],
     local: true,
@@ -122,7 +128,7 @@ export function addEnable(node: Command, session: CliSession, handlers: CliHandl
 export const userOption = () =>
   new Option(
     '--user <user>',
-    'the system user of a new node; root is unconfined (default: archipelago with the Debian package, else root)',
+    'system user for a new node; root runs unconfined (default: archipelago with the Debian package, otherwise root)',
   );
 
 export function serviceOptions(): Option[] {
@@ -141,10 +147,10 @@ export function serviceOf({ user, timeout }: ServiceFlags): ServiceOptions {
 
 export function gatewayOptions(): Option[] {
   return [
-    new Option('--objects <host:port>', 'run the object gateway there (default: no gateway)'),
-    new Option('--objects-cert <file>', 'its TLS certificate chain, in PEM'),
-    new Option('--objects-key <file>', 'its private key, in PEM'),
-    new Option('--objects-insecure', 'serve objects to other hosts without TLS'),
+    new Option('--objects <host:port>', 'listen address of the object gateway (default: no gateway)'),
+    new Option('--objects-cert <file>', 'TLS certificate chain of the object gateway (PEM)'),
+    new Option('--objects-key <file>', 'TLS private key of the object gateway (PEM)'),
+    new Option('--objects-insecure', 'allow the object gateway to serve other hosts without TLS'),
   ];
 }
 
@@ -161,10 +167,10 @@ export function gatewayOf({ objects, objectsCert, objectsKey, objectsInsecure }:
 export function cephOptions(confDescription: string): Option[] {
   return [
     new Option('--ceph-conf <file>', confDescription),
-    new Option('--ceph-user <name>', 'the Ceph user, as client.NAME (default: client.admin)'),
-    new Option('--ceph-maps-pool <pool>', 'the pool of maps and journals (default: maps)'),
-    new Option('--ceph-blocks-pool <pool>', 'the pool of blocks (default: blocks)'),
-    new Option('--ceph-namespace <name>', "the namespace in both pools (default: the cluster's id)"),
+    new Option('--ceph-user <name>', 'Ceph user, as client.NAME (default: client.admin)'),
+    new Option('--ceph-maps-pool <pool>', 'RADOS pool for maps and journals (default: maps)'),
+    new Option('--ceph-blocks-pool <pool>', 'RADOS pool for data blocks (default: blocks)'),
+    new Option('--ceph-namespace <name>', 'RADOS namespace in both pools (default: the cluster id)'),
   ];
 }
 

@@ -1,4 +1,4 @@
-/** `archipelago node prepare-shutdown`: what archipelago-host.service runs when it stops. */
+/** `archipelago node prepare-shutdown`: the stop command of archipelago-host.service. */
 import type { Command } from 'commander';
 import type { MappedDevice } from '../../integrations/host-device/host-devices.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
@@ -8,10 +8,11 @@ import { addLeaf, type CliSession } from './leaf.ts';
 export function addPrepareShutdown(node: Command, session: CliSession): void {
   addLeaf(node, session, {
     usage: 'prepare-shutdown',
-    summary: 'Flush and unmap all volumes while systemd shuts the host down',
+    summary: 'Flush and unmap all volumes during a host shutdown',
     details:
-      'archipelago-host.service runs it before the node stops. It waits for other units to stop, and terminates processes that still use a ' +
-      'volume. It does nothing unless the host is shutting down. See docs/guides/systemd.md.',
+      'archipelago-host.service runs this before the node stops. It waits for other units to stop, and ' +
+      'terminates processes that still use a volume. It does nothing unless systemd is shutting the host down. ' +
+      'See docs/guides/systemd.md.',
     examples: ['node prepare-shutdown'],
     local: true,
     async run({ ask, clock }) {

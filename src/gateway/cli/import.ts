@@ -1,6 +1,6 @@
 /**
- * `volume import`. The connection of the import itself is what keeps the new volume until it is complete: when this
- * process dies, however it dies, the node removes the volume.
+ * `volume import`. Until the import is complete, the new volume lives only as long as the import's connection: if this
+ * process dies for any reason, the node removes the volume.
  */
 
 import type { VolumeView } from '../../api/admin.ts';
@@ -15,15 +15,15 @@ import { NbdClient } from '../nbd/client.ts';
 import { interruptible, type ProgressForm, progressOf } from './progress.ts';
 
 /**
- * A pipe tells its size at its end only. Volumes are thin, so it is read into one of this size, which then shrinks to
- * what came: no copy on the way and no growing while data arrives.
+ * The size of a pipe is unknown until EOF. Volumes are thin-provisioned, so a pipe is read into a volume of this size,
+ * which is then shrunk to fit. This avoids both a temporary copy and resizing during the transfer.
  */
 const PIPE_BYTES = 16 * 1024 ** 4;
 
 export interface ImportRequest extends ImageRequest {
   name: string;
   blockSize?: number;
-  /** Larger than the source; the rest is zeros. */
+  /** A volume size larger than the source; the remainder reads as zeros. */
   size?: number;
 }
 
@@ -79,7 +79,7 @@ async function importFrom(
   }
 }
 
-/** Copies and flushes; resolves to the size of what came. */
+/** Copies and flushes. Resolves to the number of bytes in the source. */
 async function copyInto(
   uri: string,
   source: ImageSource | Disk,
@@ -97,7 +97,7 @@ async function copyInto(
   try {
     const options: CopyOptions = {
       source,
-      // All of a new volume reads as zeros already.
+      // A new volume already reads as zeros.
       sink: { ...nbdSink(target), zero: () => Promise.resolve() },
       signal,
       onProgress,
@@ -109,7 +109,7 @@ async function copyInto(
   }
 }
 
-/** The size of the volume; null when it has to be found out. */
+/** Returns the size of the volume, or null if it is unknown until the source ends. */
 function sizeOf(source: ImageSource | Disk, request: ImportRequest): number | null {
   if (source.sizeBytes === 0) throw emptySource(request.source);
   if (source.sizeBytes === null) return request.size ?? null;
@@ -118,7 +118,7 @@ function sizeOf(source: ImageSource | Disk, request: ImportRequest): number | nu
   if (request.size >= needed) return request.size;
   throw new ArchipelagoError(
     'invalid-argument',
-    `--size ${formatSize(request.size)} is less than the source has: ${source.sizeBytes} bytes`,
+    `--size ${formatSize(request.size)} is smaller than the source (${source.sizeBytes} bytes)`,
   );
 }
 

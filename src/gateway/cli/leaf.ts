@@ -1,4 +1,4 @@
-/** How a command is put together: arguments, options, examples, what it does, and how its result leaves. */
+/** Declaration of commands: arguments, options, examples, the action, and the printing of its result. */
 import { type Command, Option } from 'commander';
 import type { AdminClient } from '../../api/client.ts';
 import { connect, surroundings } from '../../api/locate.ts';
@@ -11,37 +11,37 @@ export interface GlobalOptions {
   node?: string;
 }
 
-/** What an action works with. */
+/** The context of a command's action. */
 export interface Call<O> {
   args: readonly string[];
-  /** More than one value for the last argument. */
+  /** The values of a variadic last argument. */
   rest: readonly string[];
   options: O & GlobalOptions;
   clock: Clock;
   asJson: boolean;
-  /** Asks the node, which is looked for at this moment: what is wrong with the arguments shows first. */
+  /** Calls the admin API. The node is located only on use, so that argument errors are reported first. */
   ask: AdminClient['call'];
   client(): Promise<AdminClient>;
 }
 
 export interface Leaf<O> {
-  /** Name and arguments, as commander takes them. */
+  /** Name and arguments, in commander's syntax. */
   usage: string;
   summary: string;
-  /** More than the summary says, in whole sentences. */
+  /** Help text that follows the summary, in full sentences. */
   details?: string;
   options?: readonly Option[];
-  /** Command lines; `archipelago` goes before those that do not name it themselves. */
+  /** Example command lines. `archipelago` is prepended unless the line already contains it. */
   examples: readonly string[];
-  /** Commands that talk to no node have no --socket and --node. */
+  /** The command contacts no node, and so has no --socket or --node option. */
   local?: true;
-  /** --node belongs to the question, and does not choose who is asked. */
+  /** --node is a request parameter, and does not select the node to connect to. */
   nodeIsAsked?: true;
-  /** Null when the action has printed what there was to print. */
+  /** Resolves to null if the action has printed its own output. */
   run(call: Call<O>): Promise<Result | null>;
 }
 
-/** What all actions of one run share. */
+/** State shared by all actions of one CLI run. */
 export interface CliSession {
   clock: Clock;
   exitStatus: number;
@@ -50,18 +50,19 @@ export interface CliSession {
 const COMMON = 'Common options:';
 
 export function jsonOption(): Option {
-  return new Option('--json', 'print one JSON value, and errors as JSON').helpGroup(COMMON);
+  return new Option('--json', 'print the result and errors as JSON').helpGroup(COMMON);
 }
 
 export function nodeOptions(): Option[] {
   return [
     new Option(
       '--socket <path>',
-      "the node's admin socket; else $ARCHIPELAGO_SOCKET, ./archipelago-data, the node of this host",
+      'admin socket of the node (default: $ARCHIPELAGO_SOCKET, then ./archipelago-data, then the node of this host)',
     ).helpGroup(COMMON),
-    new Option('--node <name>', 'the node to use, where there are several; else the first that answers').helpGroup(
-      COMMON,
-    ),
+    new Option(
+      '--node <name>',
+      'node to connect to, if there are several (default: the first that responds)',
+    ).helpGroup(COMMON),
   ];
 }
 
@@ -103,7 +104,7 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
   return command;
 }
 
-/** A command that only holds others. */
+/** Adds a command that only groups subcommands. */
 export function addGroup(parent: Command, name: string, summary: string): Command {
   return parent
     .command(name)

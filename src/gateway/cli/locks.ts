@@ -1,4 +1,4 @@
-/** `archipelago volume open`, `close`, `lock` and `unlock`. The node that answers is the one that they are for. */
+/** `archipelago volume open`, `close`, `lock` and `unlock`. They apply to the node that receives the request. */
 import { type Command, Option } from 'commander';
 import type { LockView, OpenRequest } from '../../api/admin.ts';
 import { condition, volumePath } from '../../api/client.ts';
@@ -8,14 +8,16 @@ import { checkedName } from './volume-names.ts';
 export function addLockCommands(volume: Command, session: CliSession): void {
   addLeaf<Partial<OpenRequest>>(volume, session, {
     usage: 'open <volume>',
-    summary: 'Let only clients of one node change a volume',
+    summary: 'Open a volume for exclusive write access from one node',
     details:
-      'Clients need no open: they share a volume. With it, those of other nodes only read. With --shared the node gives that up, while I/O goes on. ' +
-      'Another node can open it once this one has closed it, has restarted or has died; with --sticky only when it was closed.',
+      'Opening is optional: by default, clients on all nodes can write to a volume. After an exclusive open, ' +
+      'clients on other nodes can only read. --shared downgrades the open without interrupting I/O. Another node ' +
+      'can open the volume once this node has closed it, restarted or failed; with --sticky, only after it has ' +
+      'closed it.',
     options: [
-      new Option('--shared', 'let others change it as well'),
-      new Option('--sticky', 'until it is closed, also when the node restarts or dies'),
-      new Option('--force', 'break what other nodes hold, and answer when they can change nothing any more'),
+      new Option('--shared', 'allow other nodes to write too'),
+      new Option('--sticky', 'keep the volume open until it is closed, even if the node restarts or fails'),
+      new Option('--force', "break other nodes' opens and locks, and return once those nodes are fenced"),
     ],
     examples: [
       'volume open disk1 --node n1',
@@ -24,7 +26,7 @@ export function addLockCommands(volume: Command, session: CliSession): void {
     ],
     async run({ args, options, ask }) {
       const { shared = false, sticky, force } = options;
-      // An older node knows only the first.
+      // Older nodes accept only `shared`.
       const body = { shared, ...(sticky ? { sticky } : {}), ...(force ? { force } : {}) };
       const view = await ask<LockView>('POST', volumePath(checkedName(args[0]!), 'open'), body);
       return { json: view, text: lockLine(view) };
@@ -32,8 +34,8 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   });
   addLeaf<{ ifOpen?: true }>(volume, session, {
     usage: 'close <volume>',
-    summary: 'Give up what open has given',
-    options: [new Option('--if-open', 'succeed also where the node has not opened it')],
+    summary: "Release a node's open of a volume",
+    options: [new Option('--if-open', 'succeed if the node does not have the volume open')],
     examples: ['volume close disk1 --node n1'],
     async run({ args, options, ask }) {
       const view = await ask<LockView>(
@@ -45,8 +47,10 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'lock <volume>',
-    summary: 'Keep a volume for one node, until it is unlocked',
-    details: 'As open, and no other node becomes its owner, neither by migrate nor when this node dies.',
+    summary: 'Lock a volume to one node until it is unlocked',
+    details:
+      'Like an exclusive open, but it also pins ownership: ' +
+      'the volume cannot be migrated, and does not fail over if the node fails.',
     examples: ['volume lock disk1 --node n1'],
     async run({ args, ask }) {
       const view = await ask<LockView>('POST', volumePath(checkedName(args[0]!), 'lock'));
@@ -55,13 +59,8 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   });
   addLeaf<{ force?: true }>(volume, session, {
     usage: 'unlock <volume>',
-    summary: 'Give a lock up',
-    options: [
-      new Option(
-        '--force',
-        "break another node's lock: that node changes the volume no longer, until it opens it again",
-      ),
-    ],
+    summary: 'Release the lock on a volume',
+    options: [new Option('--force', "break another node's lock; that node is fenced until it opens the volume again")],
     examples: ['volume unlock disk1 --node n1', 'volume unlock disk1 --force'],
     async run({ args, options, ask }) {
       const view = await ask<LockView>('POST', volumePath(checkedName(args[0]!), 'unlock'), {
@@ -72,11 +71,11 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   });
 }
 
-/** A node of an older version says nothing of `sticky`. */
+/** Older nodes do not report `sticky`. */
 function lockLine({ name, mode, holder, nodes, sticky = [], fenced }: LockView): string {
-  const out = fenced.length > 0 ? ` Kept out, until it opens it again: ${fenced.join(', ')}.` : '';
+  const out = fenced.length > 0 ? ` Fenced until reopened: ${fenced.join(', ')}.` : '';
   if (mode === null) return `'${name}' is not open.${out}`;
-  const kept = sticky.length > 0 ? ` Until it is closed there, also after a restart: ${sticky.join(', ')}.` : '';
+  const kept = sticky.length > 0 ? ` Sticky (survives restarts) at: ${sticky.join(', ')}.` : '';
   if (mode === 'shared') return `'${name}' is open at ${nodes.join(', ')}.${kept}${out}`;
   return `'${name}' is ${mode === 'locked' ? 'locked by' : 'open exclusively at'} ${holder}.${kept}${out}`;
 }

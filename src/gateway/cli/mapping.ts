@@ -1,4 +1,4 @@
-/** `archipelago volume map`, `unmap` and `mapped`: volumes as block devices and directories of this host. */
+/** `archipelago volume map`, `unmap` and `mapped`: volumes as block devices and mounts on this host. */
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
 import type { VolumeInfoView } from '../../api/admin.ts';
@@ -26,16 +26,19 @@ interface MapOptions {
 export function addMappingCommands(volume: Command, session: CliSession): void {
   addLeaf<MapOptions>(volume, session, {
     usage: 'map <volume>',
-    summary: 'Make a volume a block device of this host',
+    summary: 'Map a volume to a block device on this host',
     details:
-      'Prints the path of the device, which is the same each time. It stays when daemons restart, and when the volume moves or grows. With --mount its file ' +
-      'system is mounted as well. A volume that never had anything on it gets one first; no data is ever written over. A writable mount keeps ' +
-      'other hosts from writing to the volume until it is unmapped.',
+      'Prints the device path; mapping again prints the same path. The device survives daemon restarts, ' +
+      "migrations and resizes. --mount also mounts the volume's file system. A blank volume is formatted first; " +
+      'existing data is never overwritten. A writable mount blocks writes from other hosts until the volume is ' +
+      'unmapped.',
     options: [
-      new Option('--mount <directory>', 'mount it there; an empty directory, or a new one'),
-      new Option('--fs <type>', 'its file system; by default the one that it has, else ext4').choices(FILE_SYSTEMS),
-      new Option('--read-only', 'let nobody write to it'),
-      new Option('--driver <name>', "the kernel's own client, or FUSE and a loop device")
+      new Option('--mount <directory>', 'mount the volume on this directory, which must be empty or new'),
+      new Option('--fs <type>', 'file system type (default: the existing one, or ext4 for a blank volume)').choices(
+        FILE_SYSTEMS,
+      ),
+      new Option('--read-only', 'map the volume read-only'),
+      new Option('--driver <name>', "nbd is the kernel's NBD client; fuse uses FUSE and a loop device")
         .choices(['auto', 'nbd', 'fuse'])
         .default('auto'),
     ],
@@ -47,7 +50,7 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
     async run({ args, options, ...call }) {
       const { mount: path, fs: fileSystem = null, driver: wanted } = options;
       if (path === undefined && fileSystem !== null)
-        throw new ArchipelagoError('invalid-argument', '--fs says what --mount mounts, and there is no --mount');
+        throw new ArchipelagoError('invalid-argument', '--fs requires --mount');
       const volume = await call.ask<VolumeInfoView>('GET', volumePath(checkedName(args[0]!)));
       const { id, name } = volume;
       const readOnly = options.readOnly === true || volume.kind === 'snapshot';
@@ -70,21 +73,22 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'unmap <volume>',
-    summary: 'Take the block device of a volume away',
+    summary: "Unmap a volume's block device",
     details:
-      'Takes its current name, id:N or its device. Unmounts what `map --mount` has mounted, and releases the volume for other hosts. It is refused while ' +
-      'the device is in use, and succeeds for a volume that has none.',
+      "Accepts the volume's current name, id:N or the device path. Unmounts a file system that `map --mount` " +
+      'mounted, and releases the volume for other hosts. Fails while the device is in use, and succeeds if the ' +
+      'volume is not mapped.',
     examples: ['volume unmap disk1', 'volume unmap /dev/nbd0'],
     run: unmap,
   });
   addLeaf(volume, session, {
     usage: 'mapped',
-    summary: 'List the volumes that are block devices of this host',
+    summary: 'List the volumes mapped on this host',
     examples: ['volume mapped', 'volume mapped --json'],
     async run(call) {
       const { findVolume } = await import('../../integrations/host-device/temporary-volumes.ts');
       const withCurrentName = async (mapped: MappedDevice) => {
-        // Without a node, the name at the time of mapping is the best there is.
+        // If no node responds, fall back to the name at the time of mapping.
         const volume = await findVolume(briefly(call), `id:${mapped.id}`).catch(() => null);
         return { ...mapped, name: volume?.name ?? mapped.name };
       };
@@ -120,13 +124,13 @@ async function unmap(call: Call<object>): Promise<Result> {
   }
   return {
     json: { name, id: found?.id ?? null, device: found?.device ?? null },
-    text: found === undefined ? 'It was not mapped.' : `Unmapped '${visible(name)}' from ${found.device}.`,
+    text: found === undefined ? 'The volume was not mapped.' : `Unmapped '${visible(name)}' from ${found.device}.`,
   };
 }
 
 /**
- * A record has the name at the time of mapping. That name counts only if no node responds, or if the volume was
- * removed.
+ * Resolves a name or device path to a volume. A device record has the name at the time of mapping, which is used only
+ * if no node responds or the volume was removed.
  */
 async function identify(
   ask: Ask,
@@ -144,8 +148,8 @@ async function identify(
     return volume ?? undefined;
   } catch (error) {
     if (recorded.length <= 1) return recorded[0];
-    const message = `several devices were mapped as '${wanted}', and no node can say which has that name now`;
-    throw new ArchipelagoError('unavailable', message, { cause: error, hint: 'name the device' });
+    const message = `several devices were mapped as '${wanted}', and no node is available to resolve the name`;
+    throw new ArchipelagoError('unavailable', message, { cause: error, hint: 'specify the device path instead' });
   }
 }
 
@@ -153,7 +157,7 @@ function briefly({ client }: Pick<Call<object>, 'client'>): Ask {
   return async (method, path, body) => (await client()).call(method, path, body, { timeoutMs: LOOKUP_TIMEOUT_MS });
 }
 
-/** What works on devices is loaded for that alone: all other commands begin sooner. */
+/** Imports the device code lazily, so that other commands start faster. */
 async function hostDevices(
   { ask, clock }: Pick<Call<object>, 'ask' | 'clock'>,
   options: Partial<HostDevicesOptions> = {},

@@ -22,11 +22,11 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
   addJoin(cluster, session, handlers);
   addLeaf<{ force?: true }>(cluster, session, {
     usage: 'remove <node>',
-    summary: 'Remove a node for good',
+    summary: 'Permanently remove a node from the cluster',
     details:
-      'One that answers is drained first, and has no clients by then. To replace a dead node, let a new one join first and remove the dead one ' +
-      'then. Its name is never used again.',
-    options: [new Option('--force', 'for a dead node: give up what it owns, which is recovered as after a crash')],
+      'A running node must have no attached clients, and is drained first. To replace a failed node, join ' +
+      "the new node first, then remove the failed one. A removed node's name cannot be reused.",
+    options: [new Option('--force', 'remove a failed node; the volumes that it owns are recovered as after a crash')],
     examples: ['cluster remove n4', 'cluster remove n2 --force'],
     async run({ args, options, ask }) {
       const view = await ask<MembersView>(
@@ -39,15 +39,15 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
   addUpgrade(cluster, session);
   addLeaf(cluster, session, {
     usage: 'transfer-leader <node>',
-    summary: 'Make another voter the leader',
-    details: 'Volumes stay where they are.',
+    summary: 'Transfer Raft leadership to another voter',
+    details: 'Volume ownership does not change.',
     examples: ['cluster transfer-leader n2'],
     async run({ args, ask }) {
       const view = await ask<TransferView>('POST', '/v1/cluster/leader', { to: args[0]! });
       const text =
         view.from === view.to
-          ? `${view.to} led already, term ${view.term}.`
-          : `${view.to} leads now, term ${view.term}.`;
+          ? `${view.to} is already the leader, term ${view.term}.`
+          : `${view.to} is now the leader, term ${view.term}.`;
       return { json: view, text };
     },
   });
@@ -56,21 +56,21 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
 function addUpgrade(cluster: Command, session: CliSession): void {
   addLeaf<{ finish?: true }>(cluster, session, {
     usage: 'upgrade',
-    summary: 'Show which nodes have the new version, or end an upgrade',
+    summary: 'Show the progress of a rolling upgrade, or finish it',
     details:
-      'Replace the program of one node after the other, and restart each. Nodes of two versions in a row work together, and until --finish an older ' +
-      'version can go on with the cluster.',
-    options: [new Option('--finish', 'use what the new version brings; there is no way back then')],
+      'Upgrade and restart one node at a time. ' +
+      'Nodes of two consecutive versions work together, and the cluster can be downgraded until you run --finish.',
+    options: [new Option('--finish', 'raise the feature level to enable new features; this cannot be undone')],
     examples: ['cluster upgrade', 'cluster upgrade --finish'],
     async run({ options, ask }) {
       if (options.finish === true) {
         const view = await ask<{ level: number }>('POST', '/v1/cluster/upgrade').catch((error: unknown) => {
-          // The path itself is not known there.
+          // Older nodes do not have this route.
           throw error instanceof ArchipelagoError && error.code === 'not-found' ? olderNode() : error;
         });
         return {
           json: view,
-          text: `The cluster is at feature level ${view.level}. There is no way back to an older version.`,
+          text: `The cluster is at feature level ${view.level}. It can no longer be downgraded.`,
         };
       }
       const view = await ask<ClusterView>('GET', '/v1/cluster');
@@ -82,17 +82,17 @@ function addUpgrade(cluster: Command, session: CliSession): void {
 }
 
 function olderNode(): ArchipelagoError {
-  return new ArchipelagoError('conflict', 'the node that answers has an older version', {
-    hint: 'upgrade it, or ask another one with --node NAME',
+  return new ArchipelagoError('conflict', 'the node runs an older version', {
+    hint: 'upgrade it, or select another node with --node NAME',
   });
 }
 
 function addInvitations(cluster: Command, session: CliSession): void {
   addLeaf<{ expires?: string }>(cluster, session, {
     usage: 'invite',
-    summary: 'Print a token with which one more node may join',
-    details: 'It is good once, and holds a secret: treat it as a password.',
-    options: [new Option('--expires <time>', 'a number with s, m, h or d, up to 7d (default: 1h)')],
+    summary: 'Create a join token for one new node',
+    details: 'The token is single-use and contains a secret: treat it like a password.',
+    options: [new Option('--expires <time>', 'token lifetime: a number with s, m, h or d, up to 7d (default: 1h)')],
     examples: [
       'archipelago cluster invite | archipelago cluster join - --name n4',
       'cluster invite --expires 10m --json',
@@ -100,11 +100,12 @@ function addInvitations(cluster: Command, session: CliSession): void {
     async run({ options, ask, asJson }) {
       const expiresMs = options.expires === undefined ? null : parseDuration(options.expires, '--expires');
       const view = await ask<InvitationView>('POST', '/v1/invitations', { expiresMs });
-      // Not on standard output, which holds the token alone: it is made to be handed on.
+      // Standard output has only the token, so that it can be piped.
       if (!asJson) {
         const join = `archipelago cluster join - --name NAME ${joinOptionsHint()}`;
         process.stderr.write(
-          `Good once, until ${view.expiresAt}. On the new node, with the token on standard input:\n  ${join}\n\n`,
+          `The token is valid for one use, until ${view.expiresAt}. ` +
+            `On the new node, pass it on standard input to:\n  ${join}\n\n`,
         );
       }
       return { json: view, text: view.token };
@@ -112,23 +113,24 @@ function addInvitations(cluster: Command, session: CliSession): void {
   });
   addLeaf(cluster, session, {
     usage: 'invitations',
-    summary: 'List the invitations that can still be used',
+    summary: 'List pending invitations',
     examples: ['cluster invitations', 'cluster invitations --json'],
     async run({ ask }) {
       const open = await ask<OpenInvitation[]>('GET', '/v1/invitations');
       const rows = open.map(({ id, expiresAt }) => [id, expiresAt]);
-      return { json: open, text: open.length === 0 ? 'No invitation is open.' : table(['ID', 'EXPIRES'], rows) };
+      return { json: open, text: open.length === 0 ? 'No pending invitations.' : table(['ID', 'EXPIRES'], rows) };
     },
   });
   addLeaf(cluster, session, {
     usage: 'revoke <id>',
-    summary: 'Take an invitation back',
+    summary: 'Revoke an invitation',
     details:
-      'Its token is worth nothing from then on. A node that has joined with it stays; `cluster remove` removes one.',
+      'Its token becomes invalid. A node that has already joined with it remains a member; ' +
+      'use `cluster remove` to remove it.',
     examples: ['cluster revoke 3q2-7wYx01Zk'],
     async run({ args, ask }) {
       const view = await ask<OpenInvitation>('DELETE', `/v1/invitations/${encodeURIComponent(args[0]!)}`);
-      return { json: view, text: `Nobody can join with invitation ${view.id} any more.` };
+      return { json: view, text: `Revoked invitation ${view.id}.` };
     },
   });
 }
@@ -149,25 +151,30 @@ interface JoinFlags extends ServiceFlags, GatewayFlags {
 function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): void {
   addLeaf<JoinFlags>(cluster, session, {
     usage: 'join <token>',
-    summary: 'Make a new node that is a member of the cluster of a token',
+    summary: 'Create a node and join it to a cluster with a token',
     details:
-      'With the Debian package and without --data, it sets the node up as a service, as `cluster init` does, and returns when the node serves. ' +
-      'Otherwise it only creates DIR/NAME with an identity and a node.toml; in the directory of a cluster made by `up`, the next `up` starts the node. ' +
-      'With - the token is read from standard input; as an argument, every user of this host can see it.',
+      'With the Debian package and without --data, this sets the node up as a systemd service, like `cluster ' +
+      'init`, and waits until it is ready. Otherwise it only creates DIR/NAME with an identity and a node.toml; ' +
+      'if DIR was created by `up`, the next `up` starts the node. Pass - to read the token from standard ' +
+      'input: a token on the command line is visible to all local users.',
     options: [
-      new Option('--name <name>', "the new node's name; one that was never used in the cluster").makeOptionMandatory(),
+      new Option(
+        '--name <name>',
+        'name of the new node; must never have been used in the cluster',
+      ).makeOptionMandatory(),
       new Option(
         '--data <dir>',
-        'the directory of the cluster (default: /srv/archipelago-data with the Debian package, else ./archipelago-data)',
+        'cluster data directory (default: /srv/archipelago-data with the Debian package, otherwise ./archipelago-data)',
       ),
       new Option(
         '--listen <address>',
-        'where other nodes reach it: IP, IP:PORT or a multiaddr (default port: 7001); needed when they are on other hosts',
+        'address at which other nodes reach this one: IP, IP:PORT or a multiaddr (default port: 7001); ' +
+          'required if they are on other hosts',
       ),
-      new Option('--data-listen <address>', 'the same for its data process (default: the next port)'),
+      new Option('--data-listen <address>', "address of the node's data process (default: the next port)"),
       new Option(
         '--store-directory <dir>',
-        'where the store of the cluster is on this host (default: as on the node that invited)',
+        "path of the cluster's `file` store on this host (default: the same as on the inviting node)",
       ),
       ...gatewayOptions(),
       ...serviceOptions(),
@@ -190,6 +197,10 @@ function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): 
 function removalText({ node, voters, learners }: MembersView): string {
   const left = learners.length === 0 ? '' : `; learners: ${learners.join(', ')}`;
   const members = [...voters, ...learners];
-  if (members.includes(node)) return `Removed ${node}. The others go on without it as soon as enough of them are up.`;
-  return `Removed ${node}. Voters: ${voters.join(', ')}${left}.\nIts daemon stops by itself, and its directory can be deleted then.`;
+  if (members.includes(node))
+    return `Removed ${node}. The membership change completes as soon as enough of the other nodes are up.`;
+  return (
+    `Removed ${node}. Voters: ${voters.join(', ')}${left}.\nIts daemon stops automatically; ` +
+    'you can then delete its directory.'
+  );
 }

@@ -8,21 +8,23 @@ import { addGroup, addLeaf, type Call, type CliSession } from './leaf.ts';
 import { progressOf } from './progress.ts';
 
 const POLL_MS = 500;
-/** `--json` has up to 100. */
+/** `--json` lists up to 100. */
 const SHOWN_PROBLEMS = 10;
 const ADVICE = [
-  'Nothing was changed. If the store is only incomplete, or you have a copy of what is missing, put it back and check again.',
-  'Otherwise `archipelago objects repair --i-accept-loss` gives it up for good.',
+  'Nothing was changed. If the store is only incomplete, or you have a backup of the missing ' +
+    'data, restore it and check again.',
+  'Otherwise, `archipelago objects repair --i-accept-loss` discards the damaged parts permanently.',
 ].join('\n');
 
 export function addObjectCommands(program: Command, session: CliSession): void {
-  const objects = addGroup(program, 'objects', 'The object index, which has the names and metadata of all objects');
+  const objects = addGroup(program, 'objects', 'Check and repair the object index (object names and metadata)');
   addLeaf(objects, session, {
     usage: 'check',
     summary: 'Verify the object index in the store',
     details:
-      'Reads its log and every page, and compares containers, counts, snapshot references and expiry keys with the object records. ' +
-      'It does not read the data of objects. Clients are served meanwhile. Exits with 1 on damage, and prints the lost key ranges.',
+      "Reads the index's log and every page, and cross-checks containers, counts, snapshot references and expiry " +
+      'keys against the object records. It does not read object data. Clients are served during the check. On ' +
+      'damage it prints the lost key ranges and exits with status 1.',
     examples: ['objects check', 'objects check --json'],
     async run(call) {
       const view = await withProgress('Checking', call, call.ask<IndexCheckView>('POST', '/v1/objects/check'));
@@ -31,11 +33,14 @@ export function addObjectCommands(program: Command, session: CliSession): void {
   });
   addLeaf<{ iAcceptLoss?: true }>(objects, session, {
     usage: 'repair',
-    summary: 'Give up the damaged parts of the object index, and rebuild the rest',
+    summary: 'Discard the damaged parts of the object index and rebuild the rest',
     details:
-      'Drops only what is proved missing or corrupt, and prints the lost key ranges. A container whose access rules are lost becomes owner-only. ' +
-      'Object requests wait while a damaged index is rewritten. Without --i-accept-loss it changes nothing, and exits with 1 on damage.',
-    options: [new Option('--i-accept-loss', 'repair; garbage collection then deletes the data of the lost objects')],
+      'Drops only records that are provably missing or corrupt, and prints the lost key ranges. A container ' +
+      'whose ACLs are lost becomes owner-only. Object requests wait while a damaged index is rewritten. Without ' +
+      '--i-accept-loss it changes nothing, and exits with status 1 on damage.',
+    options: [
+      new Option('--i-accept-loss', 'perform the repair; garbage collection then deletes the data of the lost objects'),
+    ],
     examples: ['objects repair', 'objects repair --i-accept-loss'],
     async run(call) {
       const acceptLoss = call.options.iAcceptLoss === true;
@@ -58,7 +63,7 @@ async function withProgress<View>(
   let isRunning = !asJson && process.stderr.isTTY;
   const poll = async () => {
     for (await pause(clock, POLL_MS); isRunning; await pause(clock, POLL_MS)) {
-      // The request for the work itself reports a node that has failed.
+      // Ignore errors here: the main request reports a node failure.
       const view = await ask<IndexProgressView>('GET', '/v1/objects/progress').catch(() => null);
       if (view !== null) progress.update(view.done, view.total);
     }
@@ -77,7 +82,7 @@ function report(view: IndexCheckView, hasAccepted: boolean): string {
   const size = `${counted(objects, 'object')} in ${counted(pages, 'page')}`;
   const mark = hasAccepted ? 'The mark was removed.' : '`archipelago objects repair --i-accept-loss` removes the mark.';
   const doubts = doubt === null ? [] : [`A recovery marked the index as doubtful: ${visible(doubt)}. ${mark}`];
-  if (ok) return [`The object index is sound: ${size}.`, ...doubts].join('\n');
+  if (ok) return [`The object index is intact: ${size}.`, ...doubts].join('\n');
   const problems = listed(view.problems.slice(0, SHOWN_PROBLEMS), view.problemCount);
   return [
     `The object index ${repaired ? 'had' : 'has'} ${counted(view.problemCount, 'problem')}:\n${problems}`,
@@ -97,20 +102,24 @@ function losses({ repaired, lost, lostRecords, journalLost, ownerOnly, ownerOnly
     ]);
     const count = lostRecords === 0 ? '' : ` (up to ${counted(lostRecords, 'record')})`;
     parts.push(
-      `Lost key ranges${count}; changes in the journal survive:\n${table(['RECORDS', 'FROM', 'UP TO, NOT INCLUDING'], rows)}`,
+      `Lost key ranges${count}; changes in the journal survive:\n` +
+        `${table(['RECORDS', 'FROM', 'UP TO, NOT INCLUDING'], rows)}`,
     );
   }
   if (journalLost) {
     const memory = repaired
       ? ''
-      : '\nAn owner that has run since before the damage still has them, and a repair keeps them: do not restart it.';
+      : '\nAn index owner that has been running since before the damage still has them in memory, and a repair ' +
+        'keeps them: do not restart that node.';
     parts.push(
-      `Changes since the last checkpoint may be lost, for any name: uploads, deletions and changes of access rules.${memory}`,
+      'Changes since the last checkpoint may be lost, for any name: ' +
+        `uploads, deletions and changes of access rules.${memory}`,
     );
   }
   if (ownerOnlyCount > 0) {
     parts.push(
-      `These lost their metadata and access rules, and ${repaired ? 'are now' : 'would become'} owner-only:\n${listed(ownerOnly, ownerOnlyCount)}`,
+      `These lost their metadata and access rules, and ${repaired ? 'are now' : 'would become'} owner-only:\n` +
+        `${listed(ownerOnly, ownerOnlyCount)}`,
     );
   }
   return parts.length > 0 ? parts : [`${repaired ? 'Nothing was' : 'Nothing would be'} lost.`];

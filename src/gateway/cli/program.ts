@@ -26,7 +26,7 @@ export interface CliContext {
   version: string;
 }
 
-/** Runs one command line, without the program's name; resolves to the exit status. */
+/** Runs one command line, given without the program name. Resolves to the exit status. */
 export async function runCli(args: readonly string[], { handlers, clock, version }: CliContext): Promise<number> {
   const allPrinted = watchOutput();
   const session: CliSession = { clock, exitStatus: 0 };
@@ -34,7 +34,7 @@ export async function runCli(args: readonly string[], { handlers, clock, version
   const asJson = wantsJson(args);
   try {
     await program.parseAsync(args, { from: 'user' }).catch((error) => {
-      // Help and the version end like this.
+      // Commander also throws after printing the help or the version.
       if (!(error instanceof CommanderError) || error.exitCode !== 0) throw error;
     });
     await allPrinted();
@@ -49,26 +49,29 @@ export async function runCli(args: readonly string[], { handlers, clock, version
 function codedError(error: unknown): ArchipelagoError {
   if ((error as NodeJS.ErrnoException | null)?.syscall !== 'uv_cwd')
     return ArchipelagoError.from(error, 'internal error');
-  return new ArchipelagoError('not-found', 'the current directory is not there any more', {
+  return new ArchipelagoError('not-found', 'the current directory no longer exists', {
     cause: error,
-    hint: 'go to another one',
+    hint: 'change to another directory',
   });
 }
 
 export function makeProgram(session: CliSession, handlers: CliHandlers, version: string): Command {
   const program = new Command('archipelago')
-    .description('Thin volumes, snapshots and clones, served over NBD by any node of a cluster.')
+    .description(
+      'Distributed block and object storage: ' +
+        'thin-provisioned volumes, snapshots and copy-on-write clones, served over NBD by any node of a cluster.',
+    )
     .version(version, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'show this help')
     .helpCommand(false)
     .configureHelp({ showGlobalOptions: false })
     .addOption(jsonOption().hideHelp())
     .exitOverride()
-    // Usage errors are printed once, by runCli, in the form that was asked for.
+    // runCli prints usage errors itself, as text or JSON.
     .configureOutput({ outputError: () => undefined });
-  // Also before the command's name; each command lists them in its own help.
+  // These options are also accepted before the command name. Each command lists them in its own help.
   for (const option of nodeOptions()) program.addOption(option.hideHelp());
-  const volume = addGroup(program, 'volume', 'Volumes and snapshots');
+  const volume = addGroup(program, 'volume', 'Manage volumes, snapshots and clones');
   addVolumeCommands(volume, session);
   addTransferCommands(volume, session);
   addDiffCommand(volume, session);
@@ -80,7 +83,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addRotateSecretCommand(cluster, session);
   addDoctorCommand(program, session, handlers.doctor);
   addCollectionCommands(program, session);
-  addAccountCommands(addGroup(program, 'account', 'Accounts for files, and their users'), session);
+  addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
   addObjectCommands(program, session);
   addGanetiCommands(program, session);
   addCsiCommand(program, session, version);
@@ -93,14 +96,15 @@ Examples:
   archipelago volume create disk1 --size 10G
   qemu-img info "$(archipelago volume uri disk1)"
 
-Exit status: 0 done, 1 failed, 2 usage, 3 not found, 4 conflict, 5 unavailable.`,
+Exit status: 0 success, 1 failure, 2 usage error, 3 not found, 4 conflict, 5 unavailable.`,
   );
   for (const command of [program, ...program.commands]) refuseToDoNothing(command);
   return program;
 }
 
 /**
- * A group without a command is a usage error, as an unknown one is; commander would print help and fail without a word.
+ * Makes a missing subcommand a usage error, like an unknown one. Commander would print the help and fail without a
+ * message.
  */
 function refuseToDoNothing(command: Command): void {
   if (command.commands.length === 0) return;
@@ -114,7 +118,7 @@ function refuseToDoNothing(command: Command): void {
 }
 
 function usageError(error: CommanderError, program: Command, args: readonly string[]): ArchipelagoError {
-  const [first = 'the arguments are wrong', ...more] = error.message.replace(/^error: /, '').split('\n');
+  const [first = 'invalid arguments', ...more] = error.message.replace(/^error: /, '').split('\n');
   const command = commandOf(program, args);
   const names = command.commands.map((each) => each.name()).filter((name) => !name.startsWith('_'));
   const advice =
@@ -124,7 +128,7 @@ function usageError(error: CommanderError, program: Command, args: readonly stri
   return new ArchipelagoError('invalid-argument', first, { cause: error, hint: [...more, advice].join(' ').trim() });
 }
 
-/** The innermost command that the words name. */
+/** Returns the innermost command that the arguments name. */
 function commandOf(program: Command, args: readonly string[]): Command {
   let command = program;
   for (const word of args.filter((arg) => !arg.startsWith('-'))) {
@@ -139,7 +143,7 @@ function pathOf(command: Command): string {
   return command.parent === null ? command.name() : `${pathOf(command.parent)} ${command.name()}`;
 }
 
-/** Asked of the bare words, because a line that does not parse has no options. */
+/** Scans the raw arguments, because options are unavailable when parsing fails. */
 function wantsJson(args: readonly string[]): boolean {
   const end = args.indexOf('--');
   return (end === -1 ? args : args.slice(0, end)).includes('--json');

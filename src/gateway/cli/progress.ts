@@ -1,6 +1,6 @@
 /**
- * How far long work has come, on standard error: a bar after a second, where a person looks at a terminal, or a line of
- * JSON a second for programs, and one at the end.
+ * Progress reporting on standard error: on a terminal, a bar that appears after one second; for programs, one JSON line
+ * per second and one at the end.
  */
 import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -8,13 +8,13 @@ import { visible } from '../../terminal/text.ts';
 
 const EVERY_MS = 1_000;
 const UPDATES_A_SECOND = 8;
-/** The rate is that of the last so many seconds: work that stalls shows it. */
+/** Window over which throughput is averaged, so that a stall becomes visible. */
 const RATE_SECONDS = 10;
 
 export type ProgressForm = 'bar' | 'json' | 'none';
 
 export interface Progress {
-  /** `totalBytes` is null when only the end will tell. */
+  /** `totalBytes` is null if the total is unknown. */
   update(doneBytes: number, totalBytes: number | null): void;
   stop(): void;
 }
@@ -23,7 +23,7 @@ interface State {
   readonly doneBytes: number;
   readonly totalBytes: number | null;
   readonly bytesPerSecond: number;
-  /** Null when nobody can tell. */
+  /** Null if there is no estimate. */
   readonly secondsLeft: number | null;
 }
 
@@ -81,7 +81,7 @@ function bar(title: string, formatAmount: (amount: number) => string): Display {
   let began = false;
   let stopped = false;
   const begin = async () => {
-    // Not loaded for short work.
+    // Imported lazily: short operations never show a bar.
     const { SingleBar, Presets } = (await import('cli-progress')).default;
     if (stopped) return;
     const format = `${title} [{bar}] {percentage}% | {done} of {all} | {rate}/s | {left} left`;
@@ -121,7 +121,7 @@ function duration(seconds: number): string {
     : `${Math.floor(minutes / 60)}h${String(minutes % 60).padStart(2, '0')}m`;
 }
 
-/** Runs work that Ctrl-C, or SIGTERM, stops: it gets a signal, cleans up, and its failure says what happened. */
+/** Runs work that SIGINT, SIGTERM or SIGHUP aborts. The work cleans up, and the error names the signal. */
 export async function interruptible<T>(what: string, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
   const controller = new AbortController();
   const stop = (signal: NodeJS.Signals) =>

@@ -1,4 +1,4 @@
-/** `node recover`: what it tells people before and after. */
+/** `archipelago node recover`: the command and its report. */
 import { type Command, Option } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
@@ -7,32 +7,34 @@ import { startCommand } from './start-command.ts';
 
 export interface Recovery {
   readonly node: string;
-  /** The last entry of the registry's log that this node has. */
+  /** Index of the last entry in this node's Raft log. */
   readonly index: number;
-  /** Of the cluster, from now on; null where nothing was changed. */
+  /** The cluster's new incarnation; null if nothing was changed. */
   readonly incarnation: number | null;
-  /** Whose state the cluster continues from: the node's own, or the store's registry backup where that is newer. */
+  /** Source of the recovered state: the node's own log, or the registry backup in the store if that is newer. */
   readonly source: 'node' | 'store';
   /**
-   * All that were members, this one first: how many entries each has known that are not here. Null for one that has
-   * left no word.
+   * All former members, this node first. `missing` counts the log entries that a member had and this node lacks; it is
+   * null if the member left no node status record.
    */
   readonly members: readonly { readonly name: string; readonly missing: number | null }[];
 }
 
-/** Without `acceptsLoss` it only looks. */
+/** Without `acceptsLoss` this is a dry run. */
 export type Recover = (configFile: string, acceptsLoss: boolean) => Promise<Recovery>;
 
 export function addRecover(node: Command, session: CliSession, recover: Recover): void {
   addLeaf<{ config: string; iAcceptLoss?: true }>(node, session, {
     usage: 'recover',
-    summary: 'Go on with one node that is left, when the majority is gone for good',
+    summary: 'Recover a cluster from one surviving node after permanent quorum loss',
     details:
-      'Run it on the host of that node, which must be stopped. It first tells what this node lacks of what the others knew: recover the one that lacks least. ' +
-      "If the store's registry backup is newer, the node starts from that. The others are removed, and never start again.",
+      "Run it on the surviving node's host while that node is stopped. Without --i-accept-loss it only reports " +
+      'how many registry changes this node is missing; recover the node that is missing the fewest. If the ' +
+      'registry backup in the store is newer, the node starts from that backup. All other nodes are removed and ' +
+      'can never start again.',
     options: [
-      new Option('--config <file>', 'its node.toml').makeOptionMandatory(),
-      new Option('--i-accept-loss', 'do it; what only the others knew is lost'),
+      new Option('--config <file>', "path to the surviving node's node.toml").makeOptionMandatory(),
+      new Option('--i-accept-loss', 'perform the recovery; changes that only other nodes had are lost'),
     ],
     examples: [
       'node recover --config /srv/archipelago-data/n1/node.toml',
@@ -46,9 +48,9 @@ export function addRecover(node: Command, session: CliSession, recover: Recover)
       if (!asJson) process.stderr.write(`${lackTable(found)}\n\n`);
       throw new ArchipelagoError(
         'conflict',
-        `nothing was changed: ${found.node} would be the whole cluster, and ${lackOf(found)}`,
+        `nothing was changed: ${found.node} would become the only member, and ${lackOf(found)}`,
         {
-          hint: 'where no node is left that lacks less, add --i-accept-loss',
+          hint: 'if no surviving node is more up to date, add --i-accept-loss',
         },
       );
     },
@@ -59,24 +61,24 @@ function lackTable({ node, members }: Recovery): string {
   const words = (missing: number | null) =>
     missing === null ? 'unknown' : missing === 0 ? 'nothing' : `${missing} changes`;
   return table(
-    ['NODE', `KNEW, AND ${node} DOES NOT`],
+    ['NODE', `MISSING ON ${node}`],
     members.map(({ name, missing }) => [name, words(missing)]),
   );
 }
 
 function lackOf({ members, source }: Recovery): string {
-  if (source === 'store') return "takes the store's registry backup, which is newer than its own log";
+  if (source === 'store') return 'uses the registry backup in the store, which is newer than its own log';
   const most = Math.max(...members.map(({ missing }) => missing ?? 0));
-  return most === 0 ? 'lacks nothing that the others are known to have had' : `lacks ${most} changes of the registry`;
+  return most === 0 ? 'is missing no known registry changes' : `is missing ${most} registry changes`;
 }
 
 function nextSteps(found: Recovery, configFile: string): string {
   return [
-    `${found.node} is the whole cluster now, and ${lackOf(found)}.`,
+    `${found.node} is now the only member, and ${lackOf(found)}.`,
     '',
-    'What to type next:',
+    'Next steps:',
     `  ${startCommand(configFile)}`,
-    '  archipelago gc adopt              what only the store knows; nothing is collected before',
+    '  archipelago gc adopt              adopt volumes that only the store has; GC is suspended until then',
     '  archipelago cluster invite        for each new node',
   ].join('\n');
 }

@@ -1,4 +1,4 @@
-/** `cluster restore`: what it tells people. */
+/** `archipelago cluster restore`: the command and its report. */
 import { type Command, Option } from 'commander';
 import { sheet } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -9,34 +9,35 @@ import { startCommand } from './start-command.ts';
 
 export interface Restoration {
   readonly node: string;
-  /** Of the cluster, from now on. */
+  /** The cluster's new incarnation. */
   readonly incarnation: number;
-  /** When what it goes on from was saved. */
+  /** When the restored backup was saved. */
   readonly savedAt: string;
   readonly volumes: number;
   readonly snapshots: number;
   readonly sizeBytes: number;
-  /** When the copy in the store was saved, where that is newer than the file. */
+  /** When the registry backup in the store was saved, if it is newer than the file. */
   readonly newerAt: string | null;
-  /** Where the restored state came from. */
+  /** Source of the restored state. */
   readonly source: 'file' | 'store';
   /** Registry backups in the store that could not be used, and why. */
   readonly problems: readonly string[];
-  /** Nodes of before, removed for good. */
+  /** The former members, now permanently removed. */
   readonly removed: readonly string[];
 }
 
-/** `file` null: from the copy that the store has. `user` is the value of --user. */
+/** If `file` is null, restores the registry backup in the store. `user` is the value of --user. */
 export type Restore = (configFile: string, file: string | null, user: string | null) => Promise<Restoration>;
 
 export function addRestoreCommand(cluster: Command, session: CliSession, restore: Restore): void {
   addLeaf<{ config: string; user?: string }>(cluster, session, {
     usage: 'restore [file]',
-    summary: 'Restore a cluster that has lost all its nodes from a registry backup',
+    summary: 'Restore a cluster from a registry backup after losing all nodes',
     details:
-      'For a new node that has never run, on a host that reaches the store; its node.toml names the cluster and the store. It restores the registry backup ' +
-      'in the store, or the file if that is newer. All nodes of before are removed for good.',
-    options: [new Option('--config <file>', "the new node's node.toml").makeOptionMandatory(), userOption()],
+      "Run it for a new node that has never started, on a host with access to the store; the node's node.toml " +
+      'must name the cluster and the store. It restores the registry backup in the store, or the given file if ' +
+      'that is newer. All former nodes are permanently removed.',
+    options: [new Option('--config <file>', "path to the new node's node.toml").makeOptionMandatory(), userOption()],
     examples: [
       'cluster restore --config /srv/archipelago-data/n6/node.toml',
       'cluster restore /mnt/backup/archipelago.gz --config /etc/archipelago/node.toml',
@@ -54,7 +55,7 @@ function report(
   configFile: string,
 ): string {
   const facts = sheet([
-    ['node', `${node}, the whole cluster for now`],
+    ['node', `${node}, currently the only member`],
     ['as of', savedAt],
     ['volumes', `${volumes}, ${formatSize(sizeBytes)}`],
     ['snapshots', String(snapshots)],
@@ -68,9 +69,9 @@ function report(
       : ['', `The store has a newer registry backup than the file, as of ${newerAt}: ${outcome}.`]),
     ...problems.flatMap((problem) => ['', `Not used, and possibly newer than the restored state: ${visible(problem)}`]),
     '',
-    'What to type next:',
+    'Next steps:',
     `  ${startCommand(configFile)}`,
-    '  archipelago gc adopt              what was made since then; collection is off until it is done',
-    '  archipelago cluster invite        for each further node',
+    '  archipelago gc adopt              adopt volumes created since the backup; GC is suspended until then',
+    '  archipelago cluster invite        for each additional node',
   ].join('\n');
 }

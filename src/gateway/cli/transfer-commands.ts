@@ -1,4 +1,4 @@
-/** `archipelago volume import` and `export`: the command lines. The work is in files that only these two load. */
+/** `archipelago volume import` and `export`. Their implementations are imported lazily. */
 import { type Command, Option } from 'commander';
 import { descriptorOf } from '../../images/addresses.ts';
 import { IMAGE_FORMATS, type ImageFormat } from '../../images/formats.ts';
@@ -11,7 +11,7 @@ import { blockSizeOption, sizeField } from './volume.ts';
 import { checkedName } from './volume-names.ts';
 
 const progressOption = () =>
-  new Option('--progress <form>', 'json: a line a second on standard error, with the bytes of data').choices(['json']);
+  new Option('--progress <form>', 'print progress on standard error as one JSON line per second').choices(['json']);
 
 function progressForm({ progress }: { progress?: 'json' }, asJson: boolean): ProgressForm {
   return progress ?? (asJson ? 'none' : 'bar');
@@ -31,21 +31,22 @@ function addImportCommand(volume: Command, session: CliSession): void {
     size?: string;
   }>(volume, session, {
     usage: 'import <source> <name>',
-    summary: 'Make a volume of a disk image',
+    summary: 'Create a volume from a disk image',
     details:
-      'The source is a file or block device, - for standard input, an NBD URI, or an image or snapshot of RBD, named as QEMU does: ' +
-      'rbd:POOL/IMAGE[@SNAPSHOT][:conf=FILE][:id=USER]. A file whose name and content both say so is unpacked and converted. Where only one of ' +
-      'them does, --format has to say what it is: raw takes the bytes as they are, auto believes the content. Zeros are not stored, and a size ' +
-      'that is no multiple of 512 is padded. An import that fails or is stopped leaves no volume. Other formats than raw, and RBD, need ' +
-      'qemu-utils (Debian); RBD also qemu-block-extra.',
+      'The source is a file, a block device, - for standard input, an NBD URI, or an RBD image or snapshot in ' +
+      "QEMU's syntax: rbd:POOL/IMAGE[@SNAPSHOT][:conf=FILE][:id=USER]. A file is decompressed and converted " +
+      'automatically if its extension and content indicate the same format. If they disagree, --format is ' +
+      'required: raw imports the bytes unchanged, and auto detects the format from the content. Zeros are not ' +
+      'stored, and the size is rounded up to a multiple of 512. A failed or interrupted import leaves no volume. ' +
+      'RBD and formats other than raw require the Debian package qemu-utils; RBD also requires qemu-block-extra.',
     options: [
-      new Option('--format <format>', 'what the source is').choices([...IMAGE_FORMATS, 'auto']),
+      new Option('--format <format>', 'format of the source').choices([...IMAGE_FORMATS, 'auto']),
       new Option(
         '--allow-backing <dir>',
-        'also read files in this folder that the image names; else an image that needs others is refused',
+        'allow backing and data files in this directory; without it, an image that refers to other files is rejected',
       ),
       blockSizeOption(),
-      new Option('--size <size>', 'a size larger than the source; the rest is zeros'),
+      new Option('--size <size>', 'volume size, if larger than the source; the remainder reads as zeros'),
       progressOption(),
     ],
     examples: [
@@ -82,17 +83,19 @@ function addImportCommand(volume: Command, session: CliSession): void {
 function addExportCommand(volume: Command, session: CliSession): void {
   addLeaf<{ format?: 'raw' | 'qcow2'; inPlace?: true; progress?: 'json' }>(volume, session, {
     usage: 'export <volume> <destination>',
-    summary: 'Write a volume or snapshot to a disk image',
+    summary: 'Export a volume or snapshot to a disk image',
     details:
-      'The destination is a file or block device, - for standard output, an NBD URI, or a new image of RBD, named as QEMU does: ' +
-      'rbd:POOL/IMAGE[:conf=FILE][:id=USER]. A file is replaced when all of the image has been written beside it. A volume is read through a ' +
-      'snapshot of its own, so I/O may go on; files and images of RBD get holes where the volume has zeros. qcow2 and RBD need qemu-utils ' +
-      '(Debian); RBD also qemu-block-extra.',
+      'The destination is a file, a block device, - for standard output, an NBD URI, or a new RBD image in ' +
+      "QEMU's syntax: rbd:POOL/IMAGE[:conf=FILE][:id=USER]. An existing file is replaced atomically when the " +
+      'export is complete. A volume is read through a temporary snapshot, so the image is crash-consistent and ' +
+      'I/O can continue. Files and RBD images are written sparse. qcow2 and RBD require the Debian package ' +
+      'qemu-utils; RBD also requires qemu-block-extra.',
     options: [
-      new Option('--format <format>', 'format of a file (default: raw)').choices(['raw', 'qcow2']),
+      new Option('--format <format>', 'format of the destination file (default: raw)').choices(['raw', 'qcow2']),
       new Option(
         '--in-place',
-        'write over an old file at once, where there is no room for two; a failure leaves half an image',
+        'overwrite an existing file directly, without needing space for a second copy; ' +
+          'a failure leaves a partial image',
       ),
       progressOption(),
     ],
@@ -116,7 +119,7 @@ function addExportCommand(volume: Command, session: CliSession): void {
         clock,
         progress: progressForm(options, asJson),
       });
-      // Standard output is the image itself.
+      // Standard output carries the image, so print no result.
       if (descriptorOf(done.destination, 1) === 1) return null;
       return {
         json: done,

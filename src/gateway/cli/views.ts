@@ -1,4 +1,4 @@
-/** What the admin API answers, for eyes. */
+/** Human-readable rendering of admin API responses. */
 import type {
   CheckView,
   ClientView,
@@ -16,14 +16,14 @@ import { visible } from '../../terminal/text.ts';
 import { healthLines } from './health.ts';
 
 const NOTHING = '-';
-/** A whole PeerId would make the status table wider than 100 columns. Their first characters are all alike. */
+/** A full PeerId would make the status table wider than 100 columns, and all PeerIds share their prefix. */
 const PEER_ID_SUFFIX = 8;
-/** A copy that is behind for less than this is being written. */
+/** A registry backup that lags by less than this is still being written, and is not reported. */
 const COPY_BEHIND_MS = 10_000;
 
 export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): string {
-  if (volumes.length === 0 && isPart) return 'No such volumes.';
-  if (volumes.length === 0) return 'No volumes. Make one with `archipelago volume create NAME --size 10G`.';
+  if (volumes.length === 0 && isPart) return 'No matching volumes.';
+  if (volumes.length === 0) return 'No volumes. Create one with `archipelago volume create NAME --size 10G`.';
   const rows = volumes.map((volume) => [
     volume.name,
     volume.kind,
@@ -41,7 +41,7 @@ export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): st
   ]);
 }
 
-/** `attached` is there in the answer to a look at one volume, from level 3 on. */
+/** `attached` is present only in the response for a single volume, from feature level 3 on. */
 export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): string {
   return sheet([
     ['name', volume.name],
@@ -50,7 +50,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['size', exactSize(volume.size)],
     ['block size', formatSize(volume.blockSize)],
     ['allocated', allocatedText(volume, exactSize)],
-    ['origin', volume.origin ?? (volume.originId ? `id:${volume.originId}, which was removed` : NOTHING)],
+    ['origin', volume.origin ?? (volume.originId ? `id:${volume.originId} (removed)` : NOTHING)],
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
     ['clients', [volume.clients, ...(volume.attached ?? []).map(clientText)].join(', ')],
     ...(volume.hold && (volume.hold.mode !== null || volume.hold.fenced.length > 0)
@@ -59,15 +59,15 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['created', volume.createdAt],
     ['labels', labelsText(volume) || NOTHING],
     ...(volume.lostWritesAt
-      ? [['lost writes', `noticed ${volume.lostWritesAt}: the disk of the store did not take all`] as const]
+      ? [['lost writes', `detected ${volume.lostWritesAt}: the store's disk did not persist all writes`] as const]
       : []),
   ]);
 }
 
 export function disconnectLine({ name, clients }: DisconnectView): string {
-  const who = clients.length === 0 ? 'No such client was attached to' : 'Sent away from';
+  const who = clients.length === 0 ? 'No such client was attached to' : 'Disconnected from';
   const list = clients.length === 0 ? '' : `: ${clients.map(clientText).join(', ')}`;
-  return `${who} '${visible(name)}'${list}. Nothing that came through earlier connections can land any more.`;
+  return `${who} '${visible(name)}'${list}. Writes from earlier connections can no longer reach the volume.`;
 }
 
 function clientText({ node, address }: ClientView): string {
@@ -77,8 +77,8 @@ function clientText({ node, address }: ClientView): string {
 function holdText({ mode, nodes, sticky, fenced }: HoldView): string {
   const how = { shared: 'at', exclusive: 'exclusively at', locked: 'locked by' };
   const open = mode === null ? 'no' : `${how[mode]} ${nodes.join(', ')}`;
-  const kept = sticky.length > 0 ? `, until it is closed at ${sticky.join(', ')}` : '';
-  return `${open}${kept}${fenced.length > 0 ? `; kept out: ${fenced.join(', ')}` : ''}`;
+  const kept = sticky.length > 0 ? `, sticky at ${sticky.join(', ')}` : '';
+  return `${open}${kept}${fenced.length > 0 ? `; fenced: ${fenced.join(', ')}` : ''}`;
 }
 
 export function volumeLine(verb: string, volume: VolumeView): string {
@@ -87,7 +87,7 @@ export function volumeLine(verb: string, volume: VolumeView): string {
 
 export function cloneLine(verb: string, clone: CloneView): string {
   if (!clone.account) return volumeLine(verb, clone);
-  const origin = clone.accountInherited ? ' (inherited from its source; --account names another)' : '';
+  const origin = clone.accountInherited ? ' (inherited from its source; use --account to choose another)' : '';
   return `${volumeLine(verb, clone)} It belongs to account '${visible(clone.account)}'${origin}.`;
 }
 
@@ -96,22 +96,24 @@ export function resizeLine(volume: VolumeView): string {
   const seen =
     clients === 0
       ? ''
-      : ` ${clients === 1 ? 'The attached client sees' : `The ${clients} attached clients see`} that when attached anew.`;
+      : ' ' +
+        `${clients === 1 ? 'The attached client sees' : `The ${clients} attached clients see`} ` +
+        'the new size after reconnecting.';
   return volumeLine('Resized', volume) + seen;
 }
 
 export function migrationLine({ name, from, to, epoch, pauseMs }: MigrationView): string {
-  return `'${visible(name)}' moved from ${from} to ${to}, epoch ${epoch}; it admitted no I/O for ${pauseMs.toFixed(1)} ms.`;
+  return `'${visible(name)}' moved from ${from} to ${to}, epoch ${epoch}; I/O was paused for ${pauseMs.toFixed(1)} ms.`;
 }
 
 export function checkReport({ name, ok, blocks, pages, problems }: CheckView): string {
   const read = `${blocks} blocks and ${pages} pages read`;
   return ok
-    ? `'${visible(name)}' is sound: ${read}.`
+    ? `'${visible(name)}' passed the check: ${read}.`
     : [`'${visible(name)}' is damaged (${read}):`, ...problems.map((problem) => `  ${visible(problem)}`)].join('\n');
 }
 
-/** The first line says how it stands. */
+/** Renders `cluster status`, with the health summary first. */
 export function clusterReport(view: ClusterView): string {
   const { leader, term, quorum, nodes, volumes, store } = view;
   const available = store.availableBytes === null ? '' : `, ${formatSize(store.availableBytes)} available`;
@@ -121,7 +123,7 @@ export function clusterReport(view: ClusterView): string {
     ['store', `${store.kind} ${store.location}`.trimEnd()],
     ['', `${formatSize(store.usedBytes)} used${available}`],
     ...((store.copyBehindMs ?? 0) > COPY_BEHIND_MS
-      ? [['', `its copy of the registry is ${Math.round((store.copyBehindMs ?? 0) / 1000)} s behind`] as const]
+      ? [['', `its registry backup is ${Math.round((store.copyBehindMs ?? 0) / 1000)} s behind`] as const]
       : []),
   ]).replace(/^: +/gm, (colon) => ' '.repeat(colon.length));
   const rows = nodes.map((node) => [
@@ -135,14 +137,18 @@ export function clusterReport(view: ClusterView): string {
     [node.pids.control, ...node.pids.data].filter((pid) => pid !== null).join(' ') || NOTHING,
     node.peerId.length > PEER_ID_SUFFIX ? `…${node.peerId.slice(-PEER_ID_SUFFIX)}` : node.peerId,
   ]);
-  return `${healthLines(view).join('\n')}\n\n${head}\n\n${table(['NODE', 'ROLE', 'UP', 'LEASE', 'VOLUMES', 'CLIENTS', 'VERSION', 'PIDS', 'PEER ID'], rows, ['VOLUMES', 'CLIENTS'])}`;
+  return (
+    `${healthLines(view).join('\n')}\n\n${head}\n\n` +
+    `${table(['NODE', 'ROLE', 'UP', 'LEASE', 'VOLUMES', 'CLIENTS', 'VERSION', 'PIDS', 'PEER ID'], rows, ['VOLUMES', 'CLIENTS'])}`
+  );
 }
 
 export function upgradeReport({ nodes, level, latestLevel }: ClusterView): string {
   const rows = nodes.map(({ name, up, version }) => [name, up ? 'yes' : 'NO', version || NOTHING]);
   const next =
     level < latestLevel
-      ? `The cluster is at feature level ${level}, and ${latestLevel} is there. When all nodes have the new version:\n  archipelago cluster upgrade --finish`
+      ? `The cluster is at feature level ${level}; level ${latestLevel} is available. ` +
+        'When all nodes run the new version:\n  archipelago cluster upgrade --finish'
       : `The cluster is at feature level ${level}, the newest.`;
   return `${table(['NODE', 'UP', 'VERSION'], rows, [])}\n\n${next}`;
 }

@@ -1,4 +1,4 @@
-/** Names as arguments of the command line. */
+/** Validation of volume names on the command line. */
 import { refuseProblem, volumeNameProblem } from '../../base/index.ts';
 
 export function checkedName(name: string, what = 'name'): string {

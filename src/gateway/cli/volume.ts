@@ -29,13 +29,15 @@ import {
 } from './views.ts';
 import { checkedName } from './volume-names.ts';
 
-/** For what is nice to know. */
+/** Timeout of the optional lookup for similar names. */
 const LOOK_TIMEOUT_MS = 1_000;
 
-const sizeOption = () => new Option('--size <size>', 'bytes, or a number with K, M, G, T or P (powers of 1024)');
-export const blockSizeOption = () => new Option('--block-size <size>', 'a power of two from 64K to 64M (default: 4M)');
+const sizeOption = () =>
+  new Option('--size <size>', 'size in bytes, or a number with K, M, G, T or P (powers of 1024)');
+export const blockSizeOption = () =>
+  new Option('--block-size <size>', 'block size: a power of two from 64K to 64M (default: 4M)');
 
-/** `{ [key]: parsed }`, or nothing where the option was not given. */
+/** Returns `{ [key]: parsed }`, or an empty object if the option was not given. */
 export function sizeField<K extends string>(
   key: K,
   text: string | undefined,
@@ -45,9 +47,9 @@ export function sizeField<K extends string>(
 }
 
 const ifMissingOption = () =>
-  new Option('--if-missing', 'succeed also where it is there already, made of the same and as large');
+  new Option('--if-missing', 'succeed if the volume already exists with the same origin and size');
 
-const accountOption = () => new Option('--account <name>', "the account that may download the volume's snapshots");
+const accountOption = () => new Option('--account <name>', "account that may download the volume's snapshots");
 
 const parseSizeOption = (text: string) => parseSize(text, '--size');
 
@@ -63,8 +65,8 @@ export function addVolumeCommands(volume: Command, session: CliSession): void {
 function addMaking(volume: Command, session: CliSession): void {
   addLeaf<{ size: string; blockSize?: string; account?: string; ifMissing?: true }>(volume, session, {
     usage: 'create <name>',
-    summary: 'Make an empty volume',
-    details: 'It takes no room until it is written.',
+    summary: 'Create an empty volume',
+    details: 'Volumes are thin-provisioned: space is allocated only when data is written.',
     options: [sizeOption().makeOptionMandatory(), blockSizeOption(), accountOption(), ifMissingOption()],
     examples: ['volume create disk1 --size 10G', 'volume create scratch --size 512M --block-size 64K --json'],
     async run({ args, options, ask, client, asJson }) {
@@ -81,15 +83,19 @@ function addMaking(volume: Command, session: CliSession): void {
   });
   addLeaf<{ size?: string; format?: 'auto' | 'raw'; account?: string; ifMissing?: true }>(volume, session, {
     usage: 'clone <snapshot> <name>',
-    summary: 'Make a volume of a snapshot, or of a stored file',
+    summary: 'Create a copy-on-write clone of a snapshot or stored object',
     details:
-      'Nothing is copied. A larger size gives a tail of zeros. A file takes the place of the snapshot as object:/ACCOUNT/CONTAINER/NAME. One in a format that import takes, such as qcow2, is unpacked by its first clone, for all that follow. ' +
-      'Without --account, the clone inherits the account of its source, unless that is an object which other accounts may read.',
+      'No data is copied. If --size is larger than the source, the remainder reads as zeros. To clone an object, ' +
+      'give object:/ACCOUNT/CONTAINER/NAME instead of a snapshot. An object in a format that `volume import` ' +
+      'supports, such as qcow2, is unpacked once, by its first clone; later clones share the result. Without ' +
+      '--account, the clone inherits the account of its source, unless the source is an object that other ' +
+      'accounts can read.',
     options: [
       sizeOption(),
       new Option(
         '--format <format>',
-        'for a file; raw takes its bytes as they are, auto, the default, believes the content',
+        'format of a source object: ' +
+          'raw uses the bytes unchanged, and auto (the default) detects the format from the content',
       ).choices(['auto', 'raw']),
       accountOption(),
       ifMissingOption(),
@@ -119,16 +125,18 @@ function addMaking(volume: Command, session: CliSession): void {
               file,
               format: options.format,
             });
-      // A node of an older version sends no warnings.
+      // Older nodes send no warnings.
       if (!asJson) for (const warning of made.warnings ?? []) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
       return { json: made, text: cloneLine(madeVerb(options), made) };
     },
   });
   addLeaf<{ ifMissing?: true }>(volume, session, {
     usage: 'snapshot <volume> <name>',
-    summary: 'Make a snapshot',
-    details: 'It is consistent at one moment, while I/O goes on, and copies nothing.',
-    options: [new Option('--if-missing', 'succeed also where it is there already, made of the same volume')],
+    summary: 'Create a snapshot of a volume',
+    details:
+      'The snapshot is a read-only, crash-consistent, point-in-time image. ' +
+      'No data is copied, and the volume stays online.',
+    options: [new Option('--if-missing', 'succeed if the snapshot already exists for the same volume')],
     examples: ['volume snapshot disk1 disk1@clean'],
     async run({ args, options, ask }) {
       const path = volumePath(checkedName(args[0]!, 'volume'), 'snapshot');
@@ -142,21 +150,21 @@ function addMaking(volume: Command, session: CliSession): void {
 
 function snapshotPath(snapshot: string, { format }: { format?: string }): string {
   if (format !== undefined)
-    throw new ArchipelagoError('invalid-argument', '--format is for files, and a snapshot is a disk already');
+    throw new ArchipelagoError('invalid-argument', '--format applies only to objects, not to snapshots');
   return `/v1/snapshots/${encodeURIComponent(checkedName(snapshot, 'snapshot'))}/clone`;
 }
 
-/** Whether it was there before, the answer does not tell. */
+/** With --if-missing, the response does not indicate whether the volume already existed. */
 function madeVerb({ ifMissing }: { ifMissing?: true }): string {
-  return ifMissing ? 'There is' : 'Made';
+  return ifMissing ? 'Ensured' : 'Created';
 }
 
-/** Names are compared byte by byte, and people do not do that. */
+/** Warns about a new name that differs from an existing one in its bytes, but looks the same. */
 async function warnOfLookalike(name: string, client: AdminClient): Promise<void> {
   const volumes = await client
     .call<VolumeView[]>('GET', '/v1/volumes', undefined, { timeoutMs: LOOK_TIMEOUT_MS })
     .catch((error) => {
-      // The volume is made; a warning is worth no failure, and no wait.
+      // The volume already exists: an optional warning must not fail or delay the command.
       if (error instanceof ArchipelagoError) return [];
       throw error;
     });
@@ -173,10 +181,10 @@ function addShowing(volume: Command, session: CliSession): void {
     usage: 'ls',
     summary: 'List volumes and snapshots',
     options: [
-      new Option('--label <key=value>', 'only those with this label'),
-      new Option('--origin <volume>', 'only snapshots of this volume, or clones of this snapshot'),
-      new Option('--limit <count>', 'at most so many, up to 1000'),
-      new Option('--after <name>', 'only names after this one, for the next page'),
+      new Option('--label <key=value>', 'list only volumes and snapshots with this label'),
+      new Option('--origin <volume>', 'list only snapshots of this volume, or clones of this snapshot'),
+      new Option('--limit <count>', 'maximum number of entries, up to 1000'),
+      new Option('--after <name>', 'start after this name, for pagination'),
     ],
     examples: [
       'volume ls',
@@ -197,7 +205,7 @@ function addShowing(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'info <volume>',
-    summary: 'Show one volume or snapshot',
+    summary: 'Show the details of a volume or snapshot',
     examples: ['volume info disk1', 'volume info disk1@clean --json'],
     async run({ args, ask }) {
       const view = await ask<VolumeInfoView>('GET', volumePath(checkedName(args[0]!)));
@@ -206,8 +214,10 @@ function addShowing(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'check <volume>',
-    summary: 'Verify the map of a volume, and that its blocks exist',
-    details: 'Blocks have no checksums, so changed data is not detected. Exit status 1 when something is wrong.',
+    summary: "Verify a volume's block map, and that all its blocks exist",
+    details:
+      'Blocks have no checksums, so corrupted data inside a block is not detected. ' +
+      'Exits with status 1 if the volume is damaged.',
     examples: ['volume check disk1'],
     async run({ args, ask }) {
       const report = await ask<CheckView>('POST', volumePath(checkedName(args[0]!), 'check'));
@@ -216,13 +226,15 @@ function addShowing(volume: Command, session: CliSession): void {
   });
   addLeaf<{ iAcceptLoss?: true }>(volume, session, {
     usage: 'accept <volume>',
-    summary: 'Serve a doubtful volume or snapshot as it is',
+    summary: 'Accept a doubtful volume or snapshot after a recovery',
     details:
-      'A recovery marks what it cannot vouch for with the label archipelago/doubtful, and nothing with that label is served. Run `volume check` first.',
+      'A recovery sets the label archipelago/doubtful on volumes and snapshots that it cannot verify, and they ' +
+      'are not served until you accept them as they are. Run `volume check` first.',
     options: [
       new Option(
         '--i-accept-loss',
-        'also if its log is missing or too short; garbage collection then deletes the blocks of the lost writes',
+        'accept it even if its log is missing or truncated; ' +
+          'garbage collection then deletes the blocks of the lost writes',
       ),
     ],
     examples: ['volume accept found-42', 'volume accept disk1 --i-accept-loss'],
@@ -238,16 +250,16 @@ function addShowing(volume: Command, session: CliSession): void {
 function addChanging(volume: Command, session: CliSession): void {
   addLeaf<{ size: string; shrink?: true; force?: true }>(volume, session, {
     usage: 'resize <volume>',
-    summary: 'Change the size of a volume',
-    details: 'Clients that are attached see the new size when they attach anew.',
+    summary: 'Grow or shrink a volume',
+    details: 'Attached clients see the new size after they reconnect.',
     options: [
       sizeOption().makeOptionMandatory(),
-      new Option('--shrink', 'allow a smaller size; what lies beyond it is lost'),
-      new Option('--force', 'shrink it though clients are attached, which get errors beyond the new end'),
+      new Option('--shrink', 'allow a smaller size; data beyond the new end is lost'),
+      new Option('--force', 'shrink even if clients are attached; their I/O beyond the new end fails'),
     ],
     examples: ['volume resize disk1 --size 20G', 'volume resize disk1 --size 5G --shrink'],
     async run({ args, options, ask }) {
-      // An older node does not know the last, and shrinks in any case.
+      // Older nodes do not accept `force`, and shrink regardless of clients.
       const body = {
         size: parseSizeOption(options.size),
         shrink: options.shrink === true,
@@ -259,10 +271,11 @@ function addChanging(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'revert <volume> <snapshot>',
-    summary: 'Make a volume what its snapshot is',
+    summary: 'Roll a volume back to a snapshot',
     details:
-      'What was written since is lost; take another snapshot first to keep it. Nothing is copied, and the volume keeps its name, id and labels. ' +
-      'It is refused while clients are attached: stop the guest before.',
+      'A rollback discards all writes since the snapshot; take another snapshot first to keep them. No data is ' +
+      'copied, and the volume keeps its name, id and labels. It fails while clients are attached, so stop the VM ' +
+      'first.',
     examples: ['volume revert disk1 disk1@clean'],
     async run({ args, ask }) {
       const body = { snapshot: checkedName(args[1]!, 'snapshot') };
@@ -272,7 +285,7 @@ function addChanging(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'rename <volume> <name>',
-    summary: 'Give a volume or snapshot another name',
+    summary: 'Rename a volume or snapshot',
     examples: ['volume rename disk1 database'],
     async run({ args, ask }) {
       const path = volumePath(checkedName(args[0]!, 'volume'), 'rename');
@@ -282,7 +295,7 @@ function addChanging(volume: Command, session: CliSession): void {
   });
   addLeaf(volume, session, {
     usage: 'label <volume> <labels...>',
-    summary: 'Set labels as KEY=VALUE, or remove them as KEY-',
+    summary: 'Set labels with KEY=VALUE, or remove them with KEY-',
     examples: ['volume label disk1 owner=web tier=fast', 'volume label disk1 tier-'],
     async run({ args, rest, ask }) {
       const labels = Object.fromEntries(rest.map(labelChange));
@@ -292,8 +305,8 @@ function addChanging(volume: Command, session: CliSession): void {
   });
   addLeaf<{ ifExists?: true }>(volume, session, {
     usage: 'rm <volume>',
-    summary: 'Remove a volume or snapshot that no client uses',
-    options: [new Option('--if-exists', 'succeed also where there is none')],
+    summary: 'Remove a volume or snapshot that has no attached clients',
+    options: [new Option('--if-exists', 'succeed if it does not exist')],
     examples: ['volume rm disk1'],
     async run({ args, options, ask }) {
       const name = checkedName(args[0]!);
@@ -309,19 +322,21 @@ function addChanging(volume: Command, session: CliSession): void {
 function addServing(volume: Command, session: CliSession): void {
   addLeaf<{ node?: string; format: AttachFormat }>(volume, session, {
     usage: 'uri <volume>',
-    summary: 'Print its NBD URI, or what QEMU, libvirt or Ganeti take',
+    summary: "Print a volume's NBD URI, or its QEMU, libvirt or Ganeti configuration",
     details:
-      'Every node serves every volume; without --node it is the one that answers. A plain URI tells QEMU nothing of reconnecting, and its guest gets errors ' +
-      'when the node restarts. With the other formats it waits: `qemu` is for -blockdev, `libvirt` for the XML of a domain, `ganeti` for its KVM parameters.',
+      'Every node serves every volume; without --node, the URI points to the node that handles this command. ' +
+      'With a plain URI QEMU does not reconnect, so the guest gets I/O errors when the node restarts. The other ' +
+      "formats enable reconnection: `qemu` is for -blockdev, `libvirt` for a domain's XML, and `ganeti` " +
+      "for Ganeti's KVM parameters.",
     options: [
-      new Option('--node <name>', 'the node whose URI is wanted'),
-      new Option('--format <program>', 'for whom').choices(ATTACH_FORMATS).default('uri'),
+      new Option('--node <name>', 'node that the URI points to'),
+      new Option('--format <program>', 'output format').choices(ATTACH_FORMATS).default('uri'),
     ],
     nodeIsAsked: true,
     examples: ['volume uri disk1', 'volume uri disk1 --node n2 --json', 'volume uri disk1 --format qemu'],
     async run({ args, options, ask }) {
       const query = options.node === undefined ? '' : `?node=${encodeURIComponent(options.node)}`;
-      // A node of an older version does not say how long.
+      // Older nodes do not report `reconnectSeconds`.
       const { uri: plain, reconnectSeconds = 300 } = await ask<UriView>(
         'GET',
         `${volumePath(checkedName(args[0]!), 'uri')}${query}`,
@@ -332,8 +347,8 @@ function addServing(volume: Command, session: CliSession): void {
   });
   addLeaf<{ to: string }>(volume, session, {
     usage: 'migrate <volume>',
-    summary: 'Hand a volume over to another node while I/O goes on',
-    options: [new Option('--to <node>', 'the new owner').makeOptionMandatory()],
+    summary: "Move a volume's ownership to another node while it stays online",
+    options: [new Option('--to <node>', 'node that becomes the owner').makeOptionMandatory()],
     examples: ['volume migrate disk1 --to n2'],
     async run({ args, options, ask }) {
       const view = await ask<MigrationView>('POST', volumePath(checkedName(args[0]!), 'migrate'), { to: options.to });
@@ -342,15 +357,21 @@ function addServing(volume: Command, session: CliSession): void {
   });
 }
 
-/** Also for clients that nobody can reach any more. */
+/** Disconnecting also works for clients that are unreachable. */
 function addDisconnect(volume: Command, session: CliSession): void {
   addLeaf<{ client?: string }>(volume, session, {
     usage: 'disconnect <volume>',
-    summary: 'Send the clients of a volume away',
+    summary: 'Disconnect the clients of a volume',
     details:
-      'For guests whose host is lost: fence the host, disconnect, then start the guest elsewhere. When it returns, nothing that came through those ' +
-      'connections can change the volume any more. A client that lives comes back if it is told to reconnect.',
-    options: [new Option('--client <address>', 'only this one, as `volume info` shows it, or all of a host')],
+      "Use it when a VM's host has failed: fence the host, disconnect the volume, then start the VM elsewhere. " +
+      'Once the command returns, no write from the closed connections can reach the volume. A client that is ' +
+      'still running and configured to reconnect will attach again.',
+    options: [
+      new Option(
+        '--client <address>',
+        'disconnect only this client, as shown by `volume info`, or all clients of this host',
+      ),
+    ],
     examples: ['volume disconnect disk1', 'volume disconnect disk1 --client 10.0.0.7'],
     async run({ args, options, ask }) {
       const body = { client: options.client ?? null };
@@ -367,13 +388,13 @@ function labelChange(text: string): [string, string | null] {
     refuseProblem(`the value of the label '${text}'`, labelValueProblem(value));
     return [key, value];
   }
-  // What no label can be called no volume has: removing it changes nothing.
+  // The key is not validated: no volume can have an invalid key, so removing one is a no-op.
   if (text.length > 1 && text.endsWith('-')) return [text.slice(0, -1), null];
   throw new ArchipelagoError('invalid-argument', `the label '${text}' is neither KEY=VALUE nor KEY-`);
 }
 
 function splitLabel(text: string): [string, string] {
   const at = text.indexOf('=');
-  if (at < 1) throw new ArchipelagoError('invalid-argument', `the label '${text}' has not the form KEY=VALUE`);
+  if (at < 1) throw new ArchipelagoError('invalid-argument', `the label '${text}' must have the form KEY=VALUE`);
   return [text.slice(0, at), text.slice(at + 1)];
 }

@@ -1,4 +1,4 @@
-/** Key files from which no client could authenticate are refused before a node is asked. */
+/** Key files that no client could authenticate with are rejected before any request is sent. */
 import { expect, it } from 'vitest';
 import { cli } from './run.ts';
 

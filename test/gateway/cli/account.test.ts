@@ -12,7 +12,7 @@ beforeEach(async () => {
 });
 afterEach(() => node.stop());
 
-it('lists the usage, accounts without users, and counts that are unknown', async () => {
+it('lists usage, accounts without users, and unknown counts', async () => {
   const [known] = await node.admin.listAccounts();
   const closed = {
     account: 'gone',
@@ -33,7 +33,7 @@ it('lists the usage, accounts without users, and counts that are unknown', async
   ]);
 });
 
-it('prints the credentials as a line for the shell, whatever the key contains', async () => {
+it('prints the credentials as a shell command, for any key', async () => {
   const key = `it's $HOME "x"`;
   const { stdout } = await cli(['account', 'key', 'demo:anna', '--key-file', '-'], {
     socket: node.socketPath,
@@ -45,7 +45,7 @@ it('prints the credentials as a line for the shell, whatever the key contains', 
   );
 });
 
-it('purges in steps, and only by the name of an account', async () => {
+it('purges in steps, and only by account name', async () => {
   const step = await node.admin.purgeAccount('demo', { resume: false });
   const purge = vi.spyOn(node.admin, 'purgeAccount').mockResolvedValueOnce({ ...step, done: false });
   expect((await run('account', 'rm', 'demo:anna', '--purge', '--json')).json).toMatchObject({
@@ -60,7 +60,7 @@ it('purges in steps, and only by the name of an account', async () => {
   expect(purge.mock.calls.map(([, { resume }]) => resume)).toEqual([false, true]);
 });
 
-it('says which account a clone has inherited', async () => {
+it('reports the account that a clone inherited', async () => {
   await node.admin.createVolume({ name: 'base', size: 512, labels: { 'archipelago/account': 'demo' } });
   expect((await run('volume', 'clone', 'base', 'first')).stdout).toContain("belongs to account 'demo' (inherited");
   expect((await run('volume', 'clone', 'base', 'second', '--account', 'other')).stdout).toContain(

@@ -8,7 +8,7 @@ import { run, serve } from '../nbd/support.ts';
 const NAME = `o'neil, "ö" & <co>`;
 
 requireTools(['qemu-io'])('QEMU', () => {
-  it('reads the volume by what is printed for it, and for Ganeti', async () => {
+  it('reads the volume with the qemu and ganeti formats', async () => {
     const volume = new RamVolume(1 << 20);
     volume.bytes.fill(0x5a);
     const { uri } = await serve({ [NAME]: volume });
@@ -16,7 +16,7 @@ requireTools(['qemu-io'])('QEMU', () => {
     expect(await run('qemu-io', [...read, `json:${attachText('qemu', uri(NAME), 300)}`])).toContain(
       'read 1048576/1048576',
     );
-    // Ganeti puts it into a list of options, which takes two commas for one.
+    // Ganeti embeds it in an option list, where commas are escaped by doubling.
     const option = attachText('ganeti', uri(NAME), 300);
     expect(option.replaceAll(',,', '')).not.toContain(',');
     expect(await run('qemu-io', [...read, option.replaceAll(',,', ',')])).toContain('read 1048576/1048576');

@@ -1,4 +1,4 @@
-/** What `volume uri --format` prints is taken by the programs that it is for, whatever a name holds. */
+/** The output of `volume uri --format` is valid for its target program, for any volume name. */
 import { expect, it } from 'vitest';
 import { attachText } from '../../../src/gateway/cli/attaching.ts';
 import { unixNbdUri } from '../../../src/gateway/nbd/uri.ts';
@@ -6,14 +6,14 @@ import { unixNbdUri } from '../../../src/gateway/nbd/uri.ts';
 const NAME = `o'neil, "ö" & <co>`;
 const URI = unixNbdUri('/run/a b/nbd.sock', NAME);
 
-it('gives libvirt a disk whose text cannot break out of it', () => {
+it('escapes names in the libvirt XML', () => {
   const text = attachText('libvirt', URI, 300);
   expect(text).toContain("<source protocol='nbd' name='o&#39;neil, &#34;ö&#34; &#38; &#60;co&#62;'>");
   expect(text).toContain("<host transport='unix' socket='/run/a b/nbd.sock'/>");
   expect(text).toContain("<reconnect delay='300'/>");
 });
 
-it('refuses a name or socket that XML cannot represent, and keeps the characters that it can', () => {
+it('rejects a name or socket path that XML cannot represent, and keeps all other characters', () => {
   const disk = (socket: string, name: string) => attachText('libvirt', unixNbdUri(socket, name), 1);
   const refusal = {
     code: 'invalid-argument',
@@ -26,7 +26,7 @@ it('refuses a name or socket that XML cannot represent, and keeps the characters
   expect(disk('/a\tb\x85', '🚀')).toMatch(/name='🚀'>\n.* socket='\/a&#9;b&#133;'/);
 });
 
-it('gives QEMU a node whose name it allows, and no two the same', () => {
+it('generates valid, distinct QEMU node names', () => {
   const names = ['a', 'b', NAME].map(
     (name) => JSON.parse(attachText('qemu', unixNbdUri('/s', name), 1))['node-name'] as string,
   );
@@ -34,7 +34,7 @@ it('gives QEMU a node whose name it allows, and no two the same', () => {
   expect(new Set(names).size).toBe(3);
 });
 
-it('names the host and port of an address on TCP', () => {
+it('uses the host and port of a TCP URI', () => {
   expect(JSON.parse(attachText('qemu', 'nbd://10.0.0.5:10809/v', 7))).toMatchObject({
     server: { type: 'inet', host: '10.0.0.5', port: '10809' },
     export: 'v',

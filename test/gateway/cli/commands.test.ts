@@ -1,4 +1,4 @@
-/** Each command by a real process: what it asks of the node, its JSON, its text and its exit status. */
+/** Runs each command as a real process, and checks its request, JSON, text and exit status. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -27,14 +27,14 @@ describe('a command', () => {
       'createVolume',
       [{ name: 'v', size: GIB }],
       { name: 'v', kind: 'volume', size: GIB },
-      "Made volume 'v', 1G.",
+      "Created volume 'v', 1G.",
     ],
     [
       'volume create v --size 512 --block-size 64K',
       'createVolume',
       [{ name: 'v', size: 512, blockSize: 65536 }],
       { blockSize: 65536 },
-      'Made',
+      'Created',
     ],
     ['volume create --size 1K -- -v', 'createVolume', [{ name: '-v', size: 1024 }], { name: '-v' }, "'-v'"],
     [
@@ -42,7 +42,7 @@ describe('a command', () => {
       'cloneSnapshot',
       ['d@1', { name: 'c' }],
       { name: 'c', origin: 'd@1' },
-      "Made volume 'c', 10G.",
+      "Created volume 'c', 10G.",
     ],
     [
       'volume clone d@1 c --size 11G',
@@ -56,7 +56,7 @@ describe('a command', () => {
       'snapshotVolume',
       ['d', { name: 's' }],
       { name: 's', kind: 'snapshot' },
-      "Made snapshot 's', 10G.",
+      "Created snapshot 's', 10G.",
     ],
     [
       'volume ls --label tier=fast',
@@ -92,7 +92,7 @@ describe('a command', () => {
       'disconnectClients',
       ['d', { client: null }],
       { name: 'd' },
-      "Sent away from 'd': n1/1. Nothing that came",
+      "Disconnected from 'd': n1/1. Writes from earlier connections",
     ],
     [
       'volume disconnect d --client 10.0.0.7',
@@ -143,7 +143,7 @@ describe('a command', () => {
       'checkVolume',
       ['d'],
       { name: 'd', ok: true, blocks: 12, pages: 3, problems: [] },
-      "'d' is sound",
+      "'d' passed the check",
     ],
     [
       'cluster status',
@@ -165,21 +165,21 @@ describe('a command', () => {
       'finishUpgrade',
       [],
       { level: 2 },
-      'The cluster is at feature level 2. There is no way back to an older version.',
+      'The cluster is at feature level 2. It can no longer be downgraded.',
     ],
     [
       'cluster transfer-leader n2',
       'transferLeader',
       [{ to: 'n2' }],
       { from: 'n1', to: 'n2', term: 4 },
-      'n2 leads now, term 4.',
+      'n2 is now the leader, term 4.',
     ],
     [
       'gc adopt --dry-run',
       'adopt',
       [{ dryRun: true, acceptLoss: false }],
       { collects: false },
-      "taken in; it was 'web'",
+      "adopted; formerly 'web'",
     ],
     ['node drain n2', 'drainNode', ['n2'], { node: 'n2', moved: 2 }, 'Moved 2 volumes off n2.'],
   ])('%s', async (line, method, args, json, text) => {
@@ -191,7 +191,7 @@ describe('a command', () => {
     expect(asJson.json).toMatchObject(json);
     expect(asJson.stdout.trimEnd().split('\n')).toHaveLength(1);
     expect(node.admin.calls).toEqual([{ method, args }]);
-    // The same again would be refused where it changed a name.
+    // Repeating a command that changed a name would fail.
     for (const name of ['v', '-v', 'c', 's', 'e']) node.admin.volumes.delete(name);
     if (!node.admin.volumes.has('d')) await node.admin.createVolume({ name: 'd', size: 512 });
     const forEyes = await run(line);
@@ -199,7 +199,7 @@ describe('a command', () => {
     expect(forEyes.stdout).toContain(text);
   });
 
-  it('volume rm --if-exists is content where there is none', async () => {
+  it('volume rm --if-exists succeeds if the volume does not exist', async () => {
     expect((await cli(['volume', 'rm', 'x', '--if-exists', '--json'], { socket: node.socketPath })).stdout).toBe(
       'null\n',
     );
@@ -209,7 +209,7 @@ describe('a command', () => {
     });
   });
 
-  it('cluster invite prints the token alone on standard output, and on the other what to do with it', async () => {
+  it('cluster invite prints only the token on stdout, and instructions on stderr', async () => {
     const asJson = await cli(['cluster', 'invite', '--json'], { socket: node.socketPath });
     expect([asJson.stderr, asJson.json]).toEqual([
       '',
@@ -217,20 +217,20 @@ describe('a command', () => {
     ]);
     const forEyes = await run('cluster invite --expires 30m');
     expect([forEyes.status, forEyes.stdout]).toEqual([0, 'abc\n']);
-    expect(forEyes.stderr).toContain('Good once, until 1970-01-01T00:30:00.000Z');
+    expect(forEyes.stderr).toContain('valid for one use, until 1970-01-01T00:30:00.000Z');
     expect(node.admin.calls.map(({ args }) => args)).toEqual([[{ expiresMs: null }], [{ expiresMs: 1_800_000 }]]);
     for (const time of ['soon', '1', '1y', '-1h'])
       expect((await run(`cluster invite --expires=${time}`)).status).toBe(2);
     expect((await run('cluster invite --expires 8d')).status).toBe(2);
   });
 
-  it('cluster invitations lists what is open, and revoke takes it back', async () => {
+  it('cluster invitations lists pending invitations, and revoke removes one', async () => {
     expect((await run('cluster invitations')).stdout).toBe('ID  EXPIRES\ni1  1970-01-01T00:00:00.000Z\n');
-    expect((await run('cluster revoke i1')).stdout).toBe('Nobody can join with invitation i1 any more.\n');
+    expect((await run('cluster revoke i1')).stdout).toBe('Revoked invitation i1.\n');
     expect((await run('cluster revoke i2')).status).toBe(3);
   });
 
-  it('cluster backup replaces a file that only its owner can read, or writes to standard output', async () => {
+  it('cluster backup writes a file that only its owner can read, or to standard output', async () => {
     const folder = mkdtempSync(join(tmpdir(), 'archipelago-'));
     const file = join(folder, 'backup');
     try {
@@ -253,7 +253,7 @@ describe('a command', () => {
     }
   });
 
-  it('takes odd names through the shell, the URL and back', async () => {
+  it('round-trips unusual names through the shell and the URL', async () => {
     for (const name of ['50% "of" it', 'a?b#c', 'ä€𝄞', '..', '--', '$(reboot)']) {
       const made = await cli(['volume', 'create', '--size', '512', '--json', '--', name], { socket: node.socketPath });
       expect(made.json).toMatchObject({ name });
@@ -274,15 +274,15 @@ describe('a command', () => {
     );
   });
 
-  it('says that there is no quorum, and answers all the same', async () => {
+  it('reports a lost quorum and still prints the status', async () => {
     node.admin.cluster = { ...node.admin.cluster, quorum: false, leader: null };
     const { status, stdout } = await run('cluster status');
     expect(status).toBe(0);
-    expect(stdout).toMatch(/^NO LEADER: clients wait/);
+    expect(stdout).toMatch(/^NO LEADER: client I\/O and all changes are blocked/);
     expect((await run('cluster status --json')).json).toMatchObject({ quorum: false, leader: null });
   });
 
-  it('fails with 1 when the check finds damage, and reports it all the same', async () => {
+  it('prints the report and exits with 1 when the check finds damage', async () => {
     node.admin.checkProblems = ['block 3: checksum'];
     const forEyes = await run('volume check d');
     expect([forEyes.status, forEyes.stdout]).toEqual([1, expect.stringContaining('  block 3: checksum')]);
@@ -290,14 +290,14 @@ describe('a command', () => {
     expect([asJson.status, asJson.json.problems]).toEqual([1, ['block 3: checksum']]);
   });
 
-  it('takes --json, --socket and --node before its name as well', async () => {
+  it('accepts --json, --socket and --node before the command name', async () => {
     const { status, json } = await cli(['--json', '--socket', node.socketPath, 'volume', 'info', 'd']);
     expect([status, json.name]).toEqual([0, 'd']);
     const uri = await cli(['volume', 'uri', 'd', '--node', 'n3', '--json', '--socket', node.socketPath]);
     expect(uri.json.uri).toContain('/n3/');
   });
 
-  it('does not complain when its reader leaves', async () => {
+  it('ignores a reader that closes the pipe early', async () => {
     for (let i = 0; i < 2000; i++) node.admin.volumes.set(`v${i}`, { ...node.admin.volumes.get('d')!, name: `v${i}` });
     const { stderr } = await run('volume ls', {
       onStart: (child) => child.stdout?.once('data', () => child.stdout?.destroy()),
@@ -328,13 +328,13 @@ describe('exit statuses and errors', () => {
     expect(json).toEqual({ error: { code, message: 'what happened', hint: 'what to do' } });
   });
 
-  it('have as many lines as they need, of which none passes for another or moves a cursor', async () => {
+  it('indent continuation lines and escape control characters', async () => {
     node.admin.failure = new ArchipelagoError('io-error', 'its log:\nfirst\nhint: \u001b[2J', { hint: 'one\nother' });
     const { stderr } = await run('volume info d');
     expect(stderr).toBe('error: its log:\n  first\n  hint: \\u{1b}[2J\nhint: one\n  other\n');
   });
 
-  it('are for eyes without --json', async () => {
+  it('are plain text without --json', async () => {
     const { status, stdout, stderr } = await run('volume info nothing');
     expect([status, stdout, stderr]).toEqual([
       3,
@@ -351,12 +351,12 @@ describe('exit statuses and errors', () => {
     ['volume clone d@1 c --size 1G', 2, () => undefined],
     ['volume clone nothing c', 3, () => undefined],
     ['volume migrate d --to n9', 3, () => undefined],
-  ])('%s ends with %i', async (line, status, prepare) => {
+  ])('%s exits with %i', async (line, status, prepare) => {
     prepare(node);
     expect((await run(line)).status).toBe(status);
   });
 
-  it('tells a node that is not there from one that leaves', async () => {
+  it('distinguishes a missing node from one that closes the connection', async () => {
     const nowhere = await run('volume ls --json', { socket: '/nowhere/admin.sock' });
     expect([nowhere.status, nowhere.json.error]).toMatchObject([
       5,
@@ -372,7 +372,7 @@ describe('exit statuses and errors', () => {
     open();
     const message = expect.stringContaining('ended the connection');
     expect([(await asked).status, (await asked).json.error]).toMatchObject([5, { code: 'unavailable', message }]);
-    // It was asked for, and may have been done.
+    // The request was sent, so it may have taken effect.
     expect([(await changed).status, (await changed).json.error]).toMatchObject([5, { code: 'timeout', message }]);
   });
 });

@@ -7,7 +7,7 @@ it.each([
   ['10m', 600_000],
   ['2h', 7_200_000],
   ['1d', 86_400_000],
-])('reads --timeout %s', (text, ms) => {
+])('parses --timeout %s', (text, ms) => {
   expect(parseTimeout(text)).toBe(ms);
 });
 
@@ -18,5 +18,5 @@ it.each(['0', '0m', '-1', '1.5', '10ms', 'soon', '', '1234567890'])("refuses --t
 });
 
 it('requires a unit in other durations', () => {
-  expect(() => parseDuration('90', '--expires')).toThrow('--expires 90 is not a time');
+  expect(() => parseDuration('90', '--expires')).toThrow('--expires 90 is not a valid duration');
 });

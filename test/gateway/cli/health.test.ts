@@ -1,4 +1,4 @@
-/** The first lines of `cluster status`: what is wrong, and what to type. */
+/** The health summary of `cluster status`: problems and their remedies. */
 import { expect, it } from 'vitest';
 import type { ClusterView, NodeView } from '../../../src/api/admin.ts';
 import { healthLines } from '../../../src/gateway/cli/health.ts';
@@ -26,38 +26,38 @@ function health(fields: Partial<ClusterView>, isService = false): string {
 }
 
 it.each<[string, Partial<ClusterView>, string]>([
-  ['nothing', {}, 'All is well: 3 nodes are up. 1 of the 3 that vote may fail.'],
+  ['nothing', {}, 'Healthy: 3 nodes are up. The cluster tolerates the failure of 1 of its 3 voters.'],
   [
     'nothing, but one node is all there is',
     { nodes: [node('n1')] },
-    'All is well: 1 node is up. It is the only one that votes, so the cluster stops with it.',
+    'Healthy: 1 node is up. It is the only voter, so the cluster stops if it fails.',
   ],
   [
     'one node of three',
     { nodes: [node('n1'), node('n2'), node('n3', down)] },
-    'n3 IS DOWN, AND THE NEXT FAILURE STOPS THE CLUSTER. Start',
+    'n3 IS DOWN, AND THE NEXT FAILURE STOPS THE CLUSTER. Restart',
   ],
   [
     'one of five',
     { nodes: ['n1', 'n2', 'n3', 'n4'].map((name) => node(name)).concat(node('n5', down)) },
-    'n5 IS DOWN. Start',
+    'n5 IS DOWN. Restart',
   ],
   [
     'two of three',
     { quorum: false, leader: null, nodes: [node('n1'), node('n2', down), node('n3', down)] },
     'NO QUORUM: 1 of 3 voters are up, and 2 are needed.',
   ],
-  ['the leader', { quorum: false, leader: null }, 'NO LEADER: clients wait'],
-  ['a lease', { nodes: [node('n1'), node('n2', { lease: false })] }, 'n2 SERVES NOBODY'],
+  ['the leader', { quorum: false, leader: null }, 'NO LEADER: client I/O and all changes are blocked'],
+  ['a lease', { nodes: [node('n1'), node('n2', { lease: false })] }, 'n2 HAS NO LEASE'],
   [
     'room for clients',
     { nodes: [node('n1', { clients: { attached: 9, limit: 9 } }), node('n2', { clients: { attached: 8, limit: 9 } })] },
-    'n1 TAKES NO MORE',
+    'n1 IS AT ITS CLIENT LIMIT',
   ],
   [
     'the store',
     { store: { kind: 'file', location: '', usedBytes: 0, availableBytes: null, silent: true } },
-    'THE STORE DOES NOT ANSWER',
+    'THE STORE IS UNRESPONSIVE',
   ],
   [
     'room',
@@ -83,7 +83,7 @@ it('names the unit of a stopped voter on a host with a service node', () => {
   expect(health(fields, false)).toContain('Start n2: archipelago node start --config FILE');
 });
 
-it('says all that is wrong, the worst first', () => {
+it('lists all problems, most severe first', () => {
   expect(health({ level: 2, nodes: [node('n1'), node('n2'), node('n3', down)] }).split('\n')).toEqual([
     expect.stringMatching(/^n3 IS DOWN/),
     expect.stringContaining('archipelago cluster invite'),

@@ -1,4 +1,4 @@
-/** The manual of the commands is what they say of themselves. */
+/** The command reference matches the command definitions. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -7,7 +7,7 @@ import { renderManual } from './manual.ts';
 const DOCUMENT = join(import.meta.dirname, '../../../docs/reference/cli.md');
 
 it('has every command in docs/reference/cli.md', () => {
-  // To write the document anew: UPDATE_DOCS=1 npx vitest run test/gateway/cli/manual.test.ts
+  // To regenerate the page: UPDATE_DOCS=1 npx vitest run test/gateway/cli/manual.test.ts
   if (process.env['UPDATE_DOCS']) writeFileSync(DOCUMENT, renderManual());
   expect(readFileSync(DOCUMENT, 'utf8')).toBe(renderManual());
 });

@@ -1,4 +1,4 @@
-/** docs/reference/cli.md, made of the commands themselves. */
+/** Generates docs/reference/cli.md from the command definitions. */
 import type { Command, Option } from 'commander';
 import {
   describeOption,
@@ -12,11 +12,11 @@ import { makeProgram } from '../../../src/gateway/cli/program.ts';
 
 const INTRODUCTION = `# Commands
 
-\`archipelago COMMAND --help\` shows the same in a terminal. Exit status: 0 done, 1 failed, 2 usage, 3 not found, 4 conflict, 5 unavailable.
+\`archipelago COMMAND --help\` prints the same text in a terminal. Exit status: 0 success, 1 failure, 2 usage error, 3 not found, 4 conflict, 5 unavailable.
 
 \`$ARCHIPELAGO_RUN_DIR\` replaces \`/run/archipelago\` and \`/srv/archipelago-data\` as the last place where a command looks for a node.
 
-This page is made of the commands in \`src/gateway/cli\`; a test keeps the two equal.
+This page is generated from the command definitions in \`src/gateway/cli\`; a test keeps it up to date.
 `;
 
 export function renderManual(): string {
@@ -29,7 +29,7 @@ export function renderManual(): string {
     const group = leaf.parent === program ? '' : (leaf.parent?.name() ?? '');
     groups.set(group, [...(groups.get(group) ?? []), leaf]);
   }
-  const commonOptions = `Most commands also take these:\n\n${tableOf([...common.values()])}`;
+  const commonOptions = `Most commands also accept these options:\n\n${tableOf([...common.values()])}`;
   const alone = groups.get('') ?? [];
   groups.delete('');
   const sections = [...groups].map(([name, commands]) => `## ${name}\n\n${commands.map(entryOf).join('\n\n')}`);
@@ -49,5 +49,5 @@ function entryOf(command: Command): string {
 
 function tableOf(options: readonly Option[]): string {
   const rows = options.map((option) => `| \`${option.flags}\` | ${describeOption(option).replaceAll('|', '\\|')} |`);
-  return ['| option | |', '|---|---|', ...rows].join('\n');
+  return ['| Option | Description |', '|---|---|', ...rows].join('\n');
 }

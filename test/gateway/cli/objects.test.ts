@@ -25,9 +25,9 @@ beforeEach(async () => {
 });
 afterEach(() => node.stop());
 
-it('exits with 0 for a sound index', async () => {
+it('exits with 0 for an intact index', async () => {
   for (const command of ['check', 'repair'])
-    expect(await run(command)).toMatchObject({ status: 0, stdout: expect.stringContaining('is sound') });
+    expect(await run(command)).toMatchObject({ status: 0, stdout: expect.stringContaining('is intact') });
 });
 
 it('exits with 1 on damage, and prints the lost ranges', async () => {

@@ -1,4 +1,4 @@
-/** Runs the real CLI as a process of its own. */
+/** Runs the real CLI as a child process. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 
@@ -18,12 +18,12 @@ export interface RunOptions {
   env?: Record<string, string>;
   input?: string | Uint8Array;
   launcher?: string;
-  /** Files that it writes may not grow beyond this. */
+  /** File size limit of the process. */
   maxFileKiB?: number;
   onStart?: (child: ChildProcess) => void;
 }
 
-/** `json` is standard output parsed, or the error on standard error. */
+/** Runs a command. `json` is the parsed standard output, or the parsed error on standard error. */
 export function cli(args: readonly string[], options: RunOptions = {}): Promise<Run> {
   return bytesOf(args, options).then(({ stdout, ...rest }) => ({
     ...rest,
@@ -72,7 +72,7 @@ function parse(text: string): unknown {
   try {
     return JSON.parse(text);
   } catch {
-    // Tables and scripts are no JSON.
+    // Tables and scripts are not JSON.
     return undefined;
   }
 }

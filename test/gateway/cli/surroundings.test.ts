@@ -1,6 +1,5 @@
 /**
- * The CLI where people and scripts run it: with a full disk behind its output, in a folder that is gone, in other
- * languages, as other users.
+ * The CLI in unusual environments: a full output device, a deleted working directory, other locales and other users.
  */
 import { spawn } from 'node:child_process';
 import { chmod } from 'node:fs/promises';
@@ -16,7 +15,7 @@ beforeAll(async () => {
 });
 afterAll(() => node.stop());
 
-/** A shell's words around the CLI, which is "$@". */
+/** Runs a shell script in which "$@" is the CLI. */
 function shell(script: string, args: readonly string[], options: { uid?: number; env?: Record<string, string> } = {}) {
   const child = spawn('sh', ['-c', script, 'sh', process.execPath, LAUNCHER, ...args], {
     ...(options.uid === undefined ? {} : { uid: options.uid }),
@@ -35,7 +34,7 @@ function shell(script: string, args: readonly string[], options: { uid?: number;
   });
 }
 
-/** One of each kind of answer: tables, single values, scripts, long lists, help, and an image. */
+/** One command for each kind of output: tables, single values, scripts, long lists, help, and an image. */
 const COMMANDS = [
   'volume ls',
   'volume info disk',
@@ -70,8 +69,8 @@ const COMMANDS = [
   '--version',
 ];
 
-describe('with a full disk behind its output', () => {
-  it.each(COMMANDS)('%s gives one coded error', async (command) => {
+describe('with standard output on a full disk', () => {
+  it.each(COMMANDS)('%s prints one error with a code', async (command) => {
     const asJson = command.startsWith('--') ? [] : ['--json'];
     const { status, stderr } = await shell('"$@" > /dev/full', [...command.split(' '), ...asJson]);
     expect([status, stderr.split('\n').length]).toEqual([expect.toBeOneOf([1, 3, 4]), asJson.length === 0 ? 3 : 2]);
@@ -80,16 +79,16 @@ describe('with a full disk behind its output', () => {
   });
 });
 
-describe('in a folder that was removed', () => {
+describe('in a deleted working directory', () => {
   const removed = 'mkdir gone && cd gone && rmdir ../gone && "$@"';
 
-  it('answers what needs no folder', async () => {
+  it('runs commands that do not need the directory', async () => {
     const { status, stdout } = await shell(removed, ['volume', 'uri', 'disk']);
     expect([status, stdout]).toEqual([0, expect.stringContaining('nbd+unix:///disk')]);
   });
 
   it.each(['volume import image.raw x', 'volume export disk image.raw', 'up'])(
-    '%s says that it is gone',
+    '%s reports the missing directory',
     async (command) => {
       const { status, stderr } = await shell(removed, [...command.split(' '), '--json']);
       expect([status, JSON.parse(stderr.trim().split('\n').at(-1)!)]).toMatchObject([
@@ -100,14 +99,14 @@ describe('in a folder that was removed', () => {
   );
 });
 
-describe('in a terminal of another language', () => {
-  it('shows names as they are', async () => {
+describe('in a non-UTF-8 locale', () => {
+  it('prints names unchanged', async () => {
     await node.admin.createVolume({ name: 'Größe Ω', size: 1024 });
     const { stdout } = await shell('"$@"', ['volume', 'info', 'Größe Ω'], { env: { LC_ALL: 'C' } });
     expect(stdout).toMatch(/^name: +Größe Ω$/m);
   });
 
-  it('refuses a name that is not UTF-8, and touches no other', async () => {
+  it('rejects a name that is not UTF-8, and leaves other volumes alone', async () => {
     await node.admin.createVolume({ name: 'caf\ufffd', size: 1024 });
     for (const command of ['volume rm', 'volume info', 'volume export']) {
       const { status, stderr } = await shell(`"$@" "$(printf 'caf\\351')" out`, command.split(' '));
@@ -116,12 +115,12 @@ describe('in a terminal of another language', () => {
         expect.stringMatching(/^error: the argument 'caf\\xe9' is not valid UTF-8\nhint: /),
       ]);
     }
-    // One that really has this character.
+    // A name that really contains U+FFFD is accepted.
     expect(await shell('"$@"', ['volume', 'rm', 'caf\ufffd'])).toMatchObject({ status: 0 });
   });
 });
 
-it('warns of a new name that looks like another one', async () => {
+it('warns about a new name that looks like an existing one', async () => {
   const warned = await shell('"$@"', ['volume', 'create', 'disk\u200b', '--size', '1M']);
   expect(warned).toMatchObject({
     status: 0,
@@ -130,7 +129,7 @@ it('warns of a new name that looks like another one', async () => {
   expect((await shell('"$@"', ['volume', 'create', 'other', '--size', '1M'])).stderr).toBe('');
 });
 
-it('tells a user without access to the node what is missing', async () => {
+it('reports the missing permission to a user without access to the node', async () => {
   await chmod(node.socketPath, 0o600);
   await chmod(node.directory, 0o755);
   const isRoot = process.getuid?.() === 0;

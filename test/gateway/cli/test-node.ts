@@ -1,5 +1,5 @@
 /**
- * A node for the CLI to talk to: the real HTTP and NBD servers before volumes in memory, sparse so that they may be
+ * A node for CLI tests: the real HTTP and NBD servers over in-memory volumes, which are sparse so that they can be
  * large.
  */
 import { join } from 'node:path';
@@ -11,19 +11,19 @@ import { type Served, serve } from '../admin/serve.ts';
 
 const GRAIN_BYTES = 64 * 1024;
 
-/** Grains that were written, by their index. */
+/** Written grains by index. */
 type Content = Map<number, Buffer>;
 
 export interface TestNode extends Served {
   nbdPath: string;
-  /** What a volume holds, from its beginning. */
+  /** Reads the first bytes of a volume. */
   read(name: string, length: number): Buffer;
   write(name: string, offset: number, data: Uint8Array): void;
-  /** Grains that take room. */
+  /** Returns the number of allocated grains. */
   grains(name: string): number;
-  /** How long the node takes to notice that a client has left. */
+  /** Delay before the node detects a client's disconnect. */
   detachMs: number;
-  /** Called with each write, before it is carried out; throws what the client gets. */
+  /** Called before each write. An error that it throws is returned to the client. */
   onWrite: (name: string, offset: number) => void;
 }
 

@@ -18,7 +18,7 @@ const run = (args: readonly string[], options: RunOptions) =>
   cli(args, { socket: node.socketPath, cwd: node.directory, ...options });
 
 requireTools(['qemu-img', 'qemu-nbd'])('volume import of qcow2', () => {
-  it('reads what qemu-img wrote and stops qemu-nbd', async () => {
+  it('imports an image created by qemu-img, and stops qemu-nbd', async () => {
     const bytes = image().subarray(0, 3 * MIB);
     await writeFile(join(node.directory, 'disk.raw'), bytes);
     const convert = spawn('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', 'disk.raw', 'disk.qcow2'], {
@@ -33,7 +33,7 @@ requireTools(['qemu-img', 'qemu-nbd'])('volume import of qcow2', () => {
     expect((await readdir(node.directory)).filter((entry) => entry.startsWith('archipelago-'))).toEqual([]);
   });
 
-  it('hands on what qemu-img says of a broken image', async () => {
+  it("reports qemu-img's error for a damaged image", async () => {
     await writeFile(join(node.directory, 'bad.qcow2'), Buffer.from('QFI\xfb\0\0\0\x63 version 99', 'latin1'));
     const { status, stderr } = await run(['volume', 'import', 'bad.qcow2', 'd', '--format', 'qcow2'], {
       env: { TMPDIR: node.directory },
@@ -42,7 +42,7 @@ requireTools(['qemu-img', 'qemu-nbd'])('volume import of qcow2', () => {
     expect((await readdir(node.directory)).filter((entry) => entry.startsWith('archipelago-'))).toEqual([]);
   });
 
-  it('says what to install where qemu-nbd is missing', async () => {
+  it('names the package to install if qemu-nbd is missing', async () => {
     await writeFile(join(node.directory, 'disk.qcow2'), Buffer.from('QFI\xfb', 'latin1'));
     const { status, json } = await run(['volume', 'import', 'disk.qcow2', 'd', '--format', 'qcow2', '--json'], {
       env: { PATH: '/nowhere', TMPDIR: node.directory },

@@ -28,7 +28,7 @@ async function writeImage(name: string, bytes: Uint8Array): Promise<string> {
 const names = () => [...node.admin.volumes.keys()];
 
 describe('volume import', () => {
-  it('takes a file, pads it and stores no zeros', async () => {
+  it('imports a file, pads it and stores no zeros', async () => {
     const bytes = image();
     await writeImage('disk.raw', bytes);
     const { status, json } = await run(['volume', 'import', 'disk.raw', 'a b', '--block-size', '64K', '--json']);
@@ -39,7 +39,7 @@ describe('volume import', () => {
     expect(node.admin.importing.size).toBe(0);
   });
 
-  it('tells programs how much of the data has come', async () => {
+  it('reports progress as JSON', async () => {
     await writeImage('disk.raw', image());
     const imported = await run(['volume', 'import', 'disk.raw', 'd', '--progress', 'json', '--json']);
     const exported = await run(['volume', 'export', 'd', 'out.raw', '--progress', 'json', '--json']);
@@ -56,15 +56,15 @@ describe('volume import', () => {
     }
   });
 
-  it('takes a larger size, and refuses a smaller one', async () => {
+  it('accepts a larger size, and rejects a smaller one', async () => {
     await writeImage('disk.raw', Buffer.alloc(MIB, 7));
     expect((await run(['volume', 'import', 'disk.raw', 'd', '--size', '2M', '--json'])).json.size).toBe(2 * MIB);
     const small = await run(['volume', 'import', 'disk.raw', 'e', '--size', '512K']);
-    expect([small.status, small.stderr]).toEqual([2, expect.stringContaining('less than the source has')]);
+    expect([small.status, small.stderr]).toEqual([2, expect.stringContaining('smaller than the source')]);
     expect(names()).toEqual(['d']);
   });
 
-  it('takes a pipe, whose size only its end tells', async () => {
+  it('imports a pipe of unknown size', async () => {
     const bytes = image();
     const { status, json } = await run(['volume', 'import', '-', 'piped', '--json'], { input: bytes });
     expect(status).toBe(0);
@@ -72,7 +72,7 @@ describe('volume import', () => {
     expect(node.read('piped', bytes.length).equals(bytes)).toBe(true);
   });
 
-  it('takes a file on standard input', async () => {
+  it('imports a file on standard input', async () => {
     const path = await writeImage('disk.raw', image());
     const child = spawn(process.execPath, [LAUNCHER, 'volume', 'import', '-', 'd', '--socket', node.socketPath], {
       stdio: [openSync(path, 'r'), 'ignore', 'inherit'],
@@ -82,7 +82,7 @@ describe('volume import', () => {
     expect(node.admin.calls.some(({ method }) => method === 'resizeVolume')).toBe(false);
   });
 
-  it('takes an NBD export', async () => {
+  it('imports an NBD export', async () => {
     const bytes = image();
     await writeImage('disk.raw', bytes);
     await run(['volume', 'import', 'disk.raw', 'one']);
@@ -158,7 +158,7 @@ describe('volume import', () => {
     await waitFor(() => expect(names()).toEqual([]));
   });
 
-  it('says so when the node stops in the middle', async () => {
+  it('reports a node that stops during the import', async () => {
     node.onWrite = () => void node.server.close();
     const result = bytesOf(['volume', 'import', '-', 'd', '--json'], {
       socket: node.socketPath,
@@ -177,7 +177,7 @@ describe('volume export', () => {
     node.write('d', 3 * MIB - 4, bytes.subarray(3 * MIB - 4));
   });
 
-  it('writes a sparse file from a snapshot of its own, and removes that', async () => {
+  it('writes a sparse file from a temporary snapshot, and removes the snapshot', async () => {
     const { status, json } = await run(['volume', 'export', 'd', 'out.raw', '--json']);
     expect([status, json]).toMatchObject([
       0,
@@ -193,24 +193,21 @@ describe('volume export', () => {
     ]);
   });
 
-  it('leaves nothing of a longer old file', async () => {
+  it('fully replaces a longer existing file', async () => {
     await writeImage('out.raw', Buffer.alloc(5 * MIB, 9));
     expect((await run(['volume', 'export', 'd', 'out.raw'])).status).toBe(0);
     expect((await readFile(join(node.directory, 'out.raw'))).equals(bytes)).toBe(true);
   });
 
-  it.each(['-', '/dev/stdout', '/dev/fd/1'])(
-    'writes the image and nothing else to standard output: %s',
-    async (destination) => {
-      const { status, stdout } = await bytesOf(['volume', 'export', 'd', destination, '--json'], {
-        socket: node.socketPath,
-      });
-      expect(status).toBe(0);
-      expect(stdout.equals(bytes)).toBe(true);
-    },
-  );
+  it.each(['-', '/dev/stdout', '/dev/fd/1'])('writes only the image to standard output: %s', async (destination) => {
+    const { status, stdout } = await bytesOf(['volume', 'export', 'd', destination, '--json'], {
+      socket: node.socketPath,
+    });
+    expect(status).toBe(0);
+    expect(stdout.equals(bytes)).toBe(true);
+  });
 
-  it('follows a symbolic link, and gives nobody else access', async () => {
+  it('follows a symbolic link, and makes the file private', async () => {
     await mkdir(join(node.directory, 'backups'));
     await symlink('backups/tonight.raw', join(node.directory, 'link'));
     for (const round of ['new', 'old']) {
@@ -224,7 +221,7 @@ describe('volume export', () => {
 
   it.each([
     { options: [], left: 'old', message: 'file too large' },
-    { options: ['--in-place'], left: 'half', message: 'what is at backup.raw now is incomplete' },
+    { options: ['--in-place'], left: 'half', message: 'the image at backup.raw is incomplete' },
   ])('that fails leaves the $left backup with the options $options', async ({ options, left, message }) => {
     const old = Buffer.alloc(5 * MIB, 'old');
     await writeImage('backup.raw', old);
@@ -240,14 +237,14 @@ describe('volume export', () => {
     expect(node.read('copy', bytes.length).equals(bytes)).toBe(true);
   });
 
-  it('reads a snapshot as it is', async () => {
+  it('exports a snapshot directly', async () => {
     await node.admin.snapshotVolume('d', { name: 's' });
     expect((await run(['volume', 'export', 's', 'out.raw'])).status).toBe(0);
     expect(node.admin.calls.filter(({ method }) => method === 'snapshotVolume')).toHaveLength(1);
     expect(names()).toEqual(['d', 's']);
   });
 
-  it('finds a name for the snapshot of the longest of names', async () => {
+  it('shortens the snapshot name for a volume name of maximum length', async () => {
     const name = 'ä'.repeat(127);
     await node.admin.renameVolume('d', { name });
     expect((await run(['volume', 'export', name, 'out.raw'])).status).toBe(0);
@@ -259,7 +256,7 @@ describe('volume export', () => {
     expect(request.name).toMatch(/^ä+@export-/);
   });
 
-  it('removes its snapshot from a node that takes its reader for attached a while longer', async () => {
+  it('removes its snapshot even if the node detects the disconnect late', async () => {
     node.detachMs = 300;
     expect((await run(['volume', 'export', 'd', 'out.raw'])).status).toBe(0);
     expect(node.admin.calls.filter(({ method }) => method === 'removeVolume').length).toBeGreaterThan(1);
@@ -278,7 +275,7 @@ describe('volume export', () => {
     expect(names()).toEqual(['d', 'small']);
   });
 
-  it('stops at SIGTERM, and leaves neither a snapshot nor half a file', async () => {
+  it('stops on SIGTERM, and leaves neither a snapshot nor a partial file', async () => {
     await node.admin.createVolume({ name: 'large', size: 2 ** 40 });
     const reader = spawn(process.execPath, [LAUNCHER, 'volume', 'export', 'large', '-', '--socket', node.socketPath], {
       stdio: ['ignore', 'pipe', 'ignore'],

@@ -1,4 +1,4 @@
-/** What the CLI says of itself, and to those who use it wrongly. */
+/** Help texts, usage errors and shell completion. */
 import { execFile, spawnSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -37,7 +37,7 @@ function pathOf(command: Command): string {
   return command.parent === null ? '' : `${pathOf(command.parent)} ${command.name()}`.trim();
 }
 
-/** The help as a terminal of 80 columns shows it, with examples. */
+/** Returns the help as shown on an 80-column terminal, including the examples. */
 function helpOf(command: Command): string {
   let text = '';
   command.configureOutput({
@@ -52,7 +52,7 @@ function helpOf(command: Command): string {
 }
 
 describe('the help', () => {
-  it('is as it was', () => {
+  it('matches the snapshot', () => {
     expect(
       commandsOf(program)
         .map((command) => `$ archipelago ${pathOf(command)} --help\n${helpOf(command)}`)
@@ -64,7 +64,7 @@ describe('the help', () => {
     commandsOf(program)
       .filter((command) => command.commands.length === 0)
       .map((command) => [pathOf(command), command] as const),
-  )('of %s has examples that its own parser takes', (path, command) => {
+  )('of %s has examples of that command', (path, command) => {
     const examples = helpOf(command).split('Examples:\n')[1]!.trim().split('\n');
     expect(examples.length).toBeGreaterThan(0);
     for (const example of examples) expect(example).toMatch(new RegExp(`archipelago ${path}( |$)`));
@@ -119,10 +119,10 @@ describe('usage errors', () => {
     [`volume create ${'x'.repeat(256)} --size 1G`, 'is longer than 255 bytes', 'a name is'],
     ['volume info ', "the name '' is empty", 'a name is'],
     ['volume ls --bogus', "unknown option '--bogus'", 'archipelago volume ls --help'],
-    ['volume ls --label x', 'has not the form KEY=VALUE', ''],
+    ['volume ls --label x', 'must have the form KEY=VALUE', ''],
     ['volume label v', "missing required argument 'labels'", 'archipelago volume label --help'],
     ['volume label v x', 'neither KEY=VALUE nor KEY-', ''],
-    ['volume label v =x', "the label '=x' has not the form KEY=VALUE", ''],
+    ['volume label v =x', "the label '=x' must have the form KEY=VALUE", ''],
     ['volume label v -', 'neither KEY=VALUE nor KEY-', ''],
     ['volume label v a:b=x', "the key of the label 'a:b=x' is not allowed", 'a label key is 1 to 63 of'],
     [`volume label v a=${'x'.repeat(256)}`, 'is longer than 255 bytes', 'a label value is'],
@@ -143,7 +143,7 @@ describe('usage errors', () => {
     const asJson = await cli([...args, '--json']);
     expect([asJson.status, asJson.stdout]).toEqual([2, '']);
     expect(asJson.json.error).toMatchObject({ code: 'invalid-argument' });
-    // With --size as the last word, --json is its argument.
+    // If --size is the last word, --json becomes its argument.
     if (!line.endsWith('--size')) expect(asJson.json.error.message).toContain(message);
   });
 });
@@ -233,7 +233,7 @@ describe('completion', () => {
     expect(stdout.split('\n').filter(Boolean)).toEqual(candidates);
   });
 
-  it('offers nothing, and no error, where there is no node', async () => {
+  it('offers no candidates and prints no error without a node', async () => {
     expect(await cli(['_complete', '--', 'volume', 'info', ''], { socket: '/nowhere' })).toMatchObject({
       status: 0,
       stdout: '',
@@ -241,7 +241,7 @@ describe('completion', () => {
     });
   });
 
-  it('works in bash, and runs nothing that a name says', async () => {
+  it('works in bash, and never executes a volume name', async () => {
     const press = async (line: string) => {
       const words = line.split(' ');
       const script = `source <(archipelago completion bash)

@@ -1,4 +1,4 @@
-/** Tables and sheets for people. */
+/** Human-readable tables and key-value lists. */
 import { expect, it } from 'vitest';
 import type { NodeView, VolumeView } from '../../../src/api/admin.ts';
 import { clusterReport, volumeSheet, volumeTable } from '../../../src/gateway/cli/views.ts';
