@@ -1,12 +1,12 @@
-/** What commands print: one JSON value, or tables for eyes; errors in their two forms. */
+/** Command output: results as one JSON value or as tables, and errors as JSON or text. */
 import { ArchipelagoError, escapeJsonControls, isJournal, JOURNAL_PREFIXES } from '../base/index.ts';
 import { visible, visibleLines, width, withoutControls } from './text.ts';
 
-/** What a command has to say, for programs and for people. */
+/** A command's result, in machine-readable and human-readable form. */
 export interface Result {
   json: unknown;
   text: string;
-  /** 1 where the answer itself is bad news, as of a check that found damage. */
+  /** 1 if the result itself reports a failure, such as a check that found damage. */
   exitStatus?: number;
 }
 
@@ -16,25 +16,25 @@ export function printResult({ json, text }: Result, asJson: boolean): void {
 }
 
 /**
- * From now on a full disk is no crash. What it returns resolves when all that was printed has been taken, and rejects
- * when it was not.
+ * Captures write errors on standard output, so that a full disk does not crash the process. The returned function
+ * resolves when all output is flushed, and rejects if a write failed.
  */
 export function watchOutput(): () => Promise<void> {
   let failure: NodeJS.ErrnoException | null = null;
   process.stdout.on('error', (error) => {
     failure ??= error;
   });
-  // There is nowhere left to tell it.
+  // An error on standard error cannot be reported anywhere.
   process.stderr.on('error', () => undefined);
   return async () => {
     await new Promise<void>((resolve) => process.stdout.write('', () => resolve()));
-    // Whoever reads us may stop reading, as `head` does.
+    // The reader may close the pipe early, as `head` does.
     if (failure === null || failure.code === 'EPIPE') return;
     const isFull = failure.code === 'ENOSPC' || failure.code === 'EDQUOT';
-    const message = `the answer cannot be written to standard output: ${isFull ? 'no space left' : failure.message}`;
+    const message = `cannot write the result to standard output: ${isFull ? 'no space left' : failure.message}`;
     throw new ArchipelagoError(isFull ? 'no-space' : 'io-error', message, {
       cause: failure,
-      hint: 'what was asked for has been done',
+      hint: 'the operation itself succeeded',
     });
   };
 }
@@ -46,7 +46,7 @@ export function printError(error: ArchipelagoError, asJson: boolean): void {
   }
   printDiagnostic(`error: ${visibleLines(error.message)}`, 'error');
   if (error.hint !== null) printDiagnostic(`hint: ${visibleLines(error.hint)}`, 'error');
-  // A bug of ours is worth its stack; whoever reports it has it at hand.
+  // Print the stack of an internal error, for the bug report.
   if (error.code === 'internal' && error.cause instanceof Error) printDiagnostic(String(error.cause.stack), 'error');
 }
 
@@ -56,7 +56,7 @@ export function printDiagnostic(text: string, level: keyof typeof JOURNAL_PREFIX
   process.stderr.write(`${prefix}${withoutControls(text).replaceAll('\n', `\n${prefix}`)}\n`);
 }
 
-/** Columns padded to their widest cell. Numbers of any kind are to be given with `right`. */
+/** Renders a table with each column padded to its widest cell. `right` names the right-aligned (numeric) columns. */
 export function table(
   header: readonly string[],
   cells: readonly (readonly string[])[],
@@ -75,7 +75,7 @@ export function table(
   return [header, ...rows].map(line).join('\n');
 }
 
-/** Keys and values, one a line. */
+/** Renders one aligned `key: value` pair per line. */
 export function sheet(entries: readonly (readonly [string, string])[]): string {
   const widest = Math.max(...entries.map(([key]) => key.length));
   return entries.map(([key, value]) => `${`${key}:`.padEnd(widest + 2)}${visible(value)}`.trimEnd()).join('\n');

@@ -1,9 +1,9 @@
-/** Sizes as people write and read them. */
+/** Parsing and formatting of human-readable sizes. */
 import { ArchipelagoError, blockSizeProblem, refuseProblem, sizeProblem } from '../base/index.ts';
 
 const UNITS = ['', 'K', 'M', 'G', 'T', 'P'];
 
-/** Bytes, or a number with K, M, G, T or P, which are powers of 1024. `option` is what the message names. */
+/** Parses bytes, or a number with K, M, G, T or P (powers of 1024). `option` is the name used in error messages. */
 export function parseSize(text: string, option: string): number {
   const bytes = parseBytes(text, option);
   refuseProblem(`${option} '${text}'`, sizeProblem(bytes));
@@ -19,11 +19,11 @@ export function parseBlockSize(text: string): number {
 function parseBytes(text: string, option: string): number {
   const match = /^(\d+)([KMGTP]?)$/i.exec(text);
   if (match !== null) return Number(match[1]) * 1024 ** UNITS.indexOf(match[2]!.toUpperCase());
-  const hint = 'sizes are bytes or a whole number with K, M, G, T or P: 10G';
+  const hint = 'sizes are bytes or a whole number with K, M, G, T or P, for example 10G';
   throw new ArchipelagoError('invalid-argument', `${option} '${text}' is not a size`, { hint });
 }
 
-/** In the largest unit that keeps at most three digits before the point: 10G, 1.5M, 512. */
+/** Formats a size with at most three digits before the decimal point: 10G, 1.5M, 512. */
 export function formatSize(bytes: number): string {
   let unit = 0;
   let value = bytes;

@@ -1,35 +1,37 @@
-/** Text that users typed, where others read it: it stays text, and two names that differ look different. */
+/** Safe display of user-supplied text: it cannot control the terminal, and different names look different. */
 import { createRequire } from 'node:module';
 
 const require = createRequire(import.meta.url);
 
 /**
- * What a terminal acts upon or does not show: control characters, marks of direction, and characters without a width.
+ * Characters that a terminal interprets or hides: control characters, bidirectional marks and zero-width characters.
  */
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Noncharacter_Code_Point}\u115f\u1160\u3164\uffa0]/gu;
-/** Letters of Greek and Cyrillic that fonts draw as Latin ones, and these. */
+/** Greek and Cyrillic homoglyphs, and the Latin letters that they resemble. */
 const LOOKALIKES = [
   'αаοоеесрухіјѕԁһΑАΒВЕЕΗНΙІΚКΜМΝΟОΡРΤТΧХΥСЅЈ',
   'aaooeecpyxijsdhAABBEEHHIIKKMMNOOPPTTXXYCSJ',
 ] as const;
 const LATIN = new Map([...LOOKALIKES[0]].map((letter, place) => [letter, LOOKALIKES[1][place]!]));
 
-/** As a terminal may get it. */
+/** Escapes control and invisible characters for display on a terminal. */
 export function visible(text: string): string {
   return text.replace(UNSEEN, (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`);
 }
 
-/** As many lines as it has. Those after the first are indented, so that no text passes for a line of ours. */
+/**
+ * Escapes multi-line text. Continuation lines are indented, so that they cannot be mistaken for the CLI's own output.
+ */
 export function visibleLines(text: string): string {
   return text.split('\n').map(visible).join('\n  ');
 }
 
-/** For output that is laid out already: escapes control characters except line feeds and tabs. */
+/** Escapes control characters except line feeds and tabs, for output that is already formatted. */
 export function withoutControls(text: string): string {
   return text.replace(/[^\P{Cc}\n\t]/gu, visible);
 }
 
-/** The terminal columns of visible text. */
+/** Returns the width of escaped text in terminal columns. */
 export function width(text: string): number {
   if (/^[ -~…]*$/.test(text)) return text.length;
   // Loading the library takes about 7 ms, which most commands do not need to spend.
@@ -39,7 +41,7 @@ export function width(text: string): number {
   return stringWidth(composed) + (composed.match(/\p{Mc}/gu)?.length ?? 0);
 }
 
-/** Equal for names that a reader takes for the same. */
+/** Returns a key that is equal for visually confusable names. */
 export function appearance(name: string): string {
   const seen = name.normalize('NFKD').replace(UNSEEN, '').replace(/\p{M}/gu, '');
   return [...seen]
@@ -50,7 +52,7 @@ export function appearance(name: string): string {
     .trim();
 }
 
-/** As one word of a shell. */
+/** Quotes a string as one shell word. */
 export function quoted(word: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

@@ -14,7 +14,7 @@ describe('parseSize', () => {
     ['4P', 4 * KIB ** 5],
     ['007G', 7 * KIB ** 3],
     [`${4 * KIB ** 5}`, 4 * KIB ** 5],
-  ])('reads %s', (text, bytes) => {
+  ])('parses %s', (text, bytes) => {
     expect(parseSize(text, '--size')).toBe(bytes);
   });
 
@@ -55,7 +55,7 @@ describe('parseBlockSize', () => {
     ['4M', 4 * KIB ** 2],
     ['64M', 64 * KIB ** 2],
     ['65536', 64 * KIB],
-  ])('reads %s', (text, bytes) => {
+  ])('parses %s', (text, bytes) => {
     expect(parseBlockSize(text)).toBe(bytes);
   });
 
@@ -77,7 +77,7 @@ describe('formatSize', () => {
     [999 * KIB, '999K'],
     [1023 * KIB, '1.0M'],
     [KIB ** 5 * 2000, '2000P'],
-  ])('writes %i as %s', (bytes, text) => {
+  ])('formats %i as %s', (bytes, text) => {
     expect(formatSize(bytes)).toBe(text);
   });
 });

@@ -5,8 +5,8 @@ import { ArchipelagoError } from '../../src/base/index.ts';
 import { printError, printResult, table } from '../../src/terminal/output.ts';
 import { appearance, quoted, visible } from '../../src/terminal/text.ts';
 
-describe('text of users', () => {
-  it('moves no cursor, hides nothing and turns no direction', () => {
+describe('user-supplied text', () => {
+  it('has control, invisible and bidirectional characters escaped', () => {
     expect(visible('a\u001b[31mb')).toBe('a\\u{1b}[31mb');
     expect(visible('first\u200b')).toBe('first\\u{200b}');
     expect(visible('gnp.\u202eexe')).toBe('gnp.\\u{202e}exe');
@@ -63,7 +63,7 @@ describe('text of users', () => {
     expect(appearance(one)).not.toBe(appearance(other));
   });
 
-  it('is one word of a shell, whatever it holds', () => {
+  it('is quoted as one shell word, for any content', () => {
     const words = fc
       .sample(fc.string({ unit: 'grapheme', maxLength: 30 }), { numRuns: 200, seed: 1 })
       .map((word) => word.replaceAll('\0', ''));
