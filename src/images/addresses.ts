@@ -1,11 +1,8 @@
-/** Which of the names on a command line are no files. */
+/** Recognises image locations that are not file paths. */
 
 export const isNbd = (name: string): boolean => /^nbds?(\+\w+)?:/.test(name);
 
-/**
- * The number of a descriptor that this process was started with; null for any other name. `import -` reads 0, `export
- * -` writes 1.
- */
+/** Returns the inherited file descriptor that a name refers to, or null. `-` is 0 for an import and 1 for an export. */
 export function descriptorOf(name: string, dash = 0): number | null {
   if (name === '-') return dash;
   const standard = ['/dev/stdin', '/dev/stdout', '/dev/stderr'].indexOf(name);

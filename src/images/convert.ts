@@ -1,7 +1,4 @@
-/**
- * What QEMU reads or writes in a format of its own it copies by itself: another process on the way would take as long
- * again.
- */
+/** Copies images in QEMU's formats with qemu-img. Passing the data through this process would double the time. */
 import { spawn } from 'node:child_process';
 import { ArchipelagoError } from '../base/index.ts';
 import type { CopyOptions } from './copy.ts';
@@ -11,7 +8,7 @@ export interface Following extends Pick<CopyOptions, 'onProgress'> {
   readonly signal: AbortSignal;
 }
 
-/** Runs `qemu-img convert` to its end, when all is synced. `what` names the work in messages. */
+/** Runs `qemu-img convert` until the output is synced. `what` names the operation in error messages. */
 export async function convert(
   args: readonly string[],
   what: string,
@@ -19,7 +16,7 @@ export async function convert(
   { signal, onProgress }: Following,
 ): Promise<void> {
   signal.throwIfAborted();
-  // A process group of its own: Ctrl-C on the terminal is for us.
+  // A separate process group, so that Ctrl-C reaches only this process.
   const child = spawn('qemu-img', ['convert', '-p', '-t', 'writeback', ...args], {
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
@@ -47,7 +44,7 @@ export async function convert(
       said
         .trim()
         .replace(/^qemu-img: /, '')
-        .replaceAll('\n', '; ') || `qemu-img ended with ${status}`
+        .replaceAll('\n', '; ') || `qemu-img exited with status ${status}`
     }`;
     throw new ArchipelagoError(/No space left/.test(said) ? 'no-space' : 'io-error', message);
   } finally {

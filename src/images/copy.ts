@@ -1,63 +1,63 @@
 /**
- * Copies a disk image from a source to a sink, sparse both ways: what the source knows to be a hole is not read, what
- * reads as zeros is not written. Bounded in memory, several requests at a time.
+ * Sparse copy of a disk image from a source to a sink: known holes are not read, and zeros are not written. Several
+ * requests are in flight, and memory is bounded.
  */
 import { ArchipelagoError, assert } from '../base/index.ts';
 import type { Extent } from '../volume/index.ts';
 
-/** Bytes that are read at a time. */
+/** Size of one read. */
 const PIECE_BYTES = 1024 * 1024;
-/** Zeros become holes in pieces of this size: the sub-block of a volume. */
+/** Granularity of zero detection: the sub-block size of a volume. */
 const GRAIN_BYTES = 64 * 1024;
-/** Reads and writes in flight; times PIECE_BYTES it is the memory used. */
+/** Maximum number of reads and writes in flight. Memory use is this times PIECE_BYTES. */
 const MAX_IN_FLIGHT = 16;
-/** How much of a source is asked about at a time. */
+/** Range covered by one extent query. */
 const MAP_WINDOW_BYTES = 1024 * 1024 * 1024;
 
 const ZEROS = Buffer.alloc(GRAIN_BYTES);
 
 export interface ImageSource {
-  /** Null when only its end will tell. */
+  /** Null for a stream of unknown size. */
   readonly sizeBytes: number | null;
-  /** How much of it is data, as far as it is known; all of it if absent. */
+  /** Allocated bytes, if known; defaults to the full size. */
   readonly dataBytes?: number;
-  /** Longest read that it takes; unlimited if absent. */
+  /** Maximum read size; unlimited if absent. */
   readonly maxRequestBytes?: number;
-  /** Extents from an offset on, covering at least one byte and at most `lengthBytes`. */
+  /** Returns the extents from an offset, covering at least one byte and at most `lengthBytes`. */
   extents?(offsetBytes: number, lengthBytes: number): Promise<Extent[]>;
   /**
-   * Fewer bytes than asked for mean the end. Called with ascending offsets, before earlier calls have ended. `into` has
-   * room for all of them, and spares new memory.
+   * A short read means the end of the source. Calls have ascending offsets and may overlap in time. `into`, if given,
+   * is a large enough buffer that saves an allocation.
    */
   read(offsetBytes: number, lengthBytes: number, into?: Uint8Array): Promise<Uint8Array>;
-  /** What the next reads will give, of a source that can only be read forward. */
+  /** Returns the next bytes of a stream without consuming them. */
   peek?(lengthBytes: number): Promise<Uint8Array>;
-  /** Lets reads that may never end fail: a stream that nobody writes to. */
+  /** Fails reads that could block forever, such as on an idle pipe. */
   abort?(): void;
   close(): Promise<void>;
 }
 
 export interface ImageSink {
-  /** True for a stream: one call at a time, without gaps. Else calls come in any order, several at a time. */
+  /** True for a stream, which needs one call at a time and no gaps. Otherwise calls are concurrent and unordered. */
   readonly sequential: boolean;
   write(offsetBytes: number, data: Uint8Array): Promise<void>;
   zero(offsetBytes: number, lengthBytes: number): Promise<void>;
-  /** After the last write: fixes the size where the sink has none of its own, and makes all durable. */
+  /** Called after the last write. Sets the size if the sink has no fixed size, and makes the data durable. */
   finish(sizeBytes: number): Promise<void>;
   close(): Promise<void>;
 }
 
-/** In bytes of data: holes take no time. */
+/** Progress in bytes of data. Holes take no time and are not counted. */
 export interface CopyProgress {
   readonly doneBytes: number;
-  /** Null for a source that does not know. */
+  /** Null if the total is unknown. */
   readonly totalBytes: number | null;
 }
 
 export interface CopyOptions {
   readonly source: ImageSource;
   readonly sink: ImageSink;
-  /** Copies this much instead of all; beyond the end of the source there are zeros. */
+  /** Number of bytes to copy instead of the source's size. A shorter source is padded with zeros. */
   readonly sizeBytes?: number;
   readonly onProgress?: (progress: CopyProgress) => void;
   readonly signal?: AbortSignal;
@@ -65,11 +65,14 @@ export interface CopyOptions {
 
 export interface CopyResult {
   readonly sizeBytes: number;
-  /** How much of it was data, the rest being zeros. */
+  /** Bytes of data; the remainder is zeros. */
   readonly dataBytes: number;
 }
 
-/** Copies and finishes the sink. Closes neither. Fails with the first error, after what was in flight has ended. */
+/**
+ * Copies the image and finishes the sink, but closes neither end. Fails with the first error, after all requests in
+ * flight have ended.
+ */
 export async function copyImage(options: CopyOptions): Promise<CopyResult> {
   const copier = new Copier(options);
   return copier.run();
@@ -80,23 +83,23 @@ class Copier {
   private readonly totalBytes: number | null;
   private readonly pieceBytes: number;
   private readonly inFlight = new Set<Promise<void>>();
-  /** Buffers of pieces that are done. Fresh memory costs the kernel about as much as the copy itself. */
+  /** Reusable buffers. Faulting in fresh memory costs about as much as the copy itself. */
   private readonly spare: Uint8Array[] = [];
   private failure: ArchipelagoError | null = null;
   private doneBytes = 0;
-  /** Read and stored. */
+  /** Bytes that were read and stored. */
   private copiedBytes = 0;
   private dataBytes = 0;
-  /** Set when a read came back short. */
+  /** Set after a short read. */
   private endBytes: number | null = null;
-  /** The last step of a sequential sink. */
+  /** The latest step, which the next step of a sequential sink waits for. */
   private turn: Promise<void> = Promise.resolve();
 
   constructor(options: CopyOptions) {
     this.options = options;
     this.totalBytes = options.sizeBytes ?? options.source.sizeBytes;
     const limit = Math.min(PIECE_BYTES, options.source.maxRequestBytes ?? PIECE_BYTES);
-    // Whole grains, where the source takes that much at once.
+    // Use whole grains if the source's request limit allows.
     this.pieceBytes = limit >= GRAIN_BYTES ? limit - (limit % GRAIN_BYTES) : limit;
   }
 
@@ -145,14 +148,14 @@ class Copier {
     const end = start + length;
     let at = start;
     while (at < end && this.endBytes === null) {
-      // Pieces end on multiples of their size, so that grains lie where the volume's sub-blocks do.
+      // Align pieces to their size, so that grains coincide with the volume's sub-blocks.
       const next = Math.min(end, at - (at % this.pieceBytes) + this.pieceBytes);
       await this.begin(this.copyPiece(at, next - at));
       at = next;
     }
   }
 
-  /** Lets a step run beside others, waiting while there are too many. */
+  /** Adds a step to those in flight, and waits while their number is at the limit. */
   private async begin(step: Promise<void>): Promise<void> {
     const guarded: Promise<void> = step.then(() => {
       this.inFlight.delete(guarded);
@@ -192,8 +195,8 @@ class Copier {
   }
 
   /**
-   * Runs a step, which waits for its turn where the sink is sequential. A failure is noted before the next step has its
-   * turn, so that nothing is written behind a gap.
+   * Runs a step, in order if the sink is sequential. A failure is recorded before the next step proceeds, so that
+   * nothing is written after a gap.
    */
   private async inTurn(step: (comes: Promise<void>) => Promise<void>): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -208,7 +211,7 @@ class Copier {
     }
   }
 
-  /** Writes what is not zero, and makes holes of the rest. */
+  /** Writes the non-zero runs, and zeroes the others. */
   private async store(offset: number, data: Uint8Array): Promise<void> {
     const { sink } = this.options;
     const steps: Promise<void>[] = [];
@@ -236,7 +239,7 @@ class Copier {
   }
 }
 
-/** The runs of zero and other grains of a piece, at grain boundaries of the image. */
+/** Splits a piece into zero and non-zero runs, at the image's grain boundaries. */
 function runsOf(offset: number, data: Uint8Array): { start: number; end: number; isZero: boolean }[] {
   const runs: { start: number; end: number; isZero: boolean }[] = [];
   let start = 0;

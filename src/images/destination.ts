@@ -1,4 +1,6 @@
-/** Where an export goes. What a file holds stays there until all of the image has been written beside it. */
+/**
+ * Export destinations. An existing file is replaced only after the whole image has been written to a temporary file.
+ */
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -15,29 +17,29 @@ import type { ImageSink } from './copy.ts';
 import { fileSink, fileSource, nbdSink, streamSink } from './ends.ts';
 import { isRbd, newRbdImage } from './rbd-image.ts';
 
-/** Symbolic links behind one another, as many as the kernel follows. */
+/** The kernel's limit for a chain of symbolic links. */
 const MAX_LINKS = 40;
 
 export interface DestinationOptions {
-  /** A file, `-`, an NBD URI or a new image of RBD. */
+  /** A file, `-`, an NBD URI or a new RBD image. */
   readonly destination: string;
   readonly format: 'raw' | 'qcow2';
-  /** Over an old file, where there is no room for two. */
+  /** Overwrite an existing file directly, without a temporary file. */
   readonly inPlace: boolean;
   readonly sizeBytes: number;
   readonly clock: Clock;
 }
 
-/** A file in a format of QEMU, which writes it itself. */
+/** A file in a QEMU format, written by qemu-img. */
 interface ConvertedFile {
   copyFrom(uri: string, dataBytes: number, following: Following): Promise<void>;
   close(): Promise<void>;
 }
 
 interface Outcome {
-  /** After `close`: puts what was written where it belongs. */
+  /** Moves the image to its final path. Must be called after `close`. */
   keep?(): Promise<void>;
-  /** After `close`: takes away what was written. Without it, half an image is left. */
+  /** Removes the partial image. Must be called after `close`. If absent, a failure leaves a partial image. */
   discard?(): Promise<void>;
 }
 
@@ -50,16 +52,19 @@ export async function openDestination(options: DestinationOptions): Promise<Dest
   const path = descriptor === null && !isElsewhere ? await followed(resolve(destination)) : null;
   const there = path === null ? null : await stat(path).catch(nothingThere);
   if (there?.isDirectory())
-    throw new ArchipelagoError('invalid-argument', `${destination} is a directory`, { hint: 'name a file in it' });
+    throw new ArchipelagoError('invalid-argument', `${destination} is a directory`, { hint: 'specify a file name' });
   if (path !== null && (there === null || there.isFile()))
     return openFile(path, there !== null && options.inPlace, options);
   if (format !== 'raw')
-    throw new ArchipelagoError('invalid-argument', `${destination} is no file, and takes raw images only`);
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `${destination} is not a regular file, so only the raw format is supported`,
+    );
   if (descriptor !== null) {
     const sink = streamSink(descriptor === 1 ? process.stdout : createWriteStream('', { fd: descriptor }));
-    // What was sent cannot be taken back, and whoever reads it sees our exit status.
+    // Data that was sent cannot be discarded; the reader sees the exit status.
     return {
-      ...telling(sink, descriptor === 1 ? 'standard output' : destination, 'free some there'),
+      ...telling(sink, descriptor === 1 ? 'standard output' : destination, 'free up space at the destination'),
       discard: async () => undefined,
     };
   }
@@ -75,13 +80,15 @@ export async function openDestination(options: DestinationOptions): Promise<Dest
     await device.close();
     if (device.sizeBytes !== null && device.sizeBytes < sizeBytes) throw tooSmall(options, device.sizeBytes);
   }
-  return telling(await fileSink(path, destination), destination, 'free some there');
+  return telling(await fileSink(path, destination), destination, 'free up space at the destination');
 }
 
-/** Before anything there is overwritten. */
+/** Returns the error for a destination that is too small. It is raised before any data is overwritten. */
 function tooSmall({ destination, sizeBytes }: DestinationOptions, foundBytes: number): ArchipelagoError {
-  const message = `${destination} has ${formatSize(foundBytes)}, which is less than the ${formatSize(sizeBytes)} of the image`;
-  return new ArchipelagoError('invalid-argument', message, { hint: 'export to something at least as large' });
+  const message = `${destination} is too small: it has ${formatSize(foundBytes)}, and the image needs ${formatSize(sizeBytes)}`;
+  return new ArchipelagoError('invalid-argument', message, {
+    hint: 'export to a destination that is at least as large as the image',
+  });
 }
 
 async function openFile(
@@ -91,7 +98,9 @@ async function openFile(
 ): Promise<Destination> {
   const written = inPlace ? path : await besides(path, destination);
   const discard = () => rm(written, { force: true });
-  const hint = inPlace ? 'free some there' : 'free some there, or write over an old file with --in-place';
+  const hint = inPlace
+    ? 'free up space at the destination'
+    : 'free up space at the destination, or overwrite an existing file with --in-place';
   try {
     const file =
       format === 'raw'
@@ -104,10 +113,12 @@ async function openFile(
   }
 }
 
-/** Makes an empty file in the same folder, which goes away with this process, however that ends. */
+/**
+ * Creates an empty temporary file in the same directory. It is removed when this process exits, even if it is killed.
+ */
 async function besides(path: string, destination: string): Promise<string> {
   const name = join(dirname(path), `.archipelago-${randomBytes(8).toString('hex')}`);
-  // Its input ends with us. By then the file has its own name, unless we were killed.
+  // The guard's stdin closes when this process exits. By then the file has been renamed, unless the process was killed.
   const guard = spawn('sh', ['-c', 'cat; rm -f "$1"', 'sh', name], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
@@ -121,8 +132,8 @@ async function besides(path: string, destination: string): Promise<string> {
     await (await open(name, 'wx', 0o600)).close();
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
-      throw ArchipelagoError.from(error, `writing beside ${destination}`);
-    throw new ArchipelagoError('not-found', `there is no folder for ${destination}`, { cause: error });
+      throw ArchipelagoError.from(error, `creating a temporary file for ${destination}`);
+    throw new ArchipelagoError('not-found', `the directory of ${destination} does not exist`, { cause: error });
   }
   return name;
 }
@@ -133,7 +144,7 @@ async function replace(written: string, path: string): Promise<void> {
     const folder = await open(dirname(path));
     await folder.sync().finally(() => folder.close());
   } catch (error) {
-    throw ArchipelagoError.from(error, `putting the image in its place at ${path}`);
+    throw ArchipelagoError.from(error, `renaming the image to ${path}`);
   }
 }
 
@@ -161,7 +172,7 @@ function telling(sink: ImageSink, destination: string, hint: string): ImageSink 
   };
 }
 
-/** A full destination is not a full store. */
+/** Rewords `no-space` errors, so that a full destination is not mistaken for a full store. */
 async function told(step: Promise<void>, destination: string, hint: string): Promise<void> {
   try {
     await step;
@@ -171,21 +182,21 @@ async function told(step: Promise<void>, destination: string, hint: string): Pro
   }
 }
 
-/** Where symbolic links lead, also to what is not there yet. */
+/** Resolves symbolic links, including one whose target does not exist yet. */
 async function followed(path: string): Promise<string> {
   let at = path;
   for (let links = 0; links < MAX_LINKS; links++) {
     const folder = await realpath(dirname(at)).catch(() => dirname(at));
     at = join(folder, basename(at));
-    // No link: a file, or nothing yet.
+    // readlink fails if the path is not a link or does not exist.
     const target = await readlink(at).catch(() => null);
     if (target === null) return at;
     at = resolve(folder, target);
   }
-  throw new ArchipelagoError('invalid-argument', `${path} is a symbolic link that leads nowhere`);
+  throw new ArchipelagoError('invalid-argument', `${path} has too many levels of symbolic links`);
 }
 
 function nothingThere(error: NodeJS.ErrnoException): null {
   if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
-  throw ArchipelagoError.from(error, 'looking at the destination');
+  throw ArchipelagoError.from(error, 'checking the destination');
 }

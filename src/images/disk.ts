@@ -1,4 +1,4 @@
-/** Images in the formats of QEMU: checked first, since QEMU reads zeros where an image ends too soon. */
+/** Images in QEMU's formats. They are checked first, because QEMU reads a truncated image as zeros. */
 import { execFile, spawn } from 'node:child_process';
 import { stat } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
@@ -9,22 +9,22 @@ import { nbdSource } from './ends.ts';
 import { cannotStart, optionsOf, refused, serveImage } from './qemu-nbd.ts';
 import { type DiskImage, ImageTree, type Link } from './tree.ts';
 
-/** Answers of `qemu-img check`: no faults, only room that nothing uses, and a format that it cannot check. */
+/** Acceptable exit statuses of `qemu-img check`: no errors, only leaked clusters, and a format without checks. */
 const SOUND = [0, 3, 63];
 const ENVIRONMENT = { ...process.env, LC_ALL: 'C' };
 
 export interface DiskOptions {
-  /** The folder in which other files that the image names may lie; null for none. */
+  /** Directory in which files that the image refers to are allowed; null allows none. */
   readonly allowBacking: string | null;
   readonly signal: AbortSignal;
 }
 
-/** It copies itself, which is faster than to read it. */
+/** An image that qemu-img can copy directly, which is faster than reading it through this process. */
 export interface Disk {
   readonly sizeBytes: number;
-  /** Into an NBD export that reads as zeros. */
+  /** Copies the image to an NBD export, which must read as zeros. */
   copyTo(uri: string, following: Following): Promise<void>;
-  /** What this resolves to is closed first. */
+  /** Opens the image for reading. The returned source must be closed before the disk. */
   read(clock: Clock): Promise<ImageSource>;
   close(): Promise<void>;
 }
@@ -37,7 +37,7 @@ export async function openDisk(image: DiskImage, { allowBacking, signal }: DiskO
     for (const link of links) {
       const found = await checkWhole(link, signal);
       dataBytes += found.dataBytes;
-      // The first is the image itself.
+      // The first link is the image itself.
       sizeBytes ||= found.sizeBytes;
     }
     return { sizeBytes, ...contentOf(optionsOf(tree), image.what, Math.min(dataBytes, sizeBytes)), close };
@@ -47,7 +47,7 @@ export async function openDisk(image: DiskImage, { allowBacking, signal }: DiskO
   }
 }
 
-/** `image` is one of `optionsOf`. */
+/** `image` is a result of `optionsOf`. */
 function contentOf(image: string, what: string, dataBytes: number): Pick<Disk, 'copyTo' | 'read'> {
   return {
     copyTo: (uri, following) =>
@@ -59,7 +59,7 @@ function contentOf(image: string, what: string, dataBytes: number): Pick<Disk, '
   };
 }
 
-/** A raw file with holes, for which Node cannot ask. Null where QEMU is not installed. */
+/** Opens a sparse raw file through QEMU, because Node cannot query holes. Returns null if QEMU is not installed. */
 export async function sparseFile(
   path: string,
   what: string,
@@ -70,7 +70,7 @@ export async function sparseFile(
     execFile('qemu-img', ['--version'], (error) => resolve(error === null)),
   );
   if (!isInstalled) return null;
-  // Somebody may have the file open, as with any raw one that is read.
+  // No locking: as with any raw source, another process may have the file open.
   const image = optionsOf({ driver: 'raw', file: { driver: 'file', filename: path, locking: 'off' } });
   return { sizeBytes, ...contentOf(image, what, dataBytes), close: async () => undefined };
 }
@@ -82,7 +82,7 @@ async function checkWhole({ what, tree, dataPath }: Link, signal: AbortSignal): 
   const [, unopened] = /^qemu-img: Could not open '.*?': (.*)/.exec(complaint) ?? [];
   if (unopened !== undefined) throw refused(`cannot open ${what}`, unopened);
   if (!SOUND.includes(status)) {
-    const hint = 'fetch it again; `qemu-img check` tells more';
+    const hint = 'download it again; `qemu-img check` shows details';
     throw new ArchipelagoError(
       'corrupt',
       `${what} is damaged or incomplete: ${complaint.replace(/^(ERROR|qemu-img): /, '')}`,
@@ -92,10 +92,10 @@ async function checkWhole({ what, tree, dataPath }: Link, signal: AbortSignal): 
   const content = await extentsOf(image, signal);
   const { end } = content;
   const size = dataPath === null ? end : (await stat(dataPath)).size;
-  // The check overlooks what is less than a cluster, and all that a vdi lacks.
+  // `qemu-img check` misses a truncation of less than a cluster, and any truncation of a VDI image.
   if (end > size)
     throw new ArchipelagoError('corrupt', `${what} is incomplete: it has ${size} bytes, and its data ends at ${end}`, {
-      hint: 'fetch it again',
+      hint: 'download it again',
     });
   return content;
 }
@@ -106,18 +106,18 @@ function check(image: string, signal: AbortSignal): Promise<{ status: number; sa
       const said = stderr + stdout;
       if (error === null) resolve({ status: 0, said });
       else if (typeof error.code === 'number') resolve({ status: error.code, said });
-      // Faults without end.
+      // So many errors that the output buffer overflowed.
       else if (error.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') resolve({ status: 2, said });
       else reject(signal.aborted ? signal.reason : cannotStart('qemu-img', error as NodeJS.ErrnoException));
     });
   });
 }
 
-/** As the image has it. */
+/** Sizes according to the image's own metadata. */
 interface Content {
   readonly sizeBytes: number;
   readonly dataBytes: number;
-  /** Where in its file the last of the data lies. */
+  /** File offset at which the last data ends. */
   readonly end: number;
 }
 
@@ -134,7 +134,7 @@ async function extentsOf(image: string, signal: AbortSignal): Promise<Content> {
   let end = 0;
   let dataBytes = 0;
   let sizeBytes = 0;
-  // An extent a line, however many there are.
+  // One extent per line, streamed because their number is unbounded.
   for await (const line of createInterface({ input: child.stdout })) {
     const [, length = '0', isData, offset] =
       /"length": (\d+),.*"data": (?:(true)|false)(?:.*"offset": (\d+))?/.exec(line) ?? [];

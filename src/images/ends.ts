@@ -1,4 +1,4 @@
-/** Where images come from and go to: files, standard input and output, NBD. */
+/** Image sources and sinks: files, standard input and output, and NBD. */
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Readable, Writable } from 'node:stream';
@@ -8,7 +8,7 @@ import type { ImageSink, ImageSource } from './copy.ts';
 
 const ZEROS = Buffer.alloc(1024 * 1024);
 
-/** A file or block device, or a pipe by its name. `what` names it in messages. */
+/** Opens a file, block device or named pipe. `what` names it in error messages. */
 export async function fileSource(path: string, what = path): Promise<ImageSource> {
   const file = await openFile(path, constants.O_RDONLY, 'image file', what);
   const stat = await file.stat();
@@ -16,7 +16,7 @@ export async function fileSource(path: string, what = path): Promise<ImageSource
     await file.close();
     throw new ArchipelagoError('invalid-argument', `${what} is a directory`);
   }
-  // A pipe or terminal has no size and no offsets.
+  // A pipe or terminal has no size and is not seekable.
   if (!stat.isFile() && !stat.isBlockDevice())
     return { ...streamSource(file.createReadStream()), close: () => file.close() };
   const sizeBytes = stat.isFile() ? stat.size : await endOf(file);
@@ -27,18 +27,21 @@ export async function fileSource(path: string, what = path): Promise<ImageSource
   };
 }
 
-/** Writes a new file, or over an old one; a file gets holes, a block device zeros. `what` names it in messages. */
+/**
+ * Creates or overwrites a file. Zero ranges become holes in a file, and are written to a block device. `what` names it
+ * in error messages.
+ */
 export async function fileSink(path: string, what = path): Promise<ImageSink> {
   const file = await openFile(path, constants.O_WRONLY | constants.O_CREAT, 'destination', what);
   const stat = await file.stat();
   if (!stat.isFile() && !stat.isBlockDevice())
     return { ...streamSink(file.createWriteStream()), close: () => file.close() };
-  // What is not written of an empty file is a hole already.
+  // After truncation, every range that is not written is a hole.
   if (stat.isFile()) await file.truncate(0);
   return { ...handleSink(file, what, { isFile: stat.isFile() }), close: () => file.close() };
 }
 
-/** Over an empty file, or a block device, that the caller has opened and closes. */
+/** Returns a sink for an empty file or a block device. The caller opens and closes the handle. */
 export function handleSink(file: FileHandle, what: string, { isFile = true, isTemporary = false } = {}): ImageSink {
   return {
     sequential: false,
@@ -57,15 +60,15 @@ export function handleSink(file: FileHandle, what: string, { isFile = true, isTe
       }
     },
     async close() {
-      // The caller's.
+      // The caller closes the handle.
     },
   };
 }
 
-/** Standard input, or any other stream. */
+/** Returns a source for standard input or another stream. */
 export function streamSource(stream: Readable): ImageSource & Required<Pick<ImageSource, 'peek'>> {
   const chunks = stream[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
-  /** What has come and was not read yet. */
+  /** Bytes that were received but not yet read. */
   let waiting: Uint8Array = EMPTY;
   let reading: Promise<unknown> = Promise.resolve();
   const readNext = async (length: number, into?: Uint8Array): Promise<Uint8Array> => {
@@ -84,7 +87,7 @@ export function streamSource(stream: Readable): ImageSource & Required<Pick<Imag
     }
     return data.subarray(0, filled);
   };
-  /** Reads queue up: a stream has one position. */
+  /** Serializes reads, because a stream has a single position. */
   const inTurn = (step: () => Promise<Uint8Array>): Promise<Uint8Array> => {
     const next = reading.then(step);
     reading = next.catch((error: Error) => error);
@@ -108,10 +111,10 @@ export function streamSource(stream: Readable): ImageSource & Required<Pick<Imag
   };
 }
 
-/** Standard output, or any other stream. Holes become zeros. */
+/** Returns a sink for standard output or another stream. Holes are written as zeros. */
 export function streamSink(stream: Writable): ImageSink {
   let failure: Error | null = null;
-  // Stays on: an error between two writes has no other listener.
+  // The listener stays installed: an error between two writes would otherwise be unhandled.
   stream.on('error', (error) => {
     failure ??= error;
   });
@@ -129,15 +132,15 @@ export function streamSink(stream: Writable): ImageSink {
         await write(ZEROS.subarray(0, Math.min(ZEROS.length, length - at)));
     },
     async finish() {
-      // Each write has waited for its end.
+      // Every write has already completed.
     },
     async close() {
-      // Standard output is not ours to close.
+      // Standard output must stay open.
     },
   };
 }
 
-/** An NBD export. Closing it says goodbye to the server. */
+/** Returns a source for an NBD export. Closing it disconnects the client. */
 export function nbdSource(client: NbdClient): ImageSource {
   return {
     sizeBytes: client.sizeBytes,
@@ -148,7 +151,7 @@ export function nbdSource(client: NbdClient): ImageSource {
   };
 }
 
-/** An NBD export that is at least as large as the image. */
+/** Returns a sink for an NBD export, which must be at least as large as the image. */
 export function nbdSink(client: NbdClient): ImageSink {
   return {
     sequential: false,
@@ -173,7 +176,7 @@ async function openFile(path: string, flags: number, role: string, what = path):
   }
 }
 
-/** The size of a block device, which `stat` does not tell: the largest offset that a byte can be read before. */
+/** Returns the size of a block device, which `stat` does not report, by a binary search for the last readable byte. */
 async function endOf(file: FileHandle): Promise<number> {
   const byte = Buffer.alloc(1);
   const isInside = async (offset: number) => (await file.read(byte, 0, 1, offset)).bytesRead === 1;
@@ -206,7 +209,7 @@ async function readFully(
   } catch (error) {
     throw ArchipelagoError.from(error, `reading ${path}`);
   }
-  if (filled < length) throw new ArchipelagoError('io-error', `${path} became shorter while it was read`);
+  if (filled < length) throw new ArchipelagoError('io-error', `${path} was truncated while it was being read`);
   return data;
 }
 

@@ -1,21 +1,21 @@
 /**
- * What an image is, by the endings of its name and by its content. Neither decides alone: a guest may have written to
- * its raw disk what looks like another format, and a name may be wrong.
+ * Detects an image's format from its extension and its content. Neither decides alone: a guest can write another
+ * format's signature to its raw disk, and an extension can be wrong.
  */
 import { ArchipelagoError } from '../base/index.ts';
 
-/** Where in an image the marks of all formats lie: within this many bytes of its beginning and of its end. */
+/** All format signatures are within this many bytes of the start or the end of an image. */
 export const MARKED_BYTES = 512;
 
-/** Disks in a format that QEMU reads, by QEMU's name for it. */
+/** Disk formats, with the name of their QEMU driver. */
 export const DISK_DRIVERS = { qcow2: 'qcow2', vmdk: 'vmdk', vhdx: 'vhdx', vhd: 'vpc', vdi: 'vdi' } as const;
 export type DiskFormat = keyof typeof DISK_DRIVERS;
 
-/** Compressed files, with the program that unpacks standard input to standard output. */
+/** Compression formats, with the command that decompresses standard input to standard output. */
 export const UNPACKERS = {
   gz: ['gzip', '-dc'],
   xz: ['xz', '-dc'],
-  // With the largest window that a file may ask for.
+  // Allow the largest window size that a file can require.
   zst: ['zstd', '-dc', '--long=31'],
   bz2: ['bzip2', '-dc'],
 } as const;
@@ -27,13 +27,13 @@ export const IMAGE_FORMATS = ['raw', ...Object.keys(DISK_DRIVERS), ...Object.key
 export const isDisk = (format: string): format is DiskFormat => format in DISK_DRIVERS;
 export const isPacked = (format: string): format is PackedFormat => format in UNPACKERS;
 
-/** Endings other than the format's own name. */
+/** Extensions that differ from the format's name. */
 const ENDINGS: Readonly<Record<string, ImageFormat>> = { vpc: 'vhd', zstd: 'zst', gzip: 'gz', tar: 'ova' };
 
 interface Mark {
   readonly format: string;
   readonly at: number;
-  /** One character a byte. */
+  /** Latin-1: one character per byte. */
   readonly bytes: string;
 }
 
@@ -50,7 +50,7 @@ const MARKS: readonly Mark[] = [
   { format: 'zst', at: 0, bytes: '\x28\xb5\x2f\xfd' },
   { format: 'bz2', at: 0, bytes: 'BZh' },
   { format: 'ova', at: 257, bytes: 'ustar' },
-  // Known, so that they do not become disks that cannot boot; what to do with them is for their own programs.
+  // Unsupported formats, detected so that they are not imported as unbootable raw disks.
   { format: 'zip', at: 0, bytes: 'PK\x03\x04' },
   { format: '7z', at: 0, bytes: '7z\xbc\xaf\x27\x1c' },
   { format: 'rar', at: 0, bytes: 'Rar!\x1a\x07' },
@@ -64,13 +64,13 @@ const MARKS: readonly Mark[] = [
   { format: 'vma', at: 0, bytes: 'VMA\0' },
 ];
 
-/** Of a fixed VHD, and of Apple's disk images, which are marked at their end alone. */
+/** Fixed VHD images and Apple disk images have a signature only at their end. */
 const END_MARKS: readonly Mark[] = [
   { format: 'vhd', at: 0, bytes: 'conectix' },
   { format: 'dmg', at: 0, bytes: 'koly' },
 ];
 
-/** `end` holds the last MARKED_BYTES, or nothing where they are not to be had. */
+/** `end` has the last SIGNATURE_BYTES, or is empty if they are unavailable. */
 export function formatByContent(start: Uint8Array, end: Uint8Array): string {
   const isMarked =
     (bytes: Uint8Array) =>
@@ -89,27 +89,27 @@ export function formatByName(fileName: string | null): ImageFormat {
   return ENDINGS[ending] ?? IMAGE_FORMATS.find((format) => format === ending) ?? 'raw';
 }
 
-/** The name of what is inside: `disk.qcow2` of `disk.qcow2.xz`. */
+/** Returns the name of the inner file: `disk.qcow2` for `disk.qcow2.xz`. */
 export function withoutEnding(fileName: string | null): string | null {
   return fileName?.replace(/\.[^.]+$/, '') ?? null;
 }
 
 export interface Appearance {
-  /** Of the image, for messages. */
+  /** The image's name in error messages. */
   readonly what: string;
-  /** What was asked for; null to go by name and content, `auto` by the content alone. */
+  /** The requested format. Null uses the extension and the content; `auto` uses only the content. */
   readonly asked: ImageFormat | 'auto' | null;
   readonly named: ImageFormat;
   readonly found: string;
-  /** Whether this is what was found inside of the file that was given. */
+  /** Whether the image was extracted from the file that the user specified. */
   readonly isInner: boolean;
 }
 
-/** What to take an image for. Refuses where that is not certain. */
+/** Chooses the format of an image. Throws if it is ambiguous. */
 export function chooseFormat({ what, asked, named, found, isInner }: Appearance): ImageFormat {
   if (asked === 'raw' && !isInner) return 'raw';
   if (asked === 'auto' || asked === found || (asked === null && named === found)) return known(found, what);
-  // `--format` says what the disk is; a wrapping that name and content agree on is taken off first.
+  // `--format` names the disk's format. An outer layer on which extension and content agree is unpacked first.
   if (asked !== null && isDisk(asked) && named === found && (isPacked(found) || found === 'ova')) return found;
   if (asked !== null)
     throw new ArchipelagoError(
@@ -118,13 +118,17 @@ export function chooseFormat({ what, asked, named, found, isInner }: Appearance)
       found === 'raw' ? {} : { hint: `it looks like ${found}` },
     );
   if (found === 'raw') {
-    throw new ArchipelagoError('invalid-argument', `${what} is named like ${named}, but its content is not`, {
-      hint: 'look whether it is complete; --format raw takes its bytes as they are',
-    });
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `${what} has a ${named} file extension, but its content is not ${named}`,
+      {
+        hint: 'check that the file is complete; --format raw uses its bytes unchanged',
+      },
+    );
   }
-  const asItIs = isInner ? 'unpack it yourself and import that with --format raw' : '--format raw';
+  const asItIs = isInner ? 'unpack it yourself and use --format raw' : '--format raw';
   throw new ArchipelagoError('invalid-argument', `${what} looks like ${found}`, {
-    hint: `add --format ${known(found, what)} to take the disk that is in it, or ${asItIs} to take its bytes as they are`,
+    hint: `add --format ${known(found, what)} to import the disk inside it, or ${asItIs} to import its bytes unchanged`,
   });
 }
 
@@ -132,6 +136,6 @@ function known(found: string, what: string): ImageFormat {
   const format = IMAGE_FORMATS.find((each) => each === found);
   if (format !== undefined) return format;
   throw new ArchipelagoError('invalid-argument', `${what} looks like ${found}, which cannot be imported`, {
-    hint: 'unpack or convert it first; --format raw takes its bytes as they are',
+    hint: 'unpack or convert it first; --format raw uses its bytes unchanged',
   });
 }

@@ -1,18 +1,18 @@
-/** Bounds what an untrusted image may unpack to. */
+/** Limits the unpacked size of an untrusted image. */
 import type { ImageSink } from './copy.ts';
 
 /** Data is counted in whole blocks, because a single byte can occupy one. */
 const BLOCK_BYTES = 4 << 20;
 
 export interface UnpackLimit {
-  /** Including zeros. */
+  /** Maximum length, including zeros. */
   readonly lengthBytes: number;
-  /** The total size of the blocks that are not all zeros. */
+  /** Maximum total size of the blocks that are not all zeros. */
   readonly dataBytes: number;
   readonly exceeded: () => Error;
 }
 
-/** Fails before it passes on the first write that is beyond the limit. */
+/** Wraps a sink, and fails before it forwards the first write that exceeds the limit. */
 export function limitedSink(sink: ImageSink, { lengthBytes, dataBytes, exceeded }: UnpackLimit): ImageSink {
   const blocks = new Set<number>();
   return {

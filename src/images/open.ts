@@ -1,4 +1,4 @@
-/** From what the user names to the disk that is in it. */
+/** Opens an import source and unpacks it down to the disk image. */
 import { fstatSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { basename, resolve } from 'node:path';
@@ -21,17 +21,17 @@ import type { UnpackLimit } from './limits.ts';
 import { isRbd, rbdSource } from './rbd-image.ts';
 import { diskInArchive, type Layer, spooled, unpacked } from './unpack.ts';
 
-/** A compressed ova with a compressed disk has three. */
+/** A compressed OVA with a compressed disk has three layers. */
 const MAX_WRAPPINGS = 4;
-/** Fewer holes are read sooner than somebody is found who can tell where they are. */
+/** Below this total, reading the holes is faster than starting QEMU to locate them. */
 const MANY_HOLES_BYTES = 64 * 1024 * 1024;
 
 export interface ImageRequest {
-  /** A file, `-`, an NBD URI or an image of RBD. */
+  /** A file, `-`, an NBD URI or an RBD image. */
   readonly source: string;
-  /** Null: what name and content agree on. `auto`: what the content says. */
+  /** Null requires the extension and the content to agree; `auto` uses only the content. */
   readonly format: ImageFormat | 'auto' | null;
-  /** The folder in which other files that the image names may lie; null for none. */
+  /** Directory in which files that the image refers to are allowed; null allows none. */
   readonly allowBacking: string | null;
 }
 
@@ -43,7 +43,7 @@ export async function openImage(
   return unwrapped(await outerLayer(source, clock), options, signal);
 }
 
-/** The disk that is in `outer`. It is closed with that, or when this fails. */
+/** Returns the disk inside `outer`. `outer` is closed with the disk, or on failure. */
 export async function unwrapped(
   outer: Layer,
   {
@@ -54,7 +54,7 @@ export async function unwrapped(
   signal: AbortSignal,
 ): Promise<ImageSource | Disk> {
   let layer = outer;
-  // A pipe to which nobody writes is waited for without end.
+  // A read from an idle pipe would block forever.
   const abort = () => layer.source.abort?.();
   signal.addEventListener('abort', abort, { once: true });
   try {
@@ -62,7 +62,7 @@ export async function unwrapped(
     for (let depth = 0; depth < MAX_WRAPPINGS; depth++) {
       const { what, fileName } = layer;
       const named = formatByName(fileName);
-      // A fixed vhd shows only at its end.
+      // A fixed VHD has its signature only at the end.
       if (layer.path === null && (named === 'vhd' || asked === 'vhd'))
         layer = await spooled(layer, signal, temporaryFileLimit);
       const chosen =
@@ -82,10 +82,10 @@ export async function unwrapped(
         }
         layer = await diskInArchive(file);
       }
-      // It was said of this wrapping, not of what is in it.
+      // The requested format applied to this layer, not to its content.
       if (asked === chosen) asked = null;
     }
-    throw new ArchipelagoError('invalid-argument', `${outer.what} is wrapped more than ${MAX_WRAPPINGS} times`, {
+    throw new ArchipelagoError('invalid-argument', `${outer.what} has more than ${MAX_WRAPPINGS} nested layers`, {
       hint: 'unpack it first',
     });
   } catch (error) {
@@ -103,7 +103,7 @@ async function outerLayer(source: string, clock: Clock): Promise<Layer> {
   const descriptor = descriptorOf(source);
   if (descriptor === null) return fileLayer(source, resolve(source), basename(source));
   const what = descriptor === 0 ? 'standard input' : source;
-  // `import - NAME < image` is a file after all, with a size.
+  // With `import - NAME < image`, standard input is a regular file of known size.
   if (descriptor === 0 && !fstatSync(0).isFile())
     return { what, fileName: null, path: null, source: streamSource(process.stdin) };
   return fileLayer(what, `/proc/${process.pid}/fd/${descriptor}`, null);
@@ -114,7 +114,7 @@ async function fileLayer(what: string, path: string, fileName: string | null): P
   return source.sizeBytes === null ? { what, fileName: null, path: null, source } : { what, fileName, path, source };
 }
 
-/** By its first and last bytes, as far as they can be had without reading all. */
+/** Detects the format from the first bytes and, unless the source is a stream, the last bytes. */
 async function contentOf({ source }: Layer): Promise<string> {
   const { sizeBytes } = source;
   const nothing = new Uint8Array(0);
@@ -124,7 +124,7 @@ async function contentOf({ source }: Layer): Promise<string> {
   return formatByContent(await source.read(0, length), await source.read(sizeBytes - length, length));
 }
 
-/** Without QEMU the holes are read, which is slow and right as well. */
+/** Skips holes with QEMU if it is installed. Otherwise they are read, which is slower but correct. */
 async function withoutHoles({ source, what }: Layer, path: string): Promise<ImageSource | Disk> {
   const { size, blocks } = await stat(path);
   const dataBytes = blocks * 512;

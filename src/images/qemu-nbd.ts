@@ -1,7 +1,4 @@
-/**
- * Images in the formats of QEMU, through qemu-nbd: a process of its own that serves the image on a socket that nobody
- * else may use.
- */
+/** Serves images in QEMU's formats through a qemu-nbd child process on a private socket. */
 import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -13,24 +10,24 @@ const START_TIMEOUT_MS = 15_000;
 const POLL_MS = 20;
 
 export interface QemuImage {
-  /** Of `optionsOf`, or an image of RBD. */
+  /** A result of `optionsOf`, or an RBD image. */
   readonly image: string;
-  /** For messages. */
+  /** The image's name in error messages. */
   readonly what: string;
   readonly readOnly: boolean;
 }
 
-/** A node of QEMU as a name: the one form in which no character of a path means anything. */
+/** Renders a QEMU block node as a `json:` file name, the only form in which no path character is special. */
 export function optionsOf(node: object): string {
   return `json:${JSON.stringify(node)}`;
 }
 
-/** What it resolves to is put to use, and then closed with `close`, which stops qemu-nbd too. */
+/** Starts qemu-nbd and connects to it. The caller must call `close`, which also stops qemu-nbd. */
 export async function serveImage(
   image: QemuImage,
   clock: Clock,
 ): Promise<{ client: NbdClient; close(): Promise<void> }> {
-  // 0700, so that the socket in it is ours alone.
+  // The directory has mode 0700, which keeps the socket private.
   const directory = await mkdtemp(join(tmpdir(), 'archipelago-'));
   const socket = join(directory, 'nbd.sock');
   const server = startServer(image, socket);
@@ -40,8 +37,8 @@ export async function serveImage(
   };
   try {
     const client = await connectWhenUp(socket, server, clock);
-    // The connection does without it. qemu-nbd ends with its last client, so nothing stays behind, whatever ends this
-    // process.
+    // The connection no longer needs the socket file. qemu-nbd exits with its last client, so nothing is left behind
+    // even if this process is killed.
     await rm(directory, { recursive: true, force: true });
     return {
       client,
@@ -57,14 +54,14 @@ export async function serveImage(
 }
 
 interface ServerProcess {
-  /** Why it ended; null while it runs. */
+  /** Returns why the process exited, or null while it runs. */
   ended(): ArchipelagoError | null;
   stop(): Promise<void>;
 }
 
 function startServer({ image, what, readOnly }: QemuImage, socket: string): ServerProcess {
   const access = readOnly ? ['--read-only'] : ['--discard=unmap'];
-  // A process group of its own: Ctrl-C on the terminal is for us, and we stop it when we are done.
+  // A separate process group, so that Ctrl-C reaches only this process, which then stops qemu-nbd.
   const child = spawn(
     'qemu-nbd',
     [...access, '--shared=8', `--socket=${socket}`, ...(image.startsWith('json:') ? [] : ['--format=raw']), image],
@@ -107,7 +104,7 @@ async function connectWhenUp(socket: string, server: ServerProcess, clock: Clock
       const ended = server.ended();
       if (ended !== null) throw ended;
       if (clock.nowMs() >= deadline)
-        throw new ArchipelagoError('timeout', 'qemu-nbd does not answer', { cause: error });
+        throw new ArchipelagoError('timeout', 'qemu-nbd does not respond', { cause: error });
       await new Promise<void>((resolveLater) => {
         clock.setTimer(POLL_MS, resolveLater);
       });
@@ -115,7 +112,7 @@ async function connectWhenUp(socket: string, server: ServerProcess, clock: Clock
   }
 }
 
-/** Why a program did not start. */
+/** Returns the error for a program that failed to start. */
 export function cannotStart(
   program: string,
   error: NodeJS.ErrnoException,
@@ -128,7 +125,7 @@ export function cannotStart(
   });
 }
 
-/** What a program of QEMU said before it ended, as an error. */
+/** Converts the standard error of a failed QEMU tool to an error. */
 export function refused(what: string, complaint: string): ArchipelagoError {
   const said = `${what}: ${complaint
     .trim()
@@ -137,6 +134,6 @@ export function refused(what: string, complaint: string): ArchipelagoError {
   if (/Unknown protocol 'rbd'/.test(complaint))
     return new ArchipelagoError('unavailable', said, { hint: 'apt-get install qemu-block-extra' });
   if (/Failed to get .*lock/.test(complaint))
-    return new ArchipelagoError('in-use', said, { hint: 'stop what uses it, or take a copy' });
+    return new ArchipelagoError('in-use', said, { hint: 'stop the process that uses it, or import a copy' });
   return new ArchipelagoError(/No such file or directory/.test(complaint) ? 'not-found' : 'invalid-argument', said);
 }

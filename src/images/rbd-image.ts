@@ -1,7 +1,7 @@
 /**
- * Images of Ceph's RBD, through QEMU's driver for it. They are named as QEMU names them:
- * `rbd:POOL/IMAGE[@SNAPSHOT][:OPTION=VALUE]...`, where the options `conf` and `id` say which ceph.conf and which user;
- * without them it is $CEPH_CONF or /etc/ceph/ceph.conf, and client.admin.
+ * Ceph RBD images, accessed through QEMU's driver and named in its syntax:
+ * `rbd:POOL/IMAGE[@SNAPSHOT][:OPTION=VALUE]...`. The options `conf` and `id` select the ceph.conf and the user; the
+ * defaults are $CEPH_CONF or /etc/ceph/ceph.conf, and client.admin.
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
@@ -10,7 +10,7 @@ import type { ImageSink, ImageSource } from './copy.ts';
 import { nbdSink, nbdSource } from './ends.ts';
 import { cannotStart, refused, serveImage } from './qemu-nbd.ts';
 
-/** By themselves QEMU and `rbd` wait five minutes for a Ceph that does not answer. */
+/** By default QEMU and `rbd` wait five minutes for an unresponsive Ceph cluster. */
 const PROGRAM_TIMEOUT_MS = 30_000;
 
 const runProgram = promisify(execFile);
@@ -23,7 +23,7 @@ export async function rbdSource(image: string, clock: Clock): Promise<ImageSourc
   return { ...nbdSource(client), close };
 }
 
-/** A new image. `discard` removes it again, after `close`. */
+/** Creates an image. `discard` removes it again, and must be called after `close`. */
 export async function newRbdImage(
   image: string,
   sizeBytes: number,
@@ -38,7 +38,7 @@ export async function newRbdImage(
   };
   try {
     const { client, close } = await serveImage({ image, what: image, readOnly: false }, clock);
-    // All of a new image reads as zeros already.
+    // A new image already reads as zeros.
     return { ...nbdSink(client), zero: () => Promise.resolve(), close, discard };
   } catch (error) {
     await discard();
@@ -56,7 +56,7 @@ async function createImage(image: string, sizeBytes: number): Promise<void> {
     if (killed === true)
       throw new ArchipelagoError(
         'timeout',
-        `Ceph does not answer: ${image} was not made in ${PROGRAM_TIMEOUT_MS / 1000} s`,
+        `Ceph does not respond: ${image} was not created within ${PROGRAM_TIMEOUT_MS / 1000} s`,
         { cause: error },
       );
     if (typeof code === 'string') throw cannotStart('qemu-img', error as NodeJS.ErrnoException);
@@ -65,13 +65,13 @@ async function createImage(image: string, sizeBytes: number): Promise<void> {
         cause: error,
         hint: 'choose another name, or remove it with `rbd rm`',
       });
-    throw refused(`cannot make ${image}`, stderr);
+    throw refused(`cannot create ${image}`, stderr);
   }
 }
 
 /**
- * The image as the program `rbd` takes it, and the options as it takes them. QEMU writes a backslash before a `:` that
- * separates nothing.
+ * Converts QEMU's syntax to the image spec and options of the `rbd` tool. In QEMU's syntax, a backslash escapes a
+ * literal `:`.
  */
 function parseRbd(image: string): { spec: string; options: string[] } {
   const [spec = '', ...pairs] = image
@@ -79,8 +79,8 @@ function parseRbd(image: string): { spec: string; options: string[] } {
     .split(/(?<!\\):/)
     .map((part) => part.replaceAll(/\\(.)/g, '$1'));
   if (!/^[^/]+\/(.+\/)?[^/]+$/.test(spec)) {
-    throw new ArchipelagoError('invalid-argument', `${image} names no image`, {
-      hint: 'an example: rbd:pool/image@snapshot:conf=/etc/ceph/ceph.conf',
+    throw new ArchipelagoError('invalid-argument', `${image} is not a valid RBD image name`, {
+      hint: 'for example rbd:pool/image@snapshot:conf=/etc/ceph/ceph.conf',
     });
   }
   const options = pairs.map((pair) => {

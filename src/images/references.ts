@@ -1,7 +1,7 @@
 /**
- * The other files that an image names: backing files, parents, and files that hold the data. Whoever made the image
- * chose them, so they are not to be opened just because they are named. Layouts: docs/interop/qcow2.txt of QEMU, and
- * the Virtual Disk Format 5.0 of VMware.
+ * Parses an image's references to other files: backing files, parents and external data files. The image's author chose
+ * these names, so they must not be opened without a check. Layouts: QEMU's docs/interop/qcow2.txt, and VMware's Virtual
+ * Disk Format 5.0.
  */
 import type { FileHandle } from 'node:fs/promises';
 import { ArchipelagoError } from '../base/index.ts';
@@ -11,7 +11,10 @@ const QCOW2_HEADER_BYTES = 104;
 const QCOW2_EXTERNAL_DATA = 4n;
 const QCOW2_BACKING_FORMAT = 0xe2792aca;
 const QCOW2_DATA_FILE = 0x44415441;
-/** Both lie in the first cluster, which has at most this many bytes; a descriptor of VMware is no longer either. */
+/**
+ * The qcow2 header and backing file name are in the first cluster, which has at most this size. A VMDK descriptor is no
+ * larger.
+ */
 const MAX_HEADER_BYTES = 2 * 1024 * 1024;
 const MAX_DESCRIPTOR_BYTES = 1024 * 1024;
 const SECTOR_BYTES = 512;
@@ -19,15 +22,15 @@ const NO_PARENT = 'ffffffff';
 const VHD_DIFFERENCING = 4;
 
 export interface References {
-  /** What the image says only where it differs. `format` is QEMU's name, or null where the image does not tell. */
+  /** The backing file. `format` is QEMU's driver name, or null if the image does not record it. */
   readonly backing: { readonly name: string; readonly format: string | null } | null;
-  /** A qcow2 whose data is in a raw file beside it. */
+  /** The external raw data file of a qcow2 image. */
   readonly dataFile: string | null;
-  /** A text of VMware that says in which files the data is. */
+  /** The extents that a VMDK descriptor lists. */
   readonly extents: readonly Extent[] | null;
 }
 
-/** A line of a descriptor; `fileName` null for a stretch of zeros. */
+/** An extent line of a VMDK descriptor. `fileName` is null for a zero extent. */
 export interface Extent {
   readonly sectors: string;
   readonly kind: string;
@@ -44,12 +47,12 @@ export async function referencesOf(file: FileHandle, format: DiskFormat, what: s
     const { size } = await file.stat();
     const footer = await bytesAt(file, Math.max(0, size - SECTOR_BYTES), SECTOR_BYTES);
     if (footer.length === SECTOR_BYTES && footer.readUInt32BE(60) === VHD_DIFFERENCING) {
-      throw new ArchipelagoError('invalid-argument', `${what} has only what differs from another image`, {
+      throw new ArchipelagoError('invalid-argument', `${what} is a differencing image`, {
         hint: 'merge it into its parent first',
       });
     }
   }
-  // QEMU refuses a vdi or vhdx with a parent by itself.
+  // QEMU itself rejects a VDI or VHDX image that has a parent.
   return NONE;
 }
 
@@ -67,7 +70,9 @@ function ofQcow2(header: Buffer): References {
   };
 }
 
-/** Type (4), length (4), and that many bytes, padded to a multiple of 8; type 0 ends them. */
+/**
+ * Parses header extensions: type (4), length (4), and that many bytes, padded to a multiple of 8. Type 0 ends the list.
+ */
 function extensionsOf(header: Buffer, start: number): Map<number, string> {
   const extensions = new Map<number, string>();
   for (let at = start; at + 8 <= header.length; ) {
@@ -85,13 +90,13 @@ async function ofVmdk(file: FileHandle, what: string): Promise<References> {
   const magic = header.toString('latin1', 0, 4);
   if (magic === 'COWD') return NONE;
   if (magic !== 'KDMV') return ofDescriptor(await bytesAt(file, 0, MAX_DESCRIPTOR_BYTES), what);
-  // QEMU would look for the data elsewhere.
+  // With a capacity of zero, QEMU would look for the data in other files.
   if (header.length < SECTOR_BYTES || header.readBigUInt64LE(12) === 0n)
     throw new ArchipelagoError('corrupt', `${what} has a header without a size`);
   const at = Number(header.readBigUInt64LE(28)) * SECTOR_BYTES;
   const length = Math.min(Number(header.readBigUInt64LE(36)) * SECTOR_BYTES, MAX_DESCRIPTOR_BYTES);
   if (at === 0 || length === 0) return NONE;
-  // Of the files that the text names there, the data's is this one itself.
+  // The extent that an embedded descriptor names is this file itself.
   return { ...NONE, backing: parentOf((await bytesAt(file, at, length)).toString('utf8')) };
 }
 
@@ -101,12 +106,11 @@ function ofDescriptor(bytes: Buffer, what: string): References {
   const extents = lines.map((line): Extent => {
     const match = /^\s*\w+\s+(\d+)\s+(FLAT|SPARSE|ZERO|VMFS|VMFSSPARSE)(?:\s+"([^"]+)"(?:\s+(\d+))?)?\s*$/.exec(line);
     if (match === null || (match[2] === 'ZERO') !== (match[3] === undefined)) {
-      throw new ArchipelagoError('invalid-argument', `${what} describes its data in an unknown way: ${line.trim()}`);
+      throw new ArchipelagoError('invalid-argument', `${what} has an unsupported extent description: ${line.trim()}`);
     }
     return { sectors: match[1]!, kind: match[2]!, fileName: match[3] ?? null, offset: match[4] ?? '0' };
   });
-  if (extents.length === 0)
-    throw new ArchipelagoError('corrupt', `${what} is a descriptor of VMware that names no data`);
+  if (extents.length === 0) throw new ArchipelagoError('corrupt', `${what} is a VMDK descriptor without extents`);
   return { ...NONE, backing: parentOf(text), extents };
 }
 

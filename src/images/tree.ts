@@ -1,6 +1,6 @@
 /**
- * An image with all the files that belong to it, each told to QEMU by its real path: so QEMU never follows a name that
- * the image itself gives, and no other file than those that the user allowed is opened, whatever is in the image.
+ * An image with its backing chain and data files, each passed to QEMU by its real path. QEMU therefore never follows a
+ * name stored in the image, and opens only files that the user allowed, whatever the image contains.
  */
 import { randomBytes } from 'node:crypto';
 import { type FileHandle, open, realpath, rm, stat } from 'node:fs/promises';
@@ -10,11 +10,10 @@ import { ArchipelagoError, EMPTY } from '../base/index.ts';
 import { DISK_DRIVERS, type DiskFormat, formatByContent, isDisk, MARKED_BYTES } from './formats.ts';
 import { type Extent, referencesOf } from './references.ts';
 
-/** Backing files behind one another; more are taken for a circle. */
+/** Maximum length of a backing chain. A longer one is treated as a cycle. */
 const MAX_DEPTH = 64;
 const SECTOR_BYTES = 512;
-export const ALLOW_BACKING_HINT =
-  'if you trust the image, allow the folder in which that file lies: --allow-backing DIR';
+export const ALLOW_BACKING_HINT = 'if you trust the image, allow the directory of that file with --allow-backing DIR';
 
 export interface DiskImage {
   readonly what: string;
@@ -22,7 +21,7 @@ export interface DiskImage {
   readonly format: DiskFormat;
 }
 
-/** A node as QEMU takes it. */
+/** A QEMU block node. */
 export interface Tree {
   readonly driver: string;
   readonly file: FileNode;
@@ -37,19 +36,19 @@ interface FileNode {
 
 const fileNode = (filename: string): FileNode => ({ driver: 'file', filename });
 
-/** One image of a chain, to be checked by itself. */
+/** One image of a backing chain, which is checked separately. */
 export interface Link {
   readonly what: string;
   readonly tree: Tree;
-  /** The file with its data; null where that is in several. */
+  /** The file that has the image's data; null if there are several. */
   readonly dataPath: string | null;
 }
 
 export class ImageTree {
   readonly links: Link[] = [];
-  /** The real path of where other files may lie; null for nowhere. */
+  /** Real path of the directory in which other files are allowed; null allows none. */
   private readonly folder: string | null;
-  /** Without names, so that nothing stays behind. */
+  /** Generated descriptors. They are unlinked, so that nothing is left behind. */
   private readonly written: FileHandle[] = [];
 
   private constructor(folder: string | null) {
@@ -60,7 +59,7 @@ export class ImageTree {
     image: DiskImage,
     allowBacking: string | null,
   ): Promise<{ tree: Tree; links: readonly Link[]; close(): Promise<void> }> {
-    const folder = allowBacking === null ? null : await realPath(allowBacking, `the folder ${allowBacking}`);
+    const folder = allowBacking === null ? null : await realPath(allowBacking, `the directory ${allowBacking}`);
     const whole = new ImageTree(folder);
     const close = async () => {
       for (const file of whole.written) await file.close();
@@ -76,10 +75,13 @@ export class ImageTree {
   private async link(image: DiskImage, depth: number): Promise<Tree> {
     const { path, format, what } = image;
     if (depth === MAX_DEPTH)
-      throw new ArchipelagoError('invalid-argument', `${what} is behind ${MAX_DEPTH} other images, or behind itself`);
+      throw new ArchipelagoError(
+        'invalid-argument',
+        `${what} is in a backing chain that is circular or longer than ${MAX_DEPTH} images`,
+      );
     const { backing, dataFile, extents } = await opened(path, (file) => referencesOf(file, format, what));
     const descriptor = extents === null ? null : await this.descriptor(image, extents);
-    const dataPath = dataFile === null ? path : await this.allowed(image, 'a file with its data', dataFile);
+    const dataPath = dataFile === null ? path : await this.allowed(image, 'a data file', dataFile);
     const own: Tree = {
       driver: DISK_DRIVERS[format],
       file: fileNode(descriptor ?? path),
@@ -92,7 +94,7 @@ export class ImageTree {
   }
 
   private async backing(path: string, told: string | null, depth: number): Promise<Tree> {
-    // Where an image does not tell, QEMU looks at the content too. The file is one of those that the user has allowed.
+    // If the image records no format, probe the content, as QEMU does. The user has allowed this file.
     const format =
       told === null
         ? await opened(path, formatOf)
@@ -105,25 +107,26 @@ export class ImageTree {
     );
   }
 
-  /** The real path of a file that an image names, where that is allowed. */
+  /** Returns the real path of a file that an image refers to, or throws if it is not allowed. */
   private async allowed({ what, path }: DiskImage, role: string, name: string): Promise<string> {
     const { folder } = this;
-    const named = `${what} names ${role}, '${name}'`;
+    const named = `${what} refers to ${role}, '${name}'`;
     if (folder === null) {
-      throw new ArchipelagoError('conflict', `${named}, and only the image itself is read`, {
+      throw new ArchipelagoError('conflict', `${named}, but only the image itself may be read`, {
         hint: ALLOW_BACKING_HINT,
       });
     }
-    // QEMU would take it for an address, or for options of its own.
-    if (name === '' || /^[^/]*:/.test(name)) throw new ArchipelagoError('conflict', `${named}, which is no file`);
-    // Of an image that was unpacked nobody knows where it lay.
+    // QEMU would interpret such a name as a URL or as options.
+    if (name === '' || /^[^/]*:/.test(name))
+      throw new ArchipelagoError('conflict', `${named}, which is not a file path`);
+    // An unpacked image has no original directory, so resolve names in the allowed one.
     const from = path.startsWith('/proc/') ? folder : dirname(await realpath(path));
     const real = await realPath(resolve(from, name), named);
     if (real.startsWith(folder.endsWith(sep) ? folder : folder + sep)) return real;
-    throw new ArchipelagoError('conflict', `${named}, which does not lie in ${folder}`);
+    throw new ArchipelagoError('conflict', `${named}, which is outside ${folder}`);
   }
 
-  /** A text of our own that says the same as the image's, so that QEMU opens what was looked at and nothing else. */
+  /** Writes an equivalent descriptor with checked paths, so that QEMU opens only files that were validated. */
   private async descriptor(image: DiskImage, extents: readonly Extent[]): Promise<string> {
     const lines: string[] = [];
     for (const { sectors, kind, fileName, offset } of extents) {
@@ -131,11 +134,11 @@ export class ImageTree {
         lines.push(`RW ${sectors} ZERO`);
         continue;
       }
-      const path = await this.allowed(image, 'a file with its data', fileName);
+      const path = await this.allowed(image, 'a data file', fileName);
       if (/["\r\n]/.test(path))
         throw new ArchipelagoError(
           'invalid-argument',
-          `QEMU cannot open a part of ${image.what} that is named ${path}`,
+          `QEMU cannot open an extent of ${image.what} with the name ${path}`,
         );
       if (kind.endsWith('SPARSE')) await checkSparse(path);
       else await checkLength(path, (Number(sectors) + Number(offset)) * SECTOR_BYTES);
@@ -153,14 +156,14 @@ export class ImageTree {
   }
 }
 
-/** A file that is gone with this process; other programs open it by `pathOf`. */
+/** Creates an unlinked temporary file. Other programs can open it through `pathOf`. */
 export async function unnamedFile(): Promise<FileHandle> {
   const name = join(tmpdir(), `archipelago-${randomBytes(8).toString('hex')}`);
   let file: FileHandle;
   try {
     file = await open(name, 'wx+', 0o600);
   } catch (error) {
-    throw ArchipelagoError.from(error, `making a temporary file in ${tmpdir()}`);
+    throw ArchipelagoError.from(error, `creating a temporary file in ${tmpdir()}`);
   }
   await rm(name);
   return file;
@@ -170,18 +173,18 @@ export function pathOf(file: FileHandle): string {
   return `/proc/${process.pid}/fd/${file.fd}`;
 }
 
-/** It may not lead further itself. */
+/** Checks that a sparse extent is not itself a descriptor that refers to more files. */
 async function checkSparse(path: string): Promise<void> {
   const { extents } = await opened(path, (file) => referencesOf(file, 'vmdk', path));
   if (extents !== null)
-    throw new ArchipelagoError('invalid-argument', `${path} should be data, and is a description of it`);
+    throw new ArchipelagoError('invalid-argument', `${path} is a descriptor, but must be a data extent`);
 }
 
 async function checkLength(path: string, needed: number): Promise<void> {
   const { size } = await stat(path);
   if (size < needed)
     throw new ArchipelagoError('corrupt', `${path} is incomplete: it has ${size} of ${needed} bytes`, {
-      hint: 'fetch it again',
+      hint: 'download it again',
     });
 }
 
@@ -209,6 +212,6 @@ async function realPath(path: string, what: string): Promise<string> {
     return await realpath(path);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, what);
-    throw new ArchipelagoError('not-found', `${what}: there is no ${path}`, { cause: error });
+    throw new ArchipelagoError('not-found', `${what}: ${path} does not exist`, { cause: error });
   }
 }

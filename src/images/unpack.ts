@@ -1,4 +1,4 @@
-/** Takes wrappings off an image with the system's own tools: compression, and the archive that an ova is. */
+/** Decompresses images and extracts OVA archives with the system's tools. */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
@@ -13,20 +13,22 @@ import { pathOf, unnamedFile } from './tree.ts';
 
 const PIECE_BYTES = 1024 * 1024;
 
-/** What import has in hand while it unwraps an image: a file in a compressed file in an archive. */
+/** One layer of a nested image, such as a disk in a compressed file in an archive. */
 export interface Layer {
-  /** For messages. */
+  /** The layer's name in error messages. */
   readonly what: string;
-  /** Of a file, whose endings say what is in it; null for a pipe or a server. */
+  /** The file name, whose extensions indicate the format; null for a pipe or a server. */
   readonly fileName: string | null;
   readonly source: ImageSource;
-  /** Where other programs can open it; null for what can only be read from here. */
+  /** A path at which other programs can open the layer; null if only this process can read it. */
   readonly path: string | null;
 }
 
-/** Packages of Debian that have the programs. */
+/** Debian packages whose name differs from that of the program. */
 const PACKAGES: Readonly<Record<string, string>> = { xz: 'xz-utils' };
-/** What an ova has besides its description and signatures: the same endings as files that are imported. */
+/**
+ * Disk entries of an OVA, as opposed to its descriptor and signatures. The extensions are those of importable files.
+ */
 const DISK_ENTRY = /\.(vmdk|vhdx?|vpc|vdi|qcow2|raw|img)(\.(gz|xz|zst|bz2))?$/i;
 const MAX_LIST_BYTES = 16 * 1024 * 1024;
 
@@ -38,7 +40,7 @@ export function unpacked(layer: Layer, format: PackedFormat): Layer {
     await fed;
     return failure;
   });
-  // What the program makes of an end that comes too soon, it tells itself.
+  // If the decompressor closes its input early, it reports the reason itself.
   const fed = pipeline(Readable.from(piecesOf(source)), program.child.stdin).catch((error: NodeJS.ErrnoException) => {
     if (error.code !== 'EPIPE' && error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
       failure = ArchipelagoError.from(error, `reading ${what}`);
@@ -46,9 +48,9 @@ export function unpacked(layer: Layer, format: PackedFormat): Layer {
   return { what, fileName: withoutEnding(layer.fileName), path: null, source: sourceOf(program, source) };
 }
 
-/** The one disk of an archive. */
+/** Extracts the archive's disk. There must be exactly one. */
 export async function diskInArchive({ what, path, source }: Layer & { path: string }): Promise<Layer> {
-  // No name is ever taken for that of a tape on another host, nor for an option.
+  // These options keep tar from treating the path as a remote archive or as an option.
   const archive = ['--force-local', `--file=${path}`];
   const complaint = `${what} is damaged or incomplete`;
   const entries = await textOf(start('tar', ['--list', '--quoting-style=literal', ...archive], complaint).output);
@@ -56,8 +58,8 @@ export async function diskInArchive({ what, path, source }: Layer & { path: stri
   const [disk] = disks;
   if (disk === undefined || disks.length > 1) {
     const count = disk === undefined ? 'no disk' : `${disks.length} disks: ${disks.slice(0, 8).join(', ')}`;
-    throw new ArchipelagoError('invalid-argument', `${what} holds ${count}`, {
-      hint: 'unpack it with tar, and import each disk by itself',
+    throw new ArchipelagoError('invalid-argument', `${what} contains ${count}`, {
+      hint: 'unpack it with tar, and import each disk separately',
     });
   }
   const program = start(
@@ -68,10 +70,7 @@ export async function diskInArchive({ what, path, source }: Layer & { path: stri
   return { what: `${disk} in ${what}`, fileName: disk, path: null, source: sourceOf(program, source) };
 }
 
-/**
- * Puts what can only be read forward into a file that has no name, and is gone with this process. `limit` applies to a
- * source of unknown size.
- */
+/** Spools a stream into an unlinked temporary file. `limit` applies to a source of unknown size. */
 export async function spooled(
   layer: Layer,
   signal: AbortSignal,
@@ -111,18 +110,18 @@ async function* piecesOf(source: ImageSource): AsyncGenerator<Uint8Array> {
 
 interface Program {
   readonly child: ChildProcessWithoutNullStreams;
-  /** Ends well only when the program did. */
+  /** Throws at the end if the program failed. */
   readonly output: AsyncGenerator<Uint8Array>;
 }
 
-/** `otherFailure` is asked first why the output has ended. */
+/** Starts a program. When its output ends, an error from `otherFailure` takes precedence over its own. */
 function start(
   name: string,
   args: readonly string[],
   complaint: string,
   otherFailure?: () => Promise<ArchipelagoError | null>,
 ): Program {
-  // A process group of its own: Ctrl-C on the terminal is for us.
+  // A separate process group, so that Ctrl-C reaches only this process.
   const child = spawn(name, args, { detached: true, env: { ...process.env, LC_ALL: 'C' } });
   let said = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
@@ -131,7 +130,7 @@ function start(
   const ended = new Promise<ArchipelagoError | null>((resolve) => {
     child.once('error', (error: NodeJS.ErrnoException) => resolve(cannotStart(name, error, PACKAGES[name] ?? name)));
     child.once('close', (status) => {
-      const why = said.trim().split('\n')[0] || `${name} ended with ${status}`;
+      const why = said.trim().split('\n')[0] || `${name} exited with status ${status}`;
       resolve(status === 0 ? null : new ArchipelagoError('corrupt', `${complaint}: ${why}`));
     });
   });
@@ -143,7 +142,7 @@ function start(
   return { child, output: output() };
 }
 
-/** Closes what the program reads too. */
+/** Returns the program's output as a source. Closing it also closes the program's input. */
 function sourceOf({ child, output }: Program, inner: ImageSource): ImageSource {
   const source = streamSource(Readable.from(output, { objectMode: false }));
   return {
@@ -166,7 +165,7 @@ async function textOf(output: AsyncIterable<Uint8Array>): Promise<string> {
   for await (const chunk of output) {
     length += chunk.length;
     if (length > MAX_LIST_BYTES)
-      throw new ArchipelagoError('invalid-argument', 'the archive has too many entries for an ova');
+      throw new ArchipelagoError('invalid-argument', 'the archive has too many entries for an OVA');
     chunks.push(chunk);
   }
   return Buffer.concat(chunks).toString('utf8');

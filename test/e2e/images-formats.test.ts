@@ -161,13 +161,13 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     await expectRefusal(
       await importing('raw.vmdk'),
       2,
-      /raw.vmdk is named like vmdk, but its content is not/,
+      /raw.vmdk has a vmdk file extension, but its content is not/,
       /complete.*--format raw/,
     );
     await expectRefusal(await importing('disk.raw.gz', '--format', 'xz'), 2, /is not in xz format/, /looks like gz/);
     writeFileSync(at('disk.zip'), 'PK\x03\x04 and so on');
     await expectRefusal(await importing('disk.zip'), 2, /looks like zip, which cannot be imported/);
-    await expectRefusal(await importing('two.ova'), 2, /two.ova holds 2 disks: stream.vmdk, disk.vmdk/);
+    await expectRefusal(await importing('two.ova'), 2, /two.ova contains 2 disks: stream.vmdk, disk.vmdk/);
   });
 
   it.each([
@@ -212,14 +212,14 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     await create('secret.qcow2', '-F', 'raw', '-b', '/etc/passwd');
     mkdirSync(at('elsewhere'));
     const hint = /--allow-backing/;
-    await expectRefusal(await importing('overlay.qcow2'), 4, /names a backing file, '.*disk.raw'/, hint);
-    await expectRefusal(await importing('flat.vmdk'), 4, /names a file with its data, 'flat-flat.vmdk'/, hint);
+    await expectRefusal(await importing('overlay.qcow2'), 4, /refers to a backing file, '.*disk.raw'/, hint);
+    await expectRefusal(await importing('flat.vmdk'), 4, /refers to a data file, 'flat-flat.vmdk'/, hint);
     const elsewhere = await importing('second.qcow2', '--allow-backing', at('elsewhere'));
-    expect([elsewhere.status, elsewhere.error?.message]).toEqual([4, expect.stringContaining('does not lie in')]);
+    expect([elsewhere.status, elsewhere.error?.message]).toEqual([4, expect.stringContaining('is outside')]);
     const secret = await importing('secret.qcow2', '--allow-backing', directory);
     expect([secret.status, secret.error?.message]).toEqual([
       4,
-      expect.stringContaining("'/etc/passwd', which does not lie in"),
+      expect.stringContaining("'/etc/passwd', which is outside"),
     ]);
     for (const name of ['second.qcow2', 'flat.vmdk', 'split.vmdk']) {
       expect(await importing(name, '--allow-backing', directory)).toMatchObject({ status: 0 });
@@ -240,12 +240,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
       '1M',
     ]);
     copyFileSync(at('data.raw'), at('own.raw'));
-    await expectRefusal(
-      await importing('keeper.qcow2'),
-      4,
-      /names a file with its data, '.*own.raw'/,
-      /--allow-backing/,
-    );
+    await expectRefusal(await importing('keeper.qcow2'), 4, /refers to a data file, '.*own.raw'/, /--allow-backing/);
     expect(await importing('keeper.qcow2', '--allow-backing', directory)).toMatchObject({ status: 0 });
     expect(await compare(at('data.raw'), cluster().uri('volume', 'n1'))).toEqual([IDENTICAL]);
     await cluster().json('volume', 'rm', 'volume');
@@ -272,9 +267,9 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
       at('caller.qcow2'),
       '1M',
     ]);
-    await expectRefusal(await importing('caller.qcow2'), 4, /names a backing file, 'nbd:/);
+    await expectRefusal(await importing('caller.qcow2'), 4, /refers to a backing file, 'nbd:/);
     const allowed = await importing('caller.qcow2', '--allow-backing', directory);
-    expect([allowed.status, allowed.error?.message]).toEqual([4, expect.stringContaining('which is no file')]);
+    expect([allowed.status, allowed.error?.message]).toEqual([4, expect.stringContaining('which is not a file path')]);
     server.close();
     expect(calls).toBe(0);
   });

@@ -194,7 +194,7 @@ suite('an import', () => {
       (directory) => [filled(`${directory}/raw`, MIB), '--size', '512K'],
       2,
       'invalid-argument',
-      /--size 512K is less/,
+      /--size 512K is smaller/,
     ],
   ])('of %s fails and leaves no volume', async (_what, args, status, code, message) => {
     const [source, ...options] = args(temporaryDirectory());
@@ -290,7 +290,7 @@ suite('an export', () => {
       [['disk', `${directory}/missing/a`], 3, 'not-found', /missing\/a/],
       [['disk', directory], 2, 'invalid-argument', new RegExp(`${directory} is a directory`)],
       [['disk', '/dev/full'], 1, 'no-space', /no space/i],
-      [['disk', cluster().uri('small', 'n1')], 2, 'invalid-argument', /small.* has 1M, which is less than the 24M/],
+      [['disk', cluster().uri('small', 'n1')], 2, 'invalid-argument', /small.* has 1M, and the image needs 24M/],
       [['disk', cluster().uri('unknown', 'n1')], 3, 'not-found', /unknown/],
     ] as const) {
       const failed = await exporting(...args);

@@ -26,7 +26,7 @@ function testImage(): Buffer {
 
 const image = testImage();
 
-/** Chunks of sizes that match nothing. */
+/** Chunk sizes that are not aligned with any boundary. */
 function* chunksOf(bytes: Buffer): Generator<Buffer> {
   const prng = new Prng(5);
   for (let at = 0; at < bytes.length; ) {
@@ -95,15 +95,15 @@ it.each(pairs)('from %s to %s', async (from, to) => {
   await source.close();
   await sink.close();
   expect(image.equals(sink.contents!())).toBe(true);
-  // Data counts in pieces of 64 KiB: 33 at the start, 1 and 1, 2 in the middle, and the rest of the last one.
+  // Data is counted in 64 KiB grains: 33 at the start, 1 and 1, 2 in the middle, and the partial last one.
   expect(result).toEqual({ sizeBytes: image.length, dataBytes: 37 * 64 * KIB + 777 });
-  // Of the image's holes only those count that had to be read.
+  // Holes count only if they had to be read.
   expect(seen.at(-1)).toBeGreaterThanOrEqual(result.dataBytes);
   expect(seen.at(-1)).toBeLessThanOrEqual(image.length);
   expect(seen.every((value, i) => i === 0 || value >= seen[i - 1]!)).toBe(true);
 });
 
-it('a copy to a file has holes', async () => {
+it('a copy to a file is sparse', async () => {
   const path = join(scratchDirectory(), 'copy');
   const sink = await fileSink(path);
   await copyImage({ source: await sources['a stream']!(), sink });
@@ -111,7 +111,7 @@ it('a copy to a file has holes', async () => {
   expect(statSync(path).blocks * 512).toBeLessThan(3 * MIB);
 });
 
-it('a size beyond the end of the source means zeros, one within it a part', async () => {
+it('a larger size pads with zeros, and a smaller one truncates', async () => {
   for (const sizeBytes of [0, 1000, 3 * MIB + 5, image.length + 100_000]) {
     for (const from of Object.keys(sources)) {
       const { stream, bytes } = collectingStream();
@@ -125,7 +125,7 @@ it('a size beyond the end of the source means zeros, one within it a part', asyn
   }
 });
 
-it('of nothing is an empty copy', async () => {
+it('of an empty source is empty', async () => {
   const { stream, bytes } = collectingStream();
   expect(await copyImage({ source: streamSource(Readable.from([])), sink: streamSink(stream) })).toEqual({
     sizeBytes: 0,
@@ -135,7 +135,7 @@ it('of nothing is an empty copy', async () => {
 });
 
 describe('bounds and failures', () => {
-  /** A source of noise, and a sink that notes what happens. */
+  /** A source of pseudo-random data, and a sink that records its calls. */
   function observed(options: { failAt?: number; sequential?: boolean } = {}) {
     const state = { reading: 0, mostReading: 0, held: 0, mostHeld: 0, written: 0, finished: false };
     const source: ImageSource = {
@@ -165,7 +165,7 @@ describe('bounds and failures', () => {
     return { state, source, sink };
   }
 
-  it.each([true, false])('holds few pieces at a time, several at once (sequential: %s)', async (sequential) => {
+  it.each([true, false])('keeps a bounded number of requests in flight (sequential: %s)', async (sequential) => {
     const { state, source, sink } = observed({ sequential });
     await copyImage({ source, sink });
     expect(state.mostHeld).toBeGreaterThan(3);
@@ -174,7 +174,7 @@ describe('bounds and failures', () => {
   });
 
   it.each([true, false])(
-    'the first failure ends it, and the sink is not finished (sequential: %s)',
+    'stops at the first failure without finishing the sink (sequential: %s)',
     async (sequential) => {
       const { state, source, sink } = observed({ failAt: 10 * MIB, sequential });
       await expect(copyImage({ source, sink })).rejects.toMatchObject({ code: 'no-space' });
@@ -183,7 +183,7 @@ describe('bounds and failures', () => {
     },
   );
 
-  it('a failing source ends it too', async () => {
+  it('stops when the source fails', async () => {
     const { state, source, sink } = observed();
     const broken: ImageSource = {
       ...source,
@@ -193,7 +193,7 @@ describe('bounds and failures', () => {
     expect(state.finished).toBe(false);
   });
 
-  it('a signal stops it, even while it waits for a stream that nobody writes to', async () => {
+  it('stops on abort, even while it waits for an idle stream', async () => {
     const { state, source, sink } = observed();
     const abort = new AbortController();
     const copying = copyImage({ source, sink, signal: abort.signal }).catch((error: unknown) => error);
@@ -212,7 +212,7 @@ describe('bounds and failures', () => {
     expect(await waiting).toMatchObject({ message: 'stopped' });
   });
 
-  it('a stream that breaks fails the copy', async () => {
+  it('fails when a stream breaks', async () => {
     const { source } = observed();
     const stream = new Writable({
       write(_chunk, _encoding, done) {
@@ -222,7 +222,7 @@ describe('bounds and failures', () => {
     await expect(copyImage({ source, sink: streamSink(stream) })).rejects.toMatchObject({ code: 'io-error' });
   });
 
-  it('files that are not there, or no files, are clear', async () => {
+  it('reports missing files and directories clearly', async () => {
     const folder = scratchDirectory();
     await expect(fileSource(join(folder, 'none'))).rejects.toMatchObject({ code: 'not-found' });
     await expect(fileSource(folder)).rejects.toMatchObject({ code: 'invalid-argument' });

@@ -117,7 +117,7 @@ it('the refusal of an image with a backing file names no option of another comma
   await expect(
     cluster.admin.cloneFile({ file: await upload('overlay.qcow2', image), name: 'vm' }),
   ).rejects.toMatchObject({
-    message: expect.stringContaining("names a backing file, 'base'"),
+    message: expect.stringContaining("refers to a backing file, 'base'"),
     hint: expect.stringContaining('qemu-img convert'),
   });
 });
