@@ -225,7 +225,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     const pod = new Pod(n1, n1, 'n1', volumeId, ONE_POD);
     await pod.start();
     await expect(pod.mount(n1.path('pods', 'other'))).rejects.toEqual(
-      refused(status.FAILED_PRECONDITION, 'for one pod alone'),
+      refused(status.FAILED_PRECONDITION, 'limited to one pod'),
     );
     const size = await pod.size();
     expect(await pod.grow(400 * MIB)).toBeGreaterThan(size + 70 * MIB);
@@ -344,7 +344,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     );
     await expect(pod.mount()).rejects.toEqual(refused(status.ALREADY_EXISTS, 'read-only'));
     await expect(pod.mount(n1.path('pods', 'other'))).rejects.toEqual(
-      refused(status.FAILED_PRECONDITION, 'for one pod alone'),
+      refused(status.FAILED_PRECONDITION, 'limited to one pod'),
     );
     expect(await pod.grow(400 * MIB)).toBeGreaterThan(320 * MIB);
     await pod.stop();

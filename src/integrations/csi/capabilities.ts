@@ -1,4 +1,6 @@
-/** How a volume can be used: as a file system by the pods of one node, as a device by those of any. */
+/**
+ * Supported volume capabilities: a file system is writable on one node only, and a block device on any number of nodes.
+ */
 import { status } from '@grpc/grpc-js';
 import { FILE_SYSTEMS, type FileSystem } from '../host-device/file-system-names.ts';
 import { ACCESS_MODE, type VolumeCapability } from './messages.ts';
@@ -19,27 +21,27 @@ export function isForSeveralNodes({ accessMode }: VolumeCapability): boolean {
   return SEVERAL_NODES.includes(accessMode?.mode ?? 0);
 }
 
-/** Null where none is asked for. */
+/** Returns the requested file system, or null if there is none. */
 export function fileSystemOf({ mount }: VolumeCapability): FileSystem | null {
   return FILE_SYSTEMS.find((each) => each === mount?.fsType) ?? null;
 }
 
-/** Null for what can be done; else why not. */
+/** Returns why the capability is unsupported, or null if it is supported. */
 export function capabilityProblem(capability: VolumeCapability): string | null {
   const { block, mount, accessMode } = capability;
-  if (!Object.values<number>(ACCESS_MODE).includes(accessMode?.mode ?? 0)) return 'it has no known access mode';
+  if (!Object.values<number>(ACCESS_MODE).includes(accessMode?.mode ?? 0)) return 'the access mode is unknown';
   if (block) return null;
-  if (!mount) return 'it is neither for a device nor for a file system';
+  if (!mount) return 'the access type must be block or mount';
   if (mount.fsType !== '' && fileSystemOf(capability) === null)
-    return `there is no file system '${mount.fsType}', only ${FILE_SYSTEMS.join(' and ')}`;
+    return `file system '${mount.fsType}' is not supported, only ${FILE_SYSTEMS.join(' and ')}`;
   if (!isForSeveralNodes(capability) || isForReading(capability)) return null;
-  return 'two nodes that write to one file system destroy it; several nodes can share a volume with `volumeMode: Block`';
+  return 'writes from two nodes would corrupt the file system; use `volumeMode: Block` to share a volume between nodes';
 }
 
-/** Throws for what is missing or cannot be done. */
+/** Returns the capability, or throws if it is missing or unsupported. */
 export function checked(capability: VolumeCapability | null): VolumeCapability {
   if (capability === null) throw new Refusal(status.INVALID_ARGUMENT, 'the request lacks a volume capability');
   const problem = capabilityProblem(capability);
-  if (problem !== null) throw new Refusal(status.INVALID_ARGUMENT, `a volume cannot be used like this: ${problem}`);
+  if (problem !== null) throw new Refusal(status.INVALID_ARGUMENT, `unsupported volume capability: ${problem}`);
   return capability;
 }

@@ -1,6 +1,6 @@
 /**
- * A volume out of another one: by a snapshot that is gone afterwards. The clone's label says what it was made of, so
- * that a repeated request finds it; the snapshot goes only once the label is there, and until then tells the same.
+ * Clones a volume through a temporary snapshot. A label on the clone records its source, which makes the request
+ * idempotent. The snapshot is removed only after the label is set; until then it identifies the source.
  */
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
@@ -16,7 +16,7 @@ export const ACCOUNT_LABEL = 'archipelago/account';
 export interface NewClone {
   readonly name: string;
   readonly size: number;
-  /** Undefined: the account of the source. */
+  /** If undefined, the clone inherits the account of its source. */
   readonly account: string | undefined;
 }
 
@@ -30,15 +30,15 @@ export async function cloneVolume(ask: Ask, source: Pick<VolumeView, 'id'>, want
     if (account !== undefined && before.labels[ACCOUNT_LABEL] !== account)
       throw new Refusal(
         status.ALREADY_EXISTS,
-        `there is a volume '${name}', which does not belong to account '${account}'`,
+        `volume '${name}' already exists, and does not belong to account '${account}'`,
       );
     if (before.size === size) return before;
-    throw new Refusal(status.ALREADY_EXISTS, `there is a volume '${name}', with ${before.size} bytes`);
+    throw new Refusal(status.ALREADY_EXISTS, `volume '${name}' already exists with ${before.size} bytes`);
   }
   const snapshotPath = `${volumePath(`id:${source.id}`, 'snapshot')}${condition('ifMissing', true)}`;
   const snapshot = await ask<VolumeView>('POST', snapshotPath, { name: snapshotName });
   const clone = await cloneSnapshot(ask, snapshot, wanted).catch(async (error: unknown) => {
-    // After any other failure it may be there all the same, and the next attempt needs the snapshot to know it.
+    // After any other failure the clone may exist, and the retry needs the snapshot to recognise it.
     if (ArchipelagoError.from(error, 'cloning').code === 'exists') await removeSnapshot();
     throw error;
   });
@@ -51,7 +51,7 @@ export function cloneSnapshot(ask: Ask, snapshot: Pick<VolumeView, 'id'>, wanted
   return ask<VolumeView>('POST', `/v1/snapshots/id:${snapshot.id}/clone${condition('ifMissing', true)}`, wanted);
 }
 
-/** The clone that an earlier call made of a source which has been deleted since. Null if there is none. */
+/** Returns the clone that an earlier call created from a source that has since been deleted, or null. */
 export async function cloneOfDeleted(
   ask: Ask,
   name: string,

@@ -1,10 +1,9 @@
 /**
- * What Kubernetes asks once for all nodes: volumes and snapshots, and who may use them.
+ * The CSI controller service: creates volumes and snapshots, and controls which nodes may use them.
  *
- * A volume is opened for a node when it is published to it, and not when the node stages it: these calls are made one
- * after the other for all nodes, and a volume is unpublished from one node before it is published to the next, also
- * when the first is dead. What a node that was given up sends late, and a late call to stage the volume there, then
- * finds it closed.
+ * A volume is opened for a node when it is published to that node, not when the node stages it. Kubernetes serializes
+ * publish calls across the cluster, and unpublishes a volume from one node, even a dead one, before it publishes it to
+ * the next. Late writes from the previous node, and a late stage call there, therefore find the volume closed.
  */
 import { status } from '@grpc/grpc-js';
 import type { ClusterView, VolumeView } from '../../api/admin.ts';
@@ -31,7 +30,7 @@ const USUAL_BYTES = 2 ** 30;
 /** mkfs.xfs refuses a smaller device. */
 const MIN_XFS_BYTES = 300 * 2 ** 20;
 const MAX_LABEL_LENGTH = 255;
-/** What the provisioner tells of the claim with `--extra-create-metadata`. */
+/** Claim parameters that the provisioner passes with `--extra-create-metadata`. */
 const CLAIM = { namespace: 'csi.storage.k8s.io/pvc/namespace', name: 'csi.storage.k8s.io/pvc/name' };
 const OF_KUBERNETES = 'csi.storage.k8s.io/';
 const CLAIM_LABEL = 'kubernetes/claim';
@@ -53,7 +52,7 @@ function volumeMethods(
       need({ name, 'a volume capability': volumeCapabilities.length > 0 });
       const forReaders = volumeCapabilities.map(checked).find(isForReaders);
       const unknown = Object.keys(parameters).filter((key) => key !== 'account' && !key.startsWith(OF_KUBERNETES));
-      if (unknown.length > 0) throw new Refusal(status.INVALID_ARGUMENT, `there is no parameter ${unknown.join(', ')}`);
+      if (unknown.length > 0) throw new Refusal(status.INVALID_ARGUMENT, `unknown parameter ${unknown.join(', ')}`);
       const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(ask, name));
       const leastBytes = volumeCapabilities.some((each) => fileSystemOf(each) === 'xfs') ? MIN_XFS_BYTES : 0;
       const made = await make(ask, { name, account: parameters.account }, capacityRange, contentSource, leastBytes);
@@ -117,7 +116,7 @@ async function removingIfRefused(ask: Ask, { id }: VolumeView, prepare: () => Pr
   await mark(null);
 }
 
-/** `leastBytes` applies to an empty volume: a clone has its file system already. */
+/** Creates or clones a volume. `leastBytes` applies only to an empty volume: a clone already has its file system. */
 async function make(
   ask: Ask,
   wanted: Omit<NewClone, 'size'>,
@@ -144,7 +143,7 @@ async function make(
   if (clone === null) throw new Refusal(status.NOT_FOUND, `there is no ${kind} ${sourceId}`);
   const fitsRange = clone.size >= (range?.requiredBytes ?? 0) && clone.size <= (range?.limitBytes || clone.size);
   if (fitsRange && (wanted.account === undefined || wanted.account === clone.labels[ACCOUNT_LABEL])) return clone;
-  throw new Refusal(status.ALREADY_EXISTS, `there is a volume '${clone.name}' with another size or account`);
+  throw new Refusal(status.ALREADY_EXISTS, `volume '${clone.name}' already exists with a different size or account`);
 }
 
 function publishMethods(ask: Ask): Pick<Controller, 'ControllerPublishVolume' | 'ControllerUnpublishVolume'> {
@@ -158,7 +157,7 @@ function publishMethods(ask: Ask): Pick<Controller, 'ControllerPublishVolume' | 
       return {};
     },
 
-    /** Answered when nothing that the node still sends can change the volume. Without a node: from all. */
+    /** Returns once the node is fenced and can no longer write. An empty `nodeId` unpublishes from all nodes. */
     async ControllerUnpublishVolume({ volumeId, nodeId }) {
       need({ volumeId });
       const volume = await find(ask, volumeId, 'volume');

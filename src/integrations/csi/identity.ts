@@ -1,8 +1,8 @@
-/** Who this driver is, and what it can do. */
+/** The CSI identity service: the driver's name, capabilities and readiness. */
 import { type Methods, PLUGIN_CAPABILITY } from './messages.ts';
 import type { NodeWatch } from './node-watch.ts';
 
-/** As `provisioner` of a StorageClass has it. */
+/** The `provisioner` of a StorageClass. */
 export const DRIVER_NAME = 'csi.archipelago';
 
 export function identityService(watch: NodeWatch, version: string): Methods<'Identity'> {
@@ -15,7 +15,7 @@ export function identityService(watch: NodeWatch, version: string): Methods<'Ide
         { service: null, volumeExpansion: { type: PLUGIN_CAPABILITY.onlineExpansion } },
       ],
     }),
-    /** A restart of the driver would not help a node that does not answer, so that is no failure. */
+    /** An unresponsive node means "not ready" rather than an error: restarting the driver would not help. */
     Probe: async () => ({ ready: { value: await watch.isReady() } }),
   };
 }

@@ -1,12 +1,9 @@
-/**
- * Work on one thing, one piece after the other: a call that comes while the same one is still under way then finds it
- * done.
- */
+/** Serializes calls per key, so that a retry that arrives while the original is in flight finds the work done. */
 import { status } from '@grpc/grpc-js';
 import { OneAtATime } from '../../base/index.ts';
 import { Refusal } from './refusal.ts';
 
-/** Callers give up after a while and ask again; what has hung for this many would hang for the next one too. */
+/** Queue limit per key. Callers time out and retry, so a call that hangs would otherwise grow the queue forever. */
 const MAX_WAITING = 8;
 
 export class InOrder {
@@ -15,7 +12,7 @@ export class InOrder {
   async run<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
     const turn = this.last.get(key) ?? { waiting: 0, line: new OneAtATime() };
     if (turn.waiting >= MAX_WAITING)
-      throw new Refusal(status.ABORTED, `${MAX_WAITING} calls for ${key} wait for the end of another`);
+      throw new Refusal(status.ABORTED, `${MAX_WAITING} calls for ${key} are already pending`);
     turn.waiting++;
     this.last.set(key, turn);
     try {

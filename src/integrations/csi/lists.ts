@@ -1,12 +1,12 @@
-/** Pages of volumes or snapshots, out of lists that have both. */
+/** Paginates volumes or snapshots over the admin API's listing, which mixes both. */
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import { Refusal } from './refusal.ts';
 import type { Ask } from './volume-ids.ts';
 
-/** As many as a node tells in one answer. */
+/** The admin API's maximum page size. */
 const PAGE = 1000;
-/** No name has it, so what does not begin with it is no token of ours. */
+/** Prefix of this driver's tokens. No volume name contains it. */
 const TOKEN_MARK = '/';
 
 export interface Listing {
@@ -14,7 +14,7 @@ export interface Listing {
   readonly startingToken: string;
 }
 
-/** `query`: what else the list is narrowed by. */
+/** Returns one page. `query` has additional filters. */
 export async function list(
   ask: Ask,
   kind: VolumeView['kind'],
@@ -22,7 +22,10 @@ export async function list(
   query: Readonly<Record<string, string>> = {},
 ): Promise<{ found: VolumeView[]; nextToken: string }> {
   if (startingToken !== '' && !startingToken.startsWith(TOKEN_MARK)) {
-    throw new Refusal(status.ABORTED, `'${startingToken}' is no token of this driver: begin anew, without one`);
+    throw new Refusal(
+      status.ABORTED,
+      `'${startingToken}' is not a token of this driver: restart the listing without a token`,
+    );
   }
   const wanted = maxEntries || Number.POSITIVE_INFINITY;
   const found: VolumeView[] = [];

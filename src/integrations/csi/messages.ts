@@ -1,7 +1,4 @@
-/**
- * What Kubernetes and the driver send each other: version 1 of the Container Storage Interface, as far as the driver
- * takes part in it.
- */
+/** The subset of the Container Storage Interface (CSI) v1 messages that the driver uses. */
 import { FLAG, INT32, INT64, list, type Message, message, TEXT, TEXTS } from './protobuf.ts';
 
 export const PLUGIN_CAPABILITY = { controllerService: 1, accessibilityConstraints: 2, onlineExpansion: 1 } as const;
@@ -37,7 +34,7 @@ export const USAGE_UNIT = { bytes: 1, inodes: 2 } as const;
 const nothing = (name: string) => message(name, {});
 
 const capabilityType = message('CapabilityType', { type: [1, INT32] });
-/** `rpc` or, of the plugin, `service`. */
+/** The field is called `rpc`, except in a plugin capability, where it is `service`. */
 const capability = message('Capability', { rpc: [1, capabilityType] });
 const pluginCapability = message('PluginCapability', {
   service: [1, capabilityType],
@@ -57,7 +54,7 @@ const volumeCapability = message('VolumeCapability', {
 const snapshotSource = message('SnapshotSource', { snapshotId: [1, TEXT] });
 const volumeSource = message('VolumeSource', { volumeId: [1, TEXT] });
 const contentSource = message('VolumeContentSource', { snapshot: [1, snapshotSource], volume: [2, volumeSource] });
-/** Where something can be used: at the hosts that have these labels. */
+/** Accessibility of a volume: the hosts that have these labels. */
 const topology = message('Topology', { segments: [1, TEXTS] });
 const volume = message('Volume', {
   capacityBytes: [1, INT64],
@@ -95,7 +92,7 @@ function call<Request, Response>(request: Message<Request>, response: Message<Re
 
 const target = { volumeId: [1, TEXT], nodeId: [2, TEXT] } as const;
 
-/** By service and method. */
+/** Request and response types by service and method. */
 export const SERVICES = {
   Identity: {
     GetPluginInfo: call(
@@ -247,7 +244,7 @@ export const SERVICES = {
 
 type Service = keyof typeof SERVICES;
 
-/** What a service has to do. What a method leaves out of its answer is empty. */
+/** The handlers of a service. Fields omitted from a response get their protobuf defaults. */
 export type Methods<S extends Service> = {
   readonly [M in keyof (typeof SERVICES)[S]]: (typeof SERVICES)[S][M] extends {
     request: Message<infer Request>;

@@ -1,7 +1,7 @@
 /**
- * Whether the driver's node is ready. The controller's sidecars call Probe only when they start, and then hold the
- * leader lease for the whole cluster. They exit when their connection to the driver ends, so a controller whose node is
- * down must end.
+ * Monitors the readiness of the driver's node. The controller's sidecars call Probe only at startup, and then hold the
+ * cluster-wide leader lease. They exit when their connection to the driver closes, so a controller whose node is down
+ * must exit.
  */
 import { type Clock, pause } from '../../base/index.ts';
 

@@ -1,7 +1,7 @@
 /**
- * What Kubernetes asks of one host: a volume becomes a block device when it is staged, with a file system unless it is
- * wanted as a device, and pods get that by bind mounts. Nothing is remembered here: the kernel and the keepers of
- * devices know what there is, and both outlive this process.
+ * The CSI node service. Staging maps a volume to a block device and, except for raw block volumes, mounts its file
+ * system; pods get bind mounts. The service is stateless: the kernel and the device helpers hold all state, and both
+ * outlive this process.
  */
 import { mkdir, stat, statfs } from 'node:fs/promises';
 import { status } from '@grpc/grpc-js';
@@ -57,7 +57,8 @@ async function stage(
   capability: VolumeCapability,
 ): Promise<void> {
   const { volume, device } = await attach(ask, devices, volumeId, capability).catch(async (error: unknown) => {
-    // The host may have it staged from before it was given up, and what it knows of the file system is out of date.
+    // The volume may still be staged from before this node was fenced, and the host's cached file system state is then
+    // stale.
     if (ArchipelagoError.from(error, 'staging').code !== 'in-use') throw error;
     await unmount(path);
     return attach(ask, devices, volumeId, capability);
@@ -73,7 +74,7 @@ async function stage(
   );
 }
 
-/** While a pod still has the broken file system, a new mount would be the same broken one. */
+/** Unmounts a failed file system. While a pod still has it mounted, a new mount would reuse the failed superblock. */
 async function unmountIfBroken(path: string): Promise<void> {
   const staged = await mountAt(path);
   const problem = staged === null ? null : await probeMount(staged);
@@ -87,7 +88,7 @@ async function unmountIfBroken(path: string): Promise<void> {
   await unmount(path);
 }
 
-/** A call that comes late, when the volume was given to another node, makes no device. */
+/** Maps the volume. A late call, after the volume was published to another node, creates no device. */
 async function attach(
   ask: Ask,
   devices: HostDevices,
@@ -175,13 +176,13 @@ function volumeMethods({
       if ((capacityRange?.requiredBytes ?? 0) > size) {
         throw new Refusal(
           status.OUT_OF_RANGE,
-          `volume '${name}' has ${size} bytes: it has to be expanded by the controller first`,
+          `volume '${name}' has ${size} bytes: the controller must expand it first`,
         );
       }
       const deadline = clock.nowMs() + GROWN_TIMEOUT_MS;
       while ((await sizeOf(device)) < size) {
         if (clock.nowMs() >= deadline)
-          throw new Refusal(status.UNAVAILABLE, `${device} does not have the ${size} bytes of volume '${name}' yet`);
+          throw new Refusal(status.UNAVAILABLE, `${device} has not yet grown to the ${size} bytes of volume '${name}'`);
         await pause(clock, POLL_MS);
       }
       // The pod's own mount may be read-only.
@@ -202,6 +203,6 @@ function volumeMethods({
 
 async function mountedAt(volumeId: string, path: string): Promise<Mount> {
   const mount = await mountAt(path);
-  if (mount === null) throw new Refusal(status.NOT_FOUND, `volume ${volumeId} is not at ${path}`);
+  if (mount === null) throw new Refusal(status.NOT_FOUND, `volume ${volumeId} is not mounted at ${path}`);
   return mount;
 }

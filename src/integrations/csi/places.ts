@@ -1,4 +1,4 @@
-/** Where pods see a volume: Kubernetes names the place, and the driver makes and removes it. */
+/** Bind mounts at pods' target paths. Kubernetes chooses the path, and the driver creates and removes it. */
 import { mkdir, rm, rmdir, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { status } from '@grpc/grpc-js';
@@ -12,7 +12,7 @@ export interface Publication {
   readonly kind: 'directory' | 'device';
   readonly path: string;
   readonly readOnly: boolean;
-  /** No other pod may have the volume at the same time. */
+  /** No other pod may use the volume at the same time. */
   readonly alone: boolean;
 }
 
@@ -28,19 +28,22 @@ export async function publish({ source, kind, path, readOnly, alone }: Publicati
     );
   }
   await mkdir(kind === 'directory' ? path : dirname(path), { recursive: true, mode: 0o750 });
-  // A device is shown in the place of a file.
+  // A device node is bind-mounted onto a regular file.
   if (kind === 'device') await writeFile(path, '', { flag: 'a', mode: 0o660 });
   // A read-only bind is a remount, which drops the flags that it does not name, such as `nosuid`.
   await mount(source, path, readOnly ? ['bind', ...inherited.filter((option) => option !== 'rw'), 'ro'] : ['bind']);
   const other = alone ? await alsoAt(path, source) : null;
   if (other === null) return;
   await unpublish(path);
-  throw new Refusal(status.FAILED_PRECONDITION, `the volume is for one pod alone, and another has it at ${other}`);
+  throw new Refusal(
+    status.FAILED_PRECONDITION,
+    `the volume is limited to one pod, and is already published at ${other}`,
+  );
 }
 
 export async function unpublish(path: string): Promise<void> {
   await unmount(path);
-  // Only an empty place: what is in a directory was never ours.
+  // Remove only an empty directory: the driver never created files in it.
   await rmdir(path).catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOTDIR') return rm(path);
     if (error.code !== 'ENOENT') throw error;
@@ -48,7 +51,7 @@ export async function unpublish(path: string): Promise<void> {
   });
 }
 
-/** Another mount of the same directory or device, other than `source` and propagated copies of either. */
+/** Returns another mount of the same directory or device, ignoring `source` and propagated copies of either. */
 export async function alsoAt(path: string, source = path): Promise<string | null> {
   const [here, from, all] = [await realPath(path), await realPath(source), await mounts()];
   const own = all.findLast((each) => each.path === here);

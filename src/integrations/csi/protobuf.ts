@@ -1,13 +1,14 @@
 /**
- * Messages as values: each is declared once, with the numbers that it has on the wire, and its type follows from that.
+ * Protobuf messages declared as values: each is declared once with its field numbers, and its TypeScript type is
+ * inferred.
  */
 import protobuf from 'protobufjs/light.js';
 
-/** How a field travels. `Value` is what the program sees; what was not sent is empty, 0, false or null. */
+/** The wire type of a field. `Value` is the decoded type; an absent field decodes as empty, 0, false or null. */
 export interface Kind<Value> {
   readonly type: string;
   readonly rule?: 'repeated' | 'map';
-  /** Only for the compiler. */
+  /** Used only for type inference. */
   readonly value?: Value;
 }
 
@@ -16,7 +17,7 @@ type ValueOf<F extends Fields> = { -readonly [Name in keyof F]: F[Name][1] exten
 
 export const TEXT: Kind<string> = { type: 'string' };
 export const FLAG: Kind<boolean> = { type: 'bool' };
-/** Also for the numbers of an enumeration, which travel in the same way. */
+/** Also used for enums, which have the same wire encoding. */
 export const INT32: Kind<number> = { type: 'int32' };
 export const INT64: Kind<number> = { type: 'int64' };
 export const TEXTS: Kind<Record<string, string>> = { type: 'string', rule: 'map' };

@@ -1,7 +1,7 @@
 /**
- * File systems that several hosts will mount for reading. None of them may write, so none can replay the journal that a
- * snapshot has of a running pod: that is done here, before anybody has the volume. It is open for this node alone
- * meanwhile, and whatever an attempt has left that died changes nothing more.
+ * Prepares a file system for read-only mounts on several hosts. A snapshot of a running pod's volume has a dirty
+ * journal, which a read-only host cannot replay, so the controller replays it before the volume is published. The
+ * volume is opened exclusively for this node in the meantime, which also fences any earlier attempt that crashed.
  */
 
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import type { VolumeCapability } from './messages.ts';
 import { unpublish } from './places.ts';
 import { type Ask, get, thisNode } from './volume-ids.ts';
 
-/** Where they are mounted meanwhile. */
+/** Parent directory of the temporary mounts. */
 export const PREPARING = '/run/archipelago/preparing';
 
 export function isForReaders(capability: VolumeCapability): boolean {
@@ -29,7 +29,7 @@ export async function prepareForReaders(
 ): Promise<void> {
   const volume = await get(ask, volumeId, 'volume');
   const { id, name, hold } = volume;
-  // They have it already.
+  // The volume is already published to its readers.
   if (hold.mode === 'shared') return;
   const node = (await thisNode(ask)).name;
   const { openings } = await ask<LockView>('POST', volume.path('open'), { sticky: true, force: true, node });

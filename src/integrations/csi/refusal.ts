@@ -1,8 +1,8 @@
-/** Failures as callers of the interface know them. */
+/** Maps errors to gRPC statuses. */
 import { status } from '@grpc/grpc-js';
 import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
 
-/** What no code of ours says. */
+/** An error with an explicit gRPC status, for cases that no ErrorCode expresses. */
 export class Refusal extends Error {
   readonly status: status;
 
@@ -34,7 +34,7 @@ const STATUSES: Readonly<Record<ErrorCode, status>> = {
 
 export interface Failure {
   readonly code: status;
-  /** What people read in the events of a claim or a pod. */
+  /** The message shown in the events of a claim or pod. */
   readonly details: string;
 }
 
@@ -51,7 +51,7 @@ export function isFinal(error: unknown): boolean {
   return !IN_PROGRESS.includes(failureOf(error, 'creating a volume').code);
 }
 
-/** Refuses a request in which one of these is missing. */
+/** Rejects a request that lacks any of these fields. */
 export function need(fields: Readonly<Record<string, unknown>>): void {
   const missing = Object.keys(fields).filter((name) => !fields[name]);
   if (missing.length > 0) throw new Refusal(status.INVALID_ARGUMENT, `the request lacks ${missing.join(', ')}`);

@@ -1,4 +1,4 @@
-/** The driver on its socket. */
+/** The CSI driver's gRPC server. */
 import { createServer } from 'node:net';
 import { Server, ServerCredentials, type ServiceDefinition, type UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { AdminClient } from '../../api/client.ts';
@@ -21,18 +21,20 @@ export interface DriverOptions {
   readonly mode: (typeof MODES)[number];
   readonly version: string;
   readonly clock: Clock;
-  /** Looks for a node of this host, each time anew: it may not run yet. */
+  /** Locates the local node. Called for each request, because the node may not be running yet. */
   readonly client: () => Promise<AdminClient>;
-  /** A line for each call that changes something, and for each that fails. */
+  /** Logs one line for each mutating call and each failed call. */
   readonly note: (line: string) => void;
-  /** In mode `controller`, the driver has closed its socket and all connections because its node is down. */
+  /**
+   * Called in mode `controller` after the driver has closed its socket and all connections because its node is down.
+   */
   readonly onNodeLost?: (error: ArchipelagoError) => void;
 }
 
-/** Longer than a node takes over anything that is asked here: who asks has given up by then, and comes again. */
+/** Longer than any admin request that the driver makes. By then the CSI caller has timed out and will retry. */
 const ASK_TIMEOUT_MS = 150_000;
 const READY_TIMEOUT_MS = 5_000;
-/** Calls that change nothing wait for no other, and make no line. */
+/** Read-only calls are neither serialized nor logged on success. */
 const LOOKS = /Get|List|Validate|Probe/;
 
 interface Call {
@@ -42,7 +44,7 @@ interface Call {
 
 type Handlers = Readonly<Record<string, (request: never) => Promise<object>>>;
 
-/** Resolves when it serves, to what ends it once the calls under way have their answers. */
+/** Starts the server. Resolves to a function that stops it after the calls in flight have completed. */
 export async function startDriver(options: DriverOptions): Promise<() => Promise<void>> {
   const { mode, version, clock, client } = options;
   const path = socketPath(options.endpoint);
@@ -60,8 +62,8 @@ export async function startDriver(options: DriverOptions): Promise<() => Promise
   add('Identity', identityService(watch, version));
   if (mode !== 'node') add('Controller', controllerService(ask, devices));
   if (mode !== 'controller') add('Node', nodeService({ ask, clock, devices }));
-  // The library could listen by itself, but neither keep others out from the first moment on nor replace what a killed
-  // driver has left.
+  // grpc-js could listen itself, but it can neither create the socket with a private mode nor replace the stale socket
+  // of a killed driver.
   const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());
   const server = createServer((socket) => injector.injectConnection(socket));
   await bindUnixSocket(
@@ -95,8 +97,8 @@ export async function startDriver(options: DriverOptions): Promise<() => Promise
 function socketPath(endpoint: string): string {
   const path = /^unix:(?:\/\/)?(\/.+)$/.exec(endpoint)?.[1];
   if (path !== undefined) return path;
-  throw new ArchipelagoError('invalid-argument', `'${endpoint}' is no socket of this host`, {
-    hint: 'as unix:///csi/csi.sock',
+  throw new ArchipelagoError('invalid-argument', `'${endpoint}' is not a Unix socket endpoint`, {
+    hint: 'for example unix:///csi/csi.sock',
   });
 }
 
@@ -151,7 +153,7 @@ interface Subject {
   readonly name?: string;
 }
 
-/** What calls wait for one another about. */
+/** Returns the key by which calls are serialized. */
 function subjectOf({ volumeId, snapshotId, name }: Subject): string {
   return volumeId || snapshotId || name || '';
 }

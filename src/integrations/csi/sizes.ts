@@ -1,10 +1,10 @@
-/** The size of a volume out of what is asked for. */
+/** Chooses a volume size within a CSI capacity range. */
 import { status } from '@grpc/grpc-js';
 import { SECTOR_BYTES, sizeProblem } from '../../base/index.ts';
 import type { CapacityRange } from './messages.ts';
 import { Refusal } from './refusal.ts';
 
-/** `usualBytes`: where nothing is asked for. */
+/** `usualBytes` is the size if the request specifies none. */
 export function sizeIn(range: CapacityRange | null, usualBytes: number, leastBytes = 0): number {
   const { requiredBytes = 0, limitBytes = 0 } = range ?? {};
   const wanted = Math.max(requiredBytes || Math.min(usualBytes, limitBytes || usualBytes), leastBytes);
@@ -12,6 +12,9 @@ export function sizeIn(range: CapacityRange | null, usualBytes: number, leastByt
   const problem = sizeProblem(size);
   if (problem !== null) throw new Refusal(status.OUT_OF_RANGE, `a volume of ${size} bytes ${problem.text}`);
   if (limitBytes > 0 && size > limitBytes)
-    throw new Refusal(status.OUT_OF_RANGE, `it would have ${size} bytes, and at most ${limitBytes} are allowed`);
+    throw new Refusal(
+      status.OUT_OF_RANGE,
+      `the volume would have ${size} bytes, but at most ${limitBytes} are allowed`,
+    );
   return size;
 }

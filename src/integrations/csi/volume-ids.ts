@@ -1,6 +1,6 @@
 /**
- * How Kubernetes knows a volume or snapshot: `CLUSTER-42`. The number stays when it is renamed, and the cluster is
- * named because another one, or the same made anew, has other volumes of the same numbers.
+ * CSI volume and snapshot ids, of the form `CLUSTER-42`. The number survives a rename. The cluster id is included
+ * because another cluster, or a recreated one, uses the same numbers for different volumes.
  */
 import { status } from '@grpc/grpc-js';
 import type { IdentityView, VolumeInfoView, VolumeView } from '../../api/admin.ts';
@@ -8,7 +8,7 @@ import { type AdminClient, volumePath } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { Refusal } from './refusal.ts';
 
-/** Which hosts have a node of a cluster: Kubernetes runs pods with volumes on those alone. */
+/** Returns the topology of a cluster's hosts. Kubernetes schedules pods with its volumes only on those. */
 export function topologyOf({ clusterId }: Pick<IdentityView, 'clusterId'>): { segments: Record<string, string> } {
   return { segments: { 'csi.archipelago/cluster': clusterId } };
 }
@@ -32,21 +32,21 @@ export function volumeIdOf({ clusterId }: Pick<IdentityView, 'clusterId'>, id: V
   return `${clusterId}-${id}`;
 }
 
-/** The number in it; null for what this driver has never called a volume. */
+/** Returns the number in a CSI id, or null if this driver did not issue the id. */
 export function numberIn(volumeId: string): string | null {
   return FORM.exec(volumeId)?.[2] ?? null;
 }
 
-/** The same, but refuses what is of another cluster. */
+/** Like `numberIn`, but rejects an id of another cluster. */
 export async function numberOf(ask: Ask, volumeId: string): Promise<string | null> {
   const [, cluster, number] = FORM.exec(volumeId) ?? [];
   if (number === undefined) return null;
   const { clusterId } = await thisNode(ask);
   if (clusterId === cluster) return number;
-  throw new Refusal(status.FAILED_PRECONDITION, `${volumeId} is of another cluster than this one, ${clusterId}`);
+  throw new Refusal(status.FAILED_PRECONDITION, `${volumeId} belongs to another cluster; this one is ${clusterId}`);
 }
 
-/** Null where there is none such any more. */
+/** Looks up a volume or snapshot. Returns null if it does not exist. */
 export async function find(ask: Ask, volumeId: string, kind: 'volume' | 'snapshot'): Promise<Found | null> {
   const number = await numberOf(ask, volumeId);
   if (number === null) return null;
@@ -60,7 +60,7 @@ export async function find(ask: Ask, volumeId: string, kind: 'volume' | 'snapsho
   }
 }
 
-/** The same of what has to be there. */
+/** Like `find`, but fails with NOT_FOUND. */
 export async function get(ask: Ask, volumeId: string, kind: 'volume' | 'snapshot'): Promise<Found> {
   const found = await find(ask, volumeId, kind);
   if (found === null) throw new Refusal(status.NOT_FOUND, `there is no ${kind} ${volumeId}`);

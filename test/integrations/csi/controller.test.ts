@@ -59,7 +59,7 @@ it('gives a volume the account of its StorageClass or its source, and reports it
   await fails(create('tenant-5', { parameters: { account: 'a:b' } }), status.INVALID_ARGUMENT, 'account name');
 });
 
-/** A second driver whose first request that matches is carried out, but answered with a timeout. */
+/** A second driver whose first matching request takes effect, but fails with a timeout. */
 async function losingResponse(request: RegExp): Promise<Driver> {
   let isLost = false;
   const ask: Ask = async <Value>(...[method, path, body]: Parameters<Ask>) => {
@@ -110,7 +110,7 @@ describe('CreateVolume', () => {
       status.INVALID_ARGUMENT,
       'two nodes',
     ],
-    ['an unknown parameter', { parameters: { colour: 'red' } }, status.INVALID_ARGUMENT, 'no parameter colour'],
+    ['an unknown parameter', { parameters: { colour: 'red' } }, status.INVALID_ARGUMENT, 'unknown parameter colour'],
     ['a range without a multiple of 512', { capacityRange: range(1025, 1535) }, status.OUT_OF_RANGE, 'at most 1535'],
     ['more than 4 PiB', { capacityRange: range(2 ** 52 + 512) }, status.OUT_OF_RANGE, '4 PiB'],
     ['a missing snapshot', ofSnapshot('unknown'), status.NOT_FOUND, 'no snapshot'],
@@ -147,7 +147,7 @@ describe('CreateVolume', () => {
     );
   });
 
-  it('labels the volume with its claim, cut to the length of a label', async () => {
+  it('labels the volume with its claim, truncated to the maximum label length', async () => {
     const labels = async (name: string, parameters: Record<string, string>) =>
       (await csi.info((await create(name, { parameters })).volumeId)).labels;
     const claim = (name: string) => ({
@@ -277,7 +277,7 @@ describe('publishing', () => {
     expect((await csi.info(volumeId)).hold.nodes).toEqual([]);
   });
 
-  it.each(['n1', ''])("ends for node '%s', but not for another node, and may be repeated", async (nodeId) => {
+  it.each(['n1', ''])("is undone for node '%s' only, and is idempotent", async (nodeId) => {
     const volumeId = await createId(`unpublish-${nodeId}`);
     await publish(volumeId);
     await csi.controller.ControllerUnpublishVolume({ volumeId, nodeId: 'n2' });
@@ -287,7 +287,7 @@ describe('publishing', () => {
     expect((await csi.info(volumeId)).hold.nodes).toEqual([]);
   });
 
-  it('fences a node that still has a client when it ends', async () => {
+  it('fences a node that still has a client when it is unpublished', async () => {
     const volumeId = await createId('fenced');
     await publish(volumeId);
     await withNbd(volumeId, async (client) => {
@@ -331,12 +331,12 @@ describe('ValidateVolumeCapabilities', () => {
   });
 
   it.each([
-    ['two nodes that write', fileSystem(MODE.multiWriter)],
-    ['two nodes that write', fileSystem(MODE.multiSingleWriter)],
-    ["no file system 'zfs'", fileSystem(MODE.writer, 'zfs')],
-    ['no known access mode', block(0)],
-    ['no known access mode', block(8)],
-    ['neither for a device nor for a file system', { ...block(), block: null }],
+    ['writes from two nodes', fileSystem(MODE.multiWriter)],
+    ['writes from two nodes', fileSystem(MODE.multiSingleWriter)],
+    ["file system 'zfs' is not supported", fileSystem(MODE.writer, 'zfs')],
+    ['access mode is unknown', block(0)],
+    ['access mode is unknown', block(8)],
+    ['must be block or mount', { ...block(), block: null }],
   ])('does not confirm: %s', async (message, capability) => {
     const response = await csi.controller.ValidateVolumeCapabilities({
       volumeId: await createId('validated'),
@@ -418,7 +418,7 @@ describe('a clone of a volume', () => {
 });
 
 describe('lists', () => {
-  it('have each volume once across pages, and no snapshot', async () => {
+  it('return each volume once across pages, and no snapshots', async () => {
     await snapshot(await createId('listed'), 'listed-snapshot');
     const volumes = (await csi.ask<VolumeView[]>('GET', '/v1/volumes')).filter(({ kind }) => kind === 'volume');
     const expected = volumes.map(({ id, size }) => ({

@@ -38,7 +38,7 @@ export const fileSystem = (mode = MODE.writer, fsType = '', mountFlags: string[]
 });
 export const range = (requiredBytes: number, limitBytes = 0) => ({ requiredBytes, limitBytes });
 
-/** `ask` stands between the driver and the admin API. */
+/** `ask` intercepts the driver's calls to the admin API. */
 export async function serveDriver(
   ask: Ask,
   mode: DriverOptions['mode'] = 'both',
@@ -76,7 +76,7 @@ export type Driver = Awaited<ReturnType<typeof serveDriver>>;
 
 export interface SharedDriver extends Driver {
   clusterId: string;
-  /** Asks the daemon directly. */
+  /** Calls the daemon directly. */
   ask: Ask;
   /** The volume or snapshot behind a CSI id. */
   info(id: string): Promise<VolumeInfoView>;

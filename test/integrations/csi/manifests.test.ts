@@ -1,4 +1,4 @@
-/** The manifests against the types of Kubernetes' API, and against the driver that they start. */
+/** Checks the manifests against the Kubernetes API types, and against the driver that they start. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,12 +17,15 @@ interface Resource {
   readonly [key: string]: unknown;
 }
 
-/** As a program that the compiler refuses where a key or a value is not what Kubernetes takes. */
+/** Renders them as a TypeScript program that fails to compile if Kubernetes would reject a key or value. */
 function programOf(resources: readonly Resource[]): string {
   return resources
     .map((resource, index) => {
       const [version = '', group = 'core'] = resource.apiVersion.split('/').reverse();
-      return `export const r${index}: import('kubernetes-types/${group.split('.')[0]}/${version}').${resource.kind} = ${JSON.stringify(resource)};\n`;
+      return (
+        `export const r${index}: import('kubernetes-types/${group.split('.')[0]}/${version}').${resource.kind} = ` +
+        `${JSON.stringify(resource)};\n`
+      );
     })
     .join('');
 }
@@ -50,10 +53,10 @@ async function problemsOf(resources: readonly Resource[]): Promise<string> {
 const resources = readdirSync(DIRECTORY).flatMap((file) =>
   parseAllDocuments(readFileSync(join(DIRECTORY, file), 'utf8')).map((document) => document.toJS() as Resource),
 );
-/** Types of their own are no part of Kubernetes. */
+/** Custom resources have no built-in Kubernetes types. */
 const known = resources.filter(({ kind }) => kind !== 'VolumeSnapshotClass');
 
-it('are what Kubernetes takes', async () => {
+it('match the Kubernetes API types', async () => {
   expect(known.length).toBeGreaterThan(10);
   expect(await problemsOf(known)).toBe('');
   const [driver] = known as [Resource];
@@ -65,7 +68,7 @@ it('are what Kubernetes takes', async () => {
   );
 });
 
-it('name the driver as it names itself, and start it with options that it has', async () => {
+it("use the driver's name and only options that it supports", async () => {
   const named = resources.map(
     (each) =>
       each['provisioner'] ??

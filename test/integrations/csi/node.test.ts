@@ -115,7 +115,7 @@ async function published(volumeCapability = fileSystem()) {
   };
 }
 
-it('names its node and its cluster', async () => {
+it('reports its node and its cluster', async () => {
   expect(await csi.node.NodeGetInfo()).toEqual({
     nodeId: 'n1',
     accessibleTopology: { segments: { 'csi.archipelago/cluster': csi.clusterId } },
@@ -161,7 +161,7 @@ describe('staging', () => {
     expect([host.attach.mock.calls.length, host.mountVolume.mock.calls]).toEqual([1, []]);
   });
 
-  it('makes no device for a late call, a missing volume or an unsupported capability', async () => {
+  it('creates no device for a late call, a missing volume or an unsupported capability', async () => {
     const { volumeId, stagingTargetPath, stage, publish } = await published(block());
     const unsupported = {
       volumeId,
@@ -192,7 +192,7 @@ describe('staging', () => {
     expect(host.mounts[0]).not.toBe(stale);
   });
 
-  it('ends by unmounting before it detaches, and detaches nothing for an unknown id', async () => {
+  it('is undone by unmounting, then detaching; an unknown id detaches nothing', async () => {
     const { stage, volumeId, id, stagingTargetPath } = await published();
     await stage();
     host.detach.mockImplementation(async () => void expect(mounted()).toEqual([]));

@@ -28,7 +28,7 @@ async function serve(ask: Ask = noNode, mode?: DriverOptions['mode'], options?: 
 }
 
 describe('the socket', () => {
-  it('is for its owner only', async () => {
+  it('is accessible only to its owner', async () => {
     expect(statSync((await serve()).socket).mode & 0o777).toBe(0o600);
   });
 
@@ -259,7 +259,7 @@ it('keeps the field numbers of the CSI specification', () => {
     readyToUse: true,
   };
   const confirmed = { volumeContext: { c: 'x' }, volumeCapabilities: [{ block: {} }], parameters: { p: 'y' } };
-  // Each message takes the fields that it has.
+  // Each message uses only the fields that it declares.
   const fields = {
     ...{
       name: 'n',
