@@ -1,7 +1,4 @@
-/**
- * Writes the ExtStorage provider where Ganeti looks for it: one program under the name of each script, and beside it
- * what it has to know.
- */
+/** Installs the Ganeti ExtStorage provider: one program, a symlink to it for each script, and its settings file. */
 import { chmodSync, copyFileSync, lstatSync, mkdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -11,20 +8,22 @@ const NAME = 'archipelago';
 const SCRIPTS = ['attach', 'close', 'create', 'detach', 'grow', 'open', 'remove', 'setinfo', 'snapshot', 'verify'];
 const PROGRAM = fileURLToPath(new URL('../../../bin/archipelago.js', import.meta.url));
 
-/** Ganeti itself would wait for ever, and its job with it. */
+/** Timeout of the provider's requests. Ganeti has none, so its job would hang forever. */
 const CALL_SECONDS = '30';
 
 /** The provider reads `prealloc_wipe_disks` from it. */
 const GANETI_CONFIG = '/var/lib/ganeti/config.data';
 
-/** What the man page of Ganeti calls parameters.list: a name and what it is for in each line. */
+/** The provider's parameters.list: one parameter name and description per line. */
 const PARAMETERS = `account The account that may download the disk's snapshots; by default that of the origin
-origin The snapshot that a new disk is made of; nothing is copied
-origin_size Not needed: a snapshot knows its size
+origin The snapshot to clone a new disk from; no data is copied
+origin_size Not needed: the size is taken from the snapshot
 reuse_data true: take the volume that has the disk's name, with its data; removing the disk keeps the volume
 `;
 
-/** Replaces one that is there, file by file, while Ganeti may run it. Returns its folder. */
+/**
+ * Installs the provider and returns its directory. Each file is replaced atomically, because Ganeti may be running it.
+ */
 export function installProvider(directory: string, adminSocket: string): string {
   const folder = join(directory, NAME);
   const settings = Object.entries({
@@ -52,9 +51,7 @@ export function installProvider(directory: string, adminSocket: string): string 
     });
     for (const script of SCRIPTS) write(script, (path) => symlinkSync('provider.py', path));
   } catch (error) {
-    const hint = isThere(directory)
-      ? 'Ganeti runs as root, and so does what is installed for it'
-      : 'name another folder with --dir';
+    const hint = isThere(directory) ? 'run the command as root, as Ganeti does' : 'choose another directory with --dir';
     throw new ArchipelagoError('io-error', `cannot write to ${folder}: ${(error as Error).message}`, {
       cause: error,
       hint,

@@ -1,4 +1,4 @@
-/** The provider of Ganeti where its node is silent or gone; `test/e2e/ganeti.test.ts` has it at work. */
+/** The Ganeti provider with an unresponsive or missing node. `test/e2e/ganeti.test.ts` covers normal operation. */
 
 import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -27,7 +27,7 @@ requireTools(['python3'])('the provider', () => {
     );
   };
 
-  it('is complete, and can be installed over itself', () => {
+  it('is complete, and can be reinstalled', () => {
     const folder = installProvider(home, '/a socket/é%');
     const written = readdirSync(folder);
     expect(installProvider(home, '/other')).toBe(folder);
@@ -39,7 +39,7 @@ requireTools(['python3'])('the provider', () => {
       expect(statSync(join(folder, script)).mode & 0o111).toBe(0o111);
   });
 
-  it('says at which socket no node answers', async () => {
+  it('names the socket when no node responds', async () => {
     const folder = installProvider(home, join(home, 'é % b.sock'));
     const ended = await call(folder, 'attach');
     expect([ended.status, ended.stdout]).toEqual([1, '']);
@@ -47,7 +47,7 @@ requireTools(['python3'])('the provider', () => {
     expect(ended.stderr).toContain('archipelago ganeti install');
   });
 
-  it('does without a device where QEMU needs none and the host can have none', async () => {
+  it('works without a device if QEMU needs none and the host cannot provide one', async () => {
     const { admin, socketPath, stop } = await serve();
     try {
       admin.uriOf = (name) => `nbd+unix:///${name}?socket=/run/nbd.sock`;
@@ -70,13 +70,13 @@ requireTools(['python3'])('the provider', () => {
     }
   });
 
-  it('passes the account of a clone on, or reports the one that is inherited', async () => {
+  it('passes on the account of a clone, or reports the inherited one', async () => {
     const { admin, socketPath, stop } = await serve();
     try {
       const folder = installProvider(home, socketPath);
       await admin.createVolume({ name: 'base', size: 2 ** 20, labels: { 'archipelago/account': 'demo' } });
       const cloned = vi.spyOn(admin, 'cloneSnapshot');
-      // The admin service in memory does not find volumes by id, so `create` fails after the clone.
+      // The in-memory admin service cannot find volumes by id, so `create` fails after the clone.
       expect((await call(folder, 'create', { EXTP_ORIGIN: 'base' })).stderr).toContain(
         'disk d belongs to account demo, as its origin does',
       );
@@ -104,7 +104,7 @@ requireTools(['python3'])('the provider', () => {
     expect(await complaint({ EXTP_ORIGIN: 'base' })).toContain(`cannot read prealloc_wipe_disks from ${config}`);
   });
 
-  it('says why it cannot read the record of a device', async () => {
+  it('reports why it cannot read a device record', async () => {
     const { admin, socketPath, stop } = await serve();
     try {
       admin.uriOf = (name) => `nbd+unix:///${name}?socket=/run/nbd.sock`;
@@ -121,7 +121,7 @@ requireTools(['python3'])('the provider', () => {
     }
   });
 
-  it('gives up on a node that does not answer in time', async () => {
+  it('times out on an unresponsive node', async () => {
     const socket = join(home, 'silent.sock');
     const server = createServer((connection) => connection.on('error', () => undefined).resume()).listen(socket);
     const folder = installProvider(home, socket);
