@@ -1,6 +1,6 @@
 /**
- * Volumes as file systems of this host. A blank volume gets a file system. A volume with data and without a known file
- * system is refused.
+ * Mounts volumes on this host. A blank volume is formatted. A volume that has data but no known file system is
+ * rejected.
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystem } from './file-system-names.ts';
@@ -13,29 +13,27 @@ import { attachReplayClone } from './replay.ts';
 import type { Ask } from './temporary-volumes.ts';
 import { isClaimed } from './users.ts';
 
-/** Of `fsck`: what it could not repair, and everything graver. */
+/** fsck exits with this status or higher if errors remain uncorrected. */
 const FSCK_FAILED = 4;
-/** Of `blkid`: there is nothing that it knows. */
+/** blkid's exit status if it finds no known signature. */
 const BLKID_NOTHING = 2;
 
 export interface FileSystemMount extends FormatTarget {
   /** An existing directory. */
   readonly path: string;
-  /** Null: what is there, else ext4. */
+  /** If null, the existing file system, or ext4 for a blank volume. */
   readonly fileSystem: FileSystem | null;
-  /** Then the device may be read-only too. */
+  /** If true, the device may be read-only too. */
   readonly readOnly: boolean;
-  /** Further ones, as `mount -o` takes them. */
+  /** Additional options for `mount -o`. */
   readonly options: readonly string[];
 }
 
-/**
- * Mounts the file system of a volume, unless it is there already, and lets it grow to the size that the volume has now.
- */
+/** Mounts a volume's file system unless it is already mounted, and grows it to the volume's current size. */
 export async function mountVolume(ask: Ask, request: FileSystemMount, devices: HostDevices): Promise<void> {
   const { volume, device, path, readOnly } = request;
   if (!(await devices.isMountedAt(volume.id, path))) {
-    // Of a device that has lost its keeper.
+    // Remove a stale mount of a device whose helper has died.
     await unmount(path);
     await mountAnew(ask, request, devices);
   }
@@ -46,7 +44,7 @@ export async function mountVolume(ask: Ask, request: FileSystemMount, devices: H
     throw new ArchipelagoError('conflict', problem, {
       hint: 'stop its users, unmount it everywhere, and mount it again',
     });
-  // A clone may be larger than what it was made of, and a volume may have grown while it was nowhere.
+  // A clone may be larger than its parent, and a volume may have grown while it was unmounted.
   if (!readOnly && !mounted.options.includes('ro')) await growFileSystem(device, path, mounted.fileSystem);
 }
 
@@ -71,7 +69,7 @@ async function mountAnew(ask: Ask, request: FileSystemMount, devices: HostDevice
   }
 }
 
-/** To the size of its device; nothing where it has that. */
+/** Grows a file system to the size of its device. Does nothing if it already has that size. */
 export async function growFileSystem(device: string, path: string, fileSystem: string): Promise<void> {
   if (fileSystem === 'xfs') await run('xfs_growfs', '-d', path);
   else await run('resize2fs', device);
@@ -94,7 +92,7 @@ async function ensureFileSystem(ask: Ask, request: FileSystemMount, devices: Hos
       'conflict',
       `volume '${volume.name}' has ${content} on it, not ${wanted ?? FILE_SYSTEMS.join(' or ')}`,
       {
-        hint: known === undefined ? 'use it as a block device' : 'ask for that file system',
+        hint: known === undefined ? 'use it as a block device' : 'request that file system instead',
       },
     );
   }
@@ -107,20 +105,20 @@ async function ensureFileSystem(ask: Ask, request: FileSystemMount, devices: Hos
 }
 
 /**
- * What lies on a device, also a partition table or a part of something larger; null where nothing is known of, or where
- * it cannot be read.
+ * Returns the signature on a device, which may also be a partition table or a member of a larger device. Returns null
+ * if there is no known signature or the device cannot be read.
  */
 async function contentOf(device: string): Promise<string | null> {
   const { status, output } = await tryRun('blkid', '--probe', '--output', 'export', device);
   if (status === BLKID_NOTHING) return null;
-  if (status !== 0) throw new ArchipelagoError('io-error', `blkid cannot tell what is on ${device}: ${output}`);
-  return /^(?:TYPE|PTTYPE)=(.*)$/m.exec(output)?.[1] ?? 'something unknown';
+  if (status !== 0) throw new ArchipelagoError('io-error', `blkid cannot probe ${device}: ${output}`);
+  return /^(?:TYPE|PTTYPE)=(.*)$/m.exec(output)?.[1] ?? 'an unknown signature';
 }
 
-/** Repairs what can be repaired without a question. */
+/** Runs fsck, which repairs only what is safe to repair automatically. */
 async function check(device: string): Promise<void> {
   const { status, output } = await tryRun('fsck', '-a', device);
   if (status < FSCK_FAILED) return;
-  const hint = 'repair it by hand: map the volume with `archipelago volume map`, and run fsck on the device';
+  const hint = 'repair it manually: map the volume with `archipelago volume map`, and run fsck on the device';
   throw new ArchipelagoError('corrupt', `fsck cannot repair the file system on ${device}: ${output}`, { hint });
 }

@@ -1,8 +1,8 @@
 /**
  * Creates a file system on a blank volume. mkfs never runs on the volume itself: it runs on a template, a temporary
  * volume of the same size, whose data is then copied, the superblock last. So a failed mkfs leaves the volume blank,
- * and a recognisable file system is complete. After a crash during the copy the template shows exactly which sectors
- * the attempt may have written: any other data is not ours, and is never overwritten.
+ * and a recognisable file system is complete. After a crash during the copy, the template shows exactly which sectors
+ * the attempt may have written; any other data belongs to the user and is never overwritten.
  */
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
@@ -16,7 +16,7 @@ import type { HostDevices } from './host-devices.ts';
 import { run } from './programs.ts';
 import { type Ask, findVolume, removeTemporary } from './temporary-volumes.ts';
 
-/** Version 0.3.0 ran mkfs on the volume itself, and set this label meanwhile. */
+/** Version 0.3.0 ran mkfs on the volume itself, and set this label while it ran. */
 const OLD_ATTEMPT_LABEL = 'archipelago/formatting';
 /** The first page has the superblock of ext4 and of XFS. */
 const PAGE_BYTES = 4096;
@@ -25,7 +25,7 @@ const ZEROS = Buffer.alloc(PAGE_BYTES);
 
 export interface FormatTarget {
   readonly volume: Pick<VolumeInfoView, 'id' | 'name' | 'labels'>;
-  /** Where the volume is attached. */
+  /** The volume's block device. */
   readonly device: string;
 }
 
@@ -74,7 +74,7 @@ export async function format(
   }
 }
 
-/** Removes what an attempt has left besides the data on the volume. Afterwards that data counts as the user's. */
+/** Removes an attempt's template and label. Any data on the volume then counts as the user's. */
 export async function cleanUpFormatting(ask: Ask, devices: HostDevices, volume: FormatTarget['volume']): Promise<void> {
   if (volume.labels[OLD_ATTEMPT_LABEL] !== undefined)
     await ask('POST', volumePath(`id:${volume.id}`, 'labels'), { [OLD_ATTEMPT_LABEL]: null });
@@ -100,7 +100,8 @@ async function eraseInterruptedAttempt(
   if (attempt === null) return refuseData(volume, client, null);
   await withClient(ask, attempt.id, async (source) => {
     await refuseData(volume, client, source);
-    // Only the pages of the attempt: data that a client writes elsewhere meanwhile stays, and stops the formatting.
+    // Erase only the attempt's pages: data that a client writes elsewhere in the meantime survives, and aborts the
+    // formatting.
     for await (const { offsetBytes, data } of pagesWithData(source))
       await write(file, { offsetBytes, data: ZEROS.subarray(0, data.length) });
   });
@@ -108,8 +109,8 @@ async function eraseInterruptedAttempt(
 }
 
 /**
- * The label of version 0.3.0 does not say which data is from mkfs, so a snapshot keeps all of it. Null if the data
- * cannot be from such an attempt.
+ * Snapshots the volume after an interrupted attempt by version 0.3.0, whose label does not record which data mkfs
+ * wrote. Returns null if the data cannot be from such an attempt.
  */
 async function snapshotOldAttempt(
   ask: Ask,
@@ -129,7 +130,7 @@ async function mayBeOldAttempt({ labels }: FormatTarget['volume'], client: NbdCl
   return false;
 }
 
-/** Each sector of the volume must be zero, or equal to that of the template. */
+/** Fails unless each sector of the volume is zero or equal to that of the template. */
 async function refuseData(
   { name }: FormatTarget['volume'],
   client: NbdClient,
@@ -145,16 +146,16 @@ async function refuseData(
       if (isZero(sector) || sector.equals(expected.subarray(at, at + SECTOR_BYTES))) continue;
       throw new ArchipelagoError(
         'conflict',
-        `volume '${name}' has data, but no file system that is known here; it is not written over`,
+        `volume '${name}' has data, but no supported file system; refusing to format it`,
         {
-          hint: 'use it as a block device, or make a file system by hand on the device that `archipelago volume map` gives',
+          hint: 'use it as a block device, or map it with `archipelago volume map` and create a file system manually',
         },
       );
     }
   }
 }
 
-/** Nothing is discarded first: a new volume reads as zeros. */
+/** Runs mkfs without a discard pass: a new volume already reads as zeros. */
 async function makeFileSystem(devices: HostDevices, { id, name }: VolumeView, fileSystem: FileSystem): Promise<void> {
   const { device } = await devices.attach({ id, name, readOnly: false });
   if (fileSystem === 'xfs') await run('mkfs.xfs', '-K', '-f', device);
@@ -172,10 +173,13 @@ async function copy(template: NbdClient, file: FileHandle): Promise<void> {
 async function write(file: FileHandle, { offsetBytes, data }: Page): Promise<void> {
   const { bytesWritten } = await file.write(data, 0, data.length, offsetBytes);
   if (bytesWritten < data.length)
-    throw new ArchipelagoError('io-error', `the device ends at byte ${offsetBytes + bytesWritten}, before its volume`);
+    throw new ArchipelagoError(
+      'io-error',
+      `the device ends at byte ${offsetBytes + bytesWritten}, before the end of its volume`,
+    );
 }
 
-/** In ascending order. Reads only allocated extents. */
+/** Yields the non-zero pages in ascending order. Reads only allocated extents. */
 async function* pagesWithData(client: NbdClient): AsyncGenerator<Page> {
   for (let start = 0; start < client.sizeBytes; ) {
     for (const { lengthBytes, allocated } of await client.extents(start, client.sizeBytes - start)) {

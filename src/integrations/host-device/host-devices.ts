@@ -1,6 +1,6 @@
 /**
- * Volumes as block devices of this host. Each has a keeper, a process that outlives all daemons; this here starts and
- * ends those, and reads what they write.
+ * Volumes as block devices on this host. Each device has a device helper, a process that outlives all daemons. This
+ * module starts and stops the helpers, and reads their records.
  */
 
 import type { UriView } from '../../api/admin.ts';
@@ -17,22 +17,22 @@ import { mountsOf, userOf } from './users.ts';
 
 const DEFAULT_DIRECTORY = '/run/archipelago/mapped';
 const POLL_MS = 50;
-/** For a keeper that another process has started: it may have to wait for an owner of the volume. */
+/** How long to wait for a helper that another process started. It may have to wait for the volume to get an owner. */
 const START_TIMEOUT_MS = 60_000;
-/** udev looks into each device that somebody has just written to. */
+/** How long to wait for a device to become unused: udev briefly opens each device after a write. */
 const FREE_TIMEOUT_MS = 3_000;
 const END_TIMEOUT_MS = 30_000;
 
 export interface MappedDevice {
   readonly id: string;
-  /** Of the volume, when it was mapped. */
+  /** The volume's name at the time of mapping. */
   readonly name: string;
   readonly device: string;
   readonly driver: HostDeviceDriver;
   readonly readOnly: boolean;
-  /** Where it is mounted. */
+  /** Mount points of the device. */
   readonly mounts: readonly string[];
-  /** False: its keeper is gone. Attaching the volume again starts another. */
+  /** False if the device helper has died. Attaching the volume again starts a new one. */
   readonly kept: boolean;
 }
 
@@ -41,30 +41,30 @@ export interface Attaching {
   readonly name: string;
   readonly readOnly: boolean;
   /**
-   * As `HoldView` has it for this node: when the volume is not open here any more since then, all I/O of the device
-   * fails for good. What the host has in memory may be out of date from then on.
+   * This node's entry in `HoldView.openings`. Once that open ends, all I/O on the device fails permanently, because the
+   * host's caches may be stale from then on.
    */
   readonly opening?: number;
   /**
-   * This volume is a temporary clone of the attached volume with that id. It is listed, detached and removed as a part
-   * of that volume.
+   * Marks this volume as a temporary clone of the attached volume with that id. It is listed, detached and removed with
+   * that volume.
    */
   readonly standsInFor?: string;
 }
 
 export interface HostDevices {
-  /** Where devices are noted. */
+  /** Directory of the device records. */
   readonly directory: string;
   /**
-   * The same device each time, and for all that ask at once. Fails with `in-use` while somebody uses one of an earlier
-   * opening.
+   * Maps a volume. Repeated and concurrent calls return the same device. Fails with `in-use` while a device from an
+   * earlier open is in use.
    */
   attach(volume: Attaching): Promise<{ device: string; driver: HostDeviceDriver }>;
-  /** Does nothing for what is not attached. Fails with `in-use` while somebody uses the device. */
+  /** Unmaps a volume; does nothing if it is not mapped. Fails with `in-use` while the device is in use. */
   detach(id: string): Promise<void>;
   /** Detaches and removes the temporary clone of a volume, if it has one. */
   detachStandIn(id: string): Promise<void>;
-  /** A second device of an attached volume that refuses writes. It is detached with the volume. */
+  /** Returns a second, read-only device for an attached volume. It is detached with the volume. */
   readOnlyView(id: string, device: string): Promise<string>;
   /** Whether the topmost mount at the path is from the device of the volume, or from that of its temporary clone. */
   isMountedAt(id: string, path: string): Promise<boolean>;
@@ -75,7 +75,7 @@ export interface HostDevicesOptions {
   /** A node of this host. */
   readonly admin: Pick<AdminClient, 'call'>;
   readonly clock: Clock;
-  /** Where devices are noted, else what $ARCHIPELAGO_MAPPED says, else /run/archipelago/mapped. */
+  /** Directory of the device records. Defaults to $ARCHIPELAGO_MAPPED, then /run/archipelago/mapped. */
   readonly directory?: string;
   readonly driver?: HostDeviceDriver | 'auto';
 }
@@ -109,11 +109,11 @@ class KeptDevices implements HostDevices {
         refuseOtherAccess(known, volume);
         if (await isKept(known)) return { device: known.device, driver: known.driver };
       }
-      // What a dead keeper has left is for another one of its kind.
+      // Only a helper with the same driver can take over the device of a dead one.
       if (await startKeeper({ ...values, driver: known?.driver ?? this.options.driver ?? 'auto' })) continue;
-      // Another process was faster, and its keeper is not ready yet.
+      // Another process won the race, and its helper is not ready yet.
       if (clock.nowMs() >= deadline)
-        throw new ArchipelagoError('timeout', `another process maps '${volume.name}', and that does not end`);
+        throw new ArchipelagoError('timeout', `timed out waiting for another process to map '${volume.name}'`);
       await pause(clock, POLL_MS);
     }
   }
@@ -130,7 +130,9 @@ class KeptDevices implements HostDevices {
     const deadline = clock.nowMs() + END_TIMEOUT_MS;
     while ((await readRecord(this.directory, id))?.keeper === record.keeper) {
       if (clock.nowMs() >= deadline)
-        throw new ArchipelagoError('timeout', `${record.device} is still there`, { hint: 'somebody may use it again' });
+        throw new ArchipelagoError('timeout', `timed out waiting for ${record.device} to be removed`, {
+          hint: 'it may be in use again',
+        });
       await pause(clock, POLL_MS);
     }
   }
@@ -177,7 +179,7 @@ class KeptDevices implements HostDevices {
   }
 
   private async valuesFor({ id, name, readOnly, opening, standsInFor }: Attaching): Promise<Record<string, string>> {
-    // By its id: when the keeper connects again, another volume may have the name.
+    // Address the volume by id: when the helper reconnects, the name may belong to another volume.
     const { uri, reconnectSeconds = 300 } = await this.options.admin.call<UriView>(
       'GET',
       volumePath(`id:${id}`, 'uri'),
@@ -210,14 +212,14 @@ class KeptDevices implements HostDevices {
   }
 }
 
-/** Another cluster has volumes of the same numbers. */
+/** Rejects a record of another node, because another cluster uses the same ids for different volumes. */
 function refuseOtherNode({ id, device, server }: DeviceRecord, values: Readonly<Record<string, string>>): void {
   if (server === values['server']) return;
   throw new ArchipelagoError(
     'conflict',
-    `volume ${id} of the node at ${server} is mapped to ${device}, and the node that is asked is another one`,
+    `volume ${id} of the node at ${server} is mapped to ${device}, but this request goes to another node`,
     {
-      hint: 'ask the same node, or let ARCHIPELAGO_MAPPED name a directory for each cluster',
+      hint: 'use the same node, or set ARCHIPELAGO_MAPPED to a separate directory for each cluster',
     },
   );
 }
@@ -225,6 +227,6 @@ function refuseOtherNode({ id, device, server }: DeviceRecord, values: Readonly<
 function refuseOtherAccess(known: DeviceRecord, wanted: Attaching): void {
   const { name, device } = known;
   if (known.readOnly === wanted.readOnly) return;
-  const how = known.readOnly ? 'for reading only' : 'for writing';
-  throw new ArchipelagoError('conflict', `'${name}' is mapped ${how}, to ${device}`, { hint: 'unmap it first' });
+  const how = known.readOnly ? 'read-only' : 'read-write';
+  throw new ArchipelagoError('conflict', `'${name}' is already mapped ${how} to ${device}`, { hint: 'unmap it first' });
 }

@@ -1,4 +1,4 @@
-/** Starting the program that keeps a device. */
+/** Starts the device helper, keeper.pl. */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
@@ -8,11 +8,14 @@ import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
 
 const PROGRAM = join(import.meta.dirname, 'keeper.pl');
 
-/** Of the keeper's exit statuses. */
+/** Error codes by the helper's exit status. */
 const CODES: Readonly<Record<number, ErrorCode>> = { 3: 'not-found', 5: 'unavailable' };
 const HAS_ANOTHER = 4;
 
-/** Resolves when the device is there, or with `forget` gone. False: another keeper has this volume, or is about to. */
+/**
+ * Resolves when the device exists or, with `forget`, has been removed. Resolves to false if another helper has this
+ * volume or is starting.
+ */
 export async function startKeeper(values: Readonly<Record<string, string>>): Promise<boolean> {
   const words = [
     'perl',
@@ -20,7 +23,7 @@ export async function startKeeper(values: Readonly<Record<string, string>>): Pro
     ...Object.entries(values).flatMap(([name, value]) => [name, encodeURIComponent(value)]),
   ];
   const [program, ...args] = [...unitOf(values['id']!), ...words];
-  // A session of its own: no Ctrl-C on a terminal is for it. Freed buffers of large requests go back to the kernel.
+  // A separate session shields the helper from Ctrl-C. The malloc threshold returns large freed buffers to the kernel.
   const child = spawn(program!, args, {
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
@@ -31,11 +34,11 @@ export async function startKeeper(values: Readonly<Record<string, string>>): Pro
     complaint = (complaint + text).slice(-2_000);
   });
   const ended = once(child, 'close').then(([status]) => status as number | null);
-  // All that it ever says there.
+  // The helper writes to standard output only once, when it is ready.
   const ready = once(child.stdout, 'data').then(() => 'ready' as const);
   const outcome = await Promise.race([ready, ended]);
   if (outcome === 'ready') {
-    // It goes on without this process, which may end.
+    // The helper outlives this process.
     child.stderr.destroy();
     child.unref();
     return true;
@@ -44,17 +47,17 @@ export async function startKeeper(values: Readonly<Record<string, string>>): Pro
   if (outcome === HAS_ANOTHER) return false;
   throw new ArchipelagoError(
     CODES[outcome ?? 1] ?? 'io-error',
-    complaint.trim() || `the device's keeper ended with status ${outcome}`,
+    complaint.trim() || `the device helper exited with status ${outcome}`,
   );
 }
 
 /**
- * Where systemd runs, a scope of its own: else the keeper would end with the service that asked for the device. It is
- * not ended at a shutdown before what is mounted.
+ * Returns the command prefix that runs the helper in its own systemd scope, so that it does not stop with the service
+ * that mapped the device. At shutdown the scope is not stopped before the mounts.
  */
 function unitOf(id: string): string[] {
   if (!existsSync('/run/systemd/system')) return [];
-  // Several processes may start a keeper for one volume at once, and systemd refuses a name that is taken.
+  // Several processes may start a helper for one volume at once, and systemd rejects a duplicate unit name.
   const unit = `archipelago-device-${id}-${randomUUID().slice(0, 8)}`;
   return [
     'systemd-run',

@@ -11,7 +11,7 @@ const FAILED_OPTIONS = ['shutdown', 'emergency_ro'];
 /** Opens an unnamed file in a directory (linux/fcntl.h). */
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
 
-/** Null if the file system shows no failure; else the reason. Writes nothing. */
+/** Returns why the file system has failed, or null if it shows no failure. Writes nothing. */
 export async function mountProblem({ path, options, superOptions = [] }: Mount): Promise<string | null> {
   const flag = superOptions.find(
     (option) => FAILED_OPTIONS.includes(option) || (option === 'ro' && options.includes('rw')),
@@ -23,7 +23,10 @@ export async function mountProblem({ path, options, superOptions = [] }: Mount):
   );
 }
 
-/** Also creates an unnamed file on a writable mount: ext4 reveals an aborted journal only at the next change. */
+/**
+ * Like `mountProblem`, but also creates an unnamed file on a writable mount: ext4 reveals an aborted journal only at
+ * the next write.
+ */
 export async function probeMount(mount: Mount): Promise<string | null> {
   const problem = await mountProblem(mount);
   if (problem !== null || !mount.options.includes('rw')) return problem;
@@ -33,7 +36,7 @@ export async function probeMount(mount: Mount): Promise<string | null> {
   );
 }
 
-/** Other errors, such as that of a full file system, are no reason to mount it again. */
+/** Other errors, such as ENOSPC, do not call for a remount. */
 function problemIn({ code }: NodeJS.ErrnoException, path: string): string | null {
   return code === 'EIO' || code === 'EROFS' ? `the file system at ${path} has stopped after an error (${code})` : null;
 }

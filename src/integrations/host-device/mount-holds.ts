@@ -12,7 +12,7 @@ import type { Ask } from './temporary-volumes.ts';
 /** The value is `VOLUME NODE OPENING EARLIER`. A clone or a later open does not match it. */
 const LABEL = 'archipelago/mounted';
 
-/** The open that the node had before, which `releaseHold` restores. */
+/** The node's previous open mode, which `releaseHold` restores. */
 const EARLIER = {
   none: null,
   exclusive: { shared: false },
@@ -26,19 +26,19 @@ type HeldVolume = Pick<VolumeInfoView, 'id' | 'name' | 'labels' | 'hold'>;
 export interface MountHold {
   /** As in `HoldView`. Undefined for a lock, and below feature level 3. */
   readonly opening: number | undefined;
-  /** This call took the hold. */
+  /** Whether this call opened the volume. */
   readonly isNew: boolean;
 }
 
 /**
- * Holds the volume for the node that `ask` reaches. `isMounted`: the host has a file system of the volume mounted
- * already.
+ * Opens the volume exclusively for the node behind `ask`. `isMounted` means that the host already has the volume
+ * mounted.
  */
 export async function takeHold(ask: Ask, volume: HeldVolume, isMounted: boolean): Promise<MountHold> {
   const { id, name, hold } = volume;
   const node = await nodeName(ask);
   if (isMounted && hold.fenced.includes(node)) {
-    const hint = 'run `archipelago volume unmap` first: the mounted file system is out of date';
+    const hint = 'run `archipelago volume unmap` first: the mounted file system is stale';
     throw new ArchipelagoError('in-use', `volume '${name}' was taken from node ${node} by force while it was mounted`, {
       hint,
     });
@@ -51,7 +51,9 @@ export async function takeHold(ask: Ask, volume: HeldVolume, isMounted: boolean)
       // Sticky opens do not exist below feature level 3, and mounts must keep working during an upgrade.
       if (code === 'conflict' && message.includes('needs feature level')) return null;
       if (code !== 'in-use') throw error;
-      const hint = `unmap or close it on that host; if the host is down, run \`archipelago volume unlock ${name} --force\` and map it again`;
+      const hint =
+        'unmap or close it on that host; ' +
+        `if the host is down, run \`archipelago volume unlock ${name} --force\` and map it again`;
       throw new ArchipelagoError('in-use', `${message}; a second writer would destroy its file system`, {
         cause: error,
         hint,
@@ -69,7 +71,7 @@ export async function takeHold(ask: Ask, volume: HeldVolume, isMounted: boolean)
   return { opening: opened.openings[node], isNew: true };
 }
 
-/** Does nothing unless `takeHold` took the current open for the node that `ask` reaches. */
+/** Releases the open, but only if `takeHold` took the current one for the node behind `ask`. */
 export async function releaseHold(ask: Ask, { id, labels, hold }: HeldVolume): Promise<void> {
   const [volumeId, node, opening, earlier = ''] = labels[LABEL]?.split(' ') ?? [];
   if (volumeId !== id || node !== (await nodeName(ask))) return;

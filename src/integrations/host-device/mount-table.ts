@@ -1,8 +1,8 @@
-/** Questions about a mount table that need no I/O. */
+/** Pure queries on a mount table. */
 import { dirname, join, relative } from 'node:path';
 import type { Mount } from './mounts.ts';
 
-/** The mount that contains a path without symlinks. */
+/** Returns the mount that contains a path. The path must be free of symlinks. */
 export function mountContaining(table: readonly Mount[], path: string): Mount | undefined {
   return (
     table.findLast((mount) => mount.path === path) ??

@@ -1,7 +1,4 @@
-/**
- * Volumes as directories of this host. What `volume map --mount` has mounted, `volume unmap` unmounts; what somebody
- * has mounted by hand is theirs.
- */
+/** The mounts of `volume map --mount`. `volume unmap` unmounts only these, never a mount that was made manually. */
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VolumeInfoView } from '../../api/admin.ts';
@@ -22,12 +19,12 @@ const RELEASE_TIMEOUT_MS = 20_000;
 export interface MountRequest {
   readonly volume: Pick<VolumeInfoView, 'id' | 'name' | 'labels' | 'hold'>;
   readonly path: string;
-  /** Null: what is there, else ext4. */
+  /** If null, the existing file system, or ext4 for a blank volume. */
   readonly fileSystem: FileSystem | null;
   readonly readOnly: boolean;
 }
 
-/** The same answer each time. Leaves no device behind when it fails. */
+/** Maps and mounts a volume. It is idempotent, and leaves no new device behind when it fails. */
 export async function mountMapped(
   admin: AdminClient,
   devices: HostDevices,
@@ -43,11 +40,11 @@ export async function mountMapped(
   const hold = readOnly ? null : await takeHold(ask, volume, (before?.mounts.length ?? 0) > 0);
   try {
     await makePrivateDirectory(devices.directory);
-    // A device that belongs to the open fails for good once the open is broken. A device from a plain `map` stays as it
-    // is.
+    // A device that is tied to the open fails permanently once the open is broken. A device from a plain `map` stays
+    // untied.
     const opening = (await readRecord(devices.directory, id))?.opening === null ? undefined : hold?.opening;
     const attached = await devices.attach({ id, name, readOnly, ...(opening !== undefined && { opening }) });
-    // First, so that whatever is mounted is known.
+    // Write the state files first, so that every mount is recorded.
     if (hold !== null) await writeFile(noteOf(devices, id, 'node'), admin.socketPath);
     await writeFile(noteOf(devices, id, 'mount'), path);
     await mountVolume(ask, { ...request, path, device: attached.device, options: [] }, devices);
@@ -64,8 +61,8 @@ export async function mountMapped(
 }
 
 /**
- * Releases the hold that `mountMapped` took, once the device is gone. The node that took it is asked. After a reboot no
- * note names that node, and `ask` is used; without `ask` nothing is released then.
+ * Releases the open that `mountMapped` took, once the device is gone. The request goes to the node that took it. After
+ * a reboot no state file names that node, so `ask` is used; if that is null, nothing is released.
  */
 export async function releaseMapped(devices: HostDevices, id: string, clock: Clock, ask: Ask | null): Promise<void> {
   const socketPath = await readIfPresent(noteOf(devices, id, 'node'));
@@ -78,7 +75,7 @@ export async function releaseMapped(devices: HostDevices, id: string, clock: Clo
     );
   } else if (ask !== null) {
     const volume = await findVolume(ask, `id:${id}`);
-    // A client at the holder may be a mount that this directory of records does not list.
+    // A client on the holder's node may be a mount that this record directory does not list.
     if (volume !== null && !volume.attached.some(({ node }) => node === volume.hold.holder))
       await releaseHold(ask, volume);
   }
@@ -90,26 +87,29 @@ async function release(ask: Ask, devices: HostDevices, id: string): Promise<void
   await rm(noteOf(devices, id, 'node'), { force: true });
 }
 
-/** Does nothing for a device that `mountMapped` has not mounted. */
+/** Unmounts a device. Does nothing unless `mountMapped` mounted it. */
 export async function unmountMapped(devices: HostDevices, mapped: MappedDevice): Promise<void> {
   const note = noteOf(devices, mapped.id, 'mount');
   const path = await readIfPresent(note);
   if (path === null) return;
   if (await devices.isMountedAt(mapped.id, path)) {
     await unmount(path).catch((error: Error) => {
-      const hint = `\`fuser --mount --verbose ${path}\` says by whom`;
+      const hint = `\`fuser --mount --verbose ${path}\` lists the processes that use it`;
       throw new ArchipelagoError('in-use', `${path} is in use: ${error.message}`, { cause: error, hint });
     });
   }
   await rm(note, { force: true });
 }
 
-/** Beside the device's record: the mount point, and the admin socket of the node that holds the volume. */
+/**
+ * Returns the path of a state file next to the device record: the mount point, or the admin socket of the node that
+ * opened the volume.
+ */
 function noteOf({ directory }: HostDevices, id: string, kind: 'mount' | 'node'): string {
   return join(directory, `${id}.${kind}`);
 }
 
-/** What is at the path must not disappear under a mount, and a file system is at one place. */
+/** Rejects a mount that would hide existing files, or mount the volume in a second place. */
 async function refuseUsed(
   devices: HostDevices,
   path: string,
@@ -122,10 +122,10 @@ async function refuseUsed(
     throw new ArchipelagoError('conflict', `volume '${name}' has ${there.fileSystem} on it, not ${fileSystem}`);
   }
   if (there !== null)
-    throw new ArchipelagoError('in-use', `${there.source} is mounted at ${path}`, { hint: 'name another directory' });
+    throw new ArchipelagoError('in-use', `${there.source} is mounted at ${path}`, { hint: 'choose another directory' });
   const [place] = mapped?.mounts ?? [];
   if (place !== undefined)
     throw new ArchipelagoError('in-use', `volume '${name}' is mounted at ${place}`, { hint: 'unmount it there first' });
   if ((await readdir(path)).length > 0)
-    throw new ArchipelagoError('in-use', `${path} is not empty`, { hint: 'name an empty directory, or a new one' });
+    throw new ArchipelagoError('in-use', `${path} is not empty`, { hint: 'choose an empty or new directory' });
 }

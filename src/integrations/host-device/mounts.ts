@@ -1,24 +1,24 @@
-/** What is mounted where, as this process sees it. */
+/** The mount table of this process's mount namespace. */
 import { readFile, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { run } from './programs.ts';
 
-/** As in the kernel. */
+/** The kernel's limit. */
 const MAX_SYMLINKS = 40;
 
 export interface Mount {
   readonly path: string;
   readonly fileSystem: string;
   /**
-   * MAJOR:MINOR of the file system, and what of it is seen there: the same for all places where one thing is mounted.
+   * MAJOR:MINOR of the file system. Together with `root`, it is equal for all mounts of the same directory or device.
    */
   readonly device: string;
   readonly root: string;
   /** The block device that the file system is on. */
   readonly source: string;
-  /** Of this mount, such as `ro` and `nosuid`. */
+  /** Per-mount options, such as `ro` and `nosuid`. */
   readonly options: readonly string[];
-  /** Of the file system, shared by all its mounts. */
+  /** Superblock options, shared by all mounts of the file system. */
   readonly superOptions?: readonly string[];
 }
 
@@ -40,19 +40,19 @@ export async function mounts(): Promise<Mount[]> {
   });
 }
 
-/** What is mounted there: the last one, where there are several. */
+/** Returns the topmost mount at a path, or null. */
 export async function mountAt(path: string): Promise<Mount | null> {
   const real = await realPath(path);
   return (await mounts()).findLast((mount) => mount.path === real) ?? null;
 }
 
 /**
- * The path as the mount table has it. The last component is never given to stat, which fails on a file system that has
- * shut down.
+ * Resolves a path as the mount table shows it. The last component is never passed to stat, which fails on a file system
+ * that has shut down.
  */
 export async function realPath(path: string, symlinksLeft = MAX_SYMLINKS): Promise<string> {
   const folder = await realpath(dirname(path)).catch((error: NodeJS.ErrnoException) => {
-    // Nothing is mounted where nothing is.
+    // A path that does not exist cannot be a mount point.
     if (error.code === 'ENOENT') return dirname(path);
     throw error;
   });
@@ -62,7 +62,7 @@ export async function realPath(path: string, symlinksLeft = MAX_SYMLINKS): Promi
   return target === null || symlinksLeft === 0 ? real : realPath(resolve(folder, target), symlinksLeft - 1);
 }
 
-/** `options` as `mount -o` takes them. */
+/** `options` are passed to `mount -o`. */
 export async function mount(
   source: string,
   path: string,
@@ -73,7 +73,7 @@ export async function mount(
   await run('mount', ...type, ...(options.length > 0 ? ['-o', options.join(',')] : []), source, path);
 }
 
-/** Takes away all that is mounted there. */
+/** Unmounts everything that is mounted at a path. */
 export async function unmount(path: string): Promise<void> {
   while ((await mountAt(path)) !== null) await run('umount', path);
 }

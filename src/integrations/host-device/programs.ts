@@ -1,4 +1,4 @@
-/** The system's own programs for devices and file systems. */
+/** Runs the system's tools for devices and file systems. */
 import { execFile } from 'node:child_process';
 import { ArchipelagoError } from '../../base/index.ts';
 
@@ -9,12 +9,12 @@ export interface Ended {
   readonly output: string;
 }
 
-/** To its end, whatever that is. */
+/** Runs a program to completion. A non-zero exit status is not an error. */
 export function tryRun(program: string, ...args: readonly string[]): Promise<Ended> {
   return new Promise((resolve, reject) => {
     execFile(program, args, { env: { ...process.env, LC_ALL: 'C' } }, (error, stdout, stderr) => {
       if (error !== null && typeof error.code !== 'number') {
-        const hint = error.code === 'ENOENT' ? 'install it on the host' : 'see the log of the host';
+        const hint = error.code === 'ENOENT' ? 'install it on the host' : "see the host's system log";
         reject(new ArchipelagoError('io-error', `${program} cannot be run: ${error.message}`, { hint, cause: error }));
       } else resolve({ status: Number(error?.code ?? 0), output: shortened((stdout + stderr).trim()) });
     });

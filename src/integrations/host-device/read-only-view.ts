@@ -9,7 +9,7 @@ import { run } from './programs.ts';
 import { readIfPresent } from './record.ts';
 import { userOf } from './users.ts';
 
-/** The same view each time, with the current size of the device. */
+/** Returns the view, creating it on first use, and updates it to the device's current size. */
 export async function attachReadOnlyView(directory: string, id: string, device: string): Promise<string> {
   const known = await viewOf(directory, id, device);
   if (known !== null) {
@@ -32,7 +32,7 @@ export async function detachReadOnlyView(directory: string, id: string, device: 
   await rm(noteOf(directory, id), { force: true });
 }
 
-/** Null also if the noted loop device has been reused for something else. */
+/** Returns the recorded loop device, or null if there is none or it has been reused for another file. */
 async function viewOf(directory: string, id: string, device: string): Promise<string | null> {
   const view = await readIfPresent(noteOf(directory, id));
   return view !== null && (await readIfPresent(`/sys/block/${basename(view)}/loop/backing_file`)) === `${device}\n`

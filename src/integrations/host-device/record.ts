@@ -1,5 +1,5 @@
 /**
- * What a keeper has written of its device: a file for each volume, with a name and a percent-encoded value in each
+ * Device records, written by the device helper: one file per volume, with a name and a percent-encoded value on each
  * line.
  */
 import { readdir, readFile } from 'node:fs/promises';
@@ -12,15 +12,15 @@ export interface DeviceRecord {
   readonly id: string;
   readonly name: string;
   readonly readOnly: boolean;
-  /** See `Attaching`. */
+  /** See `AttachRequest`. */
   readonly opening: number | null;
   readonly standsInFor: string | null;
   readonly driver: HostDeviceDriver;
-  /** Its path. */
+  /** Path of the block device. */
   readonly device: string;
-  /** The node that serves it: a socket's path, or HOST:PORT. */
+  /** NBD address of the serving node: a socket path or HOST:PORT. */
   readonly server: string;
-  /** The keeper's process, and when that began in clock ticks since boot. */
+  /** The helper's pid; `started` is its start time in clock ticks since boot. */
   readonly keeper: number;
   readonly started: string;
 }
@@ -35,7 +35,7 @@ export async function readRecords(directory: string): Promise<DeviceRecord[]> {
   return records.filter((record) => record !== null);
 }
 
-/** Null where there is none. */
+/** Returns null if the volume has no record. */
 export async function readRecord(directory: string, id: string): Promise<DeviceRecord | null> {
   const path = join(directory, id);
   try {
@@ -51,7 +51,7 @@ function parseRecord(text: string, path: string): DeviceRecord {
   const value = (name: string): string => {
     const encoded = values.get(name);
     if (encoded === undefined)
-      throw new ArchipelagoError('corrupt', `${path} is no record of a device: it has no ${name}`);
+      throw new ArchipelagoError('corrupt', `${path} is not a valid device record: it has no ${name}`);
     return decodeURIComponent(encoded);
   };
   return {
@@ -68,7 +68,7 @@ function parseRecord(text: string, path: string): DeviceRecord {
   };
 }
 
-/** Whether the keeper that wrote it lives. Another process may have its number by now. */
+/** Returns whether the record's helper is running. The start time guards against pid reuse. */
 export async function isKept({ keeper, started }: DeviceRecord): Promise<boolean> {
   const stat = await readFile(`/proc/${keeper}/stat`, 'latin1').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT' || error.code === 'ESRCH') return '';
@@ -78,7 +78,7 @@ export async function isKept({ keeper, started }: DeviceRecord): Promise<boolean
   return fields[0] !== 'Z' && fields[19] === started;
 }
 
-/** For the notes beside a record, and for files of the kernel. Null if the file does not exist. */
+/** Reads a state file or a kernel file. Returns null if it does not exist. */
 export function readIfPresent(path: string): Promise<string | null> {
   return readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return null;

@@ -9,7 +9,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 
 export type Ask = AdminClient['call'];
 
-/** Null if the volume does not exist. */
+/** Returns null if the volume does not exist. */
 export async function findVolume(ask: Ask, name: string): Promise<VolumeInfoView | null> {
   try {
     return await ask<VolumeInfoView>('GET', volumePath(name));
@@ -19,7 +19,7 @@ export async function findVolume(ask: Ask, name: string): Promise<VolumeInfoView
   }
 }
 
-/** Succeeds if the volume does not exist. */
+/** Removes a temporary volume. Succeeds if it does not exist. */
 export async function removeTemporary(ask: Ask, name: string): Promise<void> {
   const remove = () => ask('DELETE', `${volumePath(name)}${condition('ifExists', true)}`);
   await remove().catch(async (error: unknown) => {

@@ -1,4 +1,4 @@
-/** Who uses a block device of this host. */
+/** Finds the users of a block device on this host. */
 import { constants, type Stats } from 'node:fs';
 import { open, readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { mountContaining } from './mount-table.ts';
@@ -7,13 +7,13 @@ import { type Mount, mounts } from './mounts.ts';
 /** On these, stat blocks while their server is unresponsive. */
 const REMOTE_FILE_SYSTEMS = /^(fuse|nfs|cifs|smb|ceph|9p)/;
 
-/** Where it is mounted, as this process sees it. */
+/** Returns the device's mount points in this process's mount namespace. */
 export async function mountsOf(device: string): Promise<string[]> {
   const number = await numberOf(device);
   return (await mounts()).filter((mount) => mount.device === number).map(({ path }) => path);
 }
 
-/** Null when nobody uses it; else who does, for a message. */
+/** Describes a user of the device for an error message. Returns null if the device is unused. */
 export async function userOf(device: string): Promise<string | null> {
   const [mount] = await mountsOf(device);
   if (mount !== undefined) return `it is mounted at ${mount}`;
@@ -23,7 +23,7 @@ export async function userOf(device: string): Promise<string | null> {
     if (await hasOpen(pid, number, table)) return `${await nameOf(pid)} (pid ${pid}) has it open`;
   }
   return (await isClaimed(device))
-    ? 'the kernel uses it: for a mount that cannot be seen from here, as swap, or for another device'
+    ? 'the kernel uses it, for a mount in another namespace, as swap, or for another device'
     : null;
 }
 
@@ -35,14 +35,14 @@ export function isClaimed(device: string): Promise<boolean> {
   );
 }
 
-/** Null for a path where there is no device. */
+/** Returns MAJOR:MINOR, or null if the path does not exist. */
 async function numberOf(device: string): Promise<string | null> {
   const found = await stat(device).catch(whereGone);
   return found === null ? null : numberIn(found);
 }
 
 function numberIn({ rdev }: Stats): string {
-  // How Linux packs them: 12 bits of the major number between those of the minor one.
+  // Linux stores 12 bits of the major number between the two parts of the minor number.
   return `${(rdev >> 8) & 0xfff}:${(rdev & 0xff) | ((rdev >> 12) & 0xfff00)}`;
 }
 
@@ -63,7 +63,7 @@ async function nameOf(pid: string): Promise<string> {
   return ((await readFile(`/proc/${pid}/comm`, 'utf8').catch(whereGone)) ?? 'a process').trim();
 }
 
-/** Processes, and what they have open, end while one looks. */
+/** Ignores errors from processes and descriptors that disappear, or are inaccessible, during the scan. */
 function whereGone(error: NodeJS.ErrnoException): null {
   if (['ENOENT', 'ESRCH', 'ENXIO', 'ENODEV', 'EACCES', 'EPERM', 'ENOTCONN'].includes(error.code ?? '')) return null;
   throw error;
