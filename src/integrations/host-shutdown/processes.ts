@@ -36,7 +36,7 @@ export function hasFilesOn(mounts: readonly Mount[]): ProcessTest {
   };
 }
 
-/** By device number: a container has a device node of its own. */
+/** Matches by device number, because a container has its own device node. */
 export async function hasDeviceOpen(paths: readonly string[]): Promise<ProcessTest> {
   const nodes = await Promise.all(paths.map((path) => orNull(stat(path))));
   const devices = new Set(nodes.map((node) => node?.rdev));
@@ -47,7 +47,7 @@ export async function hasDeviceOpen(paths: readonly string[]): Promise<ProcessTe
   };
 }
 
-/** For file systems that the host has unmounted: the process has them in a mount namespace of its own. */
+/** Matches processes that keep a file system in their own mount namespace after the host has unmounted it. */
 export function hasMounted(mounts: readonly Mount[]): ProcessTest {
   const devices = new Set(mounts.map(({ device }) => device));
   return async (pid) => {

@@ -11,7 +11,7 @@ const UNMOUNT_ATTEMPTS = 5;
 export interface ReleaseOptions {
   readonly unmap: (device: MappedDevice) => Promise<unknown>;
   readonly clock: Clock;
-  /** Takes warnings. */
+  /** Receives warnings. */
   readonly report: (line: string) => void;
 }
 
@@ -32,7 +32,7 @@ export async function releaseDevices(
     }
   }
   if (failed.length > 0) {
-    // For what is stacked on a device, such as LVM or dm-crypt, and then for the device itself.
+    // Flush devices stacked on the volume, such as LVM or dm-crypt, and then the volume's own device.
     await attempt(options, 'sync');
     await attempt(options, 'sync', ...failed.map(({ device }) => device));
   }
@@ -43,7 +43,7 @@ async function unmountAll(devices: readonly MappedDevice[], options: ReleaseOpti
   const { clock, report } = options;
   const initial = await mountsOn(devices);
   if (initial.length === 0) return;
-  // First, so that closed files are safe even if a later step hangs.
+  // Sync first, so that closed files are durable even if a later step hangs.
   await attempt(options, 'sync', '--file-system', ...initial.map(({ path }) => path));
   let left = initial;
   for (let attempts = 0; attempts < UNMOUNT_ATTEMPTS && left.length > 0; attempts++) {
@@ -69,7 +69,7 @@ async function closeAll(devices: readonly MappedDevice[], options: ReleaseOption
   for (const loop of loops) await attempt(options, 'losetup', '--detach', loop);
 }
 
-/** The loop devices that are stacked on these devices, the topmost first. */
+/** Returns the loop devices stacked on these devices, topmost first. */
 async function loopsOn(paths: readonly string[]): Promise<string[]> {
   const loops: string[] = [];
   for (const path of paths) {
@@ -80,7 +80,7 @@ async function loopsOn(paths: readonly string[]): Promise<string[]> {
   return loops;
 }
 
-/** Including those of partitions, such as /dev/nbd0p1. */
+/** Returns the mounts of these devices and of their partitions, such as /dev/nbd0p1. */
 async function mountsOn(devices: readonly MappedDevice[]): Promise<Mount[]> {
   return (await mounts()).filter(({ source }) =>
     devices.some(({ device }) => source === device || source.startsWith(`${device}p`)),
