@@ -1,4 +1,4 @@
-/** What the original's `vlmc` took on its command line. */
+/** The command line of the original Archipelago's `vlmc`. */
 import { type ArgumentOptions, ArgumentParser } from 'argparse';
 
 export interface Given {
@@ -20,7 +20,7 @@ const argument = (name: string, help: string): Argument => [name, { help }];
 const DEVICE = argument('name', 'volume/device name');
 const VOLUME = argument('name', 'volume name');
 
-/** For maps of its version 0. There are none here, and scripts may ask for them all the same. */
+/** Options for the original's version 0 maps. Those do not exist here, but scripts may still pass the options. */
 const VERSION_0: readonly Argument[] = [
   ['-v0', '--assume_v0', { action: 'store_true', help: 'accepted, and without a meaning here' }],
   ['--v0_size', { type: 'int', nargs: '?', help: 'likewise' }],
@@ -58,7 +58,7 @@ const COMMANDS: Readonly<Record<string, readonly [help: string, ...Argument[]]>>
   hash: ['hash snapshot', argument('name', 'snapshot name'), ...VERSION_0],
 };
 
-/** Says what is wrong as Python 2 did. */
+/** Reports errors in the wording of Python 2's argparse. */
 class Parser extends ArgumentParser {
   override error(message: string): void {
     const isMissing = message.startsWith('the following arguments are required');
@@ -66,7 +66,7 @@ class Parser extends ArgumentParser {
   }
 }
 
-/** Ends the process with 2 where they are wrong, and with 0 after `--help`. */
+/** Parses the arguments. Exits with 2 on a usage error, and with 0 after `--help`. */
 export function parseArguments(words: readonly string[]): Given {
   const parser = new Parser({ prog: 'vlmc', description: 'vlmc tool', color: false });
   parser.add_argument('-c', '--config', {

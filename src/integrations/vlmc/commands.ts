@@ -1,6 +1,5 @@
 /**
- * What the commands of the original's `vlmc` do here, and print. Their complaints are its own, word for word: scripts
- * look for them.
+ * The `vlmc` commands. Their output and error messages match the original's word for word, because scripts parse them.
  */
 
 import type { CloneView, LockView, UriView, VolumeInfoView, VolumeView } from '../../api/admin.ts';
@@ -13,7 +12,7 @@ import { hashOf } from './hash.ts';
 
 const MIB = 1 << 20;
 const MIN_NAME_LENGTH = 6;
-/** Names that it needed for itself. */
+/** Names that the original reserved for internal use. */
 const RESERVED = /^archip_|_lock$|_[\da-f]{16}/;
 
 export interface Tools {
@@ -22,7 +21,7 @@ export interface Tools {
   readonly warn: (text: string) => void;
 }
 
-/** Resolves to what it prints. */
+/** Resolves to the command's standard output. */
 type Command = (given: Given, tools: Tools) => Promise<string>;
 
 export const COMMANDS: Readonly<Record<string, Command>> = {
@@ -84,7 +83,7 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     const { device } = await attached().catch((error: unknown) =>
       Promise.reject(failure(`${name}: Cannot map volume '${name}'.`, error)),
     );
-    // There it has always been.
+    // The original prints the device on standard error too.
     warn(`${device}\n`);
     return '';
   },
@@ -146,7 +145,7 @@ async function remove({ name }: Given, { ask, devices }: Tools): Promise<string>
   return '';
 }
 
-/** Of the node that is asked, as the original's were of a host. */
+/** Opens and locks belong to the local node, as the original's belonged to a host. */
 function holding(operation: string, body: object | undefined, done: string): Command {
   return async ({ name }, { ask }) => {
     checkLength(name);
@@ -156,7 +155,7 @@ function holding(operation: string, body: object | undefined, done: string): Com
   };
 }
 
-/** What was open was locked there, so this ends both. */
+/** In the original an open volume was also locked, so this releases both. */
 async function unlock(ask: Tools['ask'], name: string, force: boolean): Promise<void> {
   const { hold } = await ask<VolumeInfoView>('GET', volumePath(name));
   if (hold.mode === 'exclusive' || hold.mode === 'shared') {

@@ -1,6 +1,6 @@
 /**
- * The hash of an image as the original and Pithos have it: SHA-256 of each block without the zeros at its end, and of
- * these a Merkle tree, whose leaves are filled up with zeros to a power of two.
+ * The image hash of the original Archipelago and Pithos: a Merkle tree over the SHA-256 of each block without its
+ * trailing zeros. The leaves are padded with zero hashes to a power of two.
  */
 import { createHash } from 'node:crypto';
 import type { NbdClient } from '../../gateway/nbd/client.ts';

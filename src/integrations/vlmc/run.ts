@@ -1,6 +1,6 @@
 /**
- * `vlmc`: the original Archipelago's tool for volumes, for scripts that call it. Prints complaints where it did, and
- * why, which it did not, on standard error.
+ * `vlmc`: the original Archipelago's volume tool, for existing scripts. Errors go to standard output, as in the
+ * original; their cause, which the original omitted, goes to standard error.
  */
 
 import type { AdminClient } from '../../api/client.ts';
@@ -11,7 +11,7 @@ import { openHostDevices } from '../host-device/host-devices.ts';
 import { parseArguments } from './arguments.ts';
 import { COMMANDS, type Tools } from './commands.ts';
 
-/** What Python makes of -1. */
+/** The status of Python's `sys.exit(-1)`. */
 const FAILED = 255;
 
 /** Resolves to the exit status. */
