@@ -1,16 +1,16 @@
 /**
- * How long a writer at another node waits when the owner of its volume dies or stands still, and how long 500 volumes
- * of a dead node take.
+ * Failover time: the I/O pause after an owner is killed or paused, and the takeover of 500 volumes.
  *
- * `owner`: SIGKILL and SIGSTOP of the owner in turns, `--runs N` (default 50), in half of them it leads the cluster; a
- * run is the longest time without an answer at a node that stays, so the lease, the election and the takeover are in
- * it. In a run with SIGSTOP the owner has a writer of its own: what it had taken from that one when it stopped, and
- * what arrived since, it writes when it goes on, into files that were its own. These late writes are counted there; the
- * run is done again if there were none. None of them may be in a file that a map names; afterwards the node forwards,
- * all nodes read the same, and the map is in order. Nothing comparable exists here as a peer: what RBD needs is in the
- * literature, 30 s. `many`: 500 volumes of a node that is killed, each with a client at another node that writes.
+ * `owner` alternates SIGKILL and SIGSTOP of the owner, which is also the Raft leader in half of the runs. A run
+ * measures the longest gap between acknowledgements at a surviving node, so it includes the lease, the election and the
+ * takeover. With SIGSTOP the owner has its own writer, whose pending writes land in the old files when the owner
+ * resumes. The benchmark counts these late writes, and repeats a run without any. No late write may be in a file that
+ * the map refers to. Afterwards all nodes must read the same data, and the map must pass its check. `bench/rados.ts`
+ * compares the takeover with librbd.
  *
- * Arguments: `--case a,b` picks (owner, many); `--runs N`; `--volumes N` (default 500).
+ * `many` kills a node with 500 volumes, each with a writer at another node.
+ *
+ * Arguments: `--case a,b` (owner, many); `--runs N` (default 50); `--volumes N` (default 500).
  */
 import { parseArgs } from 'node:util';
 import { measureMany } from './failover/many.ts';

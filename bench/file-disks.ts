@@ -1,12 +1,11 @@
 /**
- * Disks out of a stored image of 2 GiB, beside `qemu-img create` with a backing file: time, room in the store, and how
- * soon a machine speaks that has one.
+ * Clones of a 2 GiB image object, compared with `qemu-img create` on a backing file: time, space and VM boot time.
  *
- * The image is uploaded by the `swift` client. The first disk of it is told apart, since the file is looked at for
- * that. A clone is timed as a platform asks for it, over a node's socket, and as the whole command. The machine has
- * Debian's kernel, a busybox and the disk, and its time begins with the command that makes the disk. Needs QEMU,
- * `python3-swiftclient` and Debian's packages within reach. Arguments: `--size M` in MiB (default 2048), `--clones N`
- * (default 20).
+ * The `swift` client uploads the image. The first clone is reported separately, because it inspects the object. A clone
+ * is timed as one API request and as a whole CLI command. The VM has Debian's kernel, busybox and the cloned disk; its
+ * boot time starts with the clone command. Needs QEMU, `python3-swiftclient` and access to Debian's packages.
+ *
+ * Arguments: `--size M` in MiB (default 2048), `--clones N` (default 20).
  */
 import { spawn } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
@@ -89,7 +88,7 @@ async function upload(cluster: BenchCluster, image: string): Promise<void> {
   ]);
 }
 
-/** In seconds. */
+/** Returns the seconds until the VM prints its first line. */
 async function firstLine(directory: string, cluster: BenchCluster): Promise<number> {
   const packages = join(directory, 'linux');
   mkdirSync(packages);

@@ -1,8 +1,8 @@
 /**
- * How long Ganeti waits for a repeated `attach`, which it runs before almost everything that it does with a disk.
+ * Latency of a repeated Ganeti `attach`, which Ganeti runs before almost every disk operation.
  *
- * Beside it `archipelago volume uri`, which prints the same address, and an empty program for the same Python: below
- * that no provider can be. All three by turns, `--runs N` (default 100); the results are medians.
+ * The peers are `archipelago volume uri`, which prints the same URI, and an empty Python program, which is the lower
+ * bound for any provider. The three alternate for `--runs N` (default 100), and the results are medians.
  */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { type Bar, figure, percentile } from './support/figures.ts';
 import { inDirectory, run as runProgram, withCluster } from './support/processes.ts';
 
 const DISK = 'disk';
-/** On an idle machine. */
+/** The target on an idle machine. */
 const BAR: Bar = { of: 'ours', limit: 50 };
 
 export async function run(args: readonly string[]): Promise<BenchResult[]> {

@@ -1,11 +1,12 @@
 /**
- * Collection by itself: how fast it lists and removes, on the file store beside `rm -rf`, and how its memory grows with
- * the objects.
+ * Garbage collection: scan and delete rates compared with `rm -rf`, and memory use by number of objects.
  *
- * Half of the objects are in use, in a map of their own; the other half is dead. Memory is what lives in the heap and
- * its buffers at most, program included, looked at every few thousand names. What `volume rm` and guests see of it is
- * in `maps --only remove`. Arguments: `--objects N` (default 200000), which is compared with a tenth of it; `--store
- * rados` for a Ceph cluster of its own, where nothing comparable exists.
+ * A map refers to half of the objects, and the other half is garbage. Memory is the peak of the heap and its buffers,
+ * including the program, sampled every few thousand objects. `maps --only remove` measures the effect on `volume rm`
+ * and on guest I/O.
+ *
+ * Arguments: `--objects N` (default 200000), which is compared with a tenth of N; `--store rados` starts a Ceph
+ * cluster, and has no peer.
  */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -33,16 +34,16 @@ const OTHER_VOLUME = 2 as VolumeId;
 const CONTENT = Buffer.from('x');
 const PARALLEL = 64;
 const LOOK_EVERY = 4096;
-/** At most this much more memory for ten times the objects. */
+/** The allowed memory growth for ten times the objects. */
 const GROWTH_BYTES = 8 << 20;
 
 setFlagsFromString('--expose-gc');
 const collectHeap = runInNewContext('gc') as () => void;
 
-/** A store with as many objects of either generation. */
+/** A store with equally many live and dead objects. */
 interface Filled {
   readonly store: BlockStore;
-  /** Objects of one generation that the peer removes in a second. */
+  /** The objects that the peer deletes per second. */
   readonly peerPerSecond: number | null;
 }
 
@@ -98,7 +99,7 @@ async function fillRados({ atEnd, signal }: Undoing, objects: number): Promise<F
   const directory = mkdtempSync(join(tmpdir(), 'bench-'));
   atEnd(() => stopCeph(directory, true));
   const store = await openAt(newPlace(await startCeph({ directory, osds: 1 })));
-  // Of another volume: the map's is taken over below.
+  // Uses another volume, because the map's volume is taken over below.
   const { store: volume } = await store.takeOver(OTHER_VOLUME, 1 as Epoch, true);
   let made = 0;
   const worker = async () => {
@@ -134,7 +135,7 @@ async function measure({ store, peerPerSecond }: Filled, objects: number) {
   watched.remove = (kind, names) => {
     if (collection.progress.listed >= looked) {
       looked += LOOK_EVERY;
-      // Buffers that the first one finds to be garbage, as those of the logs, are counted until the next.
+      // Buffers that the first run finds unreachable, such as those of the logs, are counted until the second.
       collectHeap();
       collectHeap();
       peakBytes = Math.max(peakBytes, liveBytes());
@@ -161,7 +162,7 @@ async function measure({ store, peerPerSecond }: Filled, objects: number) {
   return { objectsPerSecond: objects / 2 / seconds, peerPerSecond, peakBytes };
 }
 
-/** Makes a map of the live objects, durable and folded. */
+/** Creates a durable, checkpointed map of the live objects. */
 async function mapObjects(store: BlockStore, count: number): Promise<void> {
   const takeover = await store.takeOver(VOLUME, 1 as Epoch, true);
   const naming = { generation: LIVE };
@@ -186,7 +187,7 @@ async function mapObjects(store: BlockStore, count: number): Promise<void> {
 }
 
 function liveBytes(): number {
-  // Buffers are part of what is external.
+  // `external` includes the buffers.
   const { heapUsed, external } = process.memoryUsage();
   return heapUsed + external;
 }

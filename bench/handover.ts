@@ -1,16 +1,16 @@
 /**
- * The pause that a writer sees when its volume moves: 4 KiB random writes at depth 16 under `volume migrate`, and a
- * guest on QEMU.
+ * The I/O pause during a handover: 4 KiB random writes at depth 16 under `volume migrate`, and a QEMU guest.
  *
- * `moves`: a volume of 1 TiB with data in 100,000 blocks, three daemons, `file` store. The writer stays attached to one
- * node while the volume goes to another node and comes back, so half of the moves leave it forwarding, the other half
- * serve it at home. The pause of a move is the longest time between two answers, from just before `migrate` is asked
- * for until shortly after it is done. Beside it stands the longest time between two answers in as long a time without a
- * move: the machine's share in it. Nothing comparable exists as a peer. `qemu`: a guest that writes and syncs sector
- * after sector is migrated live; peer: two QEMUs on one nbdkit, where no ownership has to move.
+ * `moves` uses a 1 TiB volume with data in 100,000 blocks, on three nodes with the `file` store. The writer stays
+ * attached to one node while the volume moves away and back, so it is forwarded after half of the moves. The pause is
+ * the longest gap between acknowledgements, from just before the `migrate` request until shortly after its response.
+ * The baseline is the longest gap in an equally long window without a move. There is no comparable peer.
  *
- * Arguments: `--case a,b` picks (moves, qemu); `--moves N` (default 200); `--blocks N` (default 100000, which take a
- * minute or two to write); `--migrations N` of the guest (default 10).
+ * `qemu` live-migrates a guest that writes and syncs one sector after another. The peer is two QEMUs on one nbdkit,
+ * where no ownership moves.
+ *
+ * Arguments: `--case a,b` (moves, qemu); `--moves N` (default 200); `--blocks N` (default 100000, which take a minute
+ * or two to write); `--migrations N` of the guest (default 10).
  */
 import { parseArgs } from 'node:util';
 import { measureGuest } from './handover/guest.ts';

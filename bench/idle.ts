@@ -1,8 +1,7 @@
 /**
- * Three idle nodes: memory (PSS, children included) and CPU of each over a minute, and the time from `up` to the first
- * served read.
+ * Idle cost of three nodes: memory (PSS, with children) and CPU over a minute, and the time to the first read.
  *
- * `ours` is the figure, `peer` the bar that it has to stay under. Argument: `--seconds N` (default 60).
+ * `ours` is the measurement, and `peer` its upper limit. Argument: `--seconds N` (default 60).
  */
 import { globSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +13,7 @@ import { BenchCluster, type ClusterNode, run as execute, inDirectory, sleep } fr
 
 const BARS = { pssMib: 200, cpuPercent: 2, startSeconds: 5 };
 
-/** The processes of a node: its control process leads a group. */
+/** Returns the processes of a node. Its control process is their process group leader. */
 function pidsOf(node: ClusterNode): number[] {
   const pids: number[] = [];
   for (const file of globSync('/proc/[0-9]*/stat')) {
@@ -23,7 +22,7 @@ function pidsOf(node: ClusterNode): number[] {
       const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
       if (Number(fields[2]) === node.pid) pids.push(Number(file.split('/')[2]));
     } catch {
-      // It ended while we looked.
+      // The process exited during the scan.
     }
   }
   return pids;

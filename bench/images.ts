@@ -1,10 +1,10 @@
 /**
- * Images in and out, beside `qemu-img convert` into and out of the same kind of volume: 10 GiB with 1 GiB of data, as
- * raw files and as qcow2.
+ * Import and export of a 10 GiB image with 1 GiB of data, raw and qcow2, compared with `qemu-img convert`.
  *
- * Each import has a new volume, and each copy ends synced, those of qemu-img by its cache mode `writeback`. A pair is
- * taken one right after the other, and the first of them in turn. Arguments: `--data M` and `--size M` in MiB (default
- * 1024 and 10240), `--rounds N` (default 3).
+ * Both use the same kind of volume. Each import has a new volume, and each copy ends with a sync (qemu-img uses the
+ * cache mode `writeback`). The two runs of a pair are consecutive, and their order alternates.
+ *
+ * Arguments: `--data M` and `--size M` in MiB (default 1024 and 10240), `--rounds N` (default 3).
  */
 import { rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -115,7 +115,7 @@ async function exports({ cluster, directory }: Scene, format: string, round: num
   return pair;
 }
 
-/** In seconds. */
+/** Runs both steps in the order of this round, and returns their seconds. */
 async function inTurn(round: number, steps: Readonly<Record<'ours' | 'peer', () => Promise<unknown>>>): Promise<Pair> {
   const taken = { ours: 0, peer: 0 };
   for (const who of round % 2 === 0 ? (['ours', 'peer'] as const) : (['peer', 'ours'] as const)) {

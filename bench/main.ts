@@ -1,11 +1,11 @@
 /**
- * `npm run bench -- NAME`: runs `bench/NAME.ts`, whose `run(args)` prints what it likes and returns its results.
- * Without NAME, lists them.
+ * `npm run bench -- NAME` runs `bench/NAME.ts`, whose `run(args)` prints its progress and returns its results. Without
+ * NAME, it lists the benchmarks.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** One of the results in the last line's JSON. `peer` and `ratio` are null where nothing comparable exists. */
+/** One result in the JSON of the last line. `peer` and `ratio` are null if there is no comparable program. */
 export interface BenchResult {
   readonly case: string;
   readonly ours: number;
@@ -23,7 +23,7 @@ const names = readdirSync(import.meta.dirname, { withFileTypes: true })
   .map((entry) => entry.name.slice(0, -'.ts'.length))
   .sort();
 
-/** The first line of the comment at the head of the file. */
+/** Returns the first line of the file's header comment. */
 function summaryOf(name: string): string {
   const text = readFileSync(join(import.meta.dirname, `${name}.ts`), 'utf8');
   return /^\/\*\*\s*\**\s*(.*?)\s*(\*\/|\n)/.exec(text)?.[1] ?? '';

@@ -1,12 +1,13 @@
 /**
- * Snapshots and clones of any size, first writes to clones, deep chains, opening, removing, and bytes of map a block.
+ * Maps: snapshot and clone latency, first writes to clones, deep chains, opening, removal, and bytes per block.
  *
- * Cases with daemons run against three of them on this host, as `up` starts them, through the admin socket and NBD of
- * the node that owns the volume; those of the map itself run in this process, on the file store. Beside each figure
- * stands the bar that it is held to. Peers are qcow2 files under qemu-nbd, with a backing file where ours is a clone. A
- * ratio is that of the middle pair of several, each taken one right after the other. All takes less than ten minutes on
- * a quiet machine. Arguments: `--only a,b` picks (snapshot, first-write, depth, open, remove, bytes); `--depth N` for a
- * chain of clones other than 1000 deep, `--blocks N` for a volume to remove of other than 100,000.
+ * Cases with daemons use a local three-node cluster, through the admin socket and NBD of the volume's owner. Cases of
+ * the map itself run in this process, on the file store. Each figure is printed with its target. The peers are qcow2
+ * files under qemu-nbd, with a backing file in place of a clone. A ratio is that of the median pair, and the two runs
+ * of a pair are consecutive. The whole benchmark takes less than ten minutes on an idle machine.
+ *
+ * Arguments: `--only a,b` (snapshot, first-write, depth, open, remove, bytes); `--depth N` of the clone chain (default
+ * 1000); `--blocks N` of the removed volume (default 100000).
  */
 import { parseArgs } from 'node:util';
 import type { BenchResult } from './main.ts';
@@ -51,7 +52,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
   const results: BenchResult[] = [];
   for (const name of picked) {
     const began = performance.now();
-    // What one case leaves behind is not the next one's to collect.
+    // Each case has its own directory, so it does not collect the garbage of the previous one.
     results.push(...(await inDirectory((directory) => (CASES[name] as Case)(directory, sizes))));
     note(`  '${name}' took ${Math.round((performance.now() - began) / 1000)} s`);
   }

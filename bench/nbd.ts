@@ -1,10 +1,11 @@
 /**
- * NBD on the owner and through a forwarding node, beside qemu-nbd on a raw file and nbdkit memory: 4 KiB random, 1 MiB
- * sequential.
+ * NBD IOPS and throughput at the owner and through a forwarding node, compared with qemu-nbd and nbdkit.
  *
- * Each case runs ours and both peers in turn, several times; quoted are medians, and the ratio to qemu-nbd's on a raw
- * file in the same state, written before or fresh. `file` store; all of it in the page cache, as a disk that a machine
- * has just written is. Arguments: `--seconds N` for one run (default 3), `--turns N` (default 3).
+ * qemu-nbd serves a raw file, and nbdkit serves memory. Each case alternates between Archipelago and both peers. The
+ * results are medians, and ratios to qemu-nbd on a file in the same state: written before, or fresh. The store is
+ * `file`, and all data is in the page cache.
+ *
+ * Arguments: `--seconds N` per run (default 3), `--turns N` (default 3).
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -129,7 +130,7 @@ export async function run(args: readonly string[]): Promise<BenchResult[]> {
 
 interface Peers {
   readonly qemu: QemuNbd;
-  /** qemu-nbd on a file that was written before. */
+  /** The URI of qemu-nbd on a file that was written before. */
   readonly written: string;
   readonly nbdkit: string;
 }
@@ -164,10 +165,7 @@ export async function makeVolume(cluster: BenchCluster, name: string): Promise<v
   await cluster.cli(0, 'volume', 'create', name, '--size', SIZE);
 }
 
-/**
- * A volume follows the first write of a client, unless another one at its owner has written and is still there. So one
- * is, and does no more.
- */
+/** A volume follows a client's first write, unless a writer is attached at the owner. This idle writer pins it. */
 export async function ownedByFirst<Result>(
   cluster: BenchCluster,
   name: string,
@@ -175,20 +173,21 @@ export async function ownedByFirst<Result>(
 ): Promise<Result> {
   await cluster.cli(0, 'volume', 'migrate', name, '--to', (cluster.nodes[0] as { name: string }).name);
   return withNbd(cluster.uri(0, name), async (client) => {
-    // Of a new volume it leaves nothing.
+    // Zeroing allocates nothing in a new volume.
     await client.zero(0, SUB_BLOCK_BYTES);
     return body();
   });
 }
 
-/** Each beside qemu-nbd on a file in the same state. */
+/** Compares each result with qemu-nbd on a file in the same state. */
 function compare(load: Load, figures: ReadonlyMap<string, number[]>): BenchResult[] {
   return [...figures].map(([name, values]) => {
     const ours = median(values);
     const peer = median(figures.get(name.endsWith('fresh') ? 'qemu-nbd, fresh' : 'qemu-nbd, written') ?? []);
     const ratio = ours / peer;
     process.stdout.write(
-      `${load.name.padEnd(26)} ${name.padEnd(20)} ${Math.round(ours).toString().padStart(8)} ${load.unit}  ${ratio.toFixed(2)} × qemu-nbd\n`,
+      `${load.name.padEnd(26)} ${name.padEnd(20)} ${Math.round(ours).toString().padStart(8)} ${load.unit}  ` +
+        `${ratio.toFixed(2)} × qemu-nbd\n`,
     );
     return {
       case: `${load.name}: ${name}`,

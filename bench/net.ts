@@ -1,7 +1,8 @@
 /**
- * Links beside a plain node:net echo, in one run and on one event loop per side: operations per second of small
- * requests, throughput of large ones. `npx node bench/net.ts [seconds per case [part of a case's name]]`; the last line
- * is JSON.
+ * Links between nodes, compared with a plain node:net echo: small requests per second, and large ones' throughput.
+ *
+ * Each side has one event loop. Usage: `npx node bench/net.ts [seconds per case [part of a case's name]]`. The last
+ * line is JSON.
  */
 import { fork } from 'node:child_process';
 import { createConnection, createServer, type Socket } from 'node:net';
@@ -32,7 +33,9 @@ const clock: Clock = {
   },
 };
 
-/** Runs `start` again for each one that is done, until the time is over. Each `start` calls `done` once. */
+/**
+ * Starts one request, and calls `done` once. The benchmark starts another for each completion, until its time is over.
+ */
 type Start = (payload: Uint8Array, done: () => void) => void;
 
 function measure({ bytes, depth, unit }: Case, start: Start): Promise<number> {
@@ -53,7 +56,7 @@ function measure({ bytes, depth, unit }: Case, start: Start): Promise<number> {
   });
 }
 
-/** The other process: takes payloads and answers with four bytes, through a link and over a plain socket. */
+/** The server process. It acknowledges each payload with four bytes, over a link and over a plain socket. */
 async function serve(): Promise<void> {
   const host = await startHost();
   host.handle('bulk', {
@@ -163,7 +166,9 @@ async function main(): Promise<void> {
     const ours = await measure(item, overLink(link));
     const { user, system } = process.cpuUsage(cpu);
     const operations = (ours * SECONDS) / (item.unit === 'MB/s' ? item.bytes / 1e6 : 1);
-    const line = `ours ${ours.toFixed(0)} ${item.unit}, node:net ${peerResult.toFixed(0)}, ${((user + system) / operations).toFixed(1)} us CPU each at the sender`;
+    const line =
+      `ours ${ours.toFixed(0)} ${item.unit}, node:net ${peerResult.toFixed(0)}, ` +
+      `${((user + system) / operations).toFixed(1)} us CPU each at the sender`;
     process.stdout.write(`${item.name}: ${line}\n`);
     results.push({
       case: item.name,

@@ -1,16 +1,15 @@
 /**
- * Objects over HTTP, beside another program that keeps what it has acknowledged on the same disk: requests a second,
- * and CPU time of all server processes for one, beyond what they use at rest.
+ * Object requests per second and server CPU time per request, compared with Swift or the Ceph Object Gateway.
  *
- * The peer is OpenStack Swift with one copy (`apt-get install python3-swift memcached`). With `--store rados` it is
- * Ceph's own gateway (`apt-get install radosgw`), and both are on one Ceph cluster, whose time counts for who has the
- * turn. Each case runs for `--seconds` (3) on one system and then on the other, `--turns` (3) times; the results are of
- * the middle pair. 16 requests are under way at a time, of the large ones 2. `--only NAME` runs the cases whose name
- * has it.
+ * The peer is OpenStack Swift with one replica on the same disk (`apt-get install python3-swift memcached`). With
+ * `--store rados` it is radosgw (`apt-get install radosgw`) on the same Ceph cluster, whose CPU time counts for the
+ * system under test. CPU time excludes idle use. Each case runs for `--seconds` (3) on each system, `--turns` (3)
+ * times, and the results are those of the median pair. 16 requests are in flight, or 2 large ones. `--only NAME` runs
+ * the cases whose names contain NAME.
  *
- * `--only growth` compares with nobody: what a name more, a PUT and a list cost with 10 thousand, 100 thousand and a
- * million files, and the memory of the data process. It takes minutes. `--only disks` neither: how long the slowest of
- * a hundred I/Os of a guest takes beside a thousand slow clients, 64 that upload and one that lists, and without them.
+ * Two cases have no peer. `--only growth` measures an index entry, a PUT, a listing and the data process's memory at
+ * 10,000, 100,000 and 1,000,000 objects, and takes minutes. `--only disks` measures a guest's p99 latency with and
+ * without 1,000 slow clients, 64 uploaders and one client that lists.
  */
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -35,9 +34,9 @@ const IDLE_MS = 5000;
 interface System {
   readonly client: ObjectClient;
   readonly pids: () => readonly number[];
-  /** Of a processor, while nobody asks for anything. */
+  /** CPU use without requests, in cores. */
   readonly idle: number;
-  /** Objects that were put for a case, for the next ones. */
+  /** The number of objects that earlier cases have uploaded, which later cases use. */
   made: number;
 }
 
@@ -50,12 +49,10 @@ interface Case {
   readonly name: string;
   readonly parallel: number;
   readonly besideSwift: Bars;
-  /** Of requests a second. */
+  /** The target for requests per second. */
   readonly besideRadosgw: Bar;
   readonly work: (system: System, place: number) => Promise<unknown>;
-  /**
-   * What has to be done for each place before, unmeasured: then a turn has `PREPARED` requests, however long they take.
-   */
+  /** Unmeasured preparation for each object. With it, a run has `PREPARED` requests, however long they take. */
   readonly before?: Case['work'];
 }
 
@@ -156,7 +153,7 @@ async function besideSwift(directory: string, compareAll: CompareAll): Promise<B
   ).finally(swift.stop);
 }
 
-/** The cluster's own work is part of each request, and is done for one of both at a time. */
+/** Ceph's CPU time is part of each request. Only one of the two systems is under load at a time. */
 async function besideRadosgw(directory: string, compareAll: CompareAll): Promise<BenchResult[]> {
   const ceph = join(directory, 'ceph');
   try {
@@ -187,7 +184,7 @@ async function prepare({ authUrl, key, pids }: Door): Promise<System> {
       await client.signIn(authUrl, USER, key);
       break;
     } catch (error) {
-      // It is starting.
+      // The server is still starting.
       if (tries === 0) throw error;
       await sleep(200);
     }
@@ -197,7 +194,7 @@ async function prepare({ authUrl, key, pids }: Door): Promise<System> {
     await Promise.all(Array.from({ length: 10 }, (_, place) => client.ask('PUT', `listed/name ${at + place}`, SMALL)));
   await client.ask('PUT', 'large/0', LARGE);
   await client.ask('PUT', 'small/0', SMALL);
-  // What is left to do after the start and these uploads.
+  // Lets the background work of the startup and of these uploads finish.
   await sleep(IDLE_MS);
   const before = usedSeconds(pids);
   await sleep(IDLE_MS);

@@ -1,18 +1,17 @@
 /**
- * Volumes on Ceph beside librbd and beside `qemu-nbd rbd:`, on one real cluster of one OSD in one run: I/O, clones,
- * takeover, boot storm, CPU.
+ * Volumes on Ceph, compared with librbd and `qemu-nbd rbd:`: I/O, clones, takeover, boot storm and CPU time.
  *
- * `io`: 4 KiB random at depth 1 and 16 and 1 MiB sequential on what was written before, and first writes to what was
- * not. `clone`: making snapshots and clones, and first writes to a clone. `takeover`: SIGKILL of the owner, as a writer
- * at another node sees it; librbd's own takes half a minute and is run once. `boot`: 32 clones of one image read at
- * once on one node, and how much of that the OSD is asked for, by its own counters. `cpu`: of the process that serves,
- * for an operation. Ours are three daemons with `--store rados`. Peers take turns with ours on the same OSD; quoted are
- * medians, with the bar beside each figure that has one. Everything is on this host, so its processors are shared with
- * the OSD.
+ * - `io`: 4 KiB random I/O at depth 1 and 16 and 1 MiB sequential I/O on written data, and first writes.
+ * - `clone`: snapshot and clone latency, and first writes to a clone.
+ * - `takeover`: the I/O pause at another node after SIGKILL of the owner. librbd takes half a minute, and runs once.
+ * - `boot`: 32 clones of one image are read at once on one node. The OSD's counters show how much it served.
+ * - `cpu`: CPU time per operation of the serving process.
  *
- * Needs Ceph, QEMU's driver for RBD and root (`npm run setup:host`). All takes about eight minutes. Arguments: `--only
- * a,b` picks (io, clone, takeover, boot, cpu); `--seconds N` for one run of fio (default 2), `--turns N` (default 3),
- * `--runs N` of takeovers (default 8).
+ * Three nodes and the peers alternate on one real cluster with one OSD, which shares this host's CPUs. The results are
+ * medians, with their targets. Needs Ceph, QEMU's RBD driver and root (`npm run setup:host`), and about eight minutes.
+ *
+ * Arguments: `--only a,b`; `--seconds N` per fio run (default 2); `--turns N` (default 3); `--runs N` of takeovers
+ * (default 8).
  */
 import { parseArgs } from 'node:util';
 import type { BenchResult } from './main.ts';

@@ -1,16 +1,16 @@
 /**
- * Commits of a Raft group of three with fsync, beside a three-member etcd on the same disk in the same run: 128-byte
- * values, 1 and 64 clients.
+ * Raft commit throughput and latency of three members with fsync, compared with etcd: 128-byte values, 1 and 64
+ * clients.
  *
- * Ours is a small service of registers: three processes, each a `RaftNode` over links of `src/net` (authenticated and
- * encrypted) with its log in LevelDB and every batch synced. etcd runs with its default settings but for names,
- * directories and ports, and without TLS. Each system is driven at its leader by a client process of its own over
- * loopback, ours over TCP, etcd by its gRPC API. Both run all the time; the client's load goes to one and the other in
- * turn, and each turn begins with the other one.
+ * Our side is a small key-value service of three processes. Each is a `RaftNode` over the authenticated, encrypted
+ * links of `src/net`, and syncs every batch of its LevelDB log. etcd has three members on the same disk, with default
+ * settings and without TLS. A separate client process drives each leader over loopback: ours over TCP, etcd over gRPC.
+ * Both systems run throughout. The load alternates between them, and so does the order within a pair. The results are
+ * medians.
  *
- * `--turns` (5) pairs of `--seconds` (5) each; `--connections` (2) at most for the clients: with more, both systems are
- * slower, and etcd's client takes a larger share of the processors. Reported are medians. `--clients N` runs that case
- * alone and `--only ours|etcd` one system, for profiles.
+ * Arguments: `--turns` (5) pairs of `--seconds` (5) each. `--connections` (2) limits the clients' connections; more
+ * slow both systems down, and give etcd's client a larger share of the CPUs. `--clients N` and `--only ours|etcd`
+ * select one case or one system, for profiling.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -23,19 +23,19 @@ import type { Load, Measured } from './support/raft/load.ts';
 import type { Hello, Start } from './support/raft/register-node.ts';
 
 const VALUE_BYTES = 128;
-/** The larger first: until then the engine has not compiled what both need. */
+/** The larger case runs first, and warms up the JIT compiler for both. */
 const CLIENTS = [64, 1];
 const SYSTEMS = ['ours', 'etcd'] as const;
 type System = (typeof SYSTEMS)[number];
 
 interface Target {
-  /** Where the leader takes clients now. */
+  /** Returns the client address of the current leader. */
   leader(): Promise<string>;
   readonly pids: readonly number[];
   stop(): Promise<void>;
 }
 
-/** A measurement with what the three servers used meanwhile. */
+/** A measurement with the CPU time of the three servers. */
 type Sample = Measured & { readonly serverCpuUsPerCommit: number };
 
 async function ask<Reply>(child: ChildProcess, message: object | string | null): Promise<Reply> {
@@ -72,7 +72,7 @@ async function startOurs(directory: string): Promise<Target> {
   };
 }
 
-/** User and system time of a process in microseconds, all its threads together. */
+/** Returns the user and system time of all threads of a process, in microseconds. */
 function cpuUsOf(pid: number): number {
   const fields = readFileSync(`/proc/${pid}/stat`, 'latin1').split(') ')[1]!.split(' ');
   const TICK_US = 10_000;
@@ -85,7 +85,7 @@ async function sample(target: Target, load: Omit<Load, 'target'>): Promise<Sampl
   const child = fork(join(import.meta.dirname, 'support/raft/load.ts'));
   const before = cpuUs();
   const measured = await ask<Measured>(child, { ...load, target: leader });
-  // The servers also worked during the warm-up, at about the same rate.
+  // Subtracts the warm-up, during which the servers worked at about the same rate.
   const serverUs = (cpuUs() - before) * (load.seconds / (load.seconds + 1));
   await stopServer(child);
   return { ...measured, serverCpuUsPerCommit: serverUs / (measured.commitsPerSecond * load.seconds) };
@@ -143,14 +143,15 @@ function report(
 ): void {
   const cpu = `CPU ${cpuUsPerCommit.toFixed(0)} us a commit at the client, ${serverCpuUsPerCommit.toFixed(0)} at the servers`;
   process.stdout.write(
-    `${clients} clients, ${system}: ${commitsPerSecond.toFixed(0)} commits/s, p50 ${p50Ms.toFixed(3)} ms, p99 ${p99Ms.toFixed(3)} ms, ${cpu}\n`,
+    `${clients} clients, ${system}: ` +
+      `${commitsPerSecond.toFixed(0)} commits/s, p50 ${p50Ms.toFixed(3)} ms, p99 ${p99Ms.toFixed(3)} ms, ${cpu}\n`,
   );
 }
 
 function compare(clients: number, samples: Record<System, readonly Sample[]>): BenchResult[] {
   const row = (name: string, unit: string, pick: (sample: Sample) => number): BenchResult => {
     const [ours, peer] = SYSTEMS.map((system) => median(samples[system].map(pick))) as [number, number];
-    // Of the pairs, not of the medians: what else the machine does strikes both halves of a pair alike.
+    // The median of the pairs' ratios, because background load affects both halves of a pair alike.
     const ratio = median(samples.ours.map((sample, turn) => pick(sample) / pick(samples.etcd[turn] ?? sample)));
     const round = (value: number) => Number(value.toPrecision(4));
     return { case: `${clients} clients, ${name}`, ours: round(ours), peer: round(peer), ratio: round(ratio), unit };

@@ -1,12 +1,11 @@
 /**
- * Thousands of machines on three nodes: what each costs while it writes 4 KiB a second, and whether all go on when a
- * node is drained, stands still or dies.
+ * Thousands of VMs on three nodes: the cost per VM at one 4 KiB write per second, and drain, pause and failover.
  *
- * First come as many disks, which are clones of one image, and more that no machine has, with what a clone, a list and
- * a collection cost by then. Each machine has a client at one of the nodes, in turns. All begin to write at once, and
- * for a while others saturate the disk. Then one node is drained; of another one the data process stands still for a
- * while, and of a third both processes; and the first one is killed, after which its machines start again elsewhere. In
- * the end the disks of a third of them are removed.
+ * The benchmark first clones one image into the VMs' disks and into additional unused ones, and measures a clone, a
+ * listing and a GC cycle at that size. The VMs' clients are spread round-robin over the nodes. All start writing at
+ * once, and other writers saturate the disk for a while. Then one node is drained, the data process of a second is
+ * paused, both processes of the third are paused, and the first is killed, after which its VMs restart elsewhere.
+ * Finally the disks of a third of the VMs are removed.
  *
  * Arguments: `--machines N` (default 2700); `--disks N` (default 10000); `--seconds N` of writing before each step
  * (default 20).
@@ -28,7 +27,7 @@ import { pssMib } from './support/memory.ts';
 import { type BenchCluster, inDirectory, sleep, withCluster } from './support/processes.ts';
 
 const ATTACHING = 64;
-/** How many disks there are when one is looked at first. */
+/** The volume counts of the first measurements. */
 const FIRST = [100, 1000];
 const SERVED_WITHIN_MS = 20_000;
 const PATIENCE_MS = 90_000;
@@ -104,7 +103,7 @@ async function measure(cluster: BenchCluster, count: number, disks: number, rest
     const stoppedMs = performance.now();
     process.kill(pid, signal);
     host.isUp = false;
-    // Machines at a node that stands still wait for it.
+    // The VMs at a paused node wait for it.
     await served(machines, stoppedMs, signal === 'SIGSTOP' ? host : null);
     tell(`all are served after ${signal} of ${what}`, performance.now() - stoppedMs, 'ms', SERVED_WITHIN_MS);
     tell('leases lost by others', lost() - 1, '', 0);
@@ -137,7 +136,7 @@ async function termOf(cluster: BenchCluster): Promise<number> {
   return (await cluster.admin(0).call<{ term: number }>('GET', '/v1/cluster')).term;
 }
 
-/** Counts those that the leaders have ended since it was asked last. */
+/** Returns a function that counts the leases that have expired since its last call. */
 function lossesOfLeases(cluster: BenchCluster): () => number {
   const count = () =>
     cluster.nodes.reduce(
@@ -153,7 +152,7 @@ function lossesOfLeases(cluster: BenchCluster): () => number {
   };
 }
 
-/** All machines but those of one host. */
+/** Waits until all VMs are served again, except those of one host. */
 async function served(machines: Machines, sinceMs: number, but: Host | null): Promise<void> {
   const deadlineMs = performance.now() + PATIENCE_MS;
   for (let waiting = machines.waitingSince(sinceMs, but); waiting > 0; waiting = machines.waitingSince(sinceMs, but)) {

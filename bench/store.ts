@@ -1,7 +1,4 @@
-/**
- * The file driver beside bare `fs` calls that do the same, in alternating turns on the same file system; and the memory
- * driver.
- */
+/** The file and memory store drivers, compared with equivalent plain `fs` calls on the same file system. */
 import {
   closeSync,
   constants,
@@ -36,7 +33,7 @@ const TURNS = 10;
 
 const generation = 1 as Generation;
 
-/** Counts calls that were not done at once, so that a case that means to be synchronous can tell. */
+/** Counts the calls that completed asynchronously, so that a case can verify that it is synchronous. */
 class Waiter implements StoreWaiter {
   late = 0;
   private resolve: (() => void) | null = null;
@@ -46,7 +43,7 @@ class Waiter implements StoreWaiter {
     this.resolve?.();
   }
 
-  /** Waits where the call was not done at once. */
+  /** Waits for a call that did not complete synchronously. */
   async settled(atOnce: boolean): Promise<void> {
     if (atOnce) return;
     this.late++;
@@ -58,7 +55,7 @@ class Waiter implements StoreWaiter {
 
 type Work = (count: number) => Promise<void> | void;
 
-/** Operations per second of both, from the middle one of the turns. */
+/** Returns the operations per second of both sides, from the median pair. */
 async function compare(name: string, count: number, ours: Work, peer: Work): Promise<BenchResult> {
   const rates: [number[], number[]] = [[], []];
   for (let turn = 0; turn < TURNS; turn++) {
@@ -222,7 +219,7 @@ async function logs(store: BlockStore, bare: string): Promise<BenchResult[]> {
   for (const clean of [true, false]) {
     const times: number[] = [];
     for (let i = 0; i < 15; i++) {
-      // What goes on behind a takeover is not to disturb the next one.
+      // The background work of a takeover must not disturb the next one.
       await volume.sync();
       await volume.close();
       const began = performance.now();

@@ -1,7 +1,8 @@
 /**
- * NBD of this version beside that of another checkout of the project, which has its packages: `npm run bench --
- * versions FOLDER`. The loads are those of `nbd`, and both take turns at the first place. Arguments: `--seconds N` for
- * one run (default 3), `--turns N` (default 5), `--load TEXT` for those whose names have it.
+ * NBD performance of this checkout, compared with another installed checkout: `npm run bench -- versions FOLDER`.
+ *
+ * The loads are those of `nbd`, and the order of the two versions alternates. Arguments: `--seconds N` per run (default
+ * 3), `--turns N` (default 5), `--load TEXT` for the loads whose names contain TEXT.
  */
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -52,12 +53,11 @@ async function measure(
     for (const { name, node } of PLACES) {
       const figures = { ours: [] as number[], theirs: [] as number[] };
       for (let turn = 0; turn < turns; turn++) {
-        // Whoever comes second finds the disk in another state.
+        // The second run finds the disk in a different state.
         const order = [['ours', ours] as const, ['theirs', theirs] as const];
         for (const [of, cluster] of turn % 2 === 0 ? order : order.reverse()) {
           const measured = async () => {
-            // The kernel takes memory back from what lies idle, and the other one's run was longer ago for the one than
-            // for the other.
+            // The kernel evicts idle pages, and one version has been idle for longer than the other.
             await execute('nbdcopy', [cluster.uri(node, 'disk'), 'null:']);
             return fio(cluster.uri(node, 'disk'), load, seconds);
           };

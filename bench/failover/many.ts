@@ -1,4 +1,4 @@
-/** All volumes of a node that dies, each of them with a writer at another node. */
+/** Takeover of all volumes of a dead node, each with a writer at another node. */
 
 import { volumePath } from '../../src/api/client.ts';
 import { assert } from '../../src/base/index.ts';
@@ -25,7 +25,7 @@ export async function measureMany(cluster: BenchCluster, count: number): Promise
       const client = await NbdClient.connect(cluster.uri(staying, name));
       clients.set(name, client);
       await client.write(0, DATA.subarray(0, 4096));
-      // After the client's first write, which brings the volume to its node.
+      // The migration must follow the client's first write, which moves the volume to the client's node.
       await admin.call('POST', volumePath(name, 'migrate'), { to: dying });
       await client.write(0, DATA.subarray(0, 4096));
     }

@@ -1,4 +1,4 @@
-/** The owner of one volume is killed, or stands still and goes on, while others write. */
+/** The owner of one volume is killed, or paused and resumed, while clients at other nodes write. */
 import { closeSync, fstatSync, openSync, readdirSync, readlinkSync, readSync, statSync } from 'node:fs';
 import { eventually } from '../../chaos/process/wait.ts';
 import { volumePath } from '../../src/api/client.ts';
@@ -14,7 +14,7 @@ const BLOCKS = 16;
 const SECTOR_BYTES = 4096;
 const SECTORS = BLOCK_BYTES / SECTOR_BYTES;
 const DEPTH = 8;
-/** Writers have parts of each block, so that a takeover has to claim the objects that the old owner still writes. */
+/** The writers share each block, so a takeover must fence the objects that the previous owner still writes. */
 const HERE = { first: 0, count: SECTORS / 2 };
 const THERE = { first: SECTORS / 2, count: SECTORS / 2 };
 const PAST_FAILURE_ANSWERS = 50;
@@ -24,8 +24,7 @@ const LIMIT_MS = 5000;
 const MOST_REPEATS = 5;
 
 /**
- * Writes numbers into sectors, each number once, and remembers the last that was answered. One write a sector at a
- * time.
+ * Writes unique numbers to sectors, one write per sector at a time, and records the last acknowledged number of each.
  */
 class NumberedWriter {
   readonly answered = new Map<number, number>();
@@ -37,7 +36,7 @@ class NumberedWriter {
   constructor(client: NbdClient, part: { readonly first: number; readonly count: number }, firstNumber: number) {
     this.next = firstNumber;
     this.workers = Promise.all(Array.from({ length: DEPTH }, (_, worker) => this.work(client, part, worker)));
-    // Seen by `progress` and `stop`.
+    // `progress` and `stop` report the failure.
     this.workers.catch(() => undefined);
   }
 
@@ -62,12 +61,12 @@ class NumberedWriter {
     const deadlineMs = performance.now() + PATIENCE_MS;
     while (this.answersMs.length < from + answers) {
       if (performance.now() > deadlineMs) throw new Error('a writer makes no progress');
-      // It only ends before `stop` if it fails.
+      // The workers end before `stop` only if they fail.
       await Promise.race([sleep(10), this.workers]);
     }
   }
 
-  /** The longest time between two answers that ends after `fromMs`. */
+  /** Returns the longest gap between two acknowledgements that ends after `fromMs`. */
   longestGapMs(fromMs: number): number {
     let longest = 0;
     for (let at = this.answersMs.findIndex((each) => each > fromMs); at > 0 && at < this.answersMs.length; at++) {
@@ -116,7 +115,8 @@ export async function measureOwner(cluster: BenchCluster, runs: number): Promise
   const all = of(() => true);
   const [leaders, followers] = [of(({ led }) => led), of(({ led }) => !led)];
   note(
-    `${kills.length} kills and ${stops.length} pauses of ${owner}, seen from ${other}; ${late} late writes, ${repeats} runs without any`,
+    `${kills.length} kills and ${stops.length} pauses of ${owner}, seen from ${other}; ` +
+      `${late} late writes, ${repeats} runs without any`,
   );
   return [
     figure('writer waits after SIGKILL of the owner, p50', percentile(kills, 50), null, 'ms', null),
@@ -128,7 +128,7 @@ export async function measureOwner(cluster: BenchCluster, runs: number): Promise
   ];
 }
 
-/** Until it is there; a node that has just started may refuse it for a moment. */
+/** Migrates the volume, with retries: a node that has just started may refuse it briefly. */
 async function moved(cluster: BenchCluster, to: string): Promise<void> {
   const deadlineMs = performance.now() + PATIENCE_MS;
   for (;;) {
@@ -150,7 +150,7 @@ async function leading(cluster: BenchCluster, wanted: string): Promise<void> {
     async () => {
       const { leader } = await admin.call<{ leader: string | null }>('GET', '/v1/cluster');
       if (leader === wanted) return true;
-      // One that has just started, or is behind, is not given it yet.
+      // The transfer fails while the node is starting or catching up. The loop repeats it.
       await admin.call('POST', '/v1/cluster/leader', { to: wanted }).catch(() => undefined);
       return false;
     },
@@ -166,7 +166,7 @@ async function waited(
 ): Promise<number> {
   const fromMs = performance.now();
   cluster.signal(owner, signal);
-  // What was answered on the way does not count.
+  // Acknowledgements that were already in flight do not count.
   await sleep(SETTLE_MS);
   await writer.progress(PAST_FAILURE_ANSWERS);
   return writer.longestGapMs(fromMs);
@@ -188,7 +188,7 @@ async function stopAndGoOn(
     const before = newest(files);
     cluster.signal(owner, 'SIGCONT');
     await ownWriter.progress(PAST_FAILURE_ANSWERS);
-    // What was written into the old files, and by what the old owner had: its writer's numbers only grow.
+    // Counts the previous owner's late writes in the old files. Its writer's numbers only increase.
     const late = files.reduce((sum, file, place) => sum + countAbove(file, before[place] as number, firstNumber), 0);
     for (const file of files) {
       if (countAbove(file, before[files.indexOf(file)] as number, firstNumber) > 0 && isNamed(file))
@@ -210,10 +210,7 @@ interface OldFile {
   readonly path: string;
 }
 
-/**
- * What the paused owner has open of the volume's blocks, held here as well: whatever becomes of the names, late writes
- * show in them.
- */
+/** Opens the block files that the paused owner has open, so that its late writes stay visible after a rename. */
 function oldFiles(cluster: BenchCluster, owner: string): OldFile[] {
   const files: OldFile[] = [];
   for (const pid of groupMembers(cluster.processOf(owner))) {
@@ -222,7 +219,7 @@ function oldFiles(cluster: BenchCluster, owner: string): OldFile[] {
       try {
         path = readlinkSync(`/proc/${pid}/fd/${fd}`);
       } catch {
-        // Not a file.
+        // The descriptor is not a file.
         continue;
       }
       if (path.includes('/store/blocks/'))
@@ -237,7 +234,7 @@ function isNamed({ fd, path }: OldFile): boolean {
   return now !== undefined && now.ino === fstatSync(fd).ino;
 }
 
-/** The largest number in the paused owner's part of each file. */
+/** Returns the largest number in the paused owner's part of each file. */
 function newest(files: readonly OldFile[]): number[] {
   return files.map((file) => Math.max(0, ...numbers(file)));
 }
@@ -255,7 +252,7 @@ function numbers({ fd }: OldFile): number[] {
   return found;
 }
 
-/** Every node reads what was answered last, and the map is in order. */
+/** Verifies that every node reads the last acknowledged data, and that the map passes its check. */
 async function verify(cluster: BenchCluster, expected: ReadonlyMap<number, number>): Promise<void> {
   for (const place of cluster.nodes.keys()) {
     const client = await NbdClient.connect(cluster.uri(place, VOLUME));

@@ -1,4 +1,4 @@
-/** A guest on QEMU whose disk moves along with it, beside one whose disk is where it was. */
+/** Live migration of a QEMU guest whose volume moves with it, compared with a disk that stays in place. */
 import { join } from 'node:path';
 import { Ending } from '../../chaos/process/ending.ts';
 import { bootSector } from '../../chaos/process/qemu/guest.ts';
@@ -11,7 +11,7 @@ import { withNbd } from '../support/nbd.ts';
 import { type BenchCluster, type ClusterNode, nbdUri, run, startServer, stopServer } from '../support/processes.ts';
 
 const SIZE = 1 << 30;
-/** Numbers that the guest writes at each place. */
+/** The number of writes that the guest makes on each host. */
 const STAY = 100;
 
 export async function measureGuest(

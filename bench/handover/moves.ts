@@ -1,4 +1,4 @@
-/** A writer at one node, while its volume leaves that node and comes back. */
+/** A writer at one node, while its volume moves away from that node and back. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { volumePath } from '../../src/api/client.ts';
@@ -12,16 +12,13 @@ const SIZE = 2 ** 40;
 const VOLUME_BLOCKS = SIZE / BLOCK_BYTES;
 const DEPTH = 16;
 const WRITE_BYTES = 4096;
-/** The writer is watched for so long after `migrate` was answered, and is then left alone for so long. */
+/** How long the writer is measured after the response to `migrate`, and how long it then runs undisturbed. */
 const AFTER_MS = 50;
 const REST_MS = 100;
-/**
- * Without a move it is watched as long as with one, but a move that waited for the disk before the pause is not
- * repeated in full.
- */
+/** The baseline window is as long as the move, but bounded: a move may have waited for the disk before its pause. */
 const MOST_QUIET_MS = 1000;
 
-/** Keeps writes under way and notes when each was answered. */
+/** Keeps writes in flight, and records the time of each acknowledgement. */
 class Load {
   readonly answersMs: number[] = [];
   private stopping = false;
@@ -29,7 +26,7 @@ class Load {
 
   constructor(client: NbdClient, blocks: readonly number[]) {
     this.workers = Promise.all(Array.from({ length: DEPTH }, () => this.work(client, blocks)));
-    // Seen by `stop`.
+    // `stop` reports the failure.
     this.workers.catch(() => undefined);
   }
 
@@ -47,7 +44,7 @@ class Load {
     await this.workers;
   }
 
-  /** The longest time without an answer that touches the given one. */
+  /** Returns the longest gap between acknowledgements that overlaps the given interval. */
   longestGapMs(fromMs: number, toMs: number): number {
     let last = this.answersMs.findLastIndex((each) => each <= fromMs);
     let longest = 0;
@@ -58,7 +55,7 @@ class Load {
   }
 }
 
-/** What each owner and its successor say in their logs of how long each step took. */
+/** Prints the duration of each handover step, from the logs of both nodes. */
 function steps(cluster: BenchCluster): void {
   const lines = cluster.nodes.flatMap(({ name }) =>
     readFileSync(join(cluster.directory, name, 'node.log'), 'utf8').split('\n'),

@@ -1,4 +1,4 @@
-/** Random reads of a clone of a clone, a thousand times over, beside a clone of the origin. */
+/** Random reads from the end of a chain of 1,000 clones, compared with a direct clone of the origin. */
 import { join } from 'node:path';
 import { volumePath } from '../../src/api/client.ts';
 import { Prng } from '../../src/base/index.ts';
@@ -10,7 +10,7 @@ import { type BenchCluster, median, run } from '../support/processes.ts';
 import { withQcow2 } from '../support/qcow2.ts';
 
 const PEER_DEPTH = 50;
-/** Every so many clones one writes a sub-block, so that the chain is one of differing disks. */
+/** The interval of the clones that write a sub-block, so that the disks of the chain differ. */
 const WRITE_EVERY = 20;
 const BLOCKS = 256;
 const SIZE = BLOCKS * BLOCK_BYTES;
@@ -22,7 +22,8 @@ export async function measureDepth(directory: string, cluster: BenchCluster, dep
   const ours = await chainOfClones(cluster, depth);
   const peer = await chainOfOverlays(directory);
   note(
-    `4 KiB random reads at clone depth ${depth}, median of ${PAIRS} pairs; peer: qcow2 at depth ${PEER_DEPTH}, each beside its own depth 1`,
+    `4 KiB random reads at clone depth ${depth}, median of ${PAIRS} pairs; peer: ` +
+      `qcow2 at depth ${PEER_DEPTH}, each beside its own depth 1`,
   );
   return [
     figure(`read at depth ${depth}, p50 beside depth 1`, ours.p50.ours, ours.p50.peer, 'ms', {
@@ -65,7 +66,7 @@ async function chainOfOverlays(directory: string): Promise<Pairs> {
   const overlay = (image: string, backing: string) =>
     run('qemu-img', ['create', '-q', '-f', 'qcow2', '-b', backing, '-F', 'qcow2', image]);
   for (let depth = 1; depth <= PEER_DEPTH; depth++) await overlay(name(depth), name(depth - 1));
-  // Beside the chain: what a qemu-nbd may write to, no other opens.
+  // A separate file, because qemu-nbd locks an image that it may write.
   const beside = join(directory, 'beside.qcow2');
   await overlay(beside, name(0));
   return withQcow2(beside, (flat) => withQcow2(name(PEER_DEPTH), (deep) => pairs(flat, deep)));
@@ -76,7 +77,7 @@ interface Pairs {
   readonly p99: Pair;
 }
 
-/** Ours is the deep one, its peer the flat one; of `PAIRS` times each, in turns. */
+/** Measures `PAIRS` alternating pairs. `ours` is the deep clone, and `peer` the flat one. */
 async function pairs(flat: NbdClient, deep: NbdClient): Promise<Pairs> {
   const prng = new Prng(1);
   const read = (client: NbdClient) =>

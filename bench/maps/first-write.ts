@@ -1,7 +1,4 @@
-/**
- * The first write of 4 KiB to each of 256 blocks that a clone shares: how much reaches the store, and how long it
- * takes.
- */
+/** The first 4 KiB write to each of 256 shared blocks of a clone: write amplification and latency. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
@@ -15,7 +12,7 @@ import { withQcow2 } from '../support/qcow2.ts';
 const BLOCKS = 256;
 const TURNS = 5;
 const SIZE = BLOCKS * BLOCK_BYTES;
-/** Within the second sub-block of each block, which the origin has written whole. */
+/** Offsets within the second sub-block of each block. The origin has written that sub-block completely. */
 const OFFSETS = Array.from({ length: BLOCKS }, (_, index) => index * BLOCK_BYTES + SUB_BLOCK_BYTES);
 
 export async function measureFirstWrites(directory: string, cluster: BenchCluster): Promise<BenchResult[]> {
@@ -27,7 +24,7 @@ export async function measureFirstWrites(directory: string, cluster: BenchCluste
   await run('qemu-img', ['create', '-q', '-f', 'qcow2', base, String(SIZE)]);
   await withQcow2(base, (client) => writeAll(client, OFFSETS, SUB_BLOCK_BYTES));
 
-  /** Medians, a turn each. */
+  /** One median per round. */
   const [shared, empty, peerShared, peerEmpty]: [number[], number[], number[], number[]] = [[], [], [], []];
   const [bytes, peerBytes]: [number[], number[]] = [[], []];
   for (let turn = 0; turn < TURNS; turn++) {
@@ -48,7 +45,8 @@ export async function measureFirstWrites(directory: string, cluster: BenchCluste
     peerEmpty.push(median(await withQcow2(image, (client, uri) => firstWrites(uri, client))));
   }
   note(
-    'First writes of 4 KiB to 256 blocks of a clone; bytes are what the store’s block files take more afterwards; peer: qcow2 with a backing file',
+    'First writes of 4 KiB to 256 blocks of a clone; ' +
+      'bytes are what the store’s block files take more afterwards; peer: qcow2 with a backing file',
   );
   const written = BLOCKS * 4096;
   const beside = (

@@ -1,6 +1,4 @@
-/**
- * The map by itself, on the file store: opening a large one, what it takes in memory, and what it takes on the disk.
- */
+/** The map alone, on the file store: the time to open a large map, and its size in memory and on disk. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
@@ -40,7 +38,7 @@ class Volume {
     this.id = id as VolumeId;
   }
 
-  /** As after a handover, with a new cache, or (the first time) as the first owner. */
+  /** Opens the map with an empty cache: as after a handover or, the first time, as its first owner. */
   async open(clean: boolean): Promise<OpenMap> {
     const { store, id } = this;
     const epoch = ++this.epoch as Epoch;
@@ -60,7 +58,7 @@ class Volume {
     });
   }
 
-  /** Makes the map of a million blocks by its records; the objects that they name do not exist. */
+  /** Builds a map of a million blocks from journal records. The block objects do not exist. */
   async fill(index: (place: number) => number): Promise<PageRef> {
     const map = await this.open(false);
     for (let place = 0; place < MILLION; place += 1000) {
@@ -86,7 +84,7 @@ export async function measureOpening(directory: string): Promise<BenchResult[]> 
   const prng = new Prng(1);
   await volume.fill(() => prng.below(TEN_TIB_BLOCKS));
   const memory = async () => {
-    // Twice, with a turn between: what was freed by finalizers counts as gone.
+    // Collects repeatedly, with an event loop iteration in between, so that finalizers have run.
     for (let i = 0; i < 3; i++) {
       collect();
       await sleep(20);
@@ -94,7 +92,7 @@ export async function measureOpening(directory: string): Promise<BenchResult[]> 
     const { heapUsed, external } = process.memoryUsage();
     return heapUsed + external;
   };
-  // The first one warms up.
+  // The first run is a warm-up.
   const warm = await volume.open(true);
   const before = await memory();
   const [times, maps]: [number[], OpenMap[]] = [[], []];
@@ -111,7 +109,8 @@ export async function measureOpening(directory: string): Promise<BenchResult[]> 
     unclean.push(performance.now() - began);
   }
   note(
-    'Opening a map of 10 TiB with a million blocks (its records made by themselves, without objects): takeover and OpenMap.open, file store',
+    'Opening a map of 10 TiB with a million blocks (its records made by themselves, without objects): ' +
+      'takeover and OpenMap.open, file store',
   );
   const results = [
     figure('open after a handover, p50 of 100', median(times), null, 'ms', { of: 'ours', limit: 100 }),
@@ -126,7 +125,7 @@ export async function measureOpening(directory: string): Promise<BenchResult[]> 
   return [...results, ...(await measureTouched(directory))];
 }
 
-/** Memory follows what was touched, not the size. */
+/** Shows that memory use depends on the accessed blocks, not on the volume's size. */
 async function measureTouched(directory: string): Promise<BenchResult[]> {
   const results: BenchResult[] = [];
   for (const layout of ['in order', 'spread']) {
@@ -153,7 +152,8 @@ async function measureTouched(directory: string): Promise<BenchResult[]> {
 
 export async function measureSize(directory: string): Promise<BenchResult[]> {
   note(
-    'Bytes of map a block on the disk, a million blocks; allocated is what the files of the pages take, in blocks of the file system',
+    'Bytes of map a block on the disk, a million blocks; ' +
+      'allocated is what the files of the pages take, in blocks of the file system',
   );
   const prng = new Prng(1);
   const places = [
@@ -174,7 +174,7 @@ export async function measureSize(directory: string): Promise<BenchResult[]> {
   return results;
 }
 
-/** Of the pages that the root leads to. */
+/** Returns the size of the pages that are reachable from the root. */
 async function sizeOf(store: BlockStore, path: string, root: PageRef): Promise<{ bytes: number; allocated: number }> {
   let [bytes, allocated] = [0, 0];
   const walk = new PageWalk({ page: () => undefined, object: () => undefined });

@@ -1,9 +1,8 @@
 /**
- * Removing a volume of 100,000 blocks: how long the answer takes, what collection gives back, and what a guest's writes
- * feel of it.
+ * Removal of a volume of 100,000 blocks: the request's latency, the freed space, and the effect on guest writes.
  *
- * For the last, volumes of a few thousand blocks are removed one after the other. While the collection of one runs, a
- * guest writes, and just before, or just after, as long again without it.
+ * To measure that effect, the benchmark removes volumes of a few thousand blocks one after another. A guest writes
+ * during each GC cycle, and for equally long without GC just before or after it.
  */
 import { join } from 'node:path';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
@@ -16,14 +15,12 @@ import { figure, middlePair, note, type Pair, percentile } from '../support/figu
 import { BLOCK_BYTES, DATA, SUB_BLOCK_BYTES, timed, withNbd, writeAll } from '../support/nbd.ts';
 import { type BenchCluster, median, sleep } from '../support/processes.ts';
 
-/** Written whole before, so that it takes no more room later. */
+/** The guest's region is fully written first, so that it allocates no space later. */
 const FOREGROUND_BYTES = 16 << 20;
-/**
- * Of the volumes whose collections are compared with a time without one: at the default rate each takes some seconds.
- */
+/** The size of the volumes whose GC cycles are compared with a baseline. A cycle takes seconds at the default rate. */
 const PAIR_BLOCKS = 3000;
 const PAIRS = 7;
-/** Written between two looks at whether a window is over. */
+/** The number of writes between two checks for the end of a window. */
 const WRITES = 50;
 
 export async function measureRemoval(cluster: BenchCluster, blocks: number): Promise<BenchResult[]> {
@@ -45,7 +42,7 @@ export async function measureRemoval(cluster: BenchCluster, blocks: number): Pro
     let lastMs = 0;
     for (let pair = 0; pair < PAIRS; pair++) {
       await fill(cluster, PAIR_BLOCKS);
-      // As long as the collection before: the first one is not known yet, and its window without comes after it.
+      // The baseline is as long as the previous cycle. The first cycle has no predecessor, so its baseline follows it.
       const aloneBefore = pair % 2 === 1 ? await foreground.during(sleep(lastMs)) : null;
       smallMs.push(await removal(admin));
       const began = performance.now();
@@ -67,7 +64,7 @@ export async function measureRemoval(cluster: BenchCluster, blocks: number): Pro
   });
 }
 
-/** A guest that overwrites, one write after the other. */
+/** A guest that overwrites data sequentially, one write at a time. */
 class Foreground {
   private readonly client: NbdClient;
   private readonly prng = new Prng(1);
@@ -82,7 +79,7 @@ class Foreground {
     await this.writes(80 * WRITES);
   }
 
-  /** Milliseconds of each write until `work` has ended. */
+  /** Returns the latency of each write, in milliseconds, until `work` has ended. */
   async during(work: Promise<unknown>): Promise<number[]> {
     let ended = false;
     const watched = work.finally(() => {
@@ -107,7 +104,7 @@ async function fill(cluster: BenchCluster, blocks: number): Promise<void> {
   await withNbd(cluster.uri(0, 'removed'), (client) => writeAll(client, offsets, 4096));
 }
 
-/** How long it takes until it is answered. */
+/** Returns the latency of the request. */
 async function removal(admin: AdminClient): Promise<number> {
   const began = performance.now();
   await admin.call('DELETE', volumePath('removed'));

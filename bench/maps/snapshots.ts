@@ -1,7 +1,4 @@
-/**
- * Snapshot and clone through the admin API at three sizes, with 10,000 blocks written in each, in order and spread over
- * the size.
- */
+/** Snapshot and clone latency through the admin API at three sizes, each with 10,000 sequential or scattered blocks. */
 
 import { volumePath } from '../../src/api/client.ts';
 import { Prng } from '../../src/base/index.ts';
@@ -42,8 +39,8 @@ export async function measureSnapshots(cluster: BenchCluster): Promise<BenchResu
     }
   }
   const prng = new Prng(1);
-  // In turns, so that what else the machine does meets all alike. The first round, which finds 10,000 blocks changed,
-  // is not counted.
+  // The volumes alternate, so that background load affects all alike. The first round has 10,000 changed blocks and
+  // does not count.
   for (let round = 0; round <= ROUNDS; round++) {
     for (const volume of volumes) {
       const offset = volume.offsets[prng.below(BLOCKS)] as number;

@@ -1,4 +1,4 @@
-/** A boot storm: clones of one image, all of them read at once, and what that costs the OSD. */
+/** A boot storm: the OSD load when many clones of one image are read at once. */
 import { volumePath } from '../../src/api/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note } from '../support/figures.ts';
@@ -14,7 +14,8 @@ export async function measureBoot(world: World): Promise<BenchResult[]> {
   const ours = await storm(world, await clonesOfOurs(world));
   const peer = await storm(world, await clonesOfRbd(world));
   note(
-    `${CLONES} clones of an image of ${SIZE} read whole at once on one node; bytes are the OSD's own count; librbd has its cache`,
+    `${CLONES} clones of an image of ${SIZE} read whole at once on one node; bytes are the OSD's own count; ` +
+      'librbd has its cache',
   );
   return [
     figure('boot storm, images read from the OSD', ours.bytes / SIZE_BYTES, peer.bytes / SIZE_BYTES, 'images', {

@@ -1,4 +1,4 @@
-/** Making snapshots and clones, and the first write to each block that a clone shares. */
+/** Snapshot and clone latency, and the first write to each shared block of a clone. */
 import { volumePath } from '../../src/api/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note } from '../support/figures.ts';
@@ -9,9 +9,9 @@ import type { Turns } from './turns.ts';
 import { HOME, type World } from './world.ts';
 
 const SIZE = '512M';
-/** One in each block of 4 MiB. */
+/** One write per 4 MiB block. */
 const FIRST_WRITES = 128;
-/** Five times as fast. */
+/** The target is five times the peer's speed. */
 const ALLOWED_RATIO = 0.2;
 const ROUNDS = 7;
 

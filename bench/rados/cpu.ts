@@ -1,4 +1,4 @@
-/** CPU of the process that serves, for each operation of 4 KiB at depth 16. */
+/** CPU time of the serving process per 4 KiB operation at depth 16. */
 import type { BenchResult } from '../main.ts';
 import { cpuSeconds } from '../support/cpu.ts';
 import { figure, note } from '../support/figures.ts';
@@ -9,10 +9,7 @@ import { HOME, type World } from './world.ts';
 
 const SIZE = '256M';
 const ALLOWED_US = 120;
-/**
- * Some ten thousand operations: until then V8 still compiles, on threads that count, what a process that has run for a
- * minute has compiled.
- */
+/** The warm-up has tens of thousands of operations. Until then, V8's compiler threads add to the CPU time. */
 const WARM_UP_SECONDS = 6;
 
 interface Server {

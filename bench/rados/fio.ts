@@ -1,9 +1,9 @@
-/** fio on ours, on librbd and on qemu-nbd alike. */
+/** Runs the same fio jobs on Archipelago, librbd and qemu-nbd. */
 import { run } from '../../chaos/process/programs.ts';
 
 export interface Target {
   readonly name: string;
-  /** Which engine, and what of. */
+  /** The fio arguments that select the I/O engine and its volume. */
   readonly engine: readonly string[];
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -20,7 +20,7 @@ interface Report {
   readonly jobs: readonly { readonly error: number; readonly read: Direction; readonly write: Direction }[];
 }
 
-/** Runs one job on each target at once, of one kind of target, and resolves to what all of them did together. */
+/** Runs one job per target concurrently, and returns their combined result. The targets must be of one kind. */
 export async function runFio(
   signal: AbortSignal,
   targets: readonly Target[],

@@ -8,7 +8,7 @@ import type { World } from './world.ts';
 
 const SIZE = '256M';
 const SPARSE_SIZE = '4G';
-/** One in each block of 4 MiB. */
+/** One write per 4 MiB block. */
 const FIRST_WRITES = 1024;
 
 interface Load {
@@ -48,7 +48,7 @@ export async function measureIo(world: World, { seconds, turns }: Turns): Promis
   for (const load of LOADS) {
     const figures = new Map<string, number[]>();
     for (let turn = 0; turn < turns; turn++) {
-      // Each has each place in turn, because what one has written the OSD may still be putting away under the next.
+      // The order rotates, because the OSD may still be flushing one target's writes during the next target's run.
       for (const target of [...targets.slice(turn % targets.length), ...targets.slice(0, turn % targets.length)]) {
         const fio = [...load.fio, `--size=${SIZE}`, '--time_based', `--runtime=${seconds}`];
         take(figures, target, rateOf(load, await runFio(world.signal, [target], fio)));

@@ -1,4 +1,4 @@
-/** The owner of a volume is killed: how long a writer at another node waits. */
+/** The I/O pause of a writer at another node after the owner is killed. */
 import { eventually } from '../../chaos/process/wait.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
@@ -13,10 +13,10 @@ const BLOCKS = 16;
 const WRITE_BYTES = 4096;
 const LIMIT_MS = 5000;
 const PATIENCE_MS = 120_000;
-/** Where the writer is. */
+/** The writer's node. */
 const ELSEWHERE = 'n2';
 
-/** Writes to one block after the other, one write at a time, and notes when each was answered. */
+/** Writes to one block after another, one write at a time, and records the time of each acknowledgement. */
 class Writer {
   readonly answersMs: number[] = [performance.now()];
   private stopping = false;
@@ -24,7 +24,7 @@ class Writer {
 
   constructor(client: NbdClient) {
     this.work = this.write(client);
-    // Seen by `progress` and `stop`.
+    // `progress` and `stop` report the failure.
     this.work.catch(() => undefined);
   }
 
@@ -41,7 +41,7 @@ class Writer {
     await Promise.race([going, this.work]);
   }
 
-  /** The longest time between two answers of which the later one came after `fromMs`. */
+  /** Returns the longest gap between two acknowledgements that ends after `fromMs`. */
   longestGapMs(fromMs: number): number {
     const gaps = this.answersMs.map((at, place) =>
       at > fromMs && place > 0 ? at - (this.answersMs[place - 1] as number) : 0,
@@ -65,7 +65,8 @@ export async function measureTakeover(world: World, { runs }: Turns): Promise<Be
   await client.close();
   const peer = await peerMs(world);
   note(
-    `SIGKILL of the owner, ${runs} times, in half of them it led the cluster; RBD: qemu-nbd with the image's lock is killed, once`,
+    `SIGKILL of the owner, ${runs} times, in half of them it led the cluster; RBD: ` +
+      "qemu-nbd with the image's lock is killed, once",
   );
   return [
     figure('write at another node after the death of the owner, p50', percentile(waits, 50), peer, 'ms', null),
@@ -82,7 +83,7 @@ async function takeOver({ cluster, signal }: World, writer: Writer, leads: boole
   const leader = leads ? HOME : ELSEWHERE;
   if ((await cluster.leader(ELSEWHERE)) !== leader) await cluster.json('cluster', 'transfer-leader', leader);
   await eventually(`${leader} leads`, async () => (await cluster.leader(ELSEWHERE)) === leader);
-  // All blocks are the owner's before it dies, and are there to be claimed.
+  // The owner writes every block before it dies, so that the takeover has objects to fence.
   await writer.progress(2 * BLOCKS);
   const fromMs = performance.now();
   await cluster.kill(HOME);
@@ -93,7 +94,7 @@ async function takeOver({ cluster, signal }: World, writer: Writer, leads: boole
   return waitedMs;
 }
 
-/** The same with librbd, whose lock on an image a client takes from one that is dead. */
+/** The same measurement with librbd, where a client breaks the exclusive lock of a dead one. */
 async function peerMs(world: World): Promise<number> {
   await world.rbd('create', '--size', SIZE, VOLUME);
   const [owner, other] = [await world.qemuNbd(VOLUME), await world.qemuNbd(VOLUME)];

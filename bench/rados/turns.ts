@@ -1,9 +1,9 @@
-/** How much each case does. */
+/** The length of each case. */
 export interface Turns {
-  /** Of one run of fio. */
+  /** The duration of one fio run. */
   readonly seconds: number;
-  /** Alternating ones, of which the median counts. */
+  /** The number of alternating runs. Their median counts. */
   readonly turns: number;
-  /** Of an owner that is killed. */
+  /** The number of owner kills. */
   readonly runs: number;
 }

@@ -1,6 +1,4 @@
-/**
- * One real Ceph cluster of one OSD, our daemons on it, and RBD beside them: what all cases of `bench/rados.ts` share.
- */
+/** The fixture of `bench/rados.ts`: a real Ceph cluster with one OSD, Archipelago nodes on it, and RBD images. */
 import { type ChildProcess, execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,10 +16,10 @@ const OSD_BYTES = 32 * 2 ** 30;
 const POOL = 'rbd';
 const PLACEMENT_GROUPS = '16';
 
-/** Where our volumes are owned and used, unless a case says otherwise. */
+/** The node that owns and serves the volumes, unless a case chooses another. */
 export const HOME = 'n1';
 
-/** An image of RBD under qemu-nbd, without a cache. */
+/** An RBD image under qemu-nbd, without a cache. */
 export interface QemuNbd {
   readonly pid: number;
   readonly target: Target;
@@ -35,7 +33,7 @@ export class World {
   private readonly atEnd: Undoing['atEnd'];
   private readonly directory: string;
   private readonly confFile: string;
-  /** Of clients without librbd's cache. */
+  /** The Ceph configuration of clients without librbd's cache. */
   private readonly uncachedConfFile: string;
   private servers = 0;
 
@@ -52,7 +50,7 @@ export class World {
   static async start(undoing: Undoing): Promise<World> {
     const { atEnd, signal } = undoing;
     execFileSync('sh', [BUILD]);
-    // Short: admin sockets are in it, and a socket's path has at most 107 bytes.
+    // The path is short because it holds admin sockets, whose paths have at most 107 bytes.
     const directory = mkdtempSync(join(tmpdir(), 'bench-'));
     atEnd(() => rmSync(directory, { recursive: true, force: true }));
     const cephDirectory = join(directory, 'ceph');
@@ -68,7 +66,7 @@ export class World {
     return new World(undoing, directory, confFile, cluster);
   }
 
-  /** A volume of ours, owned at `HOME`, as a client there sees it. */
+  /** Creates a volume that `HOME` owns, and returns it as a target at that node. */
   async volume(name: string, size: string): Promise<Target> {
     await this.cluster.createVolume(name, size, HOME);
     return this.ours(name);
@@ -78,12 +76,12 @@ export class World {
     return { name: 'ours', engine: ['--ioengine=nbd', `--uri=${this.cluster.uri(volume, HOME)}`] };
   }
 
-  /** The same of a volume that is filled. */
+  /** Like `volume`, but fills the volume. */
   async filledVolume(name: string, size: string): Promise<Target> {
     return this.fill(await this.volume(name, size), size);
   }
 
-  /** An image of RBD, filled. */
+  /** Creates and fills an RBD image. */
   async filledImage(name: string, size: string): Promise<void> {
     await this.rbd('create', '--size', size, name);
     await this.fill(this.librbd(name), size);
@@ -94,7 +92,7 @@ export class World {
     return target;
   }
 
-  /** fio's own use of librbd. */
+  /** Returns a target for fio's librbd engine. */
   librbd(image: string, cache: 'cached' | 'uncached' = 'uncached'): Target {
     const engine = ['--ioengine=rbd', '--clientname=admin', `--pool=${POOL}`, `--rbdname=${image}`];
     const confFile = cache === 'cached' ? this.confFile : this.uncachedConfFile;
@@ -124,7 +122,7 @@ export class World {
     return run('rbd', ['--conf', this.confFile, '--pool', POOL, ...args], { signal: this.signal });
   }
 
-  /** What the OSD has answered to clients, ours and RBD's alike, since it was started. */
+  /** Returns the bytes that the OSD has sent to all clients since its start. */
   async bytesFromOsd(): Promise<number> {
     const socket = join(dirname(this.confFile), 'run/ceph-osd.0.asok');
     const text = await run('ceph', ['--conf', this.confFile, '--admin-daemon', socket, 'perf', 'dump'], {

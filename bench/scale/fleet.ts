@@ -1,4 +1,4 @@
-/** Disks of machines, made of one image, and what it costs to have that many. */
+/** VM disks that are cloned from one image, and the cost of having that many. */
 
 import { forEachBounded } from '../../src/base/index.ts';
 import type { BenchResult } from '../main.ts';
@@ -14,7 +14,7 @@ const LOOK_MS = 50;
 export class Fleet {
   readonly names: string[] = [];
   private readonly cluster: BenchCluster;
-  /** Of all nodes, since they began. */
+  /** Returns the CPU time of all nodes since their start. */
   private readonly cpuMs: () => number;
 
   constructor(cluster: BenchCluster, cpuMs: () => number) {
@@ -32,7 +32,7 @@ export class Fleet {
     await admin.call('POST', '/v1/volumes/image/snapshot', { name: 'golden' });
   }
 
-  /** Until there are `count` disks, which nobody has open yet. */
+  /** Clones until there are `count` disks. No client has them open yet. */
   async grow(count: number): Promise<BenchResult[]> {
     const admin = this.cluster.admin(0);
     const more = Array.from(

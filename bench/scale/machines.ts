@@ -1,6 +1,4 @@
-/**
- * Machines as their disks see them: each writes 4 KiB once a second, and looks for another node when its own is gone.
- */
+/** The disk load of VMs: each writes 4 KiB once per second, and moves to another node when its own dies. */
 
 import { forEachBounded } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
@@ -9,11 +7,11 @@ import { sleep } from '../support/processes.ts';
 
 const WRITE = DATA.subarray(0, 4096);
 const PERIOD_MS = 1000;
-/** Writes of one machine go to so many places, one after the other. */
+/** The number of offsets that a VM writes to, round-robin. */
 const PLACES = 16;
 const RETRY_MS = 200;
 
-/** Where a machine may have its disk. */
+/** A node that a VM can attach to. */
 export interface Host {
   readonly name: string;
   readonly uri: (volume: string) => string;
@@ -21,9 +19,9 @@ export interface Host {
 }
 
 class Machine {
-  /** When it was asked for what was answered last. */
+  /** The submission time of the last acknowledged write. */
   askedMs = 0;
-  /** Why requests have failed at nodes that were up. */
+  /** The errors of requests that failed at running nodes. */
   readonly refusals: string[] = [];
   private readonly volume: string;
   private readonly hosts: readonly Host[];
@@ -56,7 +54,7 @@ class Machine {
     }
   }
 
-  /** Until it is answered. */
+  /** Retries a write until it is acknowledged. */
   private async write(offset: number, isOver: () => boolean): Promise<void> {
     while (!isOver()) {
       try {
@@ -76,13 +74,13 @@ class Machine {
 }
 
 export class Machines {
-  /** Of each write since it was emptied last. */
+  /** The latency of each write since the array was last cleared. */
   tookMs: number[] = [];
   private readonly machines: readonly Machine[];
   private readonly working: Promise<unknown>[] = [];
   private over = false;
 
-  /** A volume each, at the hosts in turns. */
+  /** Gives each VM one volume, and spreads the VMs round-robin over the hosts. */
   constructor(volumes: readonly string[], hosts: readonly Host[]) {
     this.machines = volumes.map((volume, place) => new Machine(volume, hosts, place % hosts.length));
   }
@@ -101,7 +99,7 @@ export class Machines {
     return this.machines.flatMap(({ refusals }) => refusals);
   }
 
-  /** How many have had no answer to anything that they asked for since then; those at a host do not count. */
+  /** Counts the VMs with no acknowledged write that was submitted after `ms`, except those at the given host. */
   waitingSince(ms: number, but: Host | null): number {
     return this.machines.filter(({ askedMs, at }) => askedMs < ms && at !== but).length;
   }

@@ -5,7 +5,7 @@ const GUESTS = 12;
 const SIZE = 512 << 20;
 const ASK_EVERY_MS = 200;
 
-/** Resolves to what they have written, and how long each change of the registry took meanwhile. */
+/** Saturates the disk with writers. Returns their throughput, and the latency of registry changes meanwhile. */
 export async function saturate(
   cluster: BenchCluster,
   seconds: number,

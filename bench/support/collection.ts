@@ -1,8 +1,8 @@
-/** Collections that benchmarks ask for. */
+/** Runs garbage collection for benchmarks. */
 import type { AdminClient } from '../../src/api/client.ts';
 import { sleep } from './processes.ts';
 
-/** Resolves when one that began after the call has ended. */
+/** Resolves when a GC cycle that started after the call has ended. */
 export async function collect(admin: AdminClient, lookMs = 250): Promise<void> {
   const { cycle } = await admin.call<{ cycle: number }>('POST', '/v1/gc');
   for (;;) {

@@ -1,4 +1,4 @@
-/** Figures of benchmarks: percentiles, and lines for people with the bar beside each figure. */
+/** Benchmark statistics: percentiles, and output lines that show each figure with its target. */
 import type { BenchResult } from '../main.ts';
 
 export function percentile(values: readonly number[], percent: number): number {
@@ -6,19 +6,19 @@ export function percentile(values: readonly number[], percent: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor((sorted.length * percent) / 100))] as number;
 }
 
-/** Two figures that were taken one right after the other, so that what else the machine did met both. */
+/** Two consecutive measurements, which the same background load has affected. */
 export interface Pair {
   readonly ours: number;
   readonly peer: number;
 }
 
-/** The one whose ratio is the middle one. */
+/** Returns the pair with the median ratio. */
 export function middlePair(pairs: readonly Pair[]): Pair {
   const sorted = [...pairs].sort((a, b) => a.ours / a.peer - b.ours / b.peer);
   return sorted[sorted.length >> 1] as Pair;
 }
 
-/** At most `limit`, or at least, of the figure itself or of its ratio to the peer's. */
+/** A target: an upper or lower limit for the figure itself, or for its ratio to the peer's. */
 export interface Bar {
   readonly of: 'ours' | 'ratio';
   readonly limit: number;
@@ -33,7 +33,8 @@ export function figure(name: string, ours: number, peer: number | null, unit: st
   const judged =
     bar === null
       ? ''
-      : `   (${held ? 'held' : 'MISSED'}: at ${bar.atLeast ? 'least' : 'most'} ${round(bar.limit)} ${bar.of === 'ours' ? unit : '×'})`;
+      : `   (${held ? 'held' : 'MISSED'}: ` +
+        `at ${bar.atLeast ? 'least' : 'most'} ${round(bar.limit)} ${bar.of === 'ours' ? unit : '×'})`;
   process.stdout.write(`${name.padEnd(56)} ${round(ours)} ${unit}${compared}${judged}\n`);
   return {
     case: name,

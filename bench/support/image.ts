@@ -1,9 +1,9 @@
-/** An image of a disk that nothing can make smaller. */
+/** An incompressible disk image. */
 import { randomFillSync } from 'node:crypto';
 import { closeSync, ftruncateSync, openSync, writeSync } from 'node:fs';
 
 const MIB = 1024 ** 2;
-/** Data lies in runs of this many, as files on a disk do. */
+/** The length of a data extent, which imitates files on a disk. */
 const RUN_MIB = 16;
 
 export function writeImage(path: string, sizeMib: number, dataMib: number): void {
@@ -11,7 +11,7 @@ export function writeImage(path: string, sizeMib: number, dataMib: number): void
   const bytes = randomFillSync(Buffer.alloc(RUN_MIB * MIB));
   const runs = Math.floor(dataMib / RUN_MIB);
   for (let place = 0; place < runs; place++) {
-    // Each run differs from the others.
+    // Makes each extent unique.
     bytes.writeUInt32LE(place);
     writeSync(file, bytes, 0, bytes.length, Math.floor((place * sizeMib) / runs) * MIB);
   }

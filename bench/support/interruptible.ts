@@ -1,13 +1,10 @@
-/**
- * Benchmarks that start more than one process ends with: whatever happens, and Ctrl-C is one of the things that do, all
- * of it is undone.
- */
+/** Cleanup for benchmarks that start processes. It runs after success, failure and Ctrl-C. */
 import { type AtEnd, Ending } from '../../chaos/process/ending.ts';
 
 export interface Undoing {
-  /** Takes the steps of the clean-up, which run last one first. */
+  /** Registers a cleanup step. The steps run in reverse order. */
   readonly atEnd: AtEnd;
-  /** Aborts when somebody stops the benchmark. Whoever waits long for something waits for this, too. */
+  /** Aborts when the user interrupts the benchmark. Long waits must observe it. */
   readonly signal: AbortSignal;
 }
 
@@ -22,7 +19,7 @@ export async function interruptible<Result>(body: (undoing: Undoing) => Promise<
   try {
     return await body({ atEnd: ending.add, signal: stopped.signal });
   } catch (error) {
-    // What fails because it was stopped says nothing.
+    // A failure that the interruption caused is not reported.
     if (!stopped.signal.aborted) throw error;
   } finally {
     await ending.run();

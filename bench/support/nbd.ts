@@ -1,4 +1,4 @@
-/** NBD from within a benchmark's process: our client, against our daemons and qemu-nbd alike. */
+/** An in-process NBD client for benchmarks, for Archipelago nodes and for qemu-nbd. */
 import { randomBytes } from 'node:crypto';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 
@@ -16,7 +16,7 @@ export async function withNbd<Result>(uri: string, body: (client: NbdClient) => 
   }
 }
 
-/** Writes `length` bytes at each offset, many at a time, and flushes. */
+/** Writes `length` bytes at each offset concurrently, and flushes. */
 export async function writeAll(client: NbdClient, offsets: readonly number[], length: number): Promise<void> {
   let at = 0;
   const worker = async () => {
@@ -26,7 +26,7 @@ export async function writeAll(client: NbdClient, offsets: readonly number[], le
   await client.flush();
 }
 
-/** Milliseconds of each call, one after the other. */
+/** Runs the calls sequentially, and returns the latency of each in milliseconds. */
 export async function timed(count: number, call: (place: number) => Promise<unknown>): Promise<number[]> {
   const times: number[] = [];
   for (let place = 0; place < count; place++) {

@@ -1,7 +1,4 @@
-/**
- * Child processes of benchmarks: commands that run to their end, servers that are ended by pid, and a cluster of real
- * daemons.
- */
+/** Child processes of benchmarks: commands, servers that are stopped by pid, and a cluster of real daemons. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
@@ -31,13 +28,13 @@ export async function inDirectory<Result>(body: (directory: string) => Promise<R
   }
 }
 
-/** Starts a server and waits until its socket is there. */
+/** Starts a server and waits until its socket exists. */
 export async function startServer(command: string, args: readonly string[], socket: string): Promise<ChildProcess> {
   const child = spawn(command, [...args], { stdio: ['ignore', 'ignore', 'inherit'] });
   const failed = once(child, 'exit').then(() => {
     throw new Error(`${command} ended before its socket was there`);
   });
-  failed.catch(() => undefined); // looked at below, while it matters
+  failed.catch(() => undefined); // The loop below observes the failure.
   while (!existsSync(socket)) await Promise.race([failed, sleep(20)]);
   return child;
 }
@@ -60,7 +57,7 @@ export interface ClusterNode {
   readonly nbdSocket: string;
 }
 
-/** Three daemons with their data in the directory, and none when it resolves. `options`: of `up`. */
+/** Runs `body` with three nodes in the directory, and stops them afterwards. `options` are passed to `up`. */
 export async function withCluster<Result>(
   directory: string,
   body: (cluster: BenchCluster) => Promise<Result>,
@@ -80,7 +77,7 @@ export class BenchCluster {
 
   private readonly launcher: string;
 
-  /** `launcher`: of another version. */
+  /** `launcher` selects another version. */
   constructor(directory: string, launcher = LAUNCHER) {
     this.directory = directory;
     this.launcher = launcher;
@@ -104,14 +101,14 @@ export class BenchCluster {
     await run(process.execPath, [this.launcher, 'down', '--data', this.directory, '--json']);
   }
 
-  /** Whatever runs of it, paused or not, without a good-bye. It is gone when this resolves. */
+  /** Kills all processes of the cluster, paused or not, and resolves when they have exited. */
   async kill(): Promise<void> {
     const daemons = this.nodes.map(({ name }) => this.processOf(name));
     for (const { name } of this.nodes) this.signal(name, 'SIGKILL');
     while (daemons.some((daemon) => groupMembers(daemon).length > 0)) await sleep(20);
   }
 
-  /** The process that leads a node's group. */
+  /** Returns the leader of a node's process group. */
   processOf(name: string): ProcessIdentity {
     const recorded = readPidFile(nodePaths(this.directory, name).pid);
     if (recorded === null) throw new Error(`node ${name} was not started, or was stopped`);
@@ -121,7 +118,7 @@ export class BenchCluster {
   /** Signals both processes of a node. */
   signal(name: string, signal: NodeJS.Signals): void {
     const daemon = this.processOf(name);
-    // The pid of one that is gone may be somebody else's by now.
+    // The pid of an exited process may have been reused.
     if (groupMembers(daemon).length > 0) signalProcess(-daemon.pid, signal);
   }
 
@@ -129,13 +126,13 @@ export class BenchCluster {
     return (JSON.parse(readFileSync(join(this.directory, 'cluster.json'), 'utf8')) as { nodes: ClusterNode[] }).nodes;
   }
 
-  /** Runs the CLI at a node, by its place. */
+  /** Runs the CLI against the node with this index. */
   async cli(node: number, ...args: readonly string[]): Promise<unknown> {
     const { adminSocket } = this.nodes[node] as ClusterNode;
     return JSON.parse(await run(process.execPath, [this.launcher, ...args, '--socket', adminSocket, '--json']));
   }
 
-  /** The admin API of a node, without the start of a CLI. */
+  /** Returns an admin API client for a node, which avoids the startup time of the CLI. */
   admin(node: number): AdminClient {
     return new AdminClient((this.nodes[node] as ClusterNode).adminSocket, systemClock);
   }

@@ -1,4 +1,4 @@
-/** A client of the Object Storage API that asks for many things at a time over connections that stay. */
+/** A Swift API client that sends concurrent requests over keep-alive connections. */
 import { Agent, request } from 'node:http';
 
 export interface Answer {
@@ -23,7 +23,7 @@ export class ObjectClient {
     this.token = String(headers['x-auth-token']);
   }
 
-  /** Fails for every status but those of success. */
+  /** Throws unless the status is a success. */
   async ask(method: string, path: string, body: Uint8Array | null = null): Promise<Answer> {
     const headers = { 'x-auth-token': this.token, ...(body !== null && { 'content-length': String(body.byteLength) }) };
     const answer = await this.send(method, `${this.storage}/${path}`, headers, body);

@@ -1,4 +1,4 @@
-/** What guests notice of clients of files at their node, which has the names as well. */
+/** The effect of object clients on guest I/O at the same node, which also owns the object index. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
@@ -45,7 +45,7 @@ export async function disks({ cluster, authUrl, user, key }: DisksOptions): Prom
   return results;
 }
 
-/** Clients would be on other machines: here they take what processors have left. */
+/** Real clients would run on other machines, so these run at the lowest CPU priority. */
 async function beside<Result>(client: readonly string[], work: () => Promise<Result>): Promise<Result> {
   const program = fileURLToPath(new URL('load.ts', import.meta.url));
   const child = spawn('nice', ['-n', '19', process.execPath, program, ...client], {

@@ -1,6 +1,6 @@
 /**
- * What files cost, the more there are. Most names are put in by copies on the server, which are files like others and
- * write no blocks; they are asked for as the process that serves files asks for them.
+ * The cost of objects as the index grows. Most entries are server-side copies, which write no blocks. The benchmark
+ * sends them to the data process as the object gateway would.
  */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,21 +19,19 @@ import { type BenchCluster, sleep } from '../processes.ts';
 import { ObjectClient } from './client.ts';
 
 const SIZES = [10_000, 100_000, 1_000_000];
-/** So that no figure has what a program costs that has just begun. */
+/** The warm-up keeps startup costs out of the figures. */
 const WARM_UP = 4_000;
 const PARALLEL = 256;
-/**
- * A generation is told to be needed each so many names, which is well within the minute after which it would be closed.
- */
+/** The number of entries between two keep-alives of the generation, well within the minute after which it is closed. */
 const NAMES_A_TELLING = 20_000;
-/** Of processor time in a second, by all data processes: heartbeats and the like. */
+/** The idle CPU time per second of all data processes, for heartbeats and similar work. */
 const IDLE_SECONDS = 0.1;
 const PUTS = 4_000;
 const LISTS = 200;
 const LISTED = 500;
 const CONTAINER = 'small';
 const SMALL = Buffer.alloc(4096, 'x');
-/** Beside the smallest table. */
+/** The allowed slowdown relative to the smallest index. */
 const SLOWER: Bar = { of: 'ratio', limit: 1.3 };
 const PAGE: Bar = { of: 'ours', limit: 50 };
 const MEMORY: Bar = { of: 'ours', limit: 350 };
@@ -49,16 +47,16 @@ export interface GrowthOptions {
   readonly account: string;
   readonly user: string;
   readonly key: string;
-  /** Has signed in at the first node, and made the container. */
+  /** A client that has authenticated at the first node and created the container. */
   readonly client: ObjectClient;
-  /** Of all processes that serve. */
+  /** Returns the pids of all server processes. */
   readonly pids: () => readonly number[];
 }
 
 export async function growth(options: GrowthOptions): Promise<BenchResult[]> {
   const { cluster, account, client, pids } = options;
   const directories = cluster.nodes.map(({ name }) => nodePaths(cluster.directory, name).directory);
-  // Any of them may have the names.
+  // Any data process may own the object index.
   const dataPids = directories.map((directory) => readPidFile(join(directory, DATA_PID_FILE))!.pid);
   await client.ask('PUT', `${CONTAINER}/source`, SMALL);
   let made = 0;
@@ -100,7 +98,7 @@ export async function growth(options: GrowthOptions): Promise<BenchResult[]> {
   return [...results, ...(await wholeLists(options))];
 }
 
-/** Page by page, at each node. */
+/** Lists all objects page by page, at each node. */
 async function wholeLists({ cluster, user, key }: GrowthOptions): Promise<BenchResult[]> {
   const results: BenchResult[] = [];
   const sums = new Set<number>();
@@ -128,7 +126,7 @@ async function wholeLists({ cluster, user, key }: GrowthOptions): Promise<BenchR
   return results;
 }
 
-/** In no order, as names come. */
+/** Returns names in random order, as real clients create them. */
 function nameOf(place: number): string {
   return `${(Math.imul(place, 0x9e3779b1) >>> 0).toString(16).padStart(8, '0')} a name of usual length`;
 }
@@ -169,10 +167,7 @@ async function cpuMs(count: number, pids: readonly number[], work: () => Promise
   return ((usedSeconds(pids) - before) * 1000) / count;
 }
 
-/**
- * The owner still writes pages for the names that have just come. That is a part of what these cost, and not of what
- * comes next.
- */
+/** The owner is still checkpointing the new entries. That cost belongs to them, not to the next measurement. */
 async function idle(pids: readonly number[]): Promise<void> {
   for (let [before, now] = [0, usedSeconds(pids)]; now - before > IDLE_SECONDS; ) {
     await sleep(1000);

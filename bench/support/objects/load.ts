@@ -1,6 +1,6 @@
 /**
- * A program of its own: 64 clients that upload, one that lists, and a thousand that send a byte a second, until it is
- * told to end. Says what they did. Arguments: `AUTH_URL USER KEY`.
+ * A load generator process: 64 uploaders, one client that lists, and 1,000 clients that send one byte per second. It
+ * prints its counts when it is stopped. Arguments: `AUTH_URL USER KEY`.
  */
 import { connect, type Socket } from 'node:net';
 import { ObjectClient } from './client.ts';
@@ -30,7 +30,7 @@ async function list(): Promise<void> {
   }
 }
 
-/** Never gets to the end of its first line. One that is sent away comes again. */
+/** Never finishes its request line, and reconnects when the server closes the connection. */
 function sendSlowly(): void {
   if (isOver) return;
   const { hostname, port } = new URL(authUrl);

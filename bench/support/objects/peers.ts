@@ -1,4 +1,4 @@
-/** Other programs that store files for the same clients, as Debian has them. */
+/** Other object stores with the Swift API, from Debian's packages. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -6,12 +6,12 @@ import { createInterface } from 'node:readline';
 import { run } from '../../../chaos/process/programs.ts';
 import { freePorts } from '../../../src/node/local/ports.ts';
 
-/** What everybody here is called, and ours too. */
+/** The credentials for every system, including Archipelago. */
 export const ACCOUNT = 'demo';
 export const USER = `${ACCOUNT}:admin`;
 const KEY = 'key';
 
-/** Where clients sign in, and who serves them. */
+/** The authentication URL of a system, and its server processes. */
 export interface Door {
   readonly authUrl: string;
   readonly key: string;
@@ -22,7 +22,7 @@ interface Peer extends Door {
   readonly stop: () => Promise<void>;
 }
 
-/** OpenStack Swift, with one copy. */
+/** Starts OpenStack Swift with one replica. */
 export async function startSwift(directory: string): Promise<Peer> {
   const ports = await freePorts(5, '127.0.0.1');
   const child = spawn(
@@ -41,7 +41,7 @@ export async function startSwift(directory: string): Promise<Peer> {
   return { authUrl: `http://127.0.0.1:${ports[0]}/auth/v1.0`, key: KEY, pids: () => pids, stop };
 }
 
-/** Ceph's own gateway, over a cluster that runs. */
+/** Starts radosgw on a running Ceph cluster. */
 export async function startRadosgw(confFile: string): Promise<Peer> {
   const [port = 0] = await freePorts(1, '127.0.0.1');
   const admin = (...args: readonly string[]) => run('radosgw-admin', ['--conf', confFile, ...args]);

@@ -1,6 +1,5 @@
 /**
- * etcd's gRPC API over node:http2: the two calls that the bench needs, with messages encoded by protobufjs. And three
- * members of etcd with its default settings, but for names, directories and ports.
+ * A three-member etcd cluster with default settings, and a minimal gRPC client for it over node:http2 and protobufjs.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { type ClientHttp2Session, connect, constants } from 'node:http2';
@@ -30,7 +29,7 @@ export class EtcdClient {
     this.session = connect(url);
   }
 
-  /** Calls `done` with the reply's message, or with an error if the call has none. */
+  /** Calls `done` with the response message, or with an error if there is none. */
   private call(path: string, message: Uint8Array, done: (error: Error | null, reply: Uint8Array) => void): void {
     const frame = Buffer.allocUnsafe(5 + message.byteLength);
     frame[0] = 0;
@@ -85,7 +84,7 @@ export class EtcdClient {
 }
 
 export interface EtcdCluster {
-  /** The client URL of the member that leads now. */
+  /** Returns the client URL of the current leader. */
   leader(): Promise<string>;
   readonly pids: readonly number[];
   stop(): Promise<void>;
@@ -114,7 +113,7 @@ export async function startEtcd(directory: string): Promise<EtcdCluster> {
     for (;;) {
       for (const { clientUrl } of members) {
         const client = new EtcdClient(clientUrl);
-        // A member that is still starting: asked again.
+        // A member that is still starting is queried again.
         const leads = await client.leads().catch(() => false);
         client.close();
         if (leads) return clientUrl;

@@ -1,6 +1,6 @@
 /**
- * The client process of the bench: some clients, each with one put under way at a time, spread over some connections.
- * Run for each measurement anew; tells its parent what it measured.
+ * The client process of the Raft benchmark. Its clients share a few connections, and each has one put in flight. The
+ * process runs once per measurement, and sends the result to its parent.
  */
 import { createConnection, type Socket } from 'node:net';
 import { EtcdClient } from './etcd.ts';
@@ -8,7 +8,7 @@ import { encodePut, frames } from './protocol.ts';
 
 export interface Load {
   readonly system: 'ours' | 'etcd';
-  /** Of the leader: a port, or a URL. */
+  /** The leader's port or URL. */
   readonly target: string;
   readonly clients: number;
   readonly connections: number;
@@ -23,9 +23,9 @@ export interface Measured {
   readonly cpuUsPerCommit: number;
 }
 
-/** Before it counts: connections, and the engine's compilers on both ends. */
+/** Unmeasured time for connections and for the JIT compilers at both ends. */
 const WARM_UP_SECONDS = 1;
-/** Each client goes round so many keys of its own. */
+/** The number of keys that each client cycles through. */
 const KEYS = 1000;
 
 type Put = (key: string, value: Uint8Array, done: (error: Error | null) => void) => void;

@@ -1,7 +1,6 @@
 /**
- * What the bench's register service and its clients say to each other over TCP, pipelined in both directions: u32
- * length of what follows, u32 number of the request, and for a request u16 length of the key, key and value. A reply
- * carries the number alone.
+ * The pipelined TCP protocol of the benchmark's key-value service. A frame has a u32 length and a u32 request number. A
+ * request continues with a u16 key length, the key and the value. A response has only the number.
  */
 export const REPLY_BYTES = 8;
 
@@ -15,7 +14,7 @@ export function encodePut(number: number, key: string, value: Uint8Array): Buffe
   return frame;
 }
 
-/** Cuts a stream of bytes into frames. Each is a view; nobody changes what it shows. */
+/** Splits a byte stream into frames. Each frame is a view of a buffer that is never modified. */
 export function frames(take: (number: number, body: Buffer) => void): (piece: Buffer) => void {
   let rest: Buffer = Buffer.alloc(0);
   return (piece) => {

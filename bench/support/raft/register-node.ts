@@ -1,6 +1,6 @@
 /**
- * A member of the bench's group, as a process: a `RaftNode` over links of `src/net` with its log on the disk, and
- * registers that clients set over TCP. Talks to its parent over IPC: tells its addresses, is told those of the others.
+ * One member process of the benchmark's Raft group: a `RaftNode` over `src/net` with its log on disk, and a key-value
+ * service on TCP. It exchanges addresses with its parent over IPC.
  */
 import { randomBytes } from 'node:crypto';
 import { createServer, type Socket } from 'node:net';
@@ -14,7 +14,7 @@ const RAFT = 1;
 const NOTHING = new Uint8Array(0);
 const CLUSTER_ID = 'bench';
 
-/** Commands are what clients send: u16 length of the key, key, value. */
+/** A command is a client's request: u16 key length, key, value. */
 class Registers implements StateMachine {
   private readonly values = new Map<string, Uint8Array>();
 
@@ -34,7 +34,7 @@ class Registers implements StateMachine {
 }
 
 function serve(socket: Socket, raft: () => RaftNode): void {
-  // The answers of a turn leave in one piece.
+  // The responses of one event loop iteration are sent in one write.
   let answered: number[] = [];
   const send = () => {
     const replies = Buffer.allocUnsafe(answered.length * REPLY_BYTES);
@@ -61,15 +61,15 @@ function serve(socket: Socket, raft: () => RaftNode): void {
   socket.on('error', (error) => process.stderr.write(`client of a register node: ${error.message}\n`));
 }
 
-/** What a member tells of itself first. */
+/** The first message from a member to its parent. */
 export interface Hello {
   readonly peerId: string;
   readonly addresses: string[];
-  /** For clients. */
+  /** The port for clients. */
   readonly port: number;
 }
 
-/** What it is told then. */
+/** The parent's response. */
 export interface Start {
   readonly id: string;
   readonly directory: string;
@@ -95,7 +95,7 @@ async function main(): Promise<void> {
     if (message === 'status') process.send!({ leads: raft?.status().role === 'leader' });
     else void start(message);
   });
-  // Not by the signal itself: a profiler of the engine writes its file on a proper exit.
+  // Exits normally, because V8's profiler writes its file only then.
   for (const end of ['disconnect', 'SIGTERM'] as const) process.on(end, () => process.exit(0));
 
   const start = async ({ id, directory, peers }: Start) => {
