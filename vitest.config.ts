@@ -3,10 +3,7 @@ import { delimiter } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { FAST, LONG, LONG_ON_CEPH, OWNERSHIP_ON_CEPH, SYSTEM, SYSTEM_ON_CEPH } from './test/tiers.ts';
 
-/**
- * First the system's own programs: libnbd's Python interface belongs to the system's Python, whichever other one is on
- * the PATH.
- */
+/** The system's programs come first, because libnbd's Python binding is installed only for the system's Python. */
 const PATH = ['/usr/bin', process.env['PATH'] ?? '', '/usr/sbin', '/sbin'].join(delimiter);
 
 const CEPH = { ARCHIPELAGO_TEST_STORE: 'rados' };
@@ -31,7 +28,7 @@ export default defineConfig({
     reporters: ['default', './test/support/reporter.ts'],
     setupFiles: ['./test/support/setup.ts'],
     env: { PATH },
-    // On a machine that may be busy: the times are for what hangs, no measure of anything.
+    // These timeouts only detect hangs. The machine may be busy.
     testTimeout: 8 * 60_000,
     hookTimeout: 2 * 60_000,
     projects: [

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /*
- * The launcher. It stays parseable for Node 14, so that an old Node reaches the message below instead of a syntax
- * error: no top-level await, and nothing imported that an old Node lacks.
+ * The launcher. Node 14 must be able to parse it, so that an old Node prints the message below instead of a syntax
+ * error. It therefore has no top-level await, and imports only old built-in modules.
  */
 import { spawn } from 'node:child_process';
 import { fstatSync, readFileSync } from 'node:fs';
@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-/** What all is tested on. A later one will do. */
+/** The major version that the tests run on. Later versions are accepted. */
 const REQUIRED_MAJOR = 24;
 
 /** Prints a fatal error and exits. In the journal, `<3>` gives each line the priority `err`. */
@@ -30,7 +30,7 @@ function enableCompileCache() {
   module.enableCompileCache(join(tmpdir(), `node-compile-cache-${process.getuid?.()}`));
 }
 
-/** Runs the sources as they are. */
+/** Runs the TypeScript sources directly. */
 function start() {
   if (module.enableCompileCache) enableCompileCache();
   const prepared = import.meta.url.includes('/node_modules/') ? import('./installed.js') : Promise.resolve();
@@ -39,25 +39,22 @@ function start() {
     .catch((error) => fail(`cannot start: ${error instanceof Error ? error.stack : error}`));
 }
 
-/**
- * The Node that npm installed with this package, wherever it has put it. `null` on other platforms, and with
- * `--omit=optional`.
- */
+/** Returns the Node that npm installed with this package, or `null` on other platforms and with `--omit=optional`. */
 function pinned() {
   try {
     return module.createRequire(import.meta.url).resolve(`node-${process.platform}-${process.arch}/bin/node`);
   } catch {
-    return null; // not installed
+    return null; // The package is not installed.
   }
 }
 
-/** Runs this same file under another Node, and ends as it ends. */
+/** Runs this file under another Node, and exits as that process does. */
 function startUnder(node) {
   let child = null;
-  // Before the child starts: a signal that came in between would end this process alone.
+  // The handlers are installed first, because a signal in between would end only this process.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     process.on(signal, () => {
-      // A Ctrl-C on a terminal reaches the child too, and two of them would mean something else than one.
+      // Ctrl-C on a terminal reaches the child too, and a second SIGINT has a different meaning.
       if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);
     });
   }
@@ -72,15 +69,15 @@ function startUnder(node) {
 
 function refuse() {
   fail(
-    `this is Node ${process.versions.node}, and Node ${REQUIRED_MAJOR} or later is needed.\n` +
-      'On Linux (x64 and arm64) npm installs one with archipelago, unless it leaves optional packages out, and it is then used by itself.\n' +
-      `Elsewhere, install Node ${REQUIRED_MAJOR} from https://nodejs.org/ and start archipelago again.`,
+    `this is Node ${process.versions.node}, and Node ${REQUIRED_MAJOR} or later is needed.\nOn Linux (x64 and ` +
+      'arm64) npm installs one with archipelago, unless it leaves optional packages out, and it is then used by ' +
+      `itself.\nElsewhere, install Node ${REQUIRED_MAJOR} from https://nodejs.org/ and start archipelago again.`,
   );
 }
 
 /**
- * Node shows U+FFFD for bytes that are no UTF-8, so that one argument looks like another, and the wrong volume would be
- * removed. Only this process has the bytes as they were typed.
+ * Node decodes invalid UTF-8 as U+FFFD, so two arguments could look alike and the wrong volume be removed. Only this
+ * process has the original bytes.
  */
 function brokenArgument() {
   if (!process.argv.some((argument) => argument.includes('\ufffd'))) return null;
@@ -92,7 +89,7 @@ function brokenArgument() {
       ? null
       : broken.replace(/[^ -~]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`);
   } catch {
-    return null; // no /proc: nobody can tell
+    return null; // Without /proc, the bytes cannot be checked.
   }
 }
 
@@ -113,7 +110,7 @@ if (broken !== null) refuseArgument(broken);
 
 const major = Number(process.versions.node.split('.')[0]);
 const node = major === REQUIRED_MAJOR ? null : pinned();
-// One that is itself of another version would start itself for ever.
+// A pinned Node of another version would otherwise restart itself forever.
 if (node !== null && node !== process.execPath) startUnder(node);
 else if (major >= REQUIRED_MAJOR) start();
 else refuse();

@@ -1,8 +1,8 @@
 /**
- * Lets Node run the sources of an installed package. It strips no types below a folder `node_modules`, which is to keep
- * libraries from being published as TypeScript; this is a program that brings the Node it runs on. Node goes by how a
- * module's URL is spelled, so the sources get theirs spelled otherwise: `%5F` is an underscore, and the file is the
- * same.
+ * Lets Node run the TypeScript sources of an installed package. Node refuses to strip types below `node_modules`, to
+ * discourage libraries that are published as TypeScript. This program ships its own Node, so that concern does not
+ * apply. Node checks the spelling of a module's URL, so the sources get URLs with `%5F` for the underscore, which name
+ * the same files.
  */
 import { registerHooks } from 'node:module';
 
@@ -16,7 +16,7 @@ registerHooks({
   },
 });
 
-// The processes that this one starts need it as well.
+// Child processes need the hook too.
 const option = `--import=${import.meta.url}`;
 const options = process.env.NODE_OPTIONS ?? '';
 if (!options.includes(option)) process.env.NODE_OPTIONS = `${options} ${option}`.trim();

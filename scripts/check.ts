@@ -1,6 +1,4 @@
-/**
- * All static checks, each under its name. Runs every one even after a failure, and ends by naming those that failed.
- */
+/** Runs all static checks, even after a failure, and finally lists those that failed. */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 

@@ -1,8 +1,7 @@
 /**
- * Completes package-lock.json after `npm install`. A package that is built for each platform lists its builds as
- * optional dependencies, and npm leaves those out of the lock that the registry in use does not serve; `npm ci` then
- * refuses the lock everywhere. Here they get their entries back, with the version that the parent names and the
- * platform that their name tells.
+ * Completes package-lock.json after `npm install`. A native package lists its platform builds as optional dependencies.
+ * npm omits the builds that the current registry does not serve, and `npm ci` then refuses the lock file everywhere.
+ * This script restores their entries, with the version from the parent and the platform from their name.
  *
  * It also pins the locked production packages in package.json (dependency-pins.ts). `--unpin` removes the pins, so that
  * `npm update` can change them.
@@ -59,7 +58,7 @@ for (const [parentPath, parent] of Object.entries(lock.packages)) {
         `${parentPath} wants ${name}@${range}, not one version: add its entry to package-lock.json by hand`,
       );
     const { cpu, libc, os } = platformOf(name);
-    // In npm's order of keys, so that its next run changes nothing.
+    // The keys are in npm's order, so that its next run changes nothing.
     lock.packages[hoisted] = {
       version: range,
       cpu,

@@ -1,7 +1,7 @@
 /**
  * `npm install --global` ignores the lock file, so package.json repeats its versions. Direct dependencies are exact,
  * and indirect ones are listed in `optionalDependencies`. The alternatives fail: npm ignores a shrinkwrap in an
- * archive, and a git address can only be bundled by a `prepare` script, which breaks global installs in npm 9 to 11.
+ * archive, and a git URL can only be bundled by a `prepare` script, which breaks global installs in npm 9 to 11.
  */
 type Versions = Record<string, string>;
 
@@ -17,7 +17,7 @@ type Lock = Readonly<
   >
 >;
 
-/** The builds of Node are the only optional dependencies that are no pins. */
+/** The Node builds are the only optional dependencies that are not pins. */
 export function withoutPins({ dependencies, optionalDependencies }: Manifest): Manifest {
   return {
     dependencies,

@@ -1,4 +1,4 @@
-/** What `npm ci` refuses on every machine once it slipped into the lock on one of them. */
+/** Detects lock file defects that make `npm ci` fail on other machines. */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { withPins } from '../scripts/dependency-pins.ts';
@@ -7,7 +7,7 @@ interface Entry {
   optionalDependencies?: Record<string, string>;
 }
 
-it('package-lock.json has every optional dependency, those for other platforms too (`node scripts/complete-lock.ts`)', () => {
+it('package-lock.json has the optional dependencies of all platforms (scripts/complete-lock.ts)', () => {
   const { packages } = JSON.parse(readFileSync(new URL('../package-lock.json', import.meta.url), 'utf8')) as {
     packages: Record<string, Entry>;
   };
@@ -20,7 +20,7 @@ it('package-lock.json has every optional dependency, those for other platforms t
   expect(missing).toEqual([]);
 });
 
-it('package.json pins the locked production packages (`node scripts/complete-lock.ts`)', () => {
+it('package.json pins the locked production packages (scripts/complete-lock.ts)', () => {
   const [manifest, lock] = ['package.json', 'package-lock.json'].map((name) =>
     JSON.parse(readFileSync(new URL(`../${name}`, import.meta.url), 'utf8')),
   );

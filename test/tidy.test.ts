@@ -1,6 +1,6 @@
 /**
- * House rules that no linter knows, checked on the text of the files. Each rule is first proved on a line that breaks
- * it. To let a file use time, timers or randomness, add it to SHELLS with the reason.
+ * Project rules that no linter checks, applied to the text of the files. Each rule is first tested on a line that
+ * violates it. To let a file use time, timers or randomness, add it to SHELLS with the reason.
  */
 import { globSync, readFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
@@ -12,26 +12,26 @@ const SELF = relative(ROOT, import.meta.filename);
 type Permission = 'time' | 'timers' | 'turns' | 'randomness';
 
 /**
- * The only files of src and the simulator that may ask for the time, set timers, wait for the next turn or draw
- * randomness by themselves, each with the reason.
+ * The only files of src and the simulator that may read the time, set timers, yield to the event loop or draw random
+ * numbers directly, each with the reason.
  */
 const SHELLS: Readonly<Record<string, { readonly may: readonly Permission[]; readonly because: string }>> = {
-  'src/node/clock.ts': { may: ['time', 'timers'], because: 'the real clock, which all others are handed' },
+  'src/node/clock.ts': { may: ['time', 'timers'], because: 'the real clock, which is injected everywhere else' },
   'src/gateway/object-http/server.ts': {
     may: ['timers'],
     because: "restarts the idle timeout of a socket, which Node's HTTP server runs",
   },
   'chaos/sim/turns.ts': {
     may: ['turns'],
-    because: 'gives each simulated event a turn of its own; no decision hangs on when that is',
+    because: 'runs each simulated event in its own iteration; no decision depends on the timing',
   },
   'src/base/turns.ts': {
     may: ['turns'],
-    because: 'keeps long work from filling one turn; no decision hangs on when one is',
+    because: 'keeps long work from blocking the event loop; no decision depends on the timing',
   },
   'src/net/outbox.ts': {
     may: ['turns'],
-    because: 'gathers the frames of one turn into one write; no decision hangs on when that is',
+    because: 'batches the frames of one iteration; no decision depends on the timing',
   },
 };
 
@@ -40,12 +40,12 @@ interface Rule {
   readonly appliesTo: (path: string) => boolean;
   /** The permission that exempts a file of SHELLS. */
   readonly permission?: Permission;
-  /** Looks at code without comments, or at the raw text where `raw` is set. */
+  /** The pattern is matched against code without comments, or against the raw text if `raw` is set. */
   readonly pattern: RegExp;
   readonly raw?: true;
-  /** A comment on the line, or right above it, that says why makes it right. */
+  /** Whether a comment on or directly above the line exempts it. */
   readonly explainable?: true;
-  /** A line that breaks the rule, and one that looks alike and does not. */
+  /** Lines that violate the rule, and similar lines that do not. */
   readonly breaks: readonly string[];
   readonly keeps: readonly string[];
 }
@@ -59,7 +59,7 @@ const isCode = (path: string) => /\.[cm]?[jt]s$/.test(path);
 
 const RULES: readonly Rule[] = [
   {
-    name: 'asks for the time past its Clock',
+    name: 'reads the time without its Clock',
     appliesTo: isSeededWithout('time'),
     permission: 'time',
     pattern: /\bDate\.now\b|\bperformance\.now\b|\bprocess\.hrtime\b|\bnew Date\(\s*\)|\bprocess\.uptime\b/,
@@ -67,7 +67,7 @@ const RULES: readonly Rule[] = [
     keeps: ['// not Date.now()', 'clock.nowMs()', 'new Date(createdAtMs).toISOString()'],
   },
   {
-    name: 'sets a timer past its Clock',
+    name: 'sets a timer without its Clock',
     appliesTo: isSeededWithout('timers'),
     permission: 'timers',
     pattern: /\bset(Timeout|Interval)\b|['"](node:)?timers(\/promises)?['"]|\bAbortSignal\.timeout\b/,
@@ -80,7 +80,7 @@ const RULES: readonly Rule[] = [
     keeps: ['clock.setTimer(5, tick)', '/* setTimeout(x) would do it */'],
   },
   {
-    name: 'waits for the next turn by itself',
+    name: 'yields to the event loop directly',
     appliesTo: isSeededWithout('turns'),
     permission: 'turns',
     pattern: /\bsetImmediate\b/,
@@ -88,7 +88,7 @@ const RULES: readonly Rule[] = [
     keeps: ['// not setImmediate'],
   },
   {
-    name: 'draws randomness past its Prng',
+    name: 'draws random numbers without its Prng',
     appliesTo: isSeededWithout('randomness'),
     permission: 'randomness',
     pattern: /\bMath\.random\b/,
@@ -96,14 +96,14 @@ const RULES: readonly Rule[] = [
     keeps: ['prng.unit() < 0.5'],
   },
   {
-    name: 'waits, or reaches for the process, inside a pure core',
+    name: 'waits or accesses the process in a pure core',
     appliesTo: inCore,
     pattern: /\basync\b|\bawait\b|\bPromise\b|\bqueueMicrotask\b|\bprocess\.|\bconsole\.|\bglobalThis\b|\bcrypto\./,
     breaks: ['async function f() {', 'await x;', 'new Promise(', 'process.env', 'console.log(1)'],
     keeps: ['/** The shell awaits this. */', 'awaitingVotes += 1'],
   },
   {
-    name: 'leaves a test out',
+    name: 'skips a test',
     appliesTo: (path) => path.startsWith('test/') && path !== 'test/support/tools.ts',
     pattern: /\b(it|test|describe|suite)(\.\w+)*\.(skip|only|todo|fails)\b|\b(xit|xdescribe|fit|fdescribe)\s*\(/,
     breaks: ["it.skip('x', f)", "describe.only('x', f)", "it.concurrent.only('x', f)", "it.todo('x')"],
@@ -138,16 +138,14 @@ const RULES: readonly Rule[] = [
   },
 ];
 
-/**
- * Blanks comments, keeping line breaks so that line numbers stay right. Good enough for our own style, not a parser.
- */
+/** Blanks comments, and keeps line breaks so that line numbers stay correct. This is a heuristic, not a parser. */
 function withoutComments(text: string): string {
   return text
     .replace(/\/\*[\s\S]*?\*\//g, (comment) => comment.replace(/[^\n]/g, ' '))
     .replace(/(^|[\s;{}(),])\/\/[^\n]*/g, '$1');
 }
 
-/** One line for each match: `path:line: what is wrong: the line`. */
+/** Returns one line per match: `path:line: rule: matched text`. */
 function violations(rule: Rule, path: string, text: string): string[] {
   const subject = rule.raw === true || !isCode(path) ? text : withoutComments(text);
   const found: string[] = [];
@@ -182,7 +180,7 @@ const files = filesOf([
 ]);
 
 describe('the tree', () => {
-  it('is read at all', () => {
+  it('is read', () => {
     expect(files.filter(({ path }) => inSource(path)).length).toBeGreaterThan(5);
     expect(files.some(({ path }) => inCore(path))).toBe(true);
   });
@@ -198,7 +196,7 @@ describe('the tree', () => {
 
 describe('the rules', () => {
   for (const rule of RULES) {
-    it(`find code that ${rule.name}`, () => {
+    it(`detect code that ${rule.name}`, () => {
       for (const line of rule.breaks)
         expect(violations(rule, 'src/x/core/x.ts', `ok();\n${line}\n`), line).toHaveLength(1);
       for (const line of rule.keeps) expect(violations(rule, 'src/x/core/x.ts', `ok();\n${line}\n`), line).toEqual([]);
@@ -212,7 +210,7 @@ describe('the rules', () => {
     expect(applying('chaos/sim/world.ts')).toBeGreaterThan(applying('chaos/sim/main.ts'));
   });
 
-  it('are lifted only where a file needs it', () => {
+  it('have no unneeded exemptions', () => {
     const unneeded = files.flatMap(({ path, text }) =>
       (SHELLS[path]?.may ?? [])
         .filter((may) => !RULES.some((rule) => rule.permission === may && violations(rule, path, text).length > 0))

@@ -1,5 +1,5 @@
 /**
- * bin/archipelago.js under a Node that says it is old: copied beside what it may find there, since this checkout has a
+ * Runs bin/archipelago.js under a Node that reports an old version. The launcher is copied, because this checkout has a
  * pinned Node.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -23,7 +23,8 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 
 const BIN = join(import.meta.dirname, '../../bin');
 const pretend = (version: string) =>
-  `data:text/javascript,Object.defineProperty(process, 'versions', { value: { ...process.versions, node: '${version}' } });`;
+  "data:text/javascript,Object.defineProperty(process, 'versions', { value: { ...process.versions, node: " +
+  `'${version}' } });`;
 const PRETEND_OLD = pretend('18.19.0');
 const PRETEND_NEW = pretend('99.0.0');
 
@@ -54,7 +55,7 @@ async function ended(child: ChildProcess) {
   return { code: code as number | null, signal: signal as string | null, out, err };
 }
 
-/** The path of the Node that npm installs with the package, whose folder is made. */
+/** Creates the directory of the Node that npm installs with the package, and returns its path. */
 function pinnedNode(above = home): string {
   const folder = join(above, `node_modules/node-${process.platform}-${process.arch}/bin`);
   mkdirSync(folder, { recursive: true });
@@ -70,7 +71,7 @@ function addSource(path: string, source: string): void {
   writeFileSync(join(home, 'src', path), source);
 }
 
-it('refuses an old Node and says what to do', async () => {
+it('refuses an old Node and prints the remedy', async () => {
   const { code, out, err } = await ended(launch(['up'], ['--import', PRETEND_OLD]));
   expect({ code, out }).toEqual({ code: 1, out: '' });
   expect(err).toMatch(/this is Node 18\.19\.0, and Node 24 or later is needed/);
@@ -80,20 +81,20 @@ it('refuses an old Node and says what to do', async () => {
 it.each([
   ['below the package', () => home],
   ['beside the package', () => root],
-])('goes on under the pinned Node %s, with the same arguments and exit status', async (_, above) => {
+])('switches to the pinned Node %s, with the same arguments and exit status', async (_, above) => {
   pinNode('shift; echo "$@"; exit 7', above());
   const { code, out } = await ended(launch(['volume', 'ls', '--json'], ['--import', PRETEND_OLD]));
   expect({ code, out }).toEqual({ code: 7, out: 'volume ls --json\n' });
 });
 
-it('leaves a Node that is newer than it was tested on for the pinned one, and runs on it where there is none', async () => {
+it('prefers the pinned Node to a newer one, and uses the newer one if none is pinned', async () => {
   addSource('node/main.ts', "console.log('source');");
   expect(await ended(launch([], ['--import', PRETEND_NEW]))).toMatchObject({ code: 0, out: 'source\n' });
   pinNode('echo pinned');
   expect(await ended(launch([], ['--import', PRETEND_NEW]))).toMatchObject({ code: 0, out: 'pinned\n' });
 });
 
-it('does not start itself for ever where the pinned Node is too old as well', async () => {
+it('does not restart forever if the pinned Node is too old as well', async () => {
   symlinkSync(process.execPath, pinnedNode());
   expect(await ended(launch(['up'], ['--import', PRETEND_OLD]))).toMatchObject({
     code: 1,
@@ -101,7 +102,7 @@ it('does not start itself for ever where the pinned Node is too old as well', as
   });
 });
 
-it('passes signals on to the pinned Node', async () => {
+it('forwards signals to the pinned Node', async () => {
   pinNode("trap 'echo told to stop; exit 9' TERM; echo ready; while :; do sleep 0.05; done");
   const child = launch(['up'], ['--import', PRETEND_OLD]);
   child.stdout!.once('data', () => child.kill('SIGTERM'));
@@ -109,13 +110,13 @@ it('passes signals on to the pinned Node', async () => {
   expect({ code, out }).toEqual({ code: 9, out: 'ready\ntold to stop\n' });
 });
 
-it('dies of the signal that the pinned Node died of', async () => {
+it('exits with the signal that ended the pinned Node', async () => {
   pinNode('kill -KILL $$');
   expect((await ended(launch([], ['--import', PRETEND_OLD]))).signal).toBe('SIGKILL');
 });
 
 it.each(['archipelago', 'node_modules/archipelago'])(
-  'runs the sources in %s, and those of the processes that they start',
+  'runs the sources in %s, also in child processes',
   async (place) => {
     putPackage(place);
     addSource('word.ts', "export const word: string = 'source';");
@@ -133,7 +134,7 @@ it.each(['archipelago', 'node_modules/archipelago'])(
   },
 );
 
-it('says what went wrong when the program cannot be loaded', async () => {
+it('prints the cause when the program cannot be loaded', async () => {
   expect(await ended(launch(['x']))).toMatchObject({
     code: 1,
     err: expect.stringMatching(/^archipelago: cannot start: /),

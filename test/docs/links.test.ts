@@ -1,11 +1,11 @@
-/** Links between the pages lead somewhere, also into the middle of a page. */
+/** Checks the links between pages, including their anchors. */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { dirname, join, normalize } from 'node:path';
 import { expect, it } from 'vitest';
 
 const PAGES = globSync(['*.md', 'docs/**/*.md']);
 
-/** As GitHub names headings. */
+/** Derives anchors from headings as GitHub does. */
 function anchorsOf(page: string): string[] {
   const headings = readFileSync(page, 'utf8').matchAll(/^#+ (.+)$/gm);
   return Array.from(headings, ([, heading = '']) =>
@@ -17,7 +17,7 @@ function anchorsOf(page: string): string[] {
   );
 }
 
-it('every link between pages has an end', () => {
+it('every link between pages resolves', () => {
   const broken = PAGES.flatMap((page) => {
     const links = Array.from(readFileSync(page, 'utf8').matchAll(/\]\(([^)\s:]+)\)/g), ([, link = '']) => link);
     return links

@@ -1,15 +1,15 @@
-/** What a registry makes of whole logs, in a form that programs of two versions can compare. */
+/** Applies whole logs to a registry, and returns the outcome in a form that can be compared across versions. */
 import type { StateMachine } from '../../src/raft/index.ts';
 
 export interface Applied {
   readonly result: string;
-  /** Key and value of each change, in order of the keys. */
+  /** The key and value of each change, sorted by key. */
   readonly changes: readonly (readonly [string, string | null])[];
 }
 
 const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64');
 
-/** Each log a list of commands in base64. */
+/** Each log is a list of base64-encoded commands. */
 export function applyLogs(
   newRegistry: () => Pick<StateMachine, 'apply'>,
   logs: readonly (readonly string[])[],

@@ -1,10 +1,10 @@
-/** A file system whose disk promises more than it has: the page cache takes what the disk then does not. Needs root. */
+/** A file system on an overcommitted disk: the page cache accepts writes whose write-back then fails. Needs root. */
 import { spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, rmSync, truncateSync, writeFileSync, writeSync } from 'node:fs';
 
 const BLOCK = 4096;
 
-/** What `OvercommittedDisk` runs, for `requireTools`. */
+/** The tools that `OvercommittedDisk` runs, for `requireTools`. */
 export const DISK_TOOLS =
   process.getuid?.() === 0 ? ['mount', 'umount', 'mke2fs', 'debugfs', 'fallocate'] : ['the right to mount'];
 
@@ -13,7 +13,7 @@ export class OvercommittedDisk {
   private readonly image: string;
   readonly path: string;
 
-  /** Mounted at `path`; what is behind it lies in `backing`. Both are made. */
+  /** Creates the backing storage in `backing`, and mounts the file system at `path`. */
   constructor(backing: string, path: string) {
     this.backing = backing;
     this.path = path;
@@ -36,7 +36,7 @@ export class OvercommittedDisk {
       'lazy_itable_init=0,lazy_journal_init=0',
       this.image,
     );
-    // The file system itself has its room, and only data is short of it.
+    // The file system's metadata is preallocated, so only data writes fail.
     const journal = Number(/\(\d+-\d+\):(\d+)/.exec(run('debugfs', '-R', 'stat <8>', this.image))?.[1]);
     for (const [offset, length] of [
       [0, 24 << 20],
@@ -44,7 +44,8 @@ export class OvercommittedDisk {
     ])
       run('fallocate', '-n', '-o', `${offset}`, '-l', `${length}`, this.image);
     run('mount', '-o', 'loop', this.image, path);
-    // What lies between its own things has room as well. A store may lie beside it.
+    // The blocks between the metadata are allocated too, so the ballast occupies them. A store may share this
+    // directory.
     run('fallocate', '-l', `${32 << 20}`, `${path}/lost+found/ballast`);
   }
 
@@ -65,7 +66,7 @@ export class OvercommittedDisk {
     rmSync(`${this.backing}/filler`);
   }
 
-  /** Its page cache is gone. Whoever has closed its files just now may need a moment. */
+  /** Remounts, which drops the page cache. Retries while files are still being closed. */
   async mountAnew(): Promise<void> {
     while (spawnSync('umount', [this.path]).status !== 0) await new Promise((resolve) => setImmediate(resolve));
     run('mount', '-o', 'loop', this.image, this.path);

@@ -1,12 +1,12 @@
 /**
- * Earlier versions, out of the history and with the packages of their own lock files: what this one has to work beside,
- * and to go back to.
+ * Earlier versions, checked out from the git history with their own locked packages, for mixed-version and downgrade
+ * tests.
  */
 import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { run } from '../../chaos/process/programs.ts';
 
-/** By feature level, from 1 on. */
+/** The version of each feature level, starting at 1. */
 const EARLIER = [
   { version: '0.1.0', commit: '65dc588c65a23ab88c747825fdcafc48e7ca05a0' },
   { version: '0.2.0', commit: '59e6b8d3cca2773553f36f15982299550c2012f2' },
@@ -14,23 +14,23 @@ const EARLIER = [
 ] as const;
 
 const ROOT = resolve(import.meta.dirname, '../..');
-/** Git ignores it, so each is made once for a checkout. */
+/** Git ignores this directory, so each version is installed once per checkout. */
 const PLACE = join(ROOT, 'build/released');
 
-/** Resolves to the root folder of the one that brought a feature level. */
+/** Returns the root directory of the version that introduced a feature level. */
 export async function earlierVersion(level: 1 | 2 | 3): Promise<string> {
   const { version, commit } = EARLIER[level - 1] as (typeof EARLIER)[number];
   const folder = join(PLACE, version);
   if (existsSync(folder)) return folder;
   mkdirSync(PLACE, { recursive: true });
-  // Under its name only when it is whole.
+  // The directory gets its final name only when it is complete.
   const unfinished = mkdtempSync(join(PLACE, 'unfinished-'));
   try {
     const archive = join(unfinished, 'archive.tar');
     await run('git', ['archive', `--output=${archive}`, commit], { directory: ROOT });
     await run('tar', ['-xf', archive], { directory: unfinished });
     rmSync(archive);
-    // Its native packages come built, and nothing here needs the store `rados`.
+    // The native packages are prebuilt, and these tests do not need the `rados` store.
     await run('npm', ['ci', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund'], { directory: unfinished });
     renameSync(unfinished, folder);
   } catch (error) {

@@ -1,4 +1,4 @@
-/** How a whole test run ends, on a user's machine and in CI, for each outcome in fixtures/outcomes.ts. */
+/** The result of a test run, locally and in CI, for each outcome in fixtures/outcomes.ts. */
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
@@ -32,7 +32,7 @@ it.each([
   expect(run(outcome, true)).toMatchObject({ failed, lastLine });
 });
 
-it.each(['skips at run time', 'lacks a tool'])('elsewhere, a run that %s passes, and says so', (outcome) => {
+it.each(['skips at run time', 'lacks a tool'])('outside CI, a run that %s passes with a message', (outcome) => {
   const { failed, lastLine, stdout } = run(outcome, false);
   expect({ failed, lastLine }).toEqual({ failed: false, lastLine: '1 passed, 0 failed' });
   expect(stdout).toMatch(/1 skipped \(.*npm run setup:host/);

@@ -1,6 +1,6 @@
 /**
- * The last lines of a test run: what was skipped and why, a fresh seed, then the counts. With CI set, a skipped test
- * fails the run.
+ * Prints the summary of a test run: skipped tests with their reasons, a fresh seed, and the counts. With CI set, a
+ * skipped test fails the run.
  */
 import type { Reporter, SerializedError, TestModule } from 'vitest/node';
 
@@ -10,7 +10,7 @@ export default class ClosingReporter implements Reporter {
     let passed = 0;
     let failed = unhandledErrors.length;
     for (const module of modules) {
-      // A file or a suite that breaks before its tests is a failure that no test counts.
+      // A file or suite that fails before its tests run is not counted by any test.
       failed += module.errors().length;
       for (const suite of module.children.allSuites()) failed += suite.errors().length;
       for (const test of module.children.allTests()) {

@@ -15,7 +15,7 @@ export function mountSmall(
   const [mount, image] = [join(home, 'mount'), join(home, 'image')];
   mkdirSync(mount);
   atEnd(() => {
-    // Lazily: the kernel may still be closing files.
+    // The unmount is lazy, because the kernel may still be closing files.
     spawnSync('umount', ['--lazy', mount]);
     rmSync(home, { recursive: true, force: true });
   });

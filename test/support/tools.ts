@@ -1,4 +1,4 @@
-/** Suites with real clients say here which system tools they need. */
+/** Lets suites with real clients declare the system tools that they need. */
 import { spawnSync } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
@@ -11,23 +11,23 @@ const INSTALL_COMMAND = 'npm run setup:host';
 /** conda-forge's Kubernetes. Only the long tier needs it, so the command installs it with `--long`. */
 export const KUBERNETES_PACKAGES = '/var/cache/archipelago-hosts/kubernetes-1.34';
 
-/** Tools that are not a program of that name on the PATH, each with a command that succeeds where it is there. */
+/** Tools that are not a program of that name on the PATH, each with a command that succeeds if it is installed. */
 const PROBES: Readonly<Record<string, readonly [string, ...string[]]>> = {
   'python3-libnbd': ['python3', '-c', 'import nbd'],
-  // Its classes for disks, wherever they were unpacked.
+  // Ganeti's disk classes, in either location.
   ganeti: ['sh', '-c', 'ls /usr/share/ganeti/3.* || ls /usr/local/share/ganeti/3.*'],
   'guest-packages': ['test', '-d', GUEST_PACKAGES],
   'host-packages': ['test', '-d', '/var/cache/archipelago-hosts/packages'],
   'kubernetes-packages': ['test', '-x', `${KUBERNETES_PACKAGES}/bin/kubelet`],
-  // Without its daemon it can do nothing.
+  // The client is useless without its daemon.
   docker: ['docker', 'version'],
-  // Namespaces are for root.
+  // Only root can create the namespaces.
   root: ['unshare', '--net', '--mount', '--pid', '--fork', 'true'],
 };
 
 /**
- * `const suite = requireTools(['fio', 'qemu-io'])`, then `suite('story', () => …)`. It is `describe` where all tools
- * are there. Elsewhere the suite is skipped, saying what is missing, except where CI is set: there the file fails.
+ * Usage: `requireTools(['fio', 'qemu-io'])('name', () => …)`. Returns `describe` if all tools are installed. Otherwise
+ * the suite is skipped with a list of the missing tools, or fails if CI is set.
  */
 export function requireTools(tools: readonly string[]): (name: string, body: () => void) => void {
   const missing = tools.filter((tool) => !isInstalled(tool));
@@ -40,7 +40,7 @@ export function requireTools(tools: readonly string[]): (name: string, body: () 
 function isInstalled(tool: string): boolean {
   const probe = PROBES[tool];
   if (probe !== undefined) return spawnSync(probe[0], probe.slice(1), { stdio: 'ignore' }).status === 0;
-  // Administrators' programs such as mke2fs are not on every user's PATH.
+  // Administration tools such as mke2fs are not on every user's PATH.
   const folders = [...(process.env['PATH'] ?? '').split(delimiter), '/usr/sbin', '/sbin'];
   return folders.some((folder) => isExecutable(join(folder, tool)));
 }
