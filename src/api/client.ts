@@ -3,8 +3,9 @@
  */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { ArchipelagoError, type Clock, type ErrorBody, startHint } from '../base/index.ts';
-import type { VolumeView } from './admin.ts';
+import { type Contract, OPERATIONS, type OperationId, type Output, type StreamId, type VolumeView } from './admin.ts';
 import { request as httpRequest } from './node-http.ts';
+import type { ClientInput, Operation } from './operation.ts';
 
 type Method = 'GET' | 'POST' | 'DELETE';
 
@@ -23,6 +24,26 @@ export interface KeptSession<Volume> {
   close(): void;
 }
 
+/** The input may be omitted if the operation requires none. Without `timeoutMs`, a call waits indefinitely. */
+type Arguments<Id extends OperationId, Input = ClientInput<Contract[Id]>> = object extends Input
+  ? [input?: Input, options?: { timeoutMs?: number }]
+  : [input: Input, options?: { timeoutMs?: number }];
+
+/** Calls an operation of the admin API. */
+export type AdminRequest = <Id extends Exclude<OperationId, StreamId>>(
+  id: Id,
+  ...rest: Arguments<Id>
+) => Promise<Output<Id>>;
+
+/** The open response of a stream operation. */
+export interface AdminStream<Value> {
+  value: Value;
+  /** Aborts when the node closes the connection; never after `close`. */
+  lost: AbortSignal;
+  /** Closes the connection. The node then removes the snapshot of an export, or the volume of an unfinished import. */
+  close(): void;
+}
+
 export class AdminClient {
   readonly socketPath: string;
   readonly #clock: Clock;
@@ -30,6 +51,24 @@ export class AdminClient {
   constructor(socketPath: string, clock: Clock) {
     this.socketPath = socketPath;
     this.#clock = clock;
+  }
+
+  /** Responses are not validated: a node of an older version may omit fields that were added later. */
+  readonly request: AdminRequest = async (id, ...[input, options]) => {
+    const operation: Operation = OPERATIONS[id];
+    const { method, path, body } = encodeRequest(operation, input ?? {});
+    try {
+      return await this.call(method, path, body, options);
+    } catch (error) {
+      const isNotFound = error instanceof ArchipelagoError && error.code === 'not-found';
+      throw isNotFound && operation.olderNodeHint !== undefined ? olderNode(operation.olderNodeHint) : error;
+    }
+  };
+
+  async open<Id extends StreamId>(id: Id, input: ClientInput<Contract[Id]>): Promise<AdminStream<Output<Id>>> {
+    const { path, body } = encodeRequest(OPERATIONS[id], input as object);
+    const { volume: value, ...rest } = await this.#keep<Output<Id>>(path, body as object, 'the transfer');
+    return { value, ...rest };
   }
 
   /** The JSON of the answer. Waits as long as it takes, unless a time is given: checks and migrations may be long. */
@@ -103,6 +142,21 @@ export class AdminClient {
       );
     });
   }
+}
+
+/** Returns the error for a node that is too old for a request. */
+export function olderNode(hint: string = OPERATIONS.finishUpgrade.olderNodeHint): ArchipelagoError {
+  return new ArchipelagoError('conflict', 'the node has an older version, which lacks this operation', { hint });
+}
+
+function encodeRequest({ route }: Operation, input: { query?: object; body?: unknown }) {
+  const [method, template] = route.split(' ') as [Method, string];
+  const path = template.replace(/:(\w+)/g, (_, name) => encodeURIComponent(Reflect.get(input, name)));
+  // False is the default of every flag. It is omitted, because an older node rejects parameters that it lacks.
+  const query = Object.entries(input.query ?? {})
+    .filter(([, value]) => value !== undefined && value !== false)
+    .map(([name, value]) => `${name}=${encodeURIComponent(value)}`);
+  return { method, path: query.length === 0 ? path : `${path}?${query.join('&')}`, body: input.body };
 }
 
 /** `name` may hold anything but `/`; in a path it is percent-encoded. */

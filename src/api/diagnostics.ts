@@ -1,26 +1,38 @@
-/** What `archipelago doctor` needs from the nodes beyond the cluster's status. */
+/** The measurements that `archipelago doctor` needs in addition to the cluster status. */
+import type { Infer, Operations, Zod } from './operation.ts';
 
-/** What each node measures of itself. */
-export interface NodeMeasurements {
-  /** Latencies of the latest syncs of the Raft log: at most 20, of the last 15 minutes. */
-  logSyncsMs: number[];
-  /** The limit of open files of each process that runs. A front inside the control process has no entry. */
-  openFileLimits: { process: 'control' | 'data' | 'front'; limit: number }[];
-  gcIntervalMs: number;
-}
+/** The part of `NodeDiagnostics` that each node measures locally. */
+export type NodeMeasurements = Omit<NodeDiagnostics, 'name' | 'clockOffsetMs' | 'roundTripMs'>;
 
-export interface NodeDiagnostics extends NodeMeasurements {
-  name: string;
-  /** Its wall clock minus that of the responding node, accurate to half of `roundTripMs`. */
-  clockOffsetMs: number;
-  roundTripMs: number;
-}
+export type NodeDiagnostics = Infer<typeof nodeDiagnostics>;
+const nodeDiagnostics = (z: Zod) =>
+  z.object({
+    name: z.string(),
+    clockOffsetMs: z.number().describe("its wall clock minus the responding node's, accurate to half of `roundTripMs`"),
+    roundTripMs: z.number(),
+    logSyncsMs: z.array(z.number()).describe('latencies of the latest 20 Raft log syncs within the last 15 minutes'),
+    openFileLimits: z
+      .array(z.object({ process: z.enum(['control', 'data', 'front']), limit: z.number() }))
+      .describe('one entry per running process; a front inside the control process has none'),
+    gcIntervalMs: z.number(),
+  });
 
-export interface DiagnosticsView {
-  /** The node.toml of the responding node. */
-  configFile: string;
-  /** `pending`: something was removed since the last cycle began. */
-  gc: { suspended: boolean; pending: boolean };
-  /** The nodes that responded. Below feature level 4, no other node is asked. */
-  nodes: NodeDiagnostics[];
-}
+export type DiagnosticsView = Infer<typeof diagnosticsView>;
+const diagnosticsView = (z: Zod) =>
+  z.object({
+    configFile: z.string().describe('the node.toml of the responding node'),
+    gc: z.object({
+      suspended: z.boolean(),
+      pending: z.boolean().describe('data was removed since the last cycle started'),
+    }),
+    nodes: z.array(nodeDiagnostics(z)).describe('the nodes that responded; below feature level 4, only this one'),
+  });
+
+export const diagnosticsOperations = {
+  diagnostics: {
+    route: 'GET /v1/diagnostics',
+    summary: 'Show clock offsets, log latencies and file limits of the nodes, for `doctor`; needs no quorum',
+    role: 'viewer',
+    response: diagnosticsView,
+  },
+} as const satisfies Operations;

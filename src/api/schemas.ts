@@ -84,10 +84,15 @@ export const collectQuery = z.strictObject({
 });
 export const closeQuery = z.strictObject({
   ifOpen: condition('succeed also where the node has not opened it'),
-  node: z.string().min(1).optional().meta({
-    description:
-      'close it for this node: nothing that is attached there can change it any more when this is answered; the node that answers, when absent',
-  }),
+  node: z
+    .string()
+    .min(1)
+    .optional()
+    .meta({
+      description:
+        'close it for this node: nothing that is attached there can change it any more when this is answered; ' +
+        'the node that answers, when absent',
+    }),
 });
 export const uriQuery = z.strictObject({
   node: z.string().min(1).optional().meta({ description: 'the node that answers, when absent' }),
@@ -171,10 +176,14 @@ export const volumeView = z.object({
   originId: z.string().nullable().meta({ description: 'the id of what it was made of, also when that was removed' }),
   owner: z.object({ node: z.string(), epoch: z.string() }).nullable(),
   clients: z.number(),
-  allocatedBytes: z.number().nullable().meta({
-    description:
-      'whole blocks that the map refers to, so it can exceed a size that is not a multiple of the block size; null where the store was too slow to tell',
-  }),
+  allocatedBytes: z
+    .number()
+    .nullable()
+    .meta({
+      description:
+        'whole blocks that the map refers to, so it can exceed a size that is not a multiple of the block size; ' +
+        'null where the store was too slow to tell',
+    }),
   createdAt: z.string().meta({ description: 'ISO 8601' }),
   labels: z.record(z.string(), z.string()),
 });
@@ -445,7 +454,8 @@ export const indexCheckView = z.object({
   problemCount: z.number(),
   lost: z.array(z.object({ kind: z.string(), from: z.string().nullable(), to: z.string().nullable() })).meta({
     description:
-      'key ranges as ACCOUNT/CONTAINER/NAME; `to` is exclusive unless it equals `from`; null is the start or end of the kind',
+      'key ranges as ACCOUNT/CONTAINER/NAME; `to` is exclusive unless it equals `from`; ' +
+      'null is the start or end of the kind',
   }),
   lostRecords: z.number().meta({ description: 'in those ranges, including records that the journal replaces' }),
   journalLost: z.boolean().meta({ description: 'changes since the last checkpoint may be lost, for any key' }),

@@ -1,0 +1,116 @@
+/** Operations on the accounts and users of the object store. */
+import { accountName, flag, timestamp } from './fields.ts';
+import type { Infer, Operations, Zod } from './operation.ts';
+
+export type UserView = Infer<typeof userView>;
+const userView = (z: Zod) =>
+  z.object({
+    account: z.string(),
+    user: z.string(),
+    operator: z.boolean().describe('the user may access every account'),
+    member: z.boolean().describe('the user may do only what container ACLs allow, even in their own account'),
+    keyChangedAt: timestamp(z),
+  });
+
+export type KeyView = Infer<typeof keyView>;
+const keyView = (z: Zod) =>
+  userView(z).extend({
+    key: z.string().describe('shown only in this response'),
+    authUrl: z.string().nullable().describe('the auth URL of the responding node; null if it has no object gateway'),
+  });
+
+const indexCount = (z: Zod) => z.number().nullable().describe('null while the object index is unavailable');
+
+export type AccountView = Infer<typeof accountView>;
+const accountView = (z: Zod) =>
+  z.object({
+    account: z.string(),
+    users: z.number(),
+    volumes: z.number().describe("volumes and snapshots with the account's label"),
+    containers: indexCount(z),
+    objects: indexCount(z),
+    bytes: indexCount(z).describe('the sum of the object sizes; null while the object index is unavailable'),
+    unpackedBytes: indexCount(z).describe('images that were unpacked for clones; also null below feature level 4'),
+  });
+
+export type PurgeView = Infer<typeof purgeView>;
+const purgeView = (z: Zod) =>
+  z.object({
+    account: z.string(),
+    users: z.number(),
+    volumes: z.number().describe("volumes and snapshots that lost the account's label"),
+    containers: z.number(),
+    objects: z.number(),
+    bytes: z.number(),
+    remainingBytes: z.number(),
+    done: z.boolean(),
+  });
+
+/** The registry validates user names. */
+const userParams = (z: Zod) => z.strictObject({ account: z.string(), user: z.string() });
+const userKey = (z: Zod) => z.string().min(1).max(1024).nullable().default(null).describe('default: a generated key');
+
+export const accountOperations = {
+  listUsers: {
+    route: 'GET /v1/users',
+    summary: 'List the users of the object store',
+    role: 'viewer',
+    response: (z) => z.array(userView(z)),
+  },
+  addUser: {
+    route: 'POST /v1/users',
+    summary: 'Add a user; the first user of an account creates the account',
+    role: 'admin',
+    status: 201,
+    body: (z) =>
+      z.strictObject({
+        account: accountName(z),
+        user: z.string(),
+        operator: flag(z, 'allow access to every account'),
+        member: flag(z, 'allow only what container ACLs allow'),
+        key: userKey(z),
+        reuse: flag(z, 'take over the objects, metadata and volumes of an account that has no user'),
+      }),
+    response: keyView,
+  },
+  changeKey: {
+    route: 'POST /v1/users/:account/:user/key',
+    summary: "Replace a user's key, which invalidates the previous key and its tokens",
+    role: 'admin',
+    params: userParams,
+    body: (z) => z.strictObject({ key: userKey(z) }),
+    response: keyView,
+  },
+  removeUser: {
+    route: 'DELETE /v1/users/:account/:user',
+    summary: "Remove a user; the account's data is kept",
+    role: 'admin',
+    params: userParams,
+    response: userView,
+  },
+  rotateSecret: {
+    route: 'POST /v1/cluster/rotate-secret',
+    summary: 'Replace the token signing secret; after the response, no node accepts an earlier token',
+    role: 'admin',
+    response: (z) =>
+      z.object({ rotated: z.boolean().describe('false if the cluster never had a user, and thus has no secret') }),
+    olderNodeHint: 'upgrade all nodes, then run `archipelago cluster upgrade --finish`',
+  },
+  listAccounts: {
+    route: 'GET /v1/accounts',
+    summary: 'List every account that has a user, a volume or a container, with its space usage',
+    role: 'viewer',
+    response: (z) => z.array(accountView(z)),
+  },
+  purgeAccount: {
+    route: 'POST /v1/accounts/:account/purge',
+    summary: "Delete a batch of an account's users, objects and metadata, and unlabel its volumes; repeat until `done`",
+    role: 'admin',
+    params: (z) => z.strictObject({ account: accountName(z) }),
+    body: (z) =>
+      z
+        .strictObject({ resume: flag(z, 'set it after the first batch: fails if the account has a user again') })
+        .prefault({}),
+    response: purgeView,
+  },
+} as const satisfies Operations;

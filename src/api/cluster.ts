@@ -1,0 +1,158 @@
+/** Operations on the cluster, its members and its invitations. */
+import { nodeName, queryFlag, timestamp } from './fields.ts';
+import type { Infer, Operations, Zod } from './operation.ts';
+
+const MIN_INVITATION_MS = 1000;
+const MAX_INVITATION_MS = 7 * 24 * 3_600_000;
+
+export type NodeView = Infer<typeof nodeView>;
+const nodeView = (z: Zod) =>
+  z.object({
+    name: z.string(),
+    peerId: z.string(),
+    role: z.enum(['voter', 'learner']),
+    up: z.boolean(),
+    lease: z.boolean(),
+    volumes: z.number().describe('the number of volumes that the node owns'),
+    version: z.string(),
+    pids: z.object({ control: z.number().nullable(), data: z.array(z.number()) }),
+    clients: z
+      .object({ attached: z.number(), limit: z.number() })
+      .exactOptional()
+      .describe('NBD clients; absent if the node does not report them'),
+  });
+
+export type ClusterView = Infer<typeof clusterView>;
+const clusterView = (z: Zod) =>
+  z.object({
+    leader: z.string().nullable().describe('null if the leader is unknown'),
+    term: z.number(),
+    quorum: z.boolean(),
+    nodes: z.array(nodeView(z)),
+    level: z.number().describe('the feature level of the cluster'),
+    latestLevel: z.number().describe('the highest feature level that the responding node supports'),
+    volumes: z.number(),
+    store: z.object({
+      kind: z.string(),
+      location: z.string(),
+      usedBytes: z.number(),
+      availableBytes: z.number().nullable(),
+      silent: z
+        .boolean()
+        .exactOptional()
+        .describe('the store is unresponsive to this node; running nodes continue to vote, but no node can start'),
+      copyBehindMs: z
+        .number()
+        .exactOptional()
+        .describe('the lag of the registry backup in the store; absent without a leader, and below feature level 3'),
+    }),
+  });
+
+export type BackupView = Infer<typeof backupView>;
+const backupView = (z: Zod) =>
+  z.object({
+    clusterId: z.string(),
+    incarnation: z.number().describe('how often the cluster was recovered from a stale registry'),
+    index: z.number().describe('the last Raft log entry that the backup includes'),
+    term: z.number(),
+    savedAt: timestamp(z),
+    level: z.number(),
+    volumes: z.number(),
+    snapshots: z.number(),
+    content: z.string().describe('the file for `cluster restore`, in base64'),
+  });
+
+export type OpenInvitation = Infer<typeof openInvitation>;
+const openInvitation = (z: Zod) =>
+  z.object({ id: z.string().describe('identifies the invitation for revoking; not secret'), expiresAt: timestamp(z) });
+
+export const clusterOperations = {
+  clusterStatus: {
+    route: 'GET /v1/cluster',
+    summary: 'Show the cluster status from the view of this node; needs no quorum',
+    role: 'viewer',
+    response: clusterView,
+  },
+  identity: {
+    route: 'GET /v1/node',
+    summary: 'Show the name and the cluster id of the responding node',
+    role: 'viewer',
+    response: (z) => z.object({ name: z.string(), clusterId: z.string() }),
+  },
+  backup: {
+    route: 'GET /v1/cluster/backup',
+    summary: 'Download a backup of the registry, for disaster recovery',
+    role: 'admin',
+    response: backupView,
+  },
+  drainNode: {
+    route: 'POST /v1/node/drain',
+    summary: 'Hand all volumes of a node over to other nodes',
+    role: 'admin',
+    kind: 'job',
+    body: (z) =>
+      z
+        .strictObject({ node: nodeName(z).nullable().default(null).describe('default: the responding node') })
+        .default({ node: null }),
+    response: (z) => z.object({ node: z.string(), moved: z.number() }),
+  },
+  removeNode: {
+    route: 'DELETE /v1/nodes/:node',
+    summary: 'Remove a node permanently; a responsive node is drained first',
+    role: 'admin',
+    params: (z) => z.strictObject({ node: nodeName(z) }),
+    query: (z) =>
+      z.strictObject({ force: queryFlag(z, 'also remove an unresponsive node that owns volumes; they are recovered') }),
+    response: (z) =>
+      z
+        .object({ node: z.string(), voters: z.array(z.string()), learners: z.array(z.string()) })
+        .describe('the remaining members in the Raft configuration, as far as the change has been applied'),
+  },
+  transferLeader: {
+    route: 'POST /v1/cluster/leader',
+    summary: 'Transfer the Raft leadership to another voter',
+    role: 'admin',
+    body: (z) => z.strictObject({ to: nodeName(z) }),
+    response: (z) =>
+      z.object({ from: z.string().nullable().describe('null if there was none'), to: z.string(), term: z.number() }),
+  },
+  finishUpgrade: {
+    route: 'POST /v1/cluster/upgrade',
+    summary: 'Raise the feature level irreversibly; refused while a member runs an older version',
+    role: 'admin',
+    response: (z) => z.object({ level: z.number() }),
+    olderNodeHint: 'upgrade it, or select another node with --node NAME',
+  },
+  invite: {
+    route: 'POST /v1/invitations',
+    summary: 'Create a single-use invitation for a new node',
+    role: 'admin',
+    status: 201,
+    body: (z) =>
+      z
+        .strictObject({
+          expiresMs: z
+            .int()
+            .min(MIN_INVITATION_MS)
+            .max(MAX_INVITATION_MS)
+            .nullable()
+            .default(null)
+            .describe('default: one hour'),
+        })
+        .default({ expiresMs: null }),
+    response: (z) => openInvitation(z).extend({ token: z.string().describe('the secret for `cluster join`') }),
+  },
+  listInvitations: {
+    route: 'GET /v1/invitations',
+    summary: 'List the invitations that are still valid',
+    role: 'viewer',
+    response: (z) => z.array(openInvitation(z)),
+  },
+  revokeInvitation: {
+    route: 'DELETE /v1/invitations/:id',
+    summary: 'Revoke an invitation, which invalidates its token',
+    role: 'admin',
+    params: (z) => z.strictObject({ id: z.string().min(1) }),
+    response: openInvitation,
+  },
+} as const satisfies Operations;

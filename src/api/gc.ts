@@ -1,0 +1,105 @@
+/** Operations on garbage collection (GC). */
+import { errorBody, flag, queryFlag, timestamp } from './fields.ts';
+import type { Infer, Operations, Zod } from './operation.ts';
+
+const freed = (z: Zod) => ({ freedBytes: z.number(), freedObjects: z.number() });
+const cycle = (z: Zod) => ({ cycle: z.number(), node: z.string(), startedAt: timestamp(z) });
+
+export type CollectionView = Infer<typeof gcView>;
+const gcView = (z: Zod) =>
+  z.object({
+    running: z
+      .object({
+        ...cycle(z),
+        phase: z.enum(['marking', 'waiting', 'sweeping', 'unknown']),
+        pass: z.number().describe('starts at 1'),
+        volumesRead: z.number(),
+        volumes: z.number(),
+        pagesRead: z.number(),
+        listed: z.number().describe('block objects and pages examined in this pass'),
+        ...freed(z),
+      })
+      .nullable()
+      .describe('the counts are 0 if the node that runs the cycle does not respond'),
+    last: z
+      .object({
+        ...cycle(z),
+        finishedAt: timestamp(z),
+        ...freed(z),
+        error: errorBody(z).nullable().describe('why the cycle ended early'),
+      })
+      .nullable(),
+    cycles: z.number().describe('the number of finished cycles'),
+    ...freed(z),
+  });
+
+const entry = (z: Zod) => z.object({ id: z.string(), name: z.string(), kind: z.enum(['volume', 'snapshot', 'table']) });
+
+export type AdoptionView = Infer<typeof adoptionView>;
+const adoptionView = (z: Zod) =>
+  z.object({
+    copy: z.object({ savedAt: z.string(), index: z.number() }).nullable().describe('the registry backup that was used'),
+    problems: z.array(z.string()).describe('unreadable registry backups, with the reasons'),
+    adopted: z.array(
+      entry(z).extend({
+        size: z.number(),
+        was: z.string().describe('the previous name; it differs from `name` if it is taken now'),
+        from: z
+          .enum(['copy', 'log'])
+          .describe('`log`: only its log was found, so the name is generated, and size and block size are estimates'),
+      }),
+    ),
+    changed: z
+      .array(entry(z).extend({ was: z.string(), size: z.number() }))
+      .describe('already registered, but renamed, labelled, grown or reverted since'),
+    gone: z
+      .array(entry(z).extend({ reason: z.string() }))
+      .describe('dropped: unreadable, or incomplete because they were removed before the cluster was lost'),
+    doubtful: z
+      .array(entry(z).extend({ reason: z.string() }))
+      .exactOptional()
+      .describe('damaged or possibly stale; kept, but not served until the operator accepts them; since 0.4.0'),
+    users: z
+      .array(z.object({ account: z.string(), name: z.string(), change: z.enum(['added', 'key', 'removed']) }))
+      .exactOptional()
+      .describe('changes from a registry backup that is newer than the recovered state; since 0.4.0'),
+    secretRotated: z.boolean().exactOptional().describe('that backup has a newer token signing secret; since 0.4.0'),
+    collects: z.boolean().describe('GC is enabled again'),
+  });
+
+export const gcOperations = {
+  collect: {
+    route: 'POST /v1/gc',
+    summary: 'Start a garbage collection cycle, without waiting for it to finish',
+    role: 'admin',
+    query: (z) =>
+      z.strictObject({
+        now: queryFlag(z, 'also reclaim deleted and overwritten objects, which aborts their downloads'),
+      }),
+    response: (z) =>
+      z.object({
+        cycle: z
+          .number()
+          .describe('the first cycle that covers all earlier removals; done when `last.cycle` reaches it'),
+      }),
+  },
+  collectionStatus: {
+    route: 'GET /v1/gc',
+    summary: 'Show the running GC cycle, the last one, and the total space reclaimed',
+    role: 'viewer',
+    response: gcView,
+  },
+  adopt: {
+    route: 'POST /v1/gc/adopt',
+    summary: 'After a recovery, adopt the volumes that the lost registry left in the store, and resume GC',
+    role: 'admin',
+    body: (z) =>
+      z
+        .strictObject({
+          dryRun: flag(z, 'only report what would be adopted'),
+          acceptLoss: flag(z, 'continue even without a backup of the lost registry, or with unreadable logs'),
+        })
+        .prefault({}),
+    response: adoptionView,
+  },
+} as const satisfies Operations;
