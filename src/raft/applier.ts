@@ -1,12 +1,14 @@
 /**
- * Applies committed entries: to the state machine, and to the client sessions that make a retry count once (thesis
- * 6.3). Both are part of the replicated state, so they go through snapshots and restarts together.
+ * Applies committed entries to the state machine and to the client sessions that deduplicate retries (thesis 6.3). Both
+ * are replicated state, so they go through snapshots and restarts together.
  *
- * A client is a member of the group; a session is one life of its process, numbered by its storage. So there is one
- * session for each member and nothing expires: a newer session ends the older one, whose process is dead.
+ * A client is a member of the group, and a session is one run of its process, numbered by its storage. Each member
+ * therefore has one session and nothing expires: a newer session replaces the older one, whose process is dead.
  *
- * Keys of the stored state: `u/<key>` the state machine's; `c/<client>` u64 session, u64 acknowledged; `r/<client>/<16
- * hex digits>` the result of that sequence.
+ * Keys of the stored state:
+ * - `u/<key>`: an entry of the state machine
+ * - `c/<client>`: u64 session, u64 acknowledged
+ * - `r/<client>/<16 hex digits>`: the result for that sequence number
  */
 import { assert, hex16, readCounter, viewOf, writeCounter } from '../base/index.ts';
 import type { Entry } from './core/types.ts';
@@ -15,22 +17,22 @@ import type { StateEntry } from './storage/storage.ts';
 
 interface ProposerSession {
   number: number;
-  /** Sequences below are answered, and their results forgotten. */
+  /** Lower sequence numbers are acknowledged, and their results have been discarded. */
   acknowledged: number;
   readonly results: Map<number, Uint8Array>;
-  /** Sequences whose results the stored state has; what differs from `results` is what the next store changes. */
+  /** Sequence numbers whose results are in the stored state. The next write stores the difference from `results`. */
   readonly stored: Set<number>;
 }
 
-/** Where a session is encoded, before it is copied. */
+/** Scratch buffer for encoding a session. */
 const sessionBytes = new Uint8Array(16);
 const sessionView = viewOf(sessionBytes);
 
 export type Outcome =
   | { readonly kind: 'applied'; readonly result: Uint8Array }
-  /** The client has a newer session: not applied. */
+  /** Not applied: the client has a newer session. */
   | { readonly kind: 'superseded' }
-  /** It was applied and the client had said that it has the result. */
+  /** Already applied, and the client has acknowledged the result. */
   | { readonly kind: 'forgotten' };
 
 export class Applier {
@@ -38,17 +40,18 @@ export class Applier {
   private readonly sessions = new Map<string, ProposerSession>();
   private changes = new Map<string, Uint8Array | null>();
   /**
-   * Clients whose session is not stored as it is: most results come and go between two stores, and are never written.
+   * Clients whose session differs from the stored one. Most results are discarded before the next write and never reach
+   * the disk.
    */
   private readonly changedSessions = new Set<string>();
-  /** Of the values that wait to be stored. */
+  /** Size of the values that are not stored yet. */
   pendingBytes = 0;
 
   constructor(machine: StateMachine) {
     this.machine = machine;
   }
 
-  /** Replaces all state by what storage holds. */
+  /** Replaces all state with the stored entries. */
   load(entries: readonly StateEntry[]): void {
     this.sessions.clear();
     this.changes = new Map();
@@ -64,14 +67,14 @@ export class Applier {
     this.machine.load(user);
   }
 
-  /** For a command entry. */
+  /** Applies a command entry. */
   apply(entry: Entry): Outcome {
     if (entry.clientId === '') return { kind: 'applied', result: this.run(entry) };
     const session = this.sessionFor(entry);
     if (session === null) return { kind: 'superseded' };
     const outcome = this.applyOnce(session, entry);
     if (entry.acknowledged > session.acknowledged) {
-      // Sequences are dense: this is a few each time, where a walk over all results would cost more than the command.
+      // Sequence numbers are dense, so this loop is short. Scanning all results would cost more than the command.
       for (let sequence = session.acknowledged; sequence < entry.acknowledged; sequence++)
         session.results.delete(sequence);
       session.acknowledged = entry.acknowledged;
@@ -80,7 +83,7 @@ export class Applier {
     return outcome;
   }
 
-  /** What became of a client's proposal, if its result is still kept. */
+  /** Returns the result of a client's proposal if it is still retained. */
   resultOf(clientId: string, session: number, sequence: number): Uint8Array | null {
     const held = this.sessions.get(clientId);
     return held?.number === session ? (held.results.get(sequence) ?? null) : null;
@@ -126,7 +129,7 @@ export class Applier {
     const held = this.sessions.get(entry.clientId);
     if (held !== undefined && held.number > entry.session) return null;
     if (held?.number === entry.session) return held;
-    // Its results go with the next store; they are of no use to the new session.
+    // Carry over `stored`, so that the next write deletes the old session's results.
     const session: ProposerSession = {
       number: entry.session,
       acknowledged: 1,
@@ -149,7 +152,7 @@ export class Applier {
     for (const sequence of results.keys()) stored.add(sequence);
   }
 
-  /** Storage lists `c/` before `r/`, so the session is there when its results come. */
+  /** Storage lists `c/` before `r/`, so a session is loaded before its results. */
   private loadSession(clientId: string, value: Uint8Array): void {
     const view = viewOf(value);
     this.sessions.set(clientId, {
@@ -170,7 +173,7 @@ export class Applier {
   }
 }
 
-/** Where an entry of the state machine is among all that is stored. */
+/** Returns the storage key for a key of the state machine. */
 export function machineKey(key: string): string {
   return `u/${key}`;
 }

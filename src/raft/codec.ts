@@ -1,32 +1,29 @@
 /**
- * What frames and the disk have in common, in the same bytes (the schema is in `wire.ts`). A leader sends the same
- * entries to each member and stores them, and a follower stores what it was sent, so a run of entries is encoded once
- * and copied from then on.
+ * Encoding shared by wire frames and disk records (the schema is in `wire.ts`). A leader sends the same entries to each
+ * member and stores them, and a follower stores the entries it receives, so a run of entries is encoded once and then
+ * copied.
  */
 import { ArchipelagoError, assertCounter, EMPTY } from '../base/index.ts';
 import type { Configuration, Entry, EntryKind, LogIndex, ProposalEntry, SnapshotMeta, Term } from './core/types.ts';
 import type { ProtobufReader, ProtobufWriter } from './protobuf.ts';
 
 const ENTRY_KINDS: readonly (EntryKind | null)[] = [null, 'command', 'noop', 'configuration'];
-/** The number of the field `entries`, wherever entries are. */
+/** Field number of `entries` in every message that has it. */
 export const ENTRIES_FIELD = 9;
 
-/** Entries that follow one another, and their fields as they stand in a message. */
+/** Consecutive entries and their encoded protobuf fields. */
 interface EncodedRun {
   readonly entries: readonly Entry[];
   readonly bytes: Uint8Array;
 }
 
-/**
- * As many batches as may be under way to the disk and to members that are all up to date; what is older is encoded
- * again.
- */
+/** Enough for the batches in flight to the disk and to up-to-date members. Older entries are encoded again. */
 const MAX_RUNS = 8;
 const MAX_RUN_BYTES = 256 * 1024;
 const runs: EncodedRun[] = [];
 let oldestRun = 0;
 
-/** Keeps what is known of `entries`, for whoever needs it next. Nobody may change `bytes` any more. */
+/** Caches the encoding of `entries`. The caller must not modify `bytes` afterwards. */
 export function rememberEntries(entries: readonly Entry[], bytes: Uint8Array): void {
   if (entries.length === 0 || bytes.byteLength > MAX_RUN_BYTES) return;
   runs[oldestRun] = { entries, bytes };
@@ -48,7 +45,7 @@ export function writeEntries(writer: ProtobufWriter, entries: readonly Entry[]):
   }
 }
 
-/** The same, where these very entries will be written again. */
+/** Like `writeEntries`, and caches the encoding because the same entries will be written again. */
 export function writeAndRememberEntries(writer: ProtobufWriter, entries: readonly Entry[]): void {
   const start = writer.length;
   const known = findRun(entries, 0)?.entries.length === entries.length;
@@ -56,7 +53,7 @@ export function writeAndRememberEntries(writer: ProtobufWriter, entries: readonl
   if (!known) rememberEntries(entries, writer.copyFrom(start));
 }
 
-/** By identity: entries are never changed, so the same objects have the same bytes. */
+/** Compares by identity: entries are immutable, so the same objects have the same encoding. */
 function findRun(entries: readonly Entry[], position: number): EncodedRun | undefined {
   const first = entries[position];
   for (const run of runs) {
@@ -123,7 +120,7 @@ export function writeSnapshotMeta(
   writer.end(start);
 }
 
-/** Field 3 of a place in the log. The members seldom change, and each batch on the disk names them. */
+/** Cached encodings of field 3 of `SnapshotMeta`. Membership seldom changes, and every disk batch includes it. */
 const configurations = new WeakMap<Configuration, Uint8Array>();
 
 function writeConfiguration(writer: ProtobufWriter, { voters, outgoing, learners, learnersNext }: Configuration): void {
@@ -147,7 +144,7 @@ export function readSnapshotMeta(reader: ProtobufReader): SnapshotMeta {
     else reader.skip();
   }
   reader.leave(outer);
-  if (configuration === null) throw new ArchipelagoError('invalid-argument', 'a snapshot without its members');
+  if (configuration === null) throw new ArchipelagoError('invalid-argument', 'a Raft snapshot without a configuration');
   return { index: index as LogIndex, term: term as Term, configuration };
 }
 

@@ -1,7 +1,6 @@
 /**
- * Frames for a member that takes no part yet. They wait as if they were still on their way, where frames may be late,
- * and where they may be lost: the newest are kept, and of those only what is small, such as votes and heartbeats. What
- * a leader appends it sends again.
+ * Buffers incoming frames until a member is admitted. To Raft this looks like a network that delays or drops frames.
+ * Only the newest frames are kept, and only small ones such as votes and heartbeats. The leader retransmits appends.
  */
 const MAX_FRAMES = 64;
 const MAX_FRAME_BYTES = 4096;

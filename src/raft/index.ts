@@ -1,6 +1,6 @@
 /**
- * Raft, as a library: a replicated log and state machine for a small group of machines. `RaftNode` is a running member;
- * `RaftCore` is the pure algorithm for those who bring their own disk and loop.
+ * A Raft library: a replicated log and state machine for a small group of machines. `RaftNode` is a running member.
+ * `RaftCore` is the pure algorithm, for callers that provide their own storage and event loop.
  */
 export { configurationOf, type Members } from './core/configuration.ts';
 export { type CoreStatus, type MemberProgress, RaftCore } from './core/core.ts';

@@ -1,7 +1,6 @@
 /**
- * One member of a group, running: it drives the core with messages and ticks and carries out its effects on storage,
- * transport and state machine. Everything happens in one turn of the event loop at a time; only the disk works beside
- * it, one batch after another.
+ * The shell around the core: feeds it messages and ticks, and carries out its effects on storage, transport and state
+ * machine. Events are handled one at a time on the event loop. Only disk writes run concurrently, one batch at a time.
  */
 import { ArchipelagoError, assert, type Timer } from '../base/index.ts';
 import { Applier } from './applier.ts';
@@ -32,23 +31,24 @@ import { decodeFrame, encodeFrame, type FrameBody } from './wire.ts';
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 /**
- * Applied changes are stored now and then, not with each batch of the log: the log has what they come from, and keys
- * that change often, as those of sessions do with every command, are then written once. After so many ticks or bytes
- * they go along with the next batch.
+ * Applied changes are stored periodically, not with every log batch. They can be replayed from the log, and hot keys (a
+ * session changes with every command) are then written only once. After this many ticks or bytes, they are added to the
+ * next batch.
  */
 const STORE_TICKS = 10;
 const STORE_BYTES = 256 * 1024;
-/** Entries dropped from the log in one batch. */
+/** Maximum number of entries compacted in one batch. */
 const COMPACT_ENTRIES = 2048;
-/** How many times the kept log may be held back for a snapshot that is on its way. */
+/** Factor by which the log may exceed its retention limits while a snapshot is being sent. */
 const PINNED_FACTOR = 4;
 const NOW = Promise.resolve();
 
 type State = 'running' | 'stopped' | 'failed';
 
 /**
- * A running member. All calls come from the thread that opened it; each is one event that ends before the next begins,
- * so they may come in any order and from callbacks, but not from within `StateMachine.apply` or `RaftTransport.send`.
+ * A running member. All calls must come from the thread that opened it. Each call is one event that completes before
+ * the next starts, so calls may come in any order and from callbacks, but not from within `StateMachine.apply` or
+ * `RaftTransport.send`.
  */
 export class RaftNode {
   private readonly options: RaftOptions;
@@ -68,29 +68,31 @@ export class RaftNode {
   private timer: Timer;
   private pumpScheduled = false;
   private proposalsQueued = false;
-  /** The batch on its way to the disk. */
+  /** The disk write in flight. */
   private writing: Promise<void> | null = null;
-  /** Everything that is under way; `stop` waits for it. */
+  /** All background work in flight. `stop` waits for it. */
   private readonly background = new Set<Promise<void>>();
-  /** A received snapshot takes the place of state and log; nothing else is taken from the core meanwhile. */
+  /** Set while a received snapshot replaces state and log. No other `Ready` is taken from the core meanwhile. */
   private installation: Promise<void> | null = null;
   private received: ReceivedSnapshot | null = null;
-  /** What the state machine has. The core is ahead of it while a snapshot is installed. */
+  /** Applied index of the state machine. The core is ahead of it while a snapshot is being installed. */
   private appliedIndex: number;
   private ticksSinceStore = 0;
-  /** The next batch takes along what was applied. */
+  /** True if the next batch must include the applied changes. */
   private storeDue = false;
   private numbers = 0;
   private known: { leader: NodeId | null; term: Term };
-  /** Null once this member takes part. */
+  /** Null once this member is admitted. */
   private held: HeldFrames | null = null;
   private durableVote: HardState;
 
   /**
-   * Reads and verifies what is stored, loads the state machine, and starts. Rejects with `corrupt` (damage, or synced
-   * records that are gone), `conflict` (another member's directory), `in-use`, `io-error` or `unsupported-version`, and
-   * has then changed nothing. The state is that of the last store before the end, up to a second old; the commands
-   * behind it are in the log and are applied again once a leader says that they are committed.
+   * Reads and verifies the storage, loads the state machine and starts the member. Rejects, without changing anything,
+   * with `corrupt` (damaged or missing synced records), `conflict` (another member's directory), `in-use`, `io-error`
+   * or `unsupported-version`.
+   *
+   * The loaded state is the last one stored, which can be up to a second behind. Later commands are in the log and are
+   * applied again once a leader reports them committed.
    */
   static async open(options: RaftOptions): Promise<RaftNode> {
     const { id, directory, bootstrap, log } = options;
@@ -162,7 +164,7 @@ export class RaftNode {
       configuration.voters[0] === id &&
       configuration.outgoing.length === 0
     ) {
-      // A group of one need not wait for anybody.
+      // A single-member group needs no election timeout.
       this.core.campaign();
     }
     this.timer = clock.setTimer(this.tickMs, () => this.tick());
@@ -170,8 +172,8 @@ export class RaftNode {
   }
 
   /**
-   * Takes a frame that `from`, authenticated by the transport, sent. Its bytes are copied where they are kept. Frames
-   * that make no sense are logged and dropped, and so is everything once this member has stopped.
+   * Handles a frame from `from`, which the transport has authenticated. Any bytes that are retained are copied.
+   * Malformed frames are logged and dropped. All frames are dropped once the member has stopped.
    */
   receive(from: NodeId, frame: Uint8Array): void {
     this.guard(() => {
@@ -190,7 +192,7 @@ export class RaftNode {
       if (decoded.from !== from || decoded.to !== id) {
         log.warn(
           { from, claims: decoded.from, to: decoded.to },
-          'dropped a Raft frame that is not from its sender to this node',
+          'dropped a Raft frame with the wrong sender or recipient',
         );
       } else if ('raft' in decoded) {
         this.core.step(decoded.raft);
@@ -205,15 +207,19 @@ export class RaftNode {
   }
 
   /**
-   * Resolves with the state machine's result once the command is durable on a quorum and was applied *here*. It goes to
-   * the leader from any member, and is tried again through changes of leader; however often it arrives, it is applied
-   * once (thesis 6.3). Proposals of one member are applied in the order of the calls, unless messages are lost on the
-   * way; who needs an order awaits.
+   * Proposes a command. Resolves with the state machine's result once the command is durable on a quorum and applied
+   * *on this member*. Any member can propose: the command is forwarded to the leader, retried across leader changes,
+   * and applied only once (thesis 6.3). One member's proposals are applied in call order unless messages are lost, so a
+   * caller that needs an order must await each one.
    *
-   * `command` must not be changed any more. `timeoutMs` (default 10 000) is counted in whole ticks. Rejects with
-   * `unavailable` if certainly nobody has applied it or will (no leader took it, or 16 384 proposals or 64 MiB of them
-   * wait here already), or with `timeout` if its outcome is unknown. With `stop` and `fatal` whoever waits is rejected
-   * in the same way, and with what the state machine's `check` throws if that refuses it.
+   * The caller must not modify `command` afterwards. `timeoutMs` (default 10 000) is counted in whole ticks. Rejects
+   * with:
+   * - `unavailable` if the command was not and will not be applied: no leader accepted it, or 16 384 proposals or 64
+   *   MiB are already pending on this member
+   * - `timeout` if the outcome is unknown
+   * - the error that the state machine's `check` throws, if that rejects the command
+   *
+   * On `stop` and `fatal`, pending proposals are rejected with `unavailable` or `timeout` by the same rule.
    */
   propose(command: Uint8Array, options: { timeoutMs?: number } = {}): Promise<Uint8Array> {
     if (this.state !== 'running') return Promise.reject(this.notRunning());
@@ -223,16 +229,16 @@ export class RaftNode {
       return Promise.reject(error);
     }
     const result = this.proposals.add(command, options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
-    // Handed on by the next pump, so that commands of the same turn travel together.
+    // The next pump submits it, so commands of the same event loop iteration share a batch.
     this.proposalsQueued = true;
     this.schedulePump();
     return result;
   }
 
   /**
-   * Linearizable read (ReadIndex, thesis 6.4): once it resolves, the state machine here has everything that was
-   * committed anywhere before the call. It costs a round of heartbeats that began after it, shared by all barriers that
-   * wait, and writes nothing. Rejects with `unavailable` after `timeoutMs` (default 10 000); asking again is harmless.
+   * Waits for a linearizable read (ReadIndex, thesis 6.4). Once it resolves, the local state machine has applied every
+   * entry committed before the call. It writes nothing and costs one heartbeat round that starts after the call, shared
+   * by all pending barriers. Rejects with `unavailable` after `timeoutMs` (default 10 000), and is safe to retry.
    */
   readBarrier(options: { timeoutMs?: number } = {}): Promise<void> {
     if (this.state !== 'running') return Promise.reject(this.notRunning());
@@ -241,19 +247,21 @@ export class RaftNode {
     return barrier;
   }
 
-  /** Cheap; for a decision that must not rest on an old leader's belief, pass a `readBarrier` first. */
+  /**
+   * Returns the local status, which is cheap but may be stale. Await `readBarrier` first to rule out a deposed leader.
+   */
   status(): RaftStatus {
     const { id, role, term, leader, commitIndex, configuration } = this.core.status();
     const { voters, learners } = configuration;
     return { id, role, term, leader, commitIndex, appliedIndex: this.appliedIndex, voters, learners };
   }
 
-  /** More than `status`: for a leader also what it knows of each member. */
+  /** Returns more detail than `status`, including each follower's progress on a leader. */
   coreStatus(): CoreStatus {
     return this.core.status();
   }
 
-  /** Null for the moments in which the log on the disk gets another beginning. */
+  /** Returns the durable vote and commit position, or null while the stored log is moving to a new base. */
   durablePlace(): DurablePlace | null {
     const { baseIndex, commitIndex, persistedIndex } = this.core.status();
     const last = Math.min(commitIndex, persistedIndex) as Entry['index'];
@@ -263,17 +271,16 @@ export class RaftNode {
   }
 
   /**
-   * Whether an entry that was committed is in this member's log, or in its state; both as they are on its disk until it
-   * takes part.
+   * Returns true if a committed entry is in this member's log or state. Before admission, that reflects only its disk.
    */
   hasCommitted(index: number, term: number): boolean {
     return this.core.hasCommitted(index as Entry['index'], term as Term);
   }
 
   /**
-   * Asks for a change of leader (thesis 3.10), from any member; whether it came about shows in `status`. The leader
-   * takes no proposals until the target has caught up and campaigned, for an election timeout at most. A target that is
-   * no voter is ignored.
+   * Requests a leadership transfer (thesis 3.10) from any member. `status` shows whether it succeeded. The leader
+   * rejects proposals until the target has caught up and campaigned, for at most an election timeout. A target that is
+   * not a voter is ignored.
    */
   transferLeadership(to: NodeId): void {
     this.guard(() => {
@@ -283,10 +290,12 @@ export class RaftNode {
   }
 
   /**
-   * Begins a change of members, on the leader only: one step where at most one voter changes, else through a joint
-   * configuration (thesis 4.1, 4.3). A new member should first be a learner, until `coreStatus` shows that it has
-   * caught up. It is through once `coreStatus` shows the wanted members and `membershipSettled`. Throws `unavailable`
-   * elsewhere, `in-use` while another change goes on, `invalid-argument` for members that cannot be.
+   * Starts a membership change on the leader: in one step if at most one voter changes, otherwise through a joint
+   * configuration (thesis 4.1, 4.3). A new member should be a learner until `coreStatus` shows that it has caught up.
+   * The change is complete when `coreStatus` shows the requested members and `membershipSettled`.
+   *
+   * Throws `unavailable` on other members, `in-use` during another change, and `invalid-argument` for an invalid
+   * membership.
    */
   changeMembers(wanted: Members): void {
     if (this.state !== 'running') throw this.notRunning();
@@ -295,9 +304,8 @@ export class RaftNode {
   }
 
   /**
-   * Stops without saying good-bye to anyone: callers that lead may transfer leadership first. Whoever waits is
-   * rejected. Resolves when the directory is closed and another process may open it; all that was applied is stored
-   * then. A second call does nothing.
+   * Stops the member without notifying its peers, so a leader may want to transfer leadership first. Pending calls are
+   * rejected. Resolves when all applied changes are stored and another process can open the directory. Idempotent.
    */
   async stop(): Promise<void> {
     if (this.state === 'stopped') return;
@@ -313,7 +321,7 @@ export class RaftNode {
     return this.options.tickMs ?? DEFAULTS.tickMs;
   }
 
-  /** A number that no start of this node has used or will use. */
+  /** Returns a number that is unique across all restarts of this member. */
   private uniqueNumber(): number {
     const number = this.storage.starts * 0x1_0000_0000 + ++this.numbers;
     assert(Number.isSafeInteger(number) && this.numbers < 0x1_0000_0000, 'unique numbers are used up');
@@ -321,8 +329,8 @@ export class RaftNode {
   }
 
   /**
-   * What has waited comes first: somebody may lead, or want this member's vote. Where nobody was heard, it has waited
-   * long enough to campaign.
+   * Admits the member. Buffered frames come first, since a leader or a candidate may have sent some. If there are none,
+   * the member has waited long enough and campaigns.
    */
   private takePart(): void {
     const frames = this.held?.take() ?? [];
@@ -350,11 +358,11 @@ export class RaftNode {
     });
   }
 
-  /** Runs the pump once for all events of this turn. */
+  /** Schedules one pump for all events of this event loop iteration. */
   private schedulePump(): void {
     if (this.pumpScheduled) return;
     this.pumpScheduled = true;
-    // Costs less than `queueMicrotask`, which makes a resource for async hooks each time.
+    // Cheaper than `queueMicrotask`, which creates an async hooks resource on each call.
     void NOW.then(() => {
       this.pumpScheduled = false;
       this.guard(() => this.pump());
@@ -381,7 +389,7 @@ export class RaftNode {
       return;
     }
     this.writes.add(ready);
-    // The disk works while the state machine does.
+    // Start the disk write first, so that it overlaps with applying.
     this.startWrite();
     this.carryOut(ready);
   }
@@ -417,8 +425,8 @@ export class RaftNode {
   }
 
   /**
-   * A member that asked for one of the commands answers it when it is told of the commit, some commands press anyway,
-   * and a leader that resigns has no later append.
+   * Returns true if a commit notification to `to` can be delayed. It cannot if that member proposed one of the commands
+   * and is waiting to respond, if a command is urgent, or if the leader is stepping down and sends no later append.
    */
   private mayWait(to: NodeId, { committed }: Ready): boolean {
     const { stateMachine } = this.options;
@@ -433,7 +441,7 @@ export class RaftNode {
     if (this.state === 'running') this.options.transport.send(to, encodeFrame(this.options.id, to, body));
   }
 
-  /** A new leader may not have what the old one was asked. */
+  /** Resubmits pending requests after a leader change, since the new leader may not have them. */
   private noteLeader(): void {
     const { leader, term } = this.core;
     if (leader === this.known.leader && term === this.known.term) return;
@@ -448,7 +456,7 @@ export class RaftNode {
     this.options.onLeaderChange?.(leader, term);
   }
 
-  /** Gives the disk what waits for it, unless it is busy. */
+  /** Starts writing the pending batch unless a write is in flight. */
   private startWrite(): void {
     if (this.writing !== null) return;
     this.storeDue ||= this.applier.pendingBytes >= STORE_BYTES;
@@ -472,15 +480,15 @@ export class RaftNode {
     const compactTo = this.compaction();
     const at = this.core.metaAt(this.core.appliedIndex);
     if (compactTo !== null) this.core.compact(compactTo.index);
-    // What is dropped from the log must be in the stored state.
+    // Compacted entries must be reflected in the stored state.
     const storesApplied = (this.storeDue || compactTo !== null) && at.index > this.storage.applied;
     this.storeDue = false;
-    // The others' disks then work beside this one.
+    // Flush first, so that the followers write in parallel with this member.
     this.options.transport.flush?.();
     return this.storage.write({
       hardState: batch.hardState,
       entries: batch.entries,
-      // Entries come before what was applied of them: both are in this batch or in an earlier one.
+      // Entries are stored no later than the state that results from them: in this batch or an earlier one.
       applied: storesApplied ? { at, changes: this.applier.takeChanges() } : null,
       compactTo,
     });
@@ -490,13 +498,13 @@ export class RaftNode {
     if (this.state !== 'running') return;
     if (batch.hardState !== null) this.durableVote = batch.hardState;
     for (const message of batch.messages) this.sendMessage(message);
-    // A leader waits for them, and its clients with it.
+    // The leader, and therefore its clients, are waiting for these messages.
     if (batch.messages.length > 0) this.options.transport.flush?.();
     if (batch.last !== null) this.core.persisted(batch.last.index, batch.last.term);
     this.schedulePump();
   }
 
-  /** What to drop of the log now, if it has grown well beyond what is kept. */
+  /** Returns the position to compact to if the log is well above its retention limits, otherwise null. */
   private compaction(): SnapshotMeta | null {
     const { keepEntries, keepBytes } = this;
     const { entries, bytes } = this.core.logSize();
@@ -504,7 +512,7 @@ export class RaftNode {
     const { baseIndex } = this.core;
     let to = Math.min(this.core.compactionTarget(keepEntries, keepBytes), baseIndex + COMPACT_ENTRIES);
     if (entries <= keepEntries * PINNED_FACTOR && bytes <= keepBytes * PINNED_FACTOR) {
-      // A receiver needs the log from its snapshot on, or it would need another snapshot for ever.
+      // A receiver needs the log that follows its snapshot, or it would need one snapshot after another.
       to = Math.min(to, this.outgoing.oldestIndex);
     }
     return to > baseIndex ? this.core.metaAt(to as Entry['index']) : null;
@@ -516,7 +524,7 @@ export class RaftNode {
     await this.store(this.writes.take());
   }
 
-  /** All of a snapshot is staged here: the core decides whether it replaces what this node has. */
+  /** Passes a fully staged snapshot to the core, which decides whether to install it. */
   private async offerSnapshot(received: ReceivedSnapshot): Promise<void> {
     if (this.state !== 'running') return;
     const { from, snapshot, staging } = received;
@@ -524,7 +532,7 @@ export class RaftNode {
     this.core.step({ from, to: this.options.id, term: received.term as Term, type: 'snapshot', snapshot });
     this.guard(() => this.pump());
     if (this.received === null) {
-      // Taken. The receiver stages nothing else before it is in place.
+      // The core accepted it. The receiver must not stage another snapshot until this one is installed.
       await this.installation;
       return;
     }
@@ -541,8 +549,8 @@ export class RaftNode {
     this.received = null;
     this.options.log.info({ from: received.from, index: snapshot.index }, 'installing a snapshot');
     await this.writing;
-    // Entries that waited for the disk are part of what the snapshot replaces; promises about them were true when made,
-    // or never sent.
+    // The snapshot supersedes the entries that were waiting for the disk. Acknowledgements of them were either true
+    // when sent or are never sent.
     const { hardState, messages } = this.writes.take();
     const newest = ready.hardState ?? hardState;
     await this.storage.install(received.staging, snapshot, newest);
@@ -559,7 +567,7 @@ export class RaftNode {
     this.schedulePump();
   }
 
-  /** Runs one event; anything thrown is a broken invariant. */
+  /** Runs one event. Any exception is a violated invariant. */
   private guard(event: () => void): void {
     if (this.state !== 'running') return;
     try {
@@ -577,7 +585,7 @@ export class RaftNode {
   private fail(error: unknown): void {
     if (this.state !== 'running') return;
     this.end('failed', 'this node failed');
-    this.options.log.error({ error }, 'Raft stops: its disk failed or an invariant broke');
+    this.options.log.error({ error }, 'Raft is stopping after a disk failure or a violated invariant');
     this.options.fatal(error instanceof Error ? error : new Error(String(error)));
   }
 

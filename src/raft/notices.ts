@@ -1,12 +1,13 @@
 /**
- * Appends that only tell a commit index. The next append tells it as well, and under load it is under way soon, so such
- * a notice waits for it: of the frames that a commit costs, these are a third. It never waits long, since members that
- * follow apply nothing before they are told, and it never falls behind another message to its member.
+ * Delays commit notifications: appends that carry only a commit index. The next append carries that index too, and
+ * under load it follows soon. This saves a third of the frames of a commit. The delay is short, because followers
+ * cannot apply entries until they are notified, and a notification is never reordered after another message to the same
+ * member.
  */
 import type { Clock, Timer } from '../base/index.ts';
 import type { Message, MessageOf, NodeId } from './core/types.ts';
 
-/** About two commits of one client on a quick disk. */
+/** About two sequential commits on a fast disk. */
 const WAIT_MS = 2;
 
 export class Notices {
@@ -20,16 +21,14 @@ export class Notices {
     this.send = send;
   }
 
-  /**
-   * Keeps a quiet append back, in place of an older one to the same member. `due` sends it after 2 ms at the latest.
-   */
+  /** Delays a quiet append, replacing an older one to the same member. `due` sends it within 2 ms. */
   hold(message: MessageOf<'append'>, due: () => void): void {
     this.held.set(message.to, message);
-    // Not wound up anew with each notice: that would put them off for as long as commits come.
+    // Do not restart the timer: a steady stream of commits would delay notifications indefinitely.
     this.timer ??= this.clock.setTimer(WAIT_MS, due);
   }
 
-  /** `message` is about to be sent: what is held for its member goes before it, or not at all if it tells the same. */
+  /** Must be called before sending `message`. Sends the delayed notification first, unless `message` supersedes it. */
   precede(message: Message): void {
     const held = this.held.get(message.to);
     if (held === undefined) return;

@@ -13,7 +13,7 @@ export interface OutgoingContext {
   readonly options: SenderOptions;
   readonly send: (to: NodeId, chunk: Chunk) => void;
   readonly uniqueNumber: () => number;
-  /** Runs work beside the member's own events; its failure is the member's. */
+  /** Runs work in the background. If it fails, the member fails. */
   readonly inBackground: (work: Promise<void>) => void;
 }
 
@@ -26,7 +26,7 @@ export class OutgoingSnapshots {
     this.context = context;
   }
 
-  /** Sends the stored state to a member, unless that goes on already. */
+  /** Sends the stored state to a member, unless a transfer to it is already in progress. */
   async begin(to: NodeId, term: Term): Promise<void> {
     if (this.senders.has(to)) return;
     const { storage, log, options, send, uniqueNumber } = this.context;
@@ -53,7 +53,7 @@ export class OutgoingSnapshots {
     }
   }
 
-  /** Ends transfers that are through, given up, or no longer this member's to make. */
+  /** Ends transfers that have timed out or are no longer needed, for example after losing leadership. */
   tick(): void {
     if (this.senders.size === 0) return;
     const { core, inBackground } = this.context;
@@ -69,7 +69,7 @@ export class OutgoingSnapshots {
     }
   }
 
-  /** The log behind this index is needed when the snapshots have arrived; infinite without any. */
+  /** The receivers will need the log after this index. Infinity if there are no transfers. */
   get oldestIndex(): number {
     let oldest = Number.POSITIVE_INFINITY;
     for (const sender of this.senders.values()) oldest = Math.min(oldest, sender.index);

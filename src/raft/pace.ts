@@ -1,20 +1,20 @@
 /**
- * When a leader's own proposals leave. A batch costs messages and a sync at each member whatever it holds, so while two
- * batches are under way, what comes waits for the older one and then leaves together. It could not be committed before
- * that one anyway.
+ * Batches a leader's own proposals. A batch costs messages and a sync on every member regardless of its size. While two
+ * batches are in flight, new proposals therefore wait for the older one to commit and then form one batch. They could
+ * not commit before it anyway.
  */
 import type { RaftCore } from './core/core.ts';
 import type { Proposals } from './proposals.ts';
 
-/** With one, the disks would be idle while the messages travel. */
+/** With only one batch in flight, the disks would be idle during the network round trip. */
 const MAX_BATCHES = 2;
 
 export class Pace {
   private term = 0;
-  /** Where the log ended behind each batch of this term that is not known to be committed. */
+  /** Last index of each batch of this term that is not known to be committed. */
   private readonly ends: number[] = [];
 
-  /** Hands on all proposals that wait; false if they have to wait on. Asked again after each event. */
+  /** Submits all queued proposals. Returns false if they must keep waiting. Called again after each event. */
   submit(
     core: Pick<RaftCore, 'role' | 'term' | 'commitIndex' | 'lastIndex'>,
     proposals: Pick<Proposals, 'submit'>,
@@ -25,7 +25,7 @@ export class Pace {
     }
     const { ends } = this;
     if (core.term !== this.term) {
-      // What an older term left may be gone from the log, and must not be waited for.
+      // Batches of an older term may have been truncated, so do not wait for them.
       this.term = core.term;
       ends.length = 0;
     }
@@ -33,7 +33,7 @@ export class Pace {
     if (ends.length >= MAX_BATCHES) return false;
     const { lastIndex } = core;
     proposals.submit();
-    // A leader that is overloaded or hands over takes none.
+    // A leader accepts no proposals while it is overloaded or transferring leadership.
     if (core.lastIndex > lastIndex) ends.push(core.lastIndex);
     return true;
   }

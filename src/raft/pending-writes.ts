@@ -1,10 +1,10 @@
-/** What waits for the disk while it is busy: several `Ready`s become one batch with one sync. */
+/** Collects writes while the disk is busy, so that several `Ready`s become one batch with one sync. */
 import type { Entry, HardState, LogIndex, Message, Ready, Term } from './core/types.ts';
 
 export interface PendingBatch {
   readonly hardState: HardState | null;
   readonly entries: readonly Entry[];
-  /** To send when the batch is durable. */
+  /** Messages to send once the batch is durable. */
   readonly messages: readonly Message[];
   /** Index and term of the last entry written, for the core. */
   readonly last: { readonly index: LogIndex; readonly term: Term } | null;
@@ -19,7 +19,7 @@ export class PendingWrites {
     if (ready.hardState !== null) this.hardState = ready.hardState;
     const first = ready.entries[0];
     if (first !== undefined) {
-      // Entries that were overwritten before they reached the disk need not go there.
+      // Skip entries that were overwritten before they reached the disk.
       const keep = this.entries[0] === undefined ? 0 : Math.max(0, first.index - this.entries[0].index);
       if (keep < this.entries.length) this.entries.length = keep;
       for (const entry of ready.entries) this.entries.push(entry);

@@ -1,16 +1,16 @@
 /**
- * This node's own proposals, from `propose` to the answer. A proposal keeps its sequence number through every attempt,
- * so however many of them reach a log, one is applied.
+ * Tracks this member's proposals from `propose` to their result. A proposal keeps its sequence number across retries,
+ * so it is applied only once even if several attempts reach the log.
  */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import type { Outcome } from './applier.ts';
 import { entryBytes } from './core/log.ts';
 import type { ProposalEntry, RefusalReason } from './core/types.ts';
 
-/** Proposals that may wait for an answer; more are refused at once. */
+/** Limits on pending proposals. Further ones are rejected immediately. */
 const MAX_WAITING = 16_384;
 const MAX_WAITING_BYTES = 64 * 1024 * 1024;
-/** Proposals handed to the core in one go: one message, if the leader is elsewhere. */
+/** Limits on one submission to the core, which a follower forwards as one message. */
 const MAX_BATCH = 256;
 const MAX_BATCH_BYTES = 256 * 1024;
 
@@ -19,9 +19,9 @@ interface Waiting {
   readonly deadlineMs: number;
   readonly resolve: (result: Uint8Array) => void;
   readonly reject: (error: ArchipelagoError) => void;
-  /** When it was last handed on; null while nobody has taken it. */
+  /** Time of the last submission. Null while the proposal is waiting to be submitted. */
   sentAtMs: number | null;
-  /** Someone may have it in a log or on the way there: only its application can tell its outcome. */
+  /** True if the proposal may have reached a log. Its outcome is then unknown until it is applied. */
   exposed: boolean;
 }
 
@@ -51,7 +51,7 @@ export class Proposals {
     return this.waiting.size;
   }
 
-  /** Sequences below are answered: what the log need not remember. */
+  /** Lower sequence numbers have completed, so the session can discard their results. */
   private get acknowledged(): number {
     const [first] = this.waiting.keys();
     return first ?? this.nextSequence;
@@ -60,7 +60,9 @@ export class Proposals {
   add(command: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
     if (this.waiting.size >= MAX_WAITING || this.bytes + command.byteLength > MAX_WAITING_BYTES) {
       return Promise.reject(
-        new ArchipelagoError('unavailable', `${this.waiting.size} proposals wait already`, { hint: 'try again later' }),
+        new ArchipelagoError('unavailable', `${this.waiting.size} proposals are already pending`, {
+          hint: 'try again later',
+        }),
       );
     }
     return new Promise((resolve, reject) => {
@@ -84,7 +86,7 @@ export class Proposals {
     });
   }
 
-  /** Hands on what nobody has taken yet, and with `all` also what may be lost. */
+  /** Submits the proposals that are not submitted yet. With `all`, also resubmits those that may have been lost. */
   submit(all = false): void {
     const now = this.clock.nowMs();
     let batch: Waiting[] = [];
@@ -104,8 +106,8 @@ export class Proposals {
   }
 
   /**
-   * Gives up what is overdue, and tries again what got no answer. `leading` tells that what was handed on is in this
-   * node's own log.
+   * Rejects expired proposals and retries those without a result. If `leading`, submitted proposals are in the local
+   * log and need no retry.
    */
   tick(leading: boolean): void {
     const now = this.clock.nowMs();
@@ -124,7 +126,7 @@ export class Proposals {
     if (retry) this.submit();
   }
 
-  /** An entry of this node's session was applied. */
+  /** Completes a proposal after its entry was applied. */
   settle(sequence: number, outcome: Outcome): void {
     const waiting = this.waiting.get(sequence);
     if (waiting === undefined) return;
@@ -133,7 +135,7 @@ export class Proposals {
     else waiting.reject(new ArchipelagoError('timeout', `the outcome of a proposal is unknown: ${outcome.kind}`));
   }
 
-  /** Looks up what a snapshot brought. */
+  /** Completes the proposals whose results arrived in a snapshot. */
   settleFrom(resultOf: (sequence: number) => Uint8Array | null): void {
     for (const sequence of [...this.waiting.keys()]) {
       const result = resultOf(sequence);
@@ -167,10 +169,10 @@ export class Proposals {
 
 function overdue(exposed: boolean): ArchipelagoError {
   if (exposed)
-    return new ArchipelagoError('timeout', 'a proposal was not answered in time; it may still be applied', {
-      hint: 'look whether it took effect',
+    return new ArchipelagoError('timeout', 'the proposal timed out; it may still be applied', {
+      hint: 'check whether it took effect',
     });
-  return new ArchipelagoError('unavailable', 'no leader took the proposal; it was not applied', {
-    hint: 'check that a majority of the nodes runs',
+  return new ArchipelagoError('unavailable', 'no leader accepted the proposal; it was not applied', {
+    hint: 'check that a majority of the nodes is running',
   });
 }

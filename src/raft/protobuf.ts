@@ -1,6 +1,6 @@
 /**
- * Protobuf as it is on the wire, without reflection: frames between members are many and small, and a general library
- * spends more time on them than the core does. Fields that are zero, false or empty are left out, as proto3 has it.
+ * The protobuf wire format, without reflection. Raft frames are small and frequent, and a general-purpose library
+ * spends more time on them than the core does. As in proto3, fields that are zero, false or empty are omitted.
  */
 import { ArchipelagoError } from '../base/index.ts';
 
@@ -8,9 +8,9 @@ const VARINT = 0;
 const FIXED64 = 1;
 const LENGTH_DELIMITED = 2;
 const FIXED32 = 5;
-/** Most that one field without bytes or text takes. */
+/** Maximum size of a field, excluding any bytes or string payload. */
 const FIELD_BYTES = 12;
-/** Names that are kept as strings, so that they are not decoded again in each frame. */
+/** Number of decoded names to cache, so that they are not decoded again for each frame. */
 const MAX_NAMES = 32;
 const SHORT_BYTES = 32;
 
@@ -21,7 +21,7 @@ export class ProtobufWriter {
   private bytes = new Uint8Array(4096);
   private at = 0;
 
-  /** A number from 0 to 2^53 - 1. */
+  /** Writes an integer from 0 to 2^53 - 1. */
   counter(field: number, value: number): void {
     if (value === 0) return;
     this.reserve(FIELD_BYTES);
@@ -35,7 +35,7 @@ export class ProtobufWriter {
 
   text(field: number, value: string): void {
     if (value === '') return;
-    // UTF-8 takes at most three bytes for each unit of a string.
+    // UTF-8 needs at most three bytes per UTF-16 code unit.
     this.reserve(FIELD_BYTES + 3 * value.length);
     const start = this.begin(field);
     if (!this.ascii(value)) this.at = start + encoder.encodeInto(value, this.bytes.subarray(start)).written;
@@ -52,34 +52,34 @@ export class ProtobufWriter {
     this.at += byteLength;
   }
 
-  /** Leaves room for what is no protobuf. Its bytes are those of whatever was written here before. */
+  /** Reserves space for a non-protobuf header. The bytes are not cleared. */
   skip(count: number): void {
     this.reserve(count);
     this.at += count;
   }
 
-  /** Fields that were written before, or what is no protobuf. */
+  /** Appends already encoded fields or raw bytes. */
   fields(encoded: Uint8Array): void {
     this.reserve(encoded.byteLength);
     this.bytes.set(encoded, this.at);
     this.at += encoded.byteLength;
   }
 
-  /** Bytes since the last `take`. */
+  /** Bytes written since the last `take`. */
   get length(): number {
     return this.at;
   }
 
-  /** What was written behind the first `start` bytes, in a buffer of its own. */
+  /** Returns a copy of the bytes written from offset `start` on. */
   copyFrom(start: number): Uint8Array {
     return this.bytes.slice(start, this.at);
   }
 
-  /** Begins a message within the message; what this returns ends it. */
+  /** Starts a nested message. Pass the return value to `end`. */
   begin(field: number): number {
     this.reserve(FIELD_BYTES);
     this.varint(field * 8 + LENGTH_DELIMITED);
-    // Room for a short length; a longer one moves what follows.
+    // Reserve one byte for the length. `end` moves the payload if it needs more.
     return ++this.at;
   }
 
@@ -98,21 +98,21 @@ export class ProtobufWriter {
     this.at += length;
   }
 
-  /** What was written since the last call, in a buffer of its own. */
+  /** Returns a copy of the bytes written since the last call, and resets the writer. */
   take(): Uint8Array {
     const taken = this.copyFrom(0);
     this.at = 0;
     return taken;
   }
 
-  /** The same without a copy: it holds until something else is written. */
+  /** Like `take`, but returns a view that is valid only until the next write. */
   takeView(): Uint8Array {
     const taken = this.bytes.subarray(0, this.at);
     this.at = 0;
     return taken;
   }
 
-  /** False if there is more than ASCII in it. For names, which are short, this is quicker than the encoder. */
+  /** Writes an ASCII string, or returns false for any other. For short names this is faster than `TextEncoder`. */
   private ascii(value: string): boolean {
     const { bytes } = this;
     for (let position = 0; position < value.length; position++) {
@@ -141,7 +141,7 @@ export class ProtobufWriter {
   }
 }
 
-/** Throws `invalid-argument` for what is no protobuf. */
+/** Reads protobuf fields. Throws `invalid-argument` for malformed input. */
 export class ProtobufReader {
   private readonly bytes: Uint8Array;
   private at = 0;
@@ -153,7 +153,7 @@ export class ProtobufReader {
     this.limit = bytes.length;
   }
 
-  /** Of the next field, when the one before has been read. */
+  /** Offset of the next field, once the previous one has been read. */
   get position(): number {
     return this.at;
   }
@@ -163,8 +163,8 @@ export class ProtobufReader {
   }
 
   /**
-   * The number of the next field, or 0 at the end of the message. Its value must be read, or skipped, before the next
-   * one.
+   * Returns the next field number, or 0 at the end of the message. The caller must read or skip the value before
+   * calling it again.
    */
   next(): number {
     if (this.at >= this.limit) return 0;
@@ -173,7 +173,7 @@ export class ProtobufReader {
     return Math.floor(tag / 8);
   }
 
-  /** A number up to 2^53 - 1. */
+  /** Reads an integer up to 2^53 - 1. */
   counter(): number {
     this.expect(VARINT);
     return this.varint();
@@ -183,7 +183,7 @@ export class ProtobufReader {
     return this.counter() !== 0;
   }
 
-  /** For names that come again and again. */
+  /** Reads a frequently repeated string through the name cache. */
   name(): string {
     const end = this.endOfValue();
     const { bytes, at: start } = this;
@@ -202,7 +202,7 @@ export class ProtobufReader {
     return text;
   }
 
-  /** A copy: the frame may be a slice of a large receive buffer, which the log would keep alive. */
+  /** Returns a copy, because the frame may be a slice of a large receive buffer that the log would keep alive. */
   blob(): Uint8Array<ArrayBuffer> {
     const end = this.endOfValue();
     const copy = copyOf(this.bytes, this.at, end);
@@ -210,7 +210,7 @@ export class ProtobufReader {
     return copy;
   }
 
-  /** Goes into the message that is this field's value; what this returns leaves it. */
+  /** Enters the nested message of the current field. Pass the return value to `leave`. */
   enter(): number {
     const outer = this.limit;
     this.limit = this.endOfValue();
@@ -227,14 +227,14 @@ export class ProtobufReader {
     else if (this.wireType === FIXED64) this.at += 8;
     else if (this.wireType === FIXED32) this.at += 4;
     else throw unreadable(`wire type ${this.wireType}`);
-    if (this.at > this.limit) throw unreadable('cut short');
+    if (this.at > this.limit) throw unreadable('truncated');
   }
 
   private endOfValue(): number {
     this.expect(LENGTH_DELIMITED);
     const length = this.varint();
     const end = this.at + length;
-    if (end > this.limit) throw unreadable('cut short');
+    if (end > this.limit) throw unreadable('truncated');
     return end;
   }
 
@@ -247,22 +247,22 @@ export class ProtobufReader {
     }
     let value = 0;
     for (let factor = 1; ; factor *= 0x80) {
-      if (this.at >= limit) throw unreadable('cut short');
+      if (this.at >= limit) throw unreadable('truncated');
       const byte = bytes[this.at++] as number;
       value += (byte & 0x7f) * factor;
       if (value > Number.MAX_SAFE_INTEGER) throw unreadable(`the number ${value}`);
       if (byte < 0x80) return value;
-      // Ten bytes are the longest that 64 bits take.
-      if (factor > 2 ** 56) throw unreadable('a number without end');
+      // A 64-bit varint has at most ten bytes.
+      if (factor > 2 ** 56) throw unreadable('an unterminated varint');
     }
   }
 
   private expect(wireType: number): void {
-    if (this.wireType !== wireType) throw unreadable(`wire type ${this.wireType} in place of ${wireType}`);
+    if (this.wireType !== wireType) throw unreadable(`wire type ${this.wireType} instead of ${wireType}`);
   }
 }
 
-/** Names that were read before, of this process's few groups. */
+/** Cache of decoded member names, shared by the few groups in this process. */
 const names: { readonly bytes: Uint8Array; readonly text: string }[] = [];
 
 function isSame(known: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
@@ -274,7 +274,7 @@ function isSame(known: Uint8Array, bytes: Uint8Array, start: number, end: number
 function copyOf(bytes: Uint8Array, start: number, end: number): Uint8Array<ArrayBuffer> {
   const length = end - start;
   const copy = new Uint8Array(length);
-  // For a few bytes another view would cost more than the copy.
+  // For a few bytes, creating a subarray costs more than a loop.
   if (length > SHORT_BYTES) copy.set(bytes.subarray(start, end));
   else for (let at = 0; at < length; at++) copy[at] = bytes[start + at] as number;
   return copy;

@@ -1,5 +1,5 @@
 /**
- * Read barriers that wait. One question to the leader is under way at a time; barriers that come meanwhile share the
+ * Pending read barriers. One ReadIndex request is in flight at a time, and barriers that arrive meanwhile share the
  * next one.
  */
 import { ArchipelagoError, type Clock } from '../base/index.ts';
@@ -12,10 +12,10 @@ interface Waiting {
 }
 
 export class ReadBarriers {
-  /** Came after the question was asked: its answer would say nothing about them. */
+  /** Barriers that arrived after the in-flight request was sent. Its response is not valid for them. */
   private queued: Waiting[] = [];
   private asked: { readonly context: number; readonly atMs: number; waiting: Waiting[] } | null = null;
-  /** Confirmed, and waiting for the state machine to get there. */
+  /** Barriers that have a read index and wait for the state machine to reach it. */
   private confirmed: { readonly index: number; readonly waiting: Waiting[] }[] = [];
   private readonly clock: Clock;
   private readonly ask: (context: number) => void;
@@ -23,8 +23,8 @@ export class ReadBarriers {
   private readonly retryMs: number;
 
   /**
-   * `nextContext` gives numbers that are never used again, not even after a restart: else an old answer could come for
-   * a new question.
+   * `nextContext` must never repeat a number, even after a restart. Otherwise a stale response could match a new
+   * request.
    */
   constructor(clock: Clock, ask: (context: number) => void, nextContext: () => number, retryMs: number) {
     this.clock = clock;
@@ -39,7 +39,7 @@ export class ReadBarriers {
     });
   }
 
-  /** Asks for what is queued, unless a question is under way. */
+  /** Requests a read index for the queued barriers, unless a request is in flight. */
   submit(): void {
     if (this.asked !== null || this.queued.length === 0) return;
     this.asked = { context: this.nextContext(), atMs: this.clock.nowMs(), waiting: this.queued };
@@ -51,7 +51,7 @@ export class ReadBarriers {
     if (this.asked?.context !== read.context) return;
     const { waiting } = this.asked;
     this.asked = null;
-    // A refusal is tried again at the next tick.
+    // A refused request is retried on the next tick.
     if (read.refused) this.queued = [...waiting, ...this.queued];
     else {
       this.confirmed.push({ index: read.index, waiting });
@@ -79,7 +79,7 @@ export class ReadBarriers {
     this.submit();
   }
 
-  /** The question may be lost with the leader that it went to. */
+  /** Queues the in-flight request again, since it may have been lost with the previous leader. */
   askAgain(): void {
     if (this.asked === null) return;
     this.queued = [...this.asked.waiting, ...this.queued];
@@ -100,7 +100,7 @@ function withoutOverdue(waiting: Waiting[], now: number): Waiting[] {
     if (deadlineMs > now) return true;
     reject(
       new ArchipelagoError('unavailable', 'no leader confirmed a read in time', {
-        hint: 'check that a majority of the nodes runs',
+        hint: 'check that a majority of the nodes is running',
       }),
     );
     return false;

@@ -1,6 +1,6 @@
 /**
- * Receives a snapshot beside the current state. Each chunk is durable before it is acknowledged, in order; when the
- * last one is there and the digest of the whole agrees, the core is asked whether it wants it.
+ * Receives a snapshot into a staging area next to the current state. Chunks are acknowledged in order, once durable.
+ * When the last chunk has arrived and the overall digest matches, the core decides whether to install the snapshot.
  */
 import type { Log } from '../base/index.ts';
 import type { SnapshotMeta } from './core/types.ts';
@@ -9,7 +9,7 @@ import type { Chunk, ChunkReply } from './wire.ts';
 
 export interface ReceivedSnapshot {
   readonly from: string;
-  /** The leader's term when the transfer began. */
+  /** The leader's term at the start of the transfer. */
   readonly term: number;
   readonly snapshot: SnapshotMeta;
   readonly staging: Staging;
@@ -22,7 +22,7 @@ interface Transfer {
   staging: Staging;
 }
 
-/** Chunks that wait for the disk; a sender's window is smaller. */
+/** Maximum number of chunks queued for the disk. A sender's window is smaller. */
 const MAX_QUEUED_CHUNKS = 64;
 
 export class SnapshotReceiver {
@@ -38,7 +38,7 @@ export class SnapshotReceiver {
     storage: RaftStorage,
     log: Log,
     reply: (to: string, reply: ChunkReply) => void,
-    /** Takes over the staged state; resolves when it was installed or discarded. */
+    /** Takes ownership of the staged state. Resolves when it has been installed or discarded. */
     complete: (received: ReceivedSnapshot) => Promise<void>,
   ) {
     this.storage = storage;
@@ -47,7 +47,7 @@ export class SnapshotReceiver {
     this.complete = complete;
   }
 
-  /** Takes a chunk in. Resolves when all that came so far has been worked off; rejects if the disk failed. */
+  /** Queues a chunk. Resolves when the queue has been processed, and rejects on a disk failure. */
   async receive(from: string, chunk: Chunk): Promise<void> {
     if (this.queue.length >= MAX_QUEUED_CHUNKS) return;
     this.queue.push({ from, chunk });
@@ -78,7 +78,7 @@ export class SnapshotReceiver {
     this.reply(from, { transfer: chunk.transfer, next: transfer.next, restart: false });
   }
 
-  /** The transfer that a chunk belongs to, begun with its first chunk; null if this node knows nothing of it. */
+  /** Returns the chunk's transfer, starting a new one for chunk 0. Returns null for an unknown transfer. */
   private async transferFor(from: string, chunk: Chunk): Promise<Transfer | null> {
     if (this.transfer?.from === from && this.transfer.number === chunk.transfer) return this.transfer;
     if (chunk.sequence !== 0) return null;
@@ -93,7 +93,7 @@ export class SnapshotReceiver {
     this.transfer = null;
     const { count, sum } = staging.digest();
     if (count !== chunk.count || sum !== chunk.sum) {
-      this.log.error({ from, count, expected: chunk.count }, 'a snapshot arrived damaged and is asked for again');
+      this.log.error({ from, count, expected: chunk.count }, 'received a corrupt snapshot; requesting it again');
       await staging.discard();
       this.reply(from, { transfer: chunk.transfer, next: 0, restart: true });
       return;

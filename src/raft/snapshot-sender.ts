@@ -1,7 +1,7 @@
 /**
- * Sends one snapshot to one member: the state's entries in key order, in chunks, a few ahead of their replies. The
- * receiver says which chunk it waits for; what is lost is sent again from there, and a receiver that was restarted
- * resumes or starts over within the same transfer.
+ * Sends one snapshot to one member: the state entries in key order, in chunks, with a sliding window. The receiver
+ * reports the next chunk it expects, and lost chunks are retransmitted from there. A restarted receiver resumes or
+ * starts over within the same transfer.
  */
 import { assert, type Log } from '../base/index.ts';
 import type { LogIndex } from './core/types.ts';
@@ -10,11 +10,11 @@ import type { Chunk, ChunkReply } from './wire.ts';
 
 export interface SenderOptions {
   readonly chunkBytes: number;
-  /** Chunks under way. */
+  /** Maximum number of chunks in flight. */
   readonly window: number;
   /** Ticks without progress after which chunks are sent again. */
   readonly resendTicks: number;
-  /** Ticks without progress after which the transfer is given up. */
+  /** Ticks without progress after which the transfer is aborted. */
   readonly giveUpTicks: number;
 }
 
@@ -26,11 +26,11 @@ export class SnapshotSender {
   private readonly send: (chunk: Chunk) => void;
   private readonly log: Log;
   private readonly options: SenderOptions;
-  /** `starts[n]` is the key behind which chunk n begins, for every chunk that was reached. */
+  /** `starts[n]` is the key after which chunk n starts, for every chunk reached so far. */
   private readonly starts: (string | null)[] = [null];
   private next = 0;
   private acknowledged = 0;
-  /** Known once it was read. */
+  /** Null until the last chunk has been read. */
   private chunkCount: number | null = null;
   private stalledTicks = 0;
   private reading = false;
@@ -47,7 +47,7 @@ export class SnapshotSender {
   ) {
     assert(
       options.window >= 1 && options.resendTicks < options.giveUpTicks,
-      'chunks are sent again before a transfer is given up',
+      'chunks are retransmitted before a transfer is aborted',
     );
     this.to = to;
     this.transfer = transfer;
@@ -58,12 +58,12 @@ export class SnapshotSender {
     this.options = options;
   }
 
-  /** The receiver has all of it, and has installed it or has no use for it. */
+  /** True once the receiver has the whole snapshot and has installed or discarded it. */
   get isComplete(): boolean {
     return this.acknowledged === this.chunkCount;
   }
 
-  /** The log behind this index is needed once the snapshot has arrived. */
+  /** The receiver will need the log after this index. */
   get index(): LogIndex {
     return this.view.at.index;
   }
@@ -89,7 +89,7 @@ export class SnapshotSender {
   reply(reply: ChunkReply): void {
     if (reply.transfer !== this.transfer || this.closed) return;
     if (reply.restart) {
-      this.log.info({ to: this.to, chunk: this.acknowledged }, 'the receiver of a snapshot starts over');
+      this.log.info({ to: this.to, chunk: this.acknowledged }, 'the receiver restarted the snapshot transfer');
       this.acknowledged = 0;
       this.next = 0;
     } else if (reply.next > this.acknowledged && reply.next < this.starts.length) {
@@ -99,7 +99,7 @@ export class SnapshotSender {
     }
   }
 
-  /** False when it is given up. */
+  /** Returns false if the transfer has timed out. */
   tick(): boolean {
     this.stalledTicks++;
     if (this.stalledTicks % this.options.resendTicks === 0) this.next = this.acknowledged;
@@ -109,7 +109,7 @@ export class SnapshotSender {
   async close(): Promise<void> {
     if (this.closed) return;
     this.closed = true;
-    // A read that is under way closes the view when it ends.
+    // A read in flight closes the view when it completes.
     if (!this.reading) await this.view.close();
   }
 
@@ -122,7 +122,7 @@ export class SnapshotSender {
     const { transfer, term } = this;
     const { at: snapshot, digest } = this.view;
     this.send({ transfer, term, snapshot, sequence, entries, last: done, count: digest.count, sum: digest.sum });
-    // A reply may have moved the place meanwhile; then that counts.
+    // A reply may have changed `next` during the read. That takes precedence.
     if (this.next === sequence) this.next++;
     if (done) this.chunkCount = sequence + 1;
     this.starts[sequence + 1] ??= entries.at(-1)?.key ?? after;

@@ -1,42 +1,45 @@
-/** What a group replicates, as its user writes it. */
+/** The replicated state machine, which the application implements. */
 
 /**
- * One key of the state and what it is from now on. Keys are any text; they sort by their UTF-8, which is the order of
- * `load`.
+ * The new value of one key. Keys are arbitrary strings. They sort by their UTF-8 bytes, which is the order that `load`
+ * receives.
  */
 export interface StateChange {
   readonly key: string;
-  /** Null deletes. Belongs to Raft from then on: not changed by anyone. */
+  /** Null deletes the key. Raft takes ownership of the value, which must not be modified afterwards. */
   readonly value: Uint8Array | null;
 }
 
 /**
- * The state itself stays with the user, in memory; Raft keeps a copy on the disk from the changes that it is told, from
- * which it makes snapshots. So all that a later command depends on must be among the changes. The methods are called
- * from within events of the member.
+ * The application keeps the state in memory. Raft maintains a copy on disk from the reported changes and creates
+ * snapshots from it, so the changes must include everything that a later command depends on. All methods are called
+ * within the member's events.
  */
 export interface StateMachine {
   /**
-   * Called in log order, exactly once per command as far as the state is concerned. Deterministic and synchronous. It
-   * throws only for a bug, and that stops the node: a refusal is a result. `term` is that of the leader that took the
-   * command: where a command has to be carried out by the very leader that proposed it, and by no later one, it names
-   * its term.
+   * Applies a command. Called in log order, exactly once per command as far as the state is concerned. It must be
+   * deterministic and synchronous. An exception means a bug and stops the member, so a rejection must be returned as a
+   * result.
+   *
+   * `term` is the term of the leader that appended the command. A command that is valid only under the leader that
+   * proposed it can carry that leader's term for comparison.
    */
   apply(command: Uint8Array, index: number, term: number): { result: Uint8Array; changes: StateChange[] };
   /**
-   * Throws where a command must not get into the log, because some member could not read it for instance; its proposal
-   * is rejected with that. Asked where it is proposed, with the state of that moment. Absent: anything may.
+   * Throws if a command must not enter the log, for example because some member could not decode it. The proposal is
+   * rejected with that error. Called on the proposing member, against its current state. By default all commands are
+   * accepted.
    */
   check?(command: Uint8Array): void;
   /**
-   * Whether every member is told at once that such a command is committed, at the cost of a frame to each. Else only
-   * the member that proposed it is; the others hear of it with the next append, or some milliseconds later. Absent:
-   * none is.
+   * Returns true if all members must be notified immediately when this command commits, at the cost of one frame each.
+   * Otherwise only the proposing member is, and the others get the commit index with the next append or a few
+   * milliseconds later. By default no command is urgent.
    */
   isUrgent?(command: Uint8Array): boolean;
   /**
-   * Replaces all state: at the start with what storage holds, and after a snapshot was installed. In the order of the
-   * keys; the values may be kept.
+   * Replaces all state, at startup and after a snapshot is installed. Entries arrive in key order, and the values may
+   * be retained.
    */
   load(entries: Iterable<{ key: string; value: Uint8Array }>): void;
 }

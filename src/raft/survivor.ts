@@ -1,7 +1,7 @@
 /**
- * A group that has lost its majority for good goes on with one member that is left. That breaks what Raft promises:
- * what the others had acknowledged and this one lacks is lost, and they must never take part again. Both is for the
- * caller to see to.
+ * Forces a new single-member group from a surviving member after a permanent loss of quorum. This breaks Raft's
+ * guarantees: entries that the others acknowledged and this member lacks are lost, and the others must never
+ * participate again. The caller is responsible for both.
  */
 import { assert } from '../base/index.ts';
 import { Applier, machineKey } from './applier.ts';
@@ -16,14 +16,14 @@ export class Survivor {
   private readonly added: Entry[] = [];
   private lastIndex: LogIndex;
   private newTerm: Term;
-  /** The last entry that the member has on its disk. */
+  /** Index of the last entry on the member's disk. */
   readonly index: LogIndex;
   /** The term of that entry. */
   readonly indexTerm: Term;
 
   /**
-   * The storage belongs to a member that does not run. Applies all of its log, whether it was committed or not: nobody
-   * else can tell any more.
+   * Opens the storage of a stopped member and applies its whole log, committed or not, since no quorum is left to
+   * decide.
    */
   static async open(storage: RaftStorage, machine: StateMachine): Promise<Survivor> {
     const applier = new Applier(machine);
@@ -34,8 +34,8 @@ export class Survivor {
   }
 
   /**
-   * Gives a member that has never taken part the state that a group had at a place in its log: `entries` as its state
-   * machine would load them. The storage must be closed and reopened.
+   * Seeds a new member with a group's state at a given log position. `entries` are in the form that the state machine
+   * loads. The storage must then be closed and reopened.
    */
   static async plant(
     storage: RaftStorage,
@@ -43,7 +43,7 @@ export class Survivor {
     entries: readonly StateEntry[],
     place: { index: number; term: number },
   ): Promise<void> {
-    assert(storage.initial.base.index === 0 && storage.initial.entries.length === 0, 'the member has never taken part');
+    assert(storage.initial.base.index === 0 && storage.initial.entries.length === 0, 'the member has an empty log');
     await storage.readState();
     await Survivor.install(storage, id, entries, place);
   }
@@ -73,20 +73,20 @@ export class Survivor {
     this.newTerm = (hardState.term + 1) as Term;
   }
 
-  /** Of what is added. */
+  /** The term of added entries. */
   get term(): number {
     return this.newTerm;
   }
 
-  /** Before anything is added: some other member was in that term. */
+  /** Moves past a term that another member has reached. Must be called before any entry is added. */
   passTerm(term: number): void {
-    assert(this.added.length === 0, 'what is added is of one term');
+    assert(this.added.length === 0, 'all added entries have the same term');
     this.newTerm = Math.max(this.newTerm, term + 1) as Term;
   }
 
   /**
-   * Replaces the member's log and state by a newer state of the group, in which it is the only member. Neither its
-   * index nor its term goes back. The storage must be closed and reopened.
+   * Replaces the member's log and state with a newer state of the group, with itself as the only member. Neither its
+   * index nor its term decreases. The storage must then be closed and reopened.
    */
   replaceState(id: string, entries: readonly StateEntry[], place: { index: number; term: number }): Promise<void> {
     return Survivor.install(this.storage, id, entries, {
@@ -95,14 +95,14 @@ export class Survivor {
     });
   }
 
-  /** Applies a command here, and adds it to the log as soon as `goOnAlone` writes that. */
+  /** Applies a command locally. `goOnAlone` later writes it to the log. */
   async propose(command: Uint8Array): Promise<Uint8Array> {
     const outcome = this.applier.apply(this.add('command', command));
     assert(outcome.kind === 'applied', 'a command without a session is always applied');
     return outcome.result;
   }
 
-  /** Makes the member the only one of its group. All that was added is in its log afterwards, or nothing. */
+  /** Makes this member the only one in its group, and writes all added entries atomically. */
   async goOnAlone(id: string): Promise<void> {
     this.add('configuration', encodeConfiguration(configurationOf([id])));
     await this.storage.write({

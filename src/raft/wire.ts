@@ -53,7 +53,7 @@ import type { StateEntry } from './storage/storage.ts';
 
 const WIRE_VERSION = 1;
 
-/** Position is the number on the wire; never reorder. */
+/** The array index is the type's number on the wire. Never reorder. */
 const MESSAGE_TYPES: readonly (Message['type'] | null)[] = [
   null,
   'preVote',
@@ -73,13 +73,13 @@ const MESSAGE_TYPES: readonly (Message['type'] | null)[] = [
 
 export interface Chunk {
   readonly transfer: number;
-  /** The leader's term when the transfer began. */
+  /** The leader's term at the start of the transfer. */
   readonly term: number;
   readonly snapshot: SnapshotMeta;
   readonly sequence: number;
   readonly entries: readonly StateEntry[];
   readonly last: boolean;
-  /** Digest of the whole state; counts in the last chunk only. */
+  /** Digest of the whole state. Used only in the last chunk. */
   readonly count: number;
   readonly sum: number;
 }
@@ -93,7 +93,7 @@ export interface ChunkReply {
 export type FrameBody = { readonly raft: Message } | { readonly chunk: Chunk } | { readonly chunkReply: ChunkReply };
 export type Frame = { readonly from: string; readonly to: string } & FrameBody;
 
-/** One is enough: it is emptied before anyone else writes. */
+/** One shared writer is enough: `encodeFrame` drains it before it returns. */
 const writer = new ProtobufWriter();
 
 export function encodeFrame(from: string, to: string, body: FrameBody): Uint8Array {
@@ -214,14 +214,14 @@ function writeChunk(chunk: Chunk): void {
   writer.end(start);
 }
 
-/** Fields of a message, by their numbers; those that hold a number. */
+/** Scratch array for the numeric fields of a message, indexed by field number. */
 const numbers = new Float64Array(20);
 
 function readMessage(reader: ProtobufReader, from: string, to: string): Message {
   numbers.fill(0);
   const entries: Entry[] = [];
   let target = '';
-  // Of the entries; 0 and -1 while there are none, and once they do not stand together.
+  // Byte range of the entries. `end` is 0 while there are none, and -1 if they are not contiguous.
   let start = 0;
   let end = 0;
   const outer = reader.enter();
@@ -235,7 +235,7 @@ function readMessage(reader: ProtobufReader, from: string, to: string): Message 
     else reader.skip();
   }
   reader.leave(outer);
-  // What a follower is sent is what it stores.
+  // A follower stores the entries it receives, so cache their encoding.
   if (end > 0 && MESSAGE_TYPES[numbers[1] as number] === 'append') rememberEntries(entries, reader.copy(start, end));
   return messageOf(from, to, entries, target);
 }

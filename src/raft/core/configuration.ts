@@ -1,12 +1,12 @@
 /**
- * Who the members are and how that changes. A configuration counts from the moment its entry is in the log (thesis
- * 4.1), and is taken back if that entry is. A change of at most one voter is one step; any other goes through a joint
- * configuration (4.3), in which both the old and the new majority must agree.
+ * Membership and membership changes. A configuration takes effect as soon as its entry is in the log (thesis 4.1), and
+ * is reverted if that entry is truncated. A change of at most one voter takes one step. Any other change goes through a
+ * joint configuration (4.3), in which both the old and the new majority must agree.
  */
 import { ArchipelagoError, assert } from '../../base/index.ts';
 import type { Configuration, NodeId } from './types.ts';
 
-/** The members as an operator wants them. */
+/** The membership that an operator requests. */
 export interface Members {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
@@ -24,12 +24,12 @@ export function isVoter(configuration: Configuration, id: NodeId): boolean {
   return configuration.voters.includes(id) || configuration.outgoing.includes(id);
 }
 
-/** Whether nobody else can lead, or has to agree. */
+/** Returns true if `id` forms a quorum by itself. */
 export function isOnlyVoter({ voters, outgoing }: Configuration, id: NodeId): boolean {
   return voters.length === 1 && voters[0] === id && outgoing.length === 0;
 }
 
-/** Everyone whom a leader sends entries to, sorted; itself included if it is one. */
+/** Returns all voters and learners, sorted. A leader replicates to all of them but itself. */
 export function membersOf(configuration: Configuration): NodeId[] {
   return sortedUnique([
     ...configuration.voters,
@@ -39,7 +39,7 @@ export function membersOf(configuration: Configuration): NodeId[] {
   ]);
 }
 
-/** The configuration to append in order to get from `current` to `wanted`: the final one, or a joint one on the way. */
+/** Returns the next configuration on the way from `current` to `wanted`: the final one or a joint one. */
 export function changeTo(current: Configuration, wanted: Members): Configuration {
   assert(!isJoint(current), 'a membership change starts from a plain configuration');
   const target = configurationOf(wanted.voters, wanted.learners);
@@ -61,13 +61,13 @@ export function changeTo(current: Configuration, wanted: Members): Configuration
   };
 }
 
-/** What a joint configuration turns into. */
+/** Returns the configuration that follows a joint configuration. */
 export function leaveJoint(joint: Configuration): Configuration {
   assert(isJoint(joint), 'only a joint configuration can be left');
   return configurationOf(joint.voters, [...joint.learners, ...joint.learnersNext]);
 }
 
-/** As the data of a log entry: JSON with a version, since it is rare and people read it when things went wrong. */
+/** Encodes a configuration as entry data. It is versioned JSON, because it is rare and is read during debugging. */
 export function encodeConfiguration(configuration: Configuration): Uint8Array {
   const { voters, outgoing, learners, learnersNext } = configuration;
   return new TextEncoder().encode(JSON.stringify({ version: 1, voters, outgoing, learners, learnersNext }));

@@ -1,7 +1,7 @@
 /**
- * One member of a Raft group as a pure state machine: `step` takes messages, `tick` time, `propose` and the like
- * wishes; `takeReady` gives back what is to be written, sent and applied (see `Ready` for the order). No clock, no I/O,
- * no randomness but what is injected.
+ * One member of a Raft group as a pure state machine. `step` takes messages, `tick` advances time, and `propose` and
+ * similar methods take requests. `takeReady` returns the effects to persist, send and apply (see `Ready` for the
+ * order). There is no clock and no I/O, and randomness is injected.
  */
 import { ArchipelagoError, assert, broken, type Prng, unreachable } from '../../base/index.ts';
 import type { Members } from './configuration.ts';
@@ -47,24 +47,24 @@ import {
 } from './types.ts';
 
 /**
- * What a leader knows of one other member. `probe`: where the logs match is being found out; `replicate`: known;
- * `snapshot`: one is on its way.
+ * The leader's view of one follower. In state `probe` it searches for the last matching index, in `replicate` it has
+ * found that index, and in `snapshot` it is sending a snapshot.
  */
 export interface MemberProgress {
   readonly state: ProgressState;
-  /** Durable there up to this index: a learner whose `match` is near the leader's `lastIndex` has caught up. */
+  /** Highest index durable on the follower. A learner has caught up when this is near the leader's `lastIndex`. */
   readonly match: LogIndex;
   /** The next entry to send. */
   readonly next: LogIndex;
-  /** It was heard since the last quorum check, up to an election timeout ago. */
+  /** True if the follower has responded since the last quorum check, at most an election timeout ago. */
   readonly recentlyActive: boolean;
-  /** Append messages without an answer. */
+  /** Number of unacknowledged append messages. */
   readonly inflightAppends: number;
 }
 
 /**
- * A member's knowledge at this moment. `baseIndex` ≤ `appliedIndex` ≤ `commitIndex` ≤ `lastIndex`; the log begins
- * behind `baseIndex`.
+ * A member's current state. `baseIndex` ≤ `appliedIndex` ≤ `commitIndex` ≤ `lastIndex`, and the log starts after
+ * `baseIndex`.
  */
 export interface CoreStatus {
   readonly id: NodeId;
@@ -75,22 +75,22 @@ export interface CoreStatus {
   readonly baseIndex: LogIndex;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
-  /** Durable on this member's own disk up to here. */
+  /** Highest index durable on this member's disk. */
   readonly persistedIndex: LogIndex;
   readonly lastIndex: LogIndex;
   readonly lastTerm: Term;
   readonly configuration: Configuration;
-  /** Whether the newest configuration is committed and plain: no membership change is going on. */
+  /** True if the newest configuration is committed and not joint, so no membership change is in progress. */
   readonly membershipSettled: boolean;
   readonly transferTarget: NodeId | null;
-  /** What the leader knows of the others; empty elsewhere. */
+  /** Replication progress of the other members. Empty except on the leader. */
   readonly progress: ReadonlyMap<NodeId, MemberProgress>;
 }
 
 /**
- * Deterministic: the same calls with the same `Prng` give the same effects. Not re-entrant; every method is one event.
- * It throws only for broken invariants (`AssertionFailure`, after which it must not be used) and, from
- * `proposeConfiguration`, for wishes that cannot be granted.
+ * The Raft algorithm. It is deterministic: the same calls with the same `Prng` produce the same effects. It is not
+ * re-entrant; every method call is one event. It throws only for a violated invariant (`AssertionFailure`, after which
+ * it must not be used) and, from `proposeConfiguration`, for a request that it rejects.
  */
 export class RaftCore {
   private readonly state: CoreState;
@@ -99,19 +99,19 @@ export class RaftCore {
     this.state = new CoreState(id, initial, { ...DEFAULT_CORE_OPTIONS, ...options }, random);
   }
 
-  /** One step of time. */
+  /** Advances the logical clock by one tick. */
   tick(): void {
     const { state } = this;
     if (state.leadership !== null) tickLeader(state, state.leadership);
     else tickElection(state);
   }
 
-  /** Starts an election at once, as for a group of one, which has nobody to wait for. */
+  /** Starts an election without waiting for a timeout, for example in a single-member group. */
   campaign(): void {
     if (this.state.leadership === null && this.state.mayCampaign) preCampaign(this.state);
   }
 
-  /** Proposes commands: appends them here, or passes them on to the leader. Null if so; else none of them was taken. */
+  /** Appends commands to the log or forwards them to the leader. Returns null, or the reason for rejecting them all. */
   propose(entries: readonly ProposalEntry[]): RefusalReason | null {
     const { state } = this;
     assert(entries.length > 0 && entries.every((entry) => entry.kind === 'command'), 'only commands are proposed');
@@ -122,35 +122,33 @@ export class RaftCore {
   }
 
   /**
-   * Asks for an index from which a read is linearizable; the answer is in a `Ready` under the same context, unless a
-   * message was lost.
+   * Requests a read index for a linearizable read. The response arrives in a `Ready` with the same context, unless a
+   * message is lost.
    */
   readIndex(context: number): void {
     requestRead(this.state, context);
   }
 
-  /**
-   * Changes the members; only a leader can, one change at a time. Returns the index of the first entry of the change.
-   */
+  /** Starts a membership change and returns the index of its first entry. Leader only, and one change at a time. */
   proposeConfiguration(wanted: Members): LogIndex {
     const { state } = this;
     if (state.leadership === null) throw new ArchipelagoError('unavailable', 'only the leader changes the membership');
     return proposeConfiguration(state, state.leadership, wanted);
   }
 
-  /** Hands leadership to a voter, once it has caught up; given up after an election timeout. */
+  /** Transfers leadership to a voter once it has caught up. The transfer is aborted after an election timeout. */
   transferLeader(target: NodeId): void {
     const { state } = this;
     if (state.leadership !== null) transferLeadership(state, state.leadership, target);
     else if (state.leader !== null) state.send(state.leader, { type: 'transferLeader', target });
   }
 
-  /** Takes one message in. A `snapshot` is stepped by the receiving shell once all its bytes are staged here. */
+  /** Processes one message. The receiving shell steps a `snapshot` message once all of its data is staged. */
   step(message: Message): void {
     const { state } = this;
     if (message.to !== state.id) broken(`a message for ${message.to} came to ${state.id}`);
     switch (message.type) {
-      // These four are about no term: they are wishes, or (the reply) bound to one request by its context.
+      // These four ignore the term: three are requests, and the reply is bound to one request by its context.
       case 'propose':
         if (
           state.leadership !== null &&
@@ -191,7 +189,7 @@ export class RaftCore {
     );
   }
 
-  /** Takes the effects since the last call; the shell must carry them out, in the order that `Ready` says. */
+  /** Returns the effects since the last call. The shell must carry them out in the order that `Ready` specifies. */
   takeReady(): Ready {
     const { state } = this;
     const { log } = state;
@@ -219,40 +217,38 @@ export class RaftCore {
     return ready;
   }
 
-  /** The shell's news that a batch is durable, with the index and term of its last entry. */
+  /** Reports that a batch is durable. `index` and `term` are those of its last entry. */
   persisted(index: LogIndex, term: Term): void {
     const { state } = this;
     state.log.notePersisted(index, term);
     if (state.leadership !== null) advanceCommit(state, state.leadership);
   }
 
-  /** The shell's news that the state machine has applied everything up to `index`. */
+  /** Reports that the state machine has applied all entries up to `index`. */
   applied(index: LogIndex): void {
     this.state.log.noteApplied(index);
   }
 
-  /** Entries and bytes that the log holds in memory. */
+  /** Returns the size of the in-memory log. */
   logSize(): { readonly entries: number; readonly bytes: number } {
     const { log } = this.state;
     return { entries: log.lastIndex - log.baseIndex, bytes: log.bytes };
   }
 
   /**
-   * Up to where `compact` may go if a tail of applied entries within both bounds is kept for followers that are a
-   * little behind.
+   * Returns the highest index for `compact` that retains a tail of applied entries, within both limits, for slightly
+   * lagging followers.
    */
   compactionTarget(keepEntries: number, keepBytes: number): LogIndex {
     return this.state.log.compactionTarget(keepEntries, keepBytes);
   }
 
-  /** Drops the log up to `index`, which must be applied; who needs it later gets a snapshot. */
+  /** Discards the log up to `index`, which must be applied. A follower that needs those entries gets a snapshot. */
   compact(index: LogIndex): void {
     this.state.log.compact(index);
   }
 
-  /**
-   * The shell's news that `to` has a snapshot up to `index`; the receiver's own reply says the same, but may be lost.
-   */
+  /** Reports that `to` has received a snapshot up to `index`. The receiver's own reply does too, but may be lost. */
   snapshotArrived(to: NodeId, index: LogIndex): void {
     const { state } = this;
     if (state.leadership === null) return;
@@ -260,19 +256,19 @@ export class RaftCore {
     state.flushNeeded = true;
   }
 
-  /** The shell's news that a snapshot to `to` did not get through. */
+  /** Reports that sending a snapshot to `to` failed. */
   snapshotFailed(to: NodeId): void {
     if (this.state.leadership !== null) noteSnapshotFailure(this.state.leadership, to);
   }
 
-  /** Index, term and configuration of a place in the log that is not compacted away. */
+  /** Returns the term and configuration at a log index that has not been compacted. */
   metaAt(index: LogIndex): { readonly index: LogIndex; readonly term: Term; readonly configuration: Configuration } {
     const term = this.state.log.termAt(index);
     if (term === null) broken(`index ${index} is not in the log`);
     return { index, term, configuration: this.state.log.configurationAt(index) };
   }
 
-  /** True also for what is compacted away, since no log goes back behind that. */
+  /** Returns true if the log contains this committed entry. Compacted entries count: they are never truncated. */
   hasCommitted(index: LogIndex, term: Term): boolean {
     const { log } = this.state;
     return index < log.baseIndex || log.matches(index, term);
@@ -336,7 +332,7 @@ export class RaftCore {
     return { term: this.state.term, votedFor: this.state.votedFor };
   }
 
-  /** Moves to a message's newer term, where that is right. False if the message is to be ignored. */
+  /** Adopts the higher term of a message where appropriate. Returns false if the message must be ignored. */
   private catchUp(message: Message): boolean {
     const { state } = this;
     switch (message.type) {
@@ -347,7 +343,7 @@ export class RaftCore {
         state.becomeFollower(message.term, null);
         return true;
       case 'preVoteReply':
-        // A grant speaks of a term that nobody is in yet.
+        // A granted pre-vote carries a future term that no member has entered yet.
         if (!message.granted) state.becomeFollower(message.term, null);
         return true;
       case 'append':
@@ -365,13 +361,13 @@ export class RaftCore {
     const { state } = this;
     switch (message.type) {
       case 'snapshot':
-        // Committed state, whoever leads now.
+        // A snapshot is committed state, so it is valid under any leader.
         handleSnapshot(state, message);
         return;
       case 'append':
       case 'heartbeat':
-        // The sender leads an older term. If we are cut off from the real leader by our own newer term (a campaign that
-        // failed), this reply is what makes the sender step down, so that one term includes us both.
+        // The sender is the leader of an older term. If a failed campaign left this member in a higher term than the
+        // actual leader, this reply makes that leader step down, so that both end up in the same term.
         state.send(message.from, {
           type: 'appendReply',
           rejected: true,
@@ -390,7 +386,7 @@ export class RaftCore {
     }
   }
 
-  /** A message of the current term; for pre-votes possibly of a later one. */
+  /** Handles a message of the current term, or a pre-vote message of a later term. */
   private handle(message: Message): void {
     const { state } = this;
     switch (message.type) {

@@ -1,6 +1,6 @@
 /**
- * Elections. A member first asks whether it would be elected (pre-vote) and disturbs nobody if not; one that hears from
- * a living leader refuses both kinds of question (stickiness), unless that leader itself is handing over.
+ * Leader election. A member runs a pre-vote first, so it does not disrupt the group unless it can win. A member in
+ * contact with a live leader refuses both pre-votes and votes (leader stickiness), except during a leadership transfer.
  */
 import { membersOf } from './configuration.ts';
 import { becomeLeader } from './leader.ts';
@@ -24,15 +24,15 @@ export function preCampaign(state: CoreState): void {
   decide(state);
 }
 
-/** `force` asks the others to forget their leader, in whose name this campaign is. */
+/** Starts an election. `force` overrides leader stickiness, because the leader itself requested this campaign. */
 export function campaign(state: CoreState, force: boolean): void {
   state.role = 'candidate';
   state.leader = null;
   state.resetElection();
   state.setTerm((state.term + 1) as Term);
   state.voteFor(state.id);
-  // Its own vote counts, and others are asked, once term and vote are on the disk: else a crash could make it vote
-  // twice.
+  // Count the candidate's own vote and request the others only once term and vote are durable. Otherwise it could vote
+  // twice after a crash.
   state.sendAfterPersist(state.id, { type: 'voteReply', granted: true });
   ask(state, 'vote', force);
 }
@@ -47,18 +47,18 @@ function ask(state: CoreState, type: 'preVote' | 'vote', force: boolean): void {
   }
 }
 
-/** Whether this member hears from a leader that nobody should depose. */
+/** Returns true if this member is the leader or has had contact with it within the election timeout. */
 export function isSticky(state: CoreState): boolean {
   return state.role === 'leader' || (state.leader !== null && state.electionElapsed < state.options.electionTicks);
 }
 
 export function handlePreVote(state: CoreState, message: VoteRequest): void {
   const granted = message.term > state.term && state.log.isUpToDate(message.lastIndex, message.lastTerm);
-  // A grant speaks of the term that was asked for; a refusal tells our own, so that one who is behind catches up.
+  // A grant carries the requested term. A rejection carries this member's term, so a stale candidate catches up.
   state.send(message.from, { type: 'preVoteReply', granted }, granted ? message.term : state.term);
 }
 
-/** For a request of the current term. */
+/** Handles a vote request of the current term. */
 export function handleVote(state: CoreState, message: VoteRequest): void {
   const free = state.votedFor === null || state.votedFor === message.from;
   if (!free || !state.log.isUpToDate(message.lastIndex, message.lastTerm)) {

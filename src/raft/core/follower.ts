@@ -1,4 +1,4 @@
-/** What a follower does with its leader's messages. */
+/** The follower's handlers for messages from the leader. */
 import type { CoreState } from './state.ts';
 import type { LogIndex, MessageOf, Term } from './types.ts';
 
@@ -6,8 +6,8 @@ export function handleAppend(state: CoreState, message: MessageOf<'append'>): vo
   const { log } = state;
   const { from, previousIndex, previousTerm, entries, quiet } = message;
   if (previousIndex < log.committed) {
-    // Old news; what is committed matches in any case. The reply waits for the disk, because a commit index may run
-    // ahead of it.
+    // A stale append: committed entries always match. The reply waits for the disk, because the commit index can be
+    // ahead of the persisted index.
     if (!quiet) accept(state, from, log.committed);
     return;
   }
@@ -19,7 +19,7 @@ export function handleAppend(state: CoreState, message: MessageOf<'append'>): vo
   }
   log.merge(entries);
   const lastIndex = (previousIndex + entries.length) as LogIndex;
-  // Only as far as this message proves that the logs match: what lies beyond may be another leader's.
+  // Commit only as far as this message proves that the logs match. Later entries may be from another leader.
   log.commitTo(Math.min(message.commit, lastIndex) as LogIndex);
   if (!quiet) accept(state, from, lastIndex);
 }
@@ -30,14 +30,14 @@ export function handleHeartbeat(state: CoreState, message: MessageOf<'heartbeat'
 }
 
 /**
- * The shell has staged the snapshot; this decides whether it is wanted. It speaks of committed state, so its term does
- * not matter.
+ * Decides whether to install a snapshot that the shell has staged. A snapshot is committed state, so the term of the
+ * message does not matter.
  */
 export function handleSnapshot(state: CoreState, message: MessageOf<'snapshot'>): void {
   const { log } = state;
   const { snapshot } = message;
   if (snapshot.index > log.committed) {
-    // A log that has the snapshot's last entry has all before it, and may have more that was acknowledged: it is kept.
+    // A log with the snapshot's last entry also has all earlier ones, and may have later acknowledged ones. Keep it.
     if (log.matches(snapshot.index, snapshot.term)) log.commitTo(snapshot.index);
     else {
       log.restore(snapshot);

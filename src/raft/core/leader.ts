@@ -1,4 +1,4 @@
-/** What a leader does: appends, replicates, commits, changes the membership and hands over. */
+/** The leader role: appending, replication, commitment, membership changes and leadership transfer. */
 import { ArchipelagoError, assert, EMPTY } from '../../base/index.ts';
 import {
   changeTo,
@@ -51,7 +51,7 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
   if (++leadership.heartbeatElapsed >= state.options.heartbeatTicks) broadcastHeartbeat(state, leadership);
 }
 
-/** Appends commands, or says why not. All of them or none. */
+/** Appends all of the commands, or none of them and returns the reason. */
 export function proposeAsLeader(
   state: CoreState,
   leadership: Leadership,
@@ -60,18 +60,18 @@ export function proposeAsLeader(
   if (leadership.transferTarget !== null) return 'transferring';
   let bytes = leadership.uncommittedBytes;
   for (const entry of entries) bytes += entryBytes(entry);
-  // An empty queue takes anything, so that no single proposal is too large for ever.
+  // An empty queue accepts any size, so an oversized proposal is not rejected forever.
   if (leadership.uncommittedBytes > 0 && bytes > state.options.maxUncommittedBytes) return 'overloaded';
   append(state, leadership, entries);
   return null;
 }
 
 export function proposeConfiguration(state: CoreState, leadership: Leadership, wanted: Members): LogIndex {
-  // Ongaro's correction of 2015: a leader that has committed nothing may not know of a change that is committed.
+  // Ongaro's 2015 fix: until it commits an entry of its own term, a leader may be missing a committed change.
   if (!hasCommittedInTerm(state))
     throw new ArchipelagoError('unavailable', 'the leader is too new to change the membership', { hint: 'try again' });
   if (isJoint(state.log.configuration) || state.log.configurationIndex > state.log.committed) {
-    throw new ArchipelagoError('in-use', 'another membership change is going on', {
+    throw new ArchipelagoError('in-use', 'another membership change is in progress', {
       hint: 'try again when it has finished',
     });
   }
@@ -109,7 +109,7 @@ function handleRejection(state: CoreState, progress: Progress, message: MessageO
   if (progress.state === 'snapshot') return;
   const stale = progress.state === 'replicate' ? message.index <= progress.match : message.index !== progress.next - 1;
   if (stale) return;
-  // The hint's term tells which of our entries can match at all: those of a later term cannot.
+  // Use the hint's term to skip entries that cannot match: those of a later term.
   const candidate = state.log.lastIndexWithTermUpTo(message.hintIndex, message.hintTerm);
   progress.becomeProbe(Math.min(message.index, candidate + 1) as LogIndex);
 }
@@ -124,18 +124,18 @@ export function handleHeartbeatReply(
   progress.recentlyActive = true;
   progress.probing = false;
   if (message.round > progress.round) {
-    assert(message.round <= leadership.round, 'a reply to a read round that was never begun');
+    assert(message.round <= leadership.round, 'a reply to a read round that was never started');
     progress.round = message.round;
     confirmReads(state, leadership);
   }
-  // Nothing acknowledged since the last reply: an append may be lost. One that leaves a gap is rejected, and then
-  // probing starts.
+  // No progress since the last heartbeat reply, so an append may have been lost. The follower rejects an append that
+  // leaves a gap, which starts probing.
   if (
     progress.state === 'replicate' &&
     progress.match < state.log.lastIndex &&
     progress.match === progress.matchAtHeartbeat
   ) {
-    // Or its answer is: so this asks for one, even if it brings nothing.
+    // The reply may have been lost instead, so request one even if this append is empty.
     sendAppend(state, progress, message.from, true);
   }
   progress.matchAtHeartbeat = progress.match;
@@ -143,28 +143,28 @@ export function handleHeartbeatReply(
 }
 
 /**
- * The shell's news of a snapshot that arrived. What the receiver has is only probed: an append that does not fit shows
- * if it was refused.
+ * Handles the shell's report that a snapshot was delivered. The follower goes to `probe`: if it did not install the
+ * snapshot, it rejects the next append.
  */
 export function noteSnapshotArrival(leadership: Leadership, to: NodeId, index: LogIndex): void {
   const progress = leadership.progress.get(to);
   if (progress?.state === 'snapshot') progress.becomeProbe((index + 1) as LogIndex);
 }
 
-/** The shell's news of a snapshot that did not arrive. */
+/** Handles the shell's report that a snapshot transfer failed. */
 export function noteSnapshotFailure(leadership: Leadership, to: NodeId): void {
   const progress = leadership.progress.get(to);
   if (progress?.state !== 'snapshot') return;
   progress.becomeProbe((progress.match + 1) as LogIndex);
-  // Until it shows that it is alive.
+  // Pause until the follower responds.
   progress.probing = true;
 }
 
-/** Sends what the followers lack, as far as their windows allow. */
+/** Sends each follower its missing entries, as far as its in-flight window allows. */
 export function flush(state: CoreState, leadership: Leadership): void {
   for (const [id, progress] of leadership.progress) {
     while (hasNewsFor(state, progress) && sendAppend(state, progress, id)) {
-      // Until the window is full or everything is under way.
+      // Repeat until the window is full or all entries are in flight.
     }
   }
 }
@@ -175,7 +175,7 @@ function hasNewsFor(state: CoreState, progress: Progress): boolean {
   return progress.next <= state.log.lastIndex || progress.toldCommit < state.log.committed;
 }
 
-/** False if a snapshot is needed instead. */
+/** Sends one append. Returns false if the follower needs a snapshot instead. */
 function sendAppend(state: CoreState, progress: Progress, to: NodeId, asks = false): boolean {
   const { log } = state;
   const previousIndex = (progress.next - 1) as LogIndex;
@@ -194,7 +194,7 @@ function sendAppend(state: CoreState, progress: Progress, to: NodeId, asks = fal
 }
 
 function sendSnapshot(state: CoreState, progress: Progress, to: NodeId): void {
-  // Not to a dead machine; its first heartbeat reply brings us back here.
+  // Do not send a snapshot to an inactive follower. Its next heartbeat reply triggers another attempt.
   progress.probing = true;
   if (!progress.recentlyActive) return;
   const { log } = state;
@@ -205,8 +205,8 @@ function sendSnapshot(state: CoreState, progress: Progress, to: NodeId): void {
 }
 
 /**
- * Commits what a quorum has on its disks. Entries of older terms only together with one of this term (Raft 5.4.2,
- * figure 8).
+ * Commits the entries that are durable on a quorum. Entries of older terms commit only together with an entry of the
+ * current term (Raft 5.4.2, figure 8).
  */
 export function advanceCommit(state: CoreState, leadership: Leadership): void {
   const { log } = state;
@@ -220,7 +220,7 @@ export function advanceCommit(state: CoreState, leadership: Leadership): void {
   settleMembership(state, leadership);
 }
 
-/** Goes on with a membership change as soon as its entry is committed. */
+/** Continues a membership change once its entry is committed. */
 function settleMembership(state: CoreState, leadership: Leadership): void {
   const { log } = state;
   if (log.configurationIndex > log.committed) return;
@@ -229,7 +229,7 @@ function settleMembership(state: CoreState, leadership: Leadership): void {
     return;
   }
   if (isVoter(log.configuration, state.id)) return;
-  // It removed itself: the rest must hear of the commit, and the best of them need not wait for a timeout.
+  // The leader has removed itself. Send the commit index, and let the most up-to-date voter campaign at once.
   flush(state, leadership);
   const heir = log.configuration.voters.reduce((best, id) =>
     matchOf(leadership, id) > matchOf(leadership, best) ? id : best,
@@ -273,7 +273,7 @@ function append(state: CoreState, leadership: Leadership, proposals: readonly Pr
   state.flushNeeded = true;
 }
 
-/** Keeps a progress for exactly the other members. */
+/** Keeps one `Progress` for each other member of the current configuration. */
 function followMembership(state: CoreState, leadership: Leadership): void {
   const others = membersOf(state.log.configuration).filter((id) => id !== state.id);
   for (const id of leadership.progress.keys()) if (!others.includes(id)) leadership.progress.delete(id);

@@ -1,6 +1,6 @@
 /**
- * The log as the core sees it: everything after the base, in memory. It is bounded, because the shell compacts what is
- * applied and the core refuses proposals beyond a bound; so the core never reads a disk.
+ * The in-memory log: all entries after the base. It is bounded, because the shell compacts applied entries and the core
+ * rejects proposals above a limit. The core therefore never reads from disk.
  *
  *   base < applied ≤ committed ≤ last      base ≤ persisted ≤ last      handedOut ≤ last
  */
@@ -8,7 +8,7 @@ import { assert, broken } from '../../base/index.ts';
 import { decodeConfiguration } from './configuration.ts';
 import type { Configuration, Entry, InitialState, LogIndex, SnapshotMeta, Term } from './types.ts';
 
-/** What an entry counts for in byte bounds: its data and a little for its header. */
+/** Returns the size of an entry for byte limits: its data plus an allowance for the header. */
 export function entryBytes(entry: { readonly data: Uint8Array }): number {
   return entry.data.byteLength + 48;
 }
@@ -21,17 +21,17 @@ interface LoggedConfiguration {
 export class RaftLog {
   private entries: Entry[];
   private base: SnapshotMeta;
-  /** Configurations in the log, oldest first; the first is the base's. The last one counts. */
+  /** Configurations in the log, oldest first. The first is that of the base, and the last is in effect. */
   private configurations: LoggedConfiguration[];
   committed: LogIndex;
   applied: LogIndex;
-  /** Committed entries up to here were handed to the shell. */
+  /** Highest committed index passed to the shell for applying. */
   delivered: LogIndex;
-  /** Entries up to here were handed to the shell to be written; a truncation takes it back. */
+  /** Highest index passed to the shell for writing. Truncation lowers it. */
   handedOut: LogIndex;
-  /** Durable here up to this index, and still the same entries. */
+  /** Highest index that is durable locally and has not been overwritten since. */
   persisted: LogIndex;
-  /** Of all entries held. */
+  /** Total size of the entries in memory. */
   bytes = 0;
 
   constructor(initial: InitialState) {
@@ -60,12 +60,12 @@ export class RaftLog {
     return this.entries.at(-1)?.term ?? this.base.term;
   }
 
-  /** The newest configuration in the log, committed or not: the one that counts. */
+  /** The configuration in effect: the newest in the log, committed or not. */
   get configuration(): Configuration {
     return this.newestConfiguration.configuration;
   }
 
-  /** Where the newest configuration stands; it is settled once this is committed. */
+  /** Index of the newest configuration. */
   get configurationIndex(): LogIndex {
     return this.newestConfiguration.index;
   }
@@ -74,7 +74,7 @@ export class RaftLog {
     return this.configurations[this.configurations.length - 1] as LoggedConfiguration;
   }
 
-  /** The committed configuration and those that may still be taken back. */
+  /** Returns the committed configuration and the later ones, which may still be truncated. */
   openConfigurations(): Configuration[] {
     const settled = this.configurations.findLastIndex(({ index }) => index <= this.committed);
     return this.configurations.slice(Math.max(0, settled)).map(({ configuration }) => configuration);
@@ -86,7 +86,7 @@ export class RaftLog {
     return held.configuration;
   }
 
-  /** Null when compacted away or beyond the end. */
+  /** Returns null if `index` is compacted or past the end of the log. */
   termAt(index: LogIndex): Term | null {
     if (index === this.base.index) return this.base.term;
     return this.entries[index - this.base.index - 1]?.term ?? null;
@@ -96,12 +96,12 @@ export class RaftLog {
     return this.termAt(index) === term;
   }
 
-  /** Whether a log that ends so is at least as complete as this one (Raft 5.4.1). */
+  /** Returns true if a log with this last entry is at least as up-to-date as this one (Raft 5.4.1). */
   isUpToDate(lastIndex: LogIndex, lastTerm: Term): boolean {
     return lastTerm > this.lastTerm || (lastTerm === this.lastTerm && lastIndex >= this.lastIndex);
   }
 
-  /** Entries after `after` up to `to`, at most `maxBytes` of them but at least one. */
+  /** Returns the entries in (`after`, `to`], limited to `maxBytes` but at least one. */
   slice(after: LogIndex, to: LogIndex, maxBytes: number): Entry[] {
     if (after < this.base.index || to > this.lastIndex) broken(`entries ${after}..${to} are not all in the log`);
     const start = after - this.base.index;
@@ -115,14 +115,14 @@ export class RaftLog {
     return this.entries.slice(start, end);
   }
 
-  /** Appends entries that follow the end, as a leader does with its own. */
+  /** Appends entries that directly follow the last one. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) this.push(entry);
   }
 
   /**
-   * Takes over a leader's entries, which follow an index at which the logs match. What is here already stays: a late
-   * message must not cut off what a newer one brought. What contradicts is cut off with everything behind it.
+   * Merges entries from the leader that follow a matching index. Matching entries are kept, so a delayed message cannot
+   * truncate entries from a newer one. The first conflicting entry and all that follow it are truncated.
    */
   merge(entries: readonly Entry[]): void {
     for (const [position, entry] of entries.entries()) {
@@ -134,8 +134,8 @@ export class RaftLog {
   }
 
   /**
-   * The last index up to `from` whose term is at most `term`: where two logs may agree, so that a whole term is skipped
-   * in one round.
+   * Returns the last index up to `from` whose term is at most `term`. Two logs may match there, which lets probing skip
+   * a whole term in one round trip.
    */
   lastIndexWithTermUpTo(from: LogIndex, term: Term): LogIndex {
     let index = Math.min(from, this.lastIndex);
@@ -143,25 +143,23 @@ export class RaftLog {
     return index as LogIndex;
   }
 
-  /** True if that moved the commit index. */
+  /** Returns true if the commit index advanced. */
   commitTo(index: LogIndex): boolean {
     if (index <= this.committed) return false;
     if (index > this.lastIndex)
-      broken(
-        `commit index ${index} is beyond the end of the log at ${this.lastIndex}: entries that were acknowledged are gone`,
-      );
+      broken(`commit index ${index} is beyond the end of the log at ${this.lastIndex}: acknowledged entries were lost`);
     this.committed = index;
     return true;
   }
 
-  /** Counts a finished write, if what it wrote is still part of the log. */
+  /** Records a completed write, unless its entries have been overwritten since. */
   notePersisted(index: LogIndex, term: Term): void {
     if (index > this.persisted && this.matches(index, term)) this.persisted = index;
   }
 
   noteApplied(index: LogIndex): void {
     if (index < this.applied || index > this.delivered)
-      broken(`applied ${index}, between ${this.applied} and what was handed out, ${this.delivered}`);
+      broken(`applied index ${index} is outside the range from ${this.applied} to ${this.delivered}`);
     this.applied = index;
   }
 
@@ -176,10 +174,10 @@ export class RaftLog {
     return index as LogIndex;
   }
 
-  /** Drops entries up to `index`, which are applied. */
+  /** Discards the entries up to `index`, which must be applied. */
   compact(index: LogIndex): void {
     if (index <= this.base.index) return;
-    assert(index <= this.applied, `only what is applied is compacted: ${index}, applied ${this.applied}`);
+    assert(index <= this.applied, `cannot compact to ${index}, beyond the applied index ${this.applied}`);
     const term = this.termAt(index) as Term;
     const configuration = this.configurationAt(index);
     for (const dropped of this.entries.splice(0, index - this.base.index)) this.bytes -= entryBytes(dropped);
@@ -187,9 +185,9 @@ export class RaftLog {
     this.configurations = [{ index, configuration }, ...this.configurations.filter((logged) => logged.index > index)];
   }
 
-  /** Replaces everything by a snapshot. */
+  /** Replaces the whole log with a snapshot. */
   restore(snapshot: SnapshotMeta): void {
-    assert(snapshot.index > this.committed, 'a snapshot that replaces the log is newer than what is committed');
+    assert(snapshot.index > this.committed, 'a snapshot that replaces the log is ahead of the commit index');
     this.base = snapshot;
     this.entries = [];
     this.bytes = 0;
@@ -204,18 +202,18 @@ export class RaftLog {
   private push(entry: Entry): void {
     if (entry.index !== this.lastIndex + 1) broken(`entry ${entry.index} does not follow ${this.lastIndex}`);
     if (entry.term < this.lastTerm)
-      broken(`terms do not fall along the log: ${entry.term} after ${this.lastTerm} at ${entry.index}`);
+      broken(`terms must not decrease along the log: ${entry.term} after ${this.lastTerm} at ${entry.index}`);
     this.entries.push(entry);
     this.bytes += entryBytes(entry);
     if (entry.kind === 'configuration')
       this.configurations.push({ index: entry.index, configuration: decodeConfiguration(entry.data) });
   }
 
-  /** Drops `from` and everything behind it. */
+  /** Removes the entry at `from` and all later ones. */
   private truncate(from: LogIndex): void {
     assert(
       from > this.committed,
-      `entry ${from} is committed and cannot be taken back (commit index ${this.committed})`,
+      `entry ${from} is committed and cannot be truncated (commit index ${this.committed})`,
     );
     for (const dropped of this.entries.splice(from - this.base.index - 1)) this.bytes -= entryBytes(dropped);
     while (this.configurationIndex >= from) this.configurations.pop();

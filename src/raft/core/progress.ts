@@ -1,29 +1,29 @@
-/** What a leader knows of one member, and the window that bounds what is under way to it. */
+/** The leader's replication progress for one follower, with the window that limits in-flight appends. */
 import { assert } from '../../base/index.ts';
 import type { LogIndex } from './types.ts';
 
 /**
- * - `probe`: the place where the logs match is not known; one append at a time.
- * - `replicate`: known; appends are sent ahead of their replies, as far as the window allows.
- * - `snapshot`: what it needs next is compacted away; nothing is sent until the snapshot has arrived or failed.
+ * - `probe`: the last matching index is unknown, so one append is sent at a time.
+ * - `replicate`: the index is known, and appends are pipelined as far as the window allows.
+ * - `snapshot`: the next entry is compacted. No appends are sent until the snapshot has arrived or failed.
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
 export class Progress {
   state: ProgressState = 'probe';
-  /** Known to be durable there. Never falls within a term. */
+  /** Highest index known to be durable on the follower. Never decreases within a term. */
   match = 0 as LogIndex;
   /** The next entry to send. */
   next: LogIndex;
-  /** The newest commit index it was told, so that news of a commit is sent once. */
+  /** Highest commit index sent to the follower, so that each one is sent only once. */
   toldCommit = 0 as LogIndex;
-  /** In `probe`: an append is under way; the next waits for its reply or for the next heartbeat's. */
+  /** In `probe`: an append is in flight. The next one waits for its reply or for the next heartbeat reply. */
   probing = false;
-  /** Something was heard since the last quorum check. */
+  /** True if the follower has responded since the last quorum check. */
   recentlyActive = false;
-  /** The newest read round it has answered. */
+  /** Highest read round that the follower has acknowledged. */
   round = 0;
-  /** `match` at the last heartbeat's reply: if it stands still, an append was lost. */
+  /** `match` at the last heartbeat reply. If it has not advanced by the next one, an append was lost. */
   matchAtHeartbeat = 0 as LogIndex;
   private readonly window: { lastIndex: LogIndex; bytes: number }[] = [];
   private windowBytes = 0;
@@ -44,9 +44,9 @@ export class Progress {
     return { appends: this.window.length, bytes: this.windowBytes };
   }
 
-  /** Notes that entries up to `lastIndex` were sent. */
+  /** Records that the entries up to `lastIndex` were sent. */
   sent(lastIndex: LogIndex, bytes: number): void {
-    assert(this.state !== 'snapshot', 'no entries are sent beside a snapshot');
+    assert(this.state !== 'snapshot', 'no entries are sent during a snapshot transfer');
     if (this.state === 'probe') {
       this.probing = true;
       return;
@@ -57,7 +57,7 @@ export class Progress {
     this.windowBytes += bytes;
   }
 
-  /** Notes that everything up to `index` is durable there. False for old news. */
+  /** Records that the entries up to `index` are durable on the follower. Returns false if `match` did not advance. */
   acknowledged(index: LogIndex): boolean {
     while (this.window.length > 0 && (this.window[0]?.lastIndex as number) <= index)
       this.windowBytes -= this.window.shift()?.bytes ?? 0;

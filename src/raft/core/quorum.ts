@@ -1,17 +1,17 @@
-/** Majorities, of one group of voters or of two at once while a joint change goes on. */
+/** Quorum calculations for one set of voters, or for both sets of a joint configuration. */
 import type { Configuration, NodeId } from './types.ts';
 
 type Voters = Pick<Configuration, 'voters' | 'outgoing'>;
 
 export type VoteOutcome = 'won' | 'lost' | 'pending';
 
-/** The highest value that a quorum has reached, where `reached` tells what each voter has. 0 without voters. */
+/** Returns the highest value that a quorum has reached, given each voter's value. Returns 0 without voters. */
 export function quorumValue(configuration: Voters, reached: (id: NodeId) => number): number {
   const value = majorityValue(configuration.voters, reached);
   return configuration.outgoing.length === 0 ? value : Math.min(value, majorityValue(configuration.outgoing, reached));
 }
 
-/** Whether a vote is decided; `votes` has an entry for each voter that has answered. */
+/** Tallies an election. `votes` has an entry for each voter that has responded. */
 export function voteOutcome(configuration: Voters, votes: ReadonlyMap<NodeId, boolean>): VoteOutcome {
   const outcome = majorityOutcome(configuration.voters, votes);
   if (configuration.outgoing.length === 0) return outcome;
@@ -21,7 +21,7 @@ export function voteOutcome(configuration: Voters, votes: ReadonlyMap<NodeId, bo
 }
 
 function majorityValue(voters: readonly NodeId[], reached: (id: NodeId) => number): number {
-  // Sorted from the highest down, by insertion: voters are few, and this is asked with every reply.
+  // Insertion sort, descending: there are few voters, and this runs for every reply.
   const values: number[] = [];
   for (const id of voters) {
     const value = reached(id);

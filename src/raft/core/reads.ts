@@ -1,14 +1,15 @@
 /**
- * ReadIndex (thesis 6.4): a linearizable read without a log entry. The leader notes its commit index, proves with a
- * round of heartbeats that *began after the request* that it still leads, and answers the index. Two traps: before the
- * first commit of its term a leader does not know what is committed; and a late reply to an older round proves nothing
- * about a newer read.
+ * ReadIndex (thesis 6.4): a linearizable read without a log entry. The leader records its commit index, confirms its
+ * leadership with a heartbeat round that *started after the request*, and returns that index.
+ *
+ * There are two pitfalls. A leader's commit index may be stale until it commits an entry of its own term, and a delayed
+ * reply to an older round proves nothing about a newer read.
  */
 import { quorumValue } from './quorum.ts';
 import type { CoreState, Leadership } from './state.ts';
 import type { LogIndex, MessageOf, NodeId } from './types.ts';
 
-/** Reads that may wait at a leader; shells batch, so it takes many members to get there. */
+/** Maximum pending reads on a leader. Shells batch their reads, so only a very large group reaches it. */
 const MAX_PENDING_READS = 4096;
 
 export function requestRead(state: CoreState, context: number): void {
@@ -27,7 +28,7 @@ export function handleReadIndexReply(state: CoreState, message: MessageOf<'readI
   state.reads.push({ context, index, refused });
 }
 
-/** Answers the reads whose round a quorum has answered. */
+/** Responds to the reads whose round a quorum has acknowledged. */
 export function confirmReads(state: CoreState, leadership: Leadership): void {
   if (leadership.reads.length === 0) return;
   const confirmed = quorumValue(state.log.configuration, (id) =>
@@ -41,13 +42,13 @@ export function confirmReads(state: CoreState, leadership: Leadership): void {
 export function broadcastHeartbeat(state: CoreState, leadership: Leadership): void {
   leadership.heartbeatElapsed = 0;
   for (const [id, progress] of leadership.progress) {
-    // Never beyond what is known to match there: the follower could not tell whether it has the right entries.
+    // Never exceed `match`: the follower could not verify that it has the right entries beyond it.
     const commit = Math.min(state.log.committed, progress.match) as LogIndex;
     state.send(id, { type: 'heartbeat', commit, round: leadership.round });
   }
 }
 
-/** True once this leader has committed an entry of its own term, and so knows everything that was committed before. */
+/** Returns true once the leader has committed an entry of its own term, so its commit index is current. */
 export function hasCommittedInTerm(state: CoreState): boolean {
   return state.log.termAt(state.log.committed) === state.term;
 }
@@ -60,6 +61,6 @@ function addRead(state: CoreState, leadership: Leadership, from: NodeId, context
   leadership.round++;
   leadership.reads.push({ from, context, index: state.log.committed, round: leadership.round });
   broadcastHeartbeat(state, leadership);
-  // A voter without others is its own quorum.
+  // A single voter is a quorum by itself.
   confirmReads(state, leadership);
 }

@@ -1,6 +1,6 @@
 /**
- * What a member holds in memory, and the changes of role that every part of the core may cause. One `RaftCore` owns it;
- * the functions of `election.ts`, `leader.ts`, `follower.ts` and `reads.ts` work on it one event at a time.
+ * A member's in-memory state, and the role transitions that any part of the core can trigger. One `RaftCore` owns it.
+ * The functions in `election.ts`, `leader.ts`, `follower.ts` and `reads.ts` update it one event at a time.
  */
 import { assert, broken, type Prng } from '../../base/index.ts';
 import { isOnlyVoter, isVoter } from './configuration.ts';
@@ -19,7 +19,7 @@ import type {
   Term,
 } from './types.ts';
 
-/** A read that waits until a quorum has answered a round that began after it. */
+/** A read that waits for a quorum to acknowledge a heartbeat round that started after it. */
 export interface PendingRead {
   readonly from: NodeId;
   readonly context: number;
@@ -27,18 +27,18 @@ export interface PendingRead {
   readonly round: number;
 }
 
-/** What only a leader has, made anew in each term. */
+/** Leader-only state, reinitialized in each term. */
 export interface Leadership {
-  /** Of every other member. */
+  /** Progress of every other member. */
   readonly progress: Map<NodeId, Progress>;
   heartbeatElapsed: number;
   quorumElapsed: number;
   reads: PendingRead[];
-  /** The newest read round; heartbeats carry it. */
+  /** The newest read round. Heartbeats carry it. */
   round: number;
   transferTarget: NodeId | null;
   transferElapsed: number;
-  /** Sum over the entries behind the commit index. */
+  /** Total size of the entries after the commit index. */
   uncommittedBytes: number;
 }
 
@@ -50,13 +50,13 @@ export class CoreState {
   votedFor: NodeId | null;
   role: Role = 'follower';
   leader: NodeId | null = null;
-  /** Not null exactly while `role` is leader. */
+  /** Non-null if and only if `role` is leader. */
   leadership: Leadership | null = null;
-  /** Answers to the running (pre-)campaign. */
+  /** Votes received in the current election or pre-vote. */
   votes = new Map<NodeId, boolean>();
-  /** Ticks since the leader was heard, a vote was given, or a campaign began. */
+  /** Ticks since the last message from the leader, the last granted vote, or the start of a campaign. */
   electionElapsed = 0;
-  /** Drawn anew for each wait, so that campaigns seldom collide. */
+  /** Randomized on each reset, so that split votes are rare. */
   electionTimeout: number;
 
   messages: Message[] = [];
@@ -64,7 +64,7 @@ export class CoreState {
   reads: ReadState[] = [];
   restored: SnapshotMeta | null = null;
   hardStateChanged = false;
-  /** A leader has something new to tell: looked at once for each `Ready`, so that many proposals become one message. */
+  /** The leader has entries or a commit index to send. Checked once per `Ready`, so proposals share one message. */
   flushNeeded = false;
   private readonly random: Prng;
 
@@ -84,29 +84,29 @@ export class CoreState {
       this.log.lastTerm <= this.term,
       `the log has entries of term ${this.log.lastTerm}, newer than the stored term ${this.term}`,
     );
-    // Shorter than later waits: after a restart of the whole group nobody leads, and a living leader is protected by
-    // stickiness.
+    // The first timeout is shorter: after a restart of the whole group there is no leader, and stickiness protects a
+    // live one.
     const waitTicks = options.heartbeatTicks + 1 + random.below(options.electionTicks);
     this.electionTimeout = isOnlyVoter(this.log.configuration, id) ? 1 : waitTicks;
   }
 
   /**
-   * Whether an election may begin here. Also where an entry that is not known to be committed takes this node's vote
-   * away (thesis 4.2.2): the remaining voters may lack that entry, and could then not be elected by those who have it.
-   * Its own vote does not count then.
+   * True if this member may start an election. That includes a voter demoted or removed by an entry not yet known to be
+   * committed (thesis 4.2.2): the remaining voters may lack that entry, and then could not get the votes of the members
+   * that have it. Such a member's own vote does not count.
    */
   get mayCampaign(): boolean {
     return this.log.openConfigurations().some((configuration) => isVoter(configuration, this.id));
   }
 
-  /** Sends at once: the message promises nothing about this node's disk. */
+  /** Sends a message that does not depend on the local disk, without waiting for a write. */
   send(to: NodeId, body: MessageBody, term: Term = this.term): void {
     if (to === this.id) broken(`a ${body.type} to oneself`);
-    // Spread first: so the engine clones the body as a whole, and not field by field.
+    // With the spread first, V8 clones the body as a whole instead of field by field.
     this.messages.push({ ...body, from: this.id, to, term });
   }
 
-  /** Sends once everything up to now is durable. */
+  /** Sends a message once all earlier state changes are durable. */
   sendAfterPersist(to: NodeId, body: MessageBody): void {
     this.messagesAfterPersist.push({ ...body, from: this.id, to, term: this.term });
   }
@@ -122,7 +122,7 @@ export class CoreState {
   }
 
   setTerm(term: Term): void {
-    if (term < this.term) broken(`terms never fall: ${term} after ${this.term}`);
+    if (term < this.term) broken(`the term must not decrease: ${term} after ${this.term}`);
     if (term === this.term) return;
     this.term = term;
     this.votedFor = null;
@@ -130,7 +130,7 @@ export class CoreState {
   }
 
   voteFor(id: NodeId): void {
-    assert(this.votedFor === null || this.votedFor === id, `one vote a term: ${id} after ${this.votedFor}`);
+    assert(this.votedFor === null || this.votedFor === id, `one vote per term: ${id} after ${this.votedFor}`);
     if (this.votedFor === id) return;
     this.votedFor = id;
     this.hardStateChanged = true;

@@ -1,6 +1,6 @@
 /**
- * The vocabulary of the Raft core: what goes in (messages, ticks, proposals) and what comes out (`Ready`). Everything
- * here is plain data, so that a shell can put it on a disk or a wire and a simulator can reorder it.
+ * Inputs (messages, ticks, proposals) and outputs (`Ready`) of the Raft core. All types are plain data, so a shell can
+ * store or transmit them and a simulator can reorder them.
  *
  * Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (extended version), and Ongaro's
  * thesis (pre-vote 9.6, leadership transfer 3.10, ReadIndex 6.4, joint consensus 4.3, client sessions 6.3).
@@ -12,7 +12,7 @@ type Branded<Name extends string> = number & { readonly [brand]: Name };
 export type Term = Branded<'Term'>;
 /** Position in the log; the first entry is 1. */
 export type LogIndex = Branded<'LogIndex'>;
-/** A member's stable name, unique in the group and never given to another machine. */
+/** A member's stable name. It is unique in the group and must never be reused for another machine. */
 export type NodeId = string;
 
 export type EntryKind =
@@ -23,19 +23,19 @@ export type EntryKind =
   /** `data` is an encoded `Configuration`. */
   | 'configuration';
 
-/** An entry before it has a place in the log. */
+/** An entry that has no index and term yet. */
 export interface ProposalEntry {
   readonly kind: EntryKind;
-  /** Not changed by anyone after the entry was made. */
+  /** Immutable once the entry is created. */
   readonly data: Uint8Array;
   /**
-   * Who proposed the entry, in which of its sessions, and its how many-th proposal it is, so that a retry is applied
-   * once. Empty and 0 for entries that need no session.
+   * The proposing client, its session and the proposal's sequence number, which together deduplicate retries. Empty and
+   * 0 for entries that need no session.
    */
   readonly clientId: string;
   readonly session: number;
   readonly sequence: number;
-  /** The client will never ask again for sequences below this one: their results may be forgotten. */
+  /** The client will never retry lower sequence numbers, so their results can be discarded. */
   readonly acknowledged: number;
 }
 
@@ -45,27 +45,27 @@ export interface Entry extends ProposalEntry {
 }
 
 /**
- * The members; `outgoing` is not empty while a joint change goes on, and then both majorities decide. Each list is
- * sorted.
+ * The membership of a group. In a joint configuration `outgoing` is not empty, and decisions need both majorities. Each
+ * list is sorted.
  */
 export interface Configuration {
   readonly voters: readonly NodeId[];
   readonly outgoing: readonly NodeId[];
   readonly learners: readonly NodeId[];
-  /** Voters of the outgoing half that become learners when the joint change is left. */
+  /** Outgoing voters that become learners when the group leaves the joint configuration. */
   readonly learnersNext: readonly NodeId[];
 }
 
 /**
- * What must be durable before any message of the same `Ready` that depends on it is sent. The commit index is not part
- * of it: a restarted node knows what it applied, and learns the rest from the leader.
+ * State that must be durable before any dependent message of the same `Ready` is sent. It omits the commit index: a
+ * restarted member starts from its applied index and gets the rest from the leader.
  */
 export interface HardState {
   readonly term: Term;
   readonly votedFor: NodeId | null;
 }
 
-/** A place in the log with the configuration that holds there. */
+/** A log position and the configuration in effect there. */
 export interface SnapshotMeta {
   readonly index: LogIndex;
   readonly term: Term;
@@ -75,7 +75,7 @@ export interface SnapshotMeta {
 interface MessageBase {
   readonly from: NodeId;
   readonly to: NodeId;
-  /** The sender's term; for `preVote` and a granted `preVoteReply` the term it is about. */
+  /** The sender's term. For `preVote` and a granted `preVoteReply`, the proposed term. */
   readonly term: Term;
 }
 
@@ -83,7 +83,7 @@ export type MessageBody =
   | {
       readonly type: 'preVote' | 'vote';
       readonly lastIndex: LogIndex;
-      readonly lastTerm: Term /** Sent by leadership transfer: overrides stickiness. */;
+      readonly lastTerm: Term /** Set during a leadership transfer to override leader stickiness. */;
       readonly force: boolean;
     }
   | { readonly type: 'preVoteReply' | 'voteReply'; readonly granted: boolean }
@@ -94,38 +94,41 @@ export type MessageBody =
       readonly entries: readonly Entry[];
       readonly commit: LogIndex;
       /**
-       * Only tells a commit index: nobody waits for an acceptance. A rejection is sent all the same, since it shows
-       * that an append was lost.
+       * The append only carries a commit index and needs no acknowledgement. A rejection is still sent, because it
+       * shows that an earlier append was lost.
        */
       readonly quiet: boolean;
     }
   | {
       readonly type: 'appendReply';
       readonly rejected: boolean;
-      /** Accepted: the last index that is durable and matches. Rejected: the `previousIndex` that was refused. */
+      /** If accepted, the last durable matching index. If rejected, the `previousIndex` of the rejected append. */
       readonly index: LogIndex;
-      /** For a rejection: where the follower suggests to try next (index and the term it has there). */
+      /** If rejected, the index at which the leader should probe next, and the follower's term at that index. */
       readonly hintIndex: LogIndex;
       readonly hintTerm: Term;
     }
   | {
       readonly type: 'heartbeat';
-      readonly commit: LogIndex /** The newest read round, which the reply confirms; 0 for none. */;
+      readonly commit: LogIndex /** The newest read round, which the reply acknowledges; 0 for none. */;
       readonly round: number;
     }
   | { readonly type: 'heartbeatReply'; readonly round: number }
-  /** Leader's core → its shell: send a snapshot to `to`. Receiver's shell → its core: all of it is staged here. */
+  /**
+   * From the leader's core to its shell: send a snapshot to `to`. From the receiver's shell to its core: the snapshot
+   * is fully staged.
+   */
   | { readonly type: 'snapshot'; readonly snapshot: SnapshotMeta }
   | { readonly type: 'timeoutNow' }
-  /** A proposal passed on to the leader. */
+  /** A proposal forwarded to the leader. */
   | { readonly type: 'propose'; readonly entries: readonly ProposalEntry[] }
   /**
-   * A read request passed on to the leader, and its answer. `context` is the asker's own number, never used again, not
+   * A read request forwarded to the leader, and its reply. The requester chooses `context` and must never reuse it,
    * even after a restart.
    */
   | { readonly type: 'readIndex'; readonly context: number }
   | { readonly type: 'readIndexReply'; readonly context: number; readonly index: LogIndex; readonly refused: boolean }
-  /** A wish passed on to the leader. */
+  /** A leadership transfer request forwarded to the leader. */
   | { readonly type: 'transferLeader'; readonly target: NodeId };
 
 export type Message = MessageBase & MessageBody;
@@ -134,8 +137,8 @@ export type MessageOf<Type extends Message['type']> = Extract<Message, { readonl
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
 /**
- * A read that may be served once the state machine has applied `index`; if refused, ask again: there was no leader, or
- * it is too new.
+ * A read that can be served once the state machine has applied `index`. A refused read must be retried: there was no
+ * leader, or it had not committed an entry of its term yet.
  */
 export interface ReadState {
   readonly context: number;
@@ -148,49 +151,51 @@ export type RefusalReason =
   | 'no-leader'
   /** The leader's uncommitted log is full. */
   | 'overloaded'
-  /** Leadership is being handed over. */
+  /** A leadership transfer is in progress. */
   | 'transferring';
 
 /**
- * One batch of effects. The shell may send `messages` at once. It then makes `hardState`, `snapshot` and `entries`
- * durable (truncating the log from the first entry's index on), and only after that sends `messagesAfterPersist` and
- * calls `persisted(lastIndex, lastTerm)` with index and term of the last entry of this batch (so a write that was
- * overwritten meanwhile is never credited to newer entries). It applies `committed` in order and calls `applied`.
- * Batches are persisted in the order in which they were taken; the next may be taken while the disk is still busy with
- * this one, and a leader's own write then runs in parallel with replication.
+ * One batch of effects. The shell may send `messages` immediately. It then persists `hardState`, `snapshot` and
+ * `entries`, truncating the log from the first entry's index. Only after that does it send `messagesAfterPersist` and
+ * call `persisted` with the index and term of this batch's last entry, so an overwritten write is never credited to
+ * newer entries. It applies `committed` in order and calls `applied`.
  *
- * Messages to the node itself (a candidate's own vote) are among `messagesAfterPersist`; the shell steps them back in.
+ * Batches must be persisted in the order they were taken. The next batch may be taken while the disk is still busy, so
+ * a leader's own write runs in parallel with replication.
+ *
+ * `messagesAfterPersist` includes messages to the member itself (a candidate's own vote), which the shell passes back
+ * to `step`.
  */
 export interface Ready {
-  /** Changed since the last batch, or null. */
+  /** Null if unchanged since the last batch. */
   readonly hardState: HardState | null;
-  /** To append durably; empty for none. */
+  /** Entries to persist. May be empty. */
   readonly entries: readonly Entry[];
-  /** A snapshot to install before `entries`: it replaces state and log. The shell has its bytes already. */
+  /** A snapshot to install before `entries`, replacing state and log. The shell has already staged its data. */
   readonly snapshot: SnapshotMeta | null;
   readonly messages: readonly Message[];
   readonly messagesAfterPersist: readonly Message[];
-  /** Durable on a quorum; each is handed out once, in order. They may not be durable here yet. */
+  /** Entries that are durable on a quorum, but not necessarily on this member. Each is delivered once, in order. */
   readonly committed: readonly Entry[];
   readonly reads: readonly ReadState[];
 }
 
-/** The bounds of a group. All but `electionTicks` and `heartbeatTicks` may differ between members. */
+/** Timeouts and limits. All but `electionTicks` and `heartbeatTicks` may differ between members. */
 export interface CoreOptions {
   /**
-   * A follower that hears nothing for one to two times this campaigns; a leader that hears from no quorum for this long
-   * steps down.
+   * The election timeout. A follower campaigns after one to two times this long without contact from a leader. A leader
+   * steps down after this long without contact from a quorum.
    */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
-  /** Bytes of entries in one append message; a larger entry goes alone. */
+  /** Maximum size of the entries in one append message. A larger entry is sent alone. */
   readonly maxAppendBytes: number;
-  /** Append messages, and their bytes, under way to one follower. */
+  /** Maximum number and size of in-flight append messages per follower. */
   readonly maxInflightAppends: number;
   readonly maxInflightBytes: number;
-  /** Bytes of proposals that are not committed yet; above it proposals are refused with `overloaded`. */
+  /** Maximum size of uncommitted entries. Above it, proposals are rejected with `overloaded`. */
   readonly maxUncommittedBytes: number;
-  /** Bytes of committed entries handed out in one `Ready`. */
+  /** Maximum size of the committed entries in one `Ready`. */
   readonly maxCommittedBytes: number;
 }
 
@@ -204,13 +209,13 @@ export const DEFAULT_CORE_OPTIONS: CoreOptions = {
   maxCommittedBytes: 1024 * 1024,
 };
 
-/** What the shell found on its disk. An empty `configuration` belongs to a node that waits to be invited. */
+/** The state that the shell loaded from disk. A member that is waiting to be added has an empty `configuration`. */
 export interface InitialState {
   readonly hardState: HardState;
-  /** The log begins after this place: everything up to it is compacted away. */
+  /** The last compacted position. The log starts after it. */
   readonly base: SnapshotMeta;
-  /** The log after `base`, without holes. */
+  /** The entries after `base`, without gaps. */
   readonly entries: readonly Entry[];
-  /** What the stored state machine has applied; committed by that. */
+  /** Applied index of the stored state machine. Entries up to it are therefore committed. */
   readonly applied: LogIndex;
 }

@@ -1,4 +1,4 @@
-/** What the storage stands on: a LevelDB and the file of the watermark, in one directory. A simulator brings others. */
+/** The files under the storage: a LevelDB database and the watermark file in one directory. Simulators replace them. */
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Level } from 'level';
@@ -8,11 +8,11 @@ import { type Mark, type Marks, Watermark } from './watermark.ts';
 
 export interface LevelFiles {
   readonly database: Database;
-  /** Whether a watermark was there, as it is once the first batch is synced. */
+  /** True if the watermark file existed, as it does once the first batch has been synced. */
   readonly hadMark: boolean;
   /** Opens the watermark, creating it if `create`; `found` is the newest valid mark or null. */
   openMark(create: boolean): { readonly watermark: Marks; readonly found: Mark | null };
-  /** Makes the names of new files durable. */
+  /** Makes the directory entries of new files durable. */
   syncDirectories(): void;
 }
 

@@ -1,6 +1,6 @@
 /**
- * Log and state in one LevelDB. Every batch is atomic, synced, and carries the meta record, so that what is found at
- * the start is what one batch left; `recovery.ts` proves that.
+ * Stores log and state in one LevelDB database. Every batch is atomic, synced and includes the meta record, so the
+ * database at startup is the result of one complete batch. `recovery.ts` verifies that.
  */
 import { ArchipelagoError, assert, type Log } from '../../base/index.ts';
 import { configurationOf } from '../core/configuration.ts';
@@ -31,19 +31,19 @@ import type { RaftStorage, Staging, StateDigest, StateEntry, StateView, StorageB
 import { type Marks, markOf } from './watermark.ts';
 
 const TWO_TO_32 = 0x1_0000_0000;
-/** Sorts behind every key of a prefix that ends in a slash. */
+/** Sorts after every key with a prefix that ends in a slash. */
 const AFTER_SLASH = '0';
 
-/** Copies what it is given at once, and costs half of what an array of operations does. */
+/** A chained batch. It copies its arguments immediately and costs half as much as an array of operations. */
 type Batch = ReturnType<Database['batch']>;
 
 export interface LevelStorageOptions {
   readonly id: string;
   readonly directory: string;
-  /** The voters of a new group; used only when the directory is empty. Empty for a node that waits to be invited. */
+  /** The voters of a new group. Used only if the directory is empty. Empty for a member that will be added later. */
   readonly bootstrap: readonly string[];
   readonly log: Log;
-  /** Opens what lies below; default LevelDB and a file in `directory`. For simulators. */
+  /** Replaces the default files, LevelDB and the watermark in `directory`. For simulators. */
   readonly openFiles?: () => Promise<LevelFiles>;
 }
 
@@ -55,7 +55,7 @@ export class LevelStorage implements RaftStorage {
   private meta: Meta;
   /** The stored records of the log, in order. */
   private runs: Run[];
-  /** The checksum of each state entry, so that the digest can be kept without reading. */
+  /** Checksum of each state entry, so that the digest can be updated without reads. */
   private checksums = new Map<string, number>();
   private stateWasRead = false;
   private busy = false;
@@ -83,7 +83,7 @@ export class LevelStorage implements RaftStorage {
         hint: 'give each node its own directory',
       });
     }
-    // The first batch is followed by the first mark; a crash between the two has promised nothing yet.
+    // The watermark is created after the first batch. A crash between the two loses nothing acknowledged.
     if (!hadMark && meta.batch > 1) throw corrupt('the watermark file is missing', directory);
     const { watermark, found } = files.openMark(!hadMark);
     try {
@@ -142,9 +142,12 @@ export class LevelStorage implements RaftStorage {
       checksums.set(key, checksum);
       addTo(digest, checksum);
     }
-    // Each record is whole; this shows whether one vanished or an old one came back.
+    // Each record has passed its checksum. The digest detects missing records and stale ones that reappeared.
     if (digest.count !== count || digest.sum !== sum)
-      throw corrupt(`the state has ${digest.count} entries where ${count} were stored, or other ones`, this.directory);
+      throw corrupt(
+        `the state does not match its digest: found ${digest.count} entries, stored ${count}`,
+        this.directory,
+      );
     this.checksums = checksums;
     this.stateWasRead = true;
     return entries;
@@ -155,7 +158,7 @@ export class LevelStorage implements RaftStorage {
     let meta = this.meta;
     if (batch.hardState !== null) {
       const { term, votedFor } = batch.hardState;
-      assert(term >= meta.term, `the stored term never falls: ${term} after ${meta.term}`);
+      assert(term >= meta.term, `the stored term must not decrease: ${term} after ${meta.term}`);
       meta = { ...meta, term, votedFor };
     }
     if (batch.entries.length > 0) meta = this.addEntries(batch.entries, meta, operations);
@@ -207,7 +210,7 @@ export class LevelStorage implements RaftStorage {
   async install(staging: Staging, at: SnapshotMeta, hardState: HardState | null): Promise<void> {
     assert(
       staging instanceof LevelStaging && staging.generation === this.meta.state.generation + 1,
-      'what is installed was staged here',
+      'the snapshot to install was staged in this storage',
     );
     const { count, sum } = staging.digest();
     const operations = this.database.batch();
@@ -238,7 +241,7 @@ export class LevelStorage implements RaftStorage {
     this.watermark.close();
   }
 
-  /** Counts this opening durably, which also shows that the disk takes writes, and puts the first mark in place. */
+  /** Durably increments the start counter, which also checks that the disk is writable, and writes the first mark. */
   private async start({ hadMark, syncDirectories }: LevelFiles): Promise<void> {
     await this.clearOtherGenerations();
     await this.commit(this.database.batch(), { ...this.meta, starts: this.meta.starts + 1 });
@@ -261,7 +264,7 @@ export class LevelStorage implements RaftStorage {
       replaced !== undefined && replaced.first >= first;
       replaced = this.runs.at(-1)
     ) {
-      // What begins earlier stays: its entries from `first` on count no more, since this record begins there.
+      // Earlier records stay. This record supersedes their entries from `first` on.
       if (replaced.first !== first) operations.del(entryKey(replaced.first));
       chainBefore = replaced.chainBefore;
       this.runs.pop();
@@ -295,7 +298,7 @@ export class LevelStorage implements RaftStorage {
 
   private addCompaction(to: SnapshotMeta, meta: Meta, operations: Batch): Meta {
     assert(to.index > meta.base.index && to.index <= meta.last.index, 'compaction drops a part of the stored log');
-    // Records whose last entry that counts is dropped.
+    // Count the records whose valid entries are all compacted.
     let dropped = 0;
     while (dropped < this.runs.length && (this.runs[dropped + 1]?.first ?? meta.last.index + 1) <= to.index + 1)
       dropped++;
@@ -309,7 +312,7 @@ export class LevelStorage implements RaftStorage {
   }
 
   private async commit(operations: Batch, meta: Meta): Promise<void> {
-    assert(!this.busy, 'one batch at a time: the watermark speaks of the last one');
+    assert(!this.busy, 'one batch at a time: the watermark describes the last one');
     this.busy = true;
     this.meta = { ...meta, batch: meta.batch + 1 };
     operations.put(META_KEY, encodeMeta(this.meta));
@@ -346,7 +349,7 @@ class LevelStaging implements Staging {
       addTo(this.totals, checksum);
       operations.put(prefix + key, encodeStateValue(checksum, value));
     }
-    // Synced, because the batch that installs all of it may land in a younger log file of LevelDB's than these.
+    // Sync, because the batch that installs the snapshot may go to a newer LevelDB log file than these writes.
     await operations.write({ sync: true });
   }
 
@@ -360,7 +363,7 @@ class LevelStaging implements Staging {
   }
 }
 
-/** The first key behind all that begin with `prefix`, which ends in a slash. */
+/** Returns the exclusive upper bound of the keys with `prefix`, which must end in a slash. */
 function rangeEnd(prefix: string): string {
   assert(prefix.endsWith('/'), 'a prefix ends in a slash');
   return prefix.slice(0, -1) + AFTER_SLASH;

@@ -1,20 +1,20 @@
 /**
- * The records on disk. Numbers outside of messages are big-endian.
+ * On-disk records. Integers outside protobuf messages are big-endian.
  *
- * Log, under `e/<index of the first entry as 16 hex digits>`: the entries of one batch.
+ * Log record, under `e/<index of the first entry as 16 hex digits>`: the entries of one batch.
  *
- *   0  u32 crc       CRC-32 of everything behind it
- *   4  u32 chain     CRC-32 of everything behind it, continued from the chain of the record before: a missing or
- *                    exchanged record shows
- *   8  u8  version   2; 1 had one entry in each record
+ *   0  u32 crc       CRC-32 of the rest of the record
+ *   4  u32 chain     CRC-32 of the rest of the record, seeded with the previous record's chain,
+ *                    which detects a missing or replaced record
+ *   8  u8  version   2 (version 1 had one entry per record)
  *   9  message Log { repeated Entry entries = 9; }, as in a frame (`wire.ts`)
  *
- * A record's entries count as far as the next record begins: what a new leader replaces stays on the disk, behind what
- * it replaces it by. In the same way the first record may begin before the log does, where that was compacted.
+ * A record's entries are valid only up to the first index of the next record: entries that a new leader overwrites stay
+ * on disk, superseded by the later record. Likewise, after compaction the first record may start before the log does.
  *
  * State entry, under `s/<generation as 16 hex digits>/<key>`: u32 CRC-32 of key and value, then the value.
  *
- * Meta, under `m`, part of every batch: u32 CRC-32 of everything behind it, u8 version (2; 1 was JSON), then
+ * Meta record, under `m`, in every batch: u32 CRC-32 of the rest, u8 version (2; version 1 was JSON), then
  *
  *   message Place { uint64 index = 1; uint64 term = 2; Configuration configuration = 3; }
  *   message Meta {
@@ -34,22 +34,22 @@ const META_VERSION = 2;
 const META_HEADER_BYTES = 5;
 const STATE_HEADER_BYTES = 4;
 
-/** One is enough: what it has written is taken from it before anyone else writes. */
+/** One shared writer is enough: each encode function drains it before it returns. */
 const writer = new ProtobufWriter();
 
-/** Facts about the stored log and state as of one batch. */
+/** Metadata of the stored log and state as of one batch. */
 export interface Meta {
-  /** Counts the batches; the watermark refers to it. */
+  /** Batch sequence number. The watermark refers to it. */
   readonly batch: number;
-  /** Counts the openings of this directory. */
+  /** Number of times this directory has been opened. */
   readonly starts: number;
-  /** Whose directory this is. */
+  /** The member that owns this directory. */
   readonly id: string;
   readonly term: number;
   readonly votedFor: string | null;
-  /** The log begins behind it. */
+  /** The log starts after this position. */
   readonly base: SnapshotMeta;
-  /** Where the first record begins, or will, and the chain before it. */
+  /** First index of the first record (or of the next one, if there is none), and the chain value before it. */
   readonly first: { readonly index: number; readonly chain: number };
   readonly last: { readonly index: number; readonly chain: number };
   readonly applied: SnapshotMeta;
@@ -59,15 +59,15 @@ export interface Meta {
 export function corrupt(what: string, directory: string, cause?: unknown): ArchipelagoError {
   return new ArchipelagoError('corrupt', `Raft log in ${directory}: ${what}`, {
     hint:
-      'this node must not vote or serve on such a disk. Check the disk; then remove the node from the cluster, clear this directory, and let ' +
-      'it join again as a new member: the others have the data',
+      'this node must not vote or serve from this disk. Check the disk, remove the node from the cluster, clear ' +
+      'this directory, and join it again as a new member: the other members have the data',
     ...(cause === undefined ? {} : { cause }),
   });
 }
 
 /**
- * The record of entries that follow one another, behind one with `previousChain`. It is a view that holds until another
- * record is encoded.
+ * Encodes consecutive entries as the record that follows one with `previousChain`. The result is a view, valid until
+ * the next record is encoded.
  */
 export function encodeRun(entries: readonly Entry[], previousChain: number): { record: Uint8Array; chain: number } {
   writer.skip(RUN_HEADER_BYTES);
@@ -81,7 +81,7 @@ export function encodeRun(entries: readonly Entry[], previousChain: number): { r
   return { record, chain };
 }
 
-/** The entries of a record that should begin at `first`, at least one; throws `corrupt` if it does not. */
+/** Decodes a record that must start at `first` and have at least one entry. Throws `corrupt` otherwise. */
 export function decodeRun(record: Uint8Array, first: number, directory: string): Entry[] {
   const view = viewOf(record);
   const what = `the record of entry ${first}`;
@@ -101,15 +101,15 @@ export function decodeRun(record: Uint8Array, first: number, directory: string):
   return entries;
 }
 
-/** The chain of a whole record, which should be behind one with `previousChain`; throws `corrupt` if it is not. */
+/** Returns the chain value of an intact record. Throws `corrupt` unless it follows `previousChain`. */
 export function checkChain(record: Uint8Array, first: number, previousChain: number, directory: string): number {
   const chain = viewOf(record).getUint32(4);
   if (chain !== crc32(record.subarray(8), previousChain))
-    throw corrupt(`entry ${first} does not follow the entry before it: one of the two is an old one`, directory);
+    throw corrupt(`entry ${first} does not follow the entry before it: one of the two is stale`, directory);
   return chain;
 }
 
-/** A view that holds until another record is encoded. */
+/** Returns a view that is valid until the next record is encoded. */
 export function encodeMeta(meta: Meta): Uint8Array {
   writer.skip(META_HEADER_BYTES);
   writer.counter(1, counter(meta.batch));
@@ -170,7 +170,7 @@ export function decodeMeta(record: Uint8Array, directory: string): Meta {
     else return false;
     return true;
   });
-  if (base === null || applied === null) throw corrupt(`${what} says nothing of the log`, directory);
+  if (base === null || applied === null) throw corrupt(`${what} has no log position`, directory);
   const number = (field: number) => numbers[field] as number;
   return {
     batch: number(1),
@@ -190,7 +190,7 @@ export function stateChecksum(key: string, value: Uint8Array): number {
   return crc32(value, crc32(key));
 }
 
-/** A view that holds until another record is encoded. */
+/** Returns a view that is valid until the next record is encoded. */
 export function encodeStateValue(checksum: number, value: Uint8Array): Uint8Array {
   writer.skip(STATE_HEADER_BYTES);
   writer.fields(value);
@@ -199,7 +199,7 @@ export function encodeStateValue(checksum: number, value: Uint8Array): Uint8Arra
   return record;
 }
 
-/** The value, and its checksum once that has been verified. */
+/** Verifies a state record and returns its value and checksum. */
 export function decodeStateValue(
   key: string,
   record: Uint8Array,
@@ -212,7 +212,7 @@ export function decodeStateValue(
   return { value, checksum };
 }
 
-/** Reads all fields of a record whose checksum is right; `read` says whether it knows one. */
+/** Reads all fields of a record with a valid checksum. `read` returns false for an unknown field. */
 function readMessage(
   bytes: Uint8Array,
   what: string,
@@ -223,9 +223,9 @@ function readMessage(
   try {
     for (let field = reader.next(); field !== 0; field = reader.next()) if (!read(reader, field)) reader.skip();
   } catch (error) {
-    // The reader speaks of frames.
+    // The reader reports errors as malformed frames. On disk they mean corruption.
     if (error instanceof ArchipelagoError && error.code === 'invalid-argument')
-      throw corrupt(`${what} makes no sense: ${error.message}`, directory, error);
+      throw corrupt(`${what} is malformed: ${error.message}`, directory, error);
     throw error;
   }
 }
@@ -233,7 +233,7 @@ function readMessage(
 function otherVersion(what: string, version: number, directory: string): ArchipelagoError {
   return new ArchipelagoError(
     'unsupported-version',
-    `Raft log in ${directory}: ${what} has version ${version}, which this program does not know`,
+    `Raft log in ${directory}: ${what} has version ${version}, which this program does not support`,
     {
       hint: 'run the version that wrote it, or a newer one',
     },

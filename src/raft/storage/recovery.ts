@@ -1,4 +1,4 @@
-/** What is proved of a stored log before anyone relies on it. */
+/** Verification of the stored log at startup. */
 import { ArchipelagoError, hex16 } from '../../base/index.ts';
 import type { Entry } from '../core/types.ts';
 import { checkChain, corrupt, decodeRun, type Meta } from './records.ts';
@@ -9,15 +9,15 @@ export interface DatabaseSnapshot {
   close(): Promise<void>;
 }
 
-/** Changes that become durable together or not at all. */
+/** Changes that are written atomically. */
 export interface DatabaseBatch {
-  /** Copies the value at once. */
+  /** Copies the value immediately. */
   put(key: string, value: Uint8Array): unknown;
   del(key: string): unknown;
   write(options: { readonly sync: true }): Promise<void>;
 }
 
-/** What is used of LevelDB. Keys sort by their UTF-8; a range begins behind `gt`, or at `gte`, and ends before `lt`. */
+/** The subset of LevelDB in use. Keys sort by their UTF-8 bytes. `gt` and `lt` are exclusive, `gte` is inclusive. */
 export interface Database {
   get(key: string, options?: { readonly snapshot: DatabaseSnapshot }): Promise<Uint8Array | undefined>;
   batch(): DatabaseBatch;
@@ -49,8 +49,8 @@ export function statePrefix(generation: number): string {
 }
 
 /**
- * The database is at least as new as the mark says it was synced. A torn last batch is cut by LevelDB itself: the
- * database is then what the batch before left, and the mark is no newer than that.
+ * Checks that the database is at least as new as the watermark. LevelDB itself discards a torn last batch. The database
+ * is then at the previous batch, and the watermark is no newer than that.
  */
 export function checkAgainstMark(meta: Meta, mark: Mark, directory: string): void {
   if (meta.term < mark.term)
@@ -60,7 +60,8 @@ export function checkAgainstMark(meta: Meta, mark: Mark, directory: string): voi
     );
   if (meta.batch < mark.batch) {
     throw corrupt(
-      `records that were synced are gone: batch ${mark.batch} was, the newest here is ${meta.batch} (log up to ${meta.last.index}, was ${mark.lastIndex})`,
+      `records that were synced are gone: batch ${mark.batch} was, the newest here is ${meta.batch} (log up to ` +
+        `${meta.last.index}, was ${mark.lastIndex})`,
       directory,
     );
   }
@@ -76,15 +77,15 @@ export function checkAgainstMark(meta: Meta, mark: Mark, directory: string): voi
   }
 }
 
-/** A record of the log: the index of its first entry, and the chain before it. */
+/** A log record: the index of its first entry, and the chain value before it. */
 export interface Run {
   readonly first: number;
   readonly chainBefore: number;
 }
 
 /**
- * All entries behind the base, in records that are whole, in their places, and linked to the one before, up to the end
- * that the meta record names.
+ * Reads all entries after the base. Verifies that each record is intact, at the right index and chained to the previous
+ * one, and that the log ends where the meta record specifies.
  */
 export async function readEntries(
   database: Database,
@@ -105,7 +106,7 @@ export async function readEntries(
     const stored = decodeRun(record, first, directory);
     runs.push({ first, chainBefore: chain });
     chain = checkChain(record, first, chain, directory);
-    // What the record before has from here on was replaced by this one.
+    // This record supersedes the previous record's entries from `first` on.
     entries.length = Math.max(0, first - base.index - 1);
     for (const entry of stored) if (entry.index > base.index) entries.push(entry);
   }
@@ -119,7 +120,7 @@ export async function readEntries(
   return { entries, runs };
 }
 
-/** LevelDB's reasons for not opening, in words that say what to do. */
+/** Converts a LevelDB open error into an error with a remedy. */
 export function openFailure(error: unknown, directory: string): ArchipelagoError {
   const cause = error instanceof Error && error.cause instanceof Error ? error.cause : error;
   const code = (cause as { code?: string }).code;

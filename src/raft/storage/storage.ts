@@ -1,4 +1,6 @@
-/** What the driver needs of its disk. `level-storage.ts` is the real one; a simulator brings another. */
+/**
+ * The storage interface of `RaftNode`. `level-storage.ts` implements it for production, and simulators have their own.
+ */
 import type { Entry, HardState, InitialState, LogIndex, SnapshotMeta } from '../core/types.ts';
 
 export interface StateEntry {
@@ -7,8 +9,8 @@ export interface StateEntry {
 }
 
 /**
- * What was applied since the last write: the state's changes and the place in the log that they lead to. One batch with
- * all else.
+ * State changes applied since the last write, and the log position they lead to. Written atomically with the rest of
+ * the batch.
  */
 export interface AppliedChanges {
   readonly at: SnapshotMeta;
@@ -16,34 +18,34 @@ export interface AppliedChanges {
   readonly changes: ReadonlyMap<string, Uint8Array | null>;
 }
 
-/** Written atomically and synced. */
+/** A batch that is written atomically and synced. */
 export interface StorageBatch {
   readonly hardState: HardState | null;
-  /** Follow one another; everything stored from the first one's index on is replaced. */
+  /** Consecutive entries. They replace all stored entries from the first one's index on. */
   readonly entries: readonly Entry[];
   readonly applied: AppliedChanges | null;
-  /** Drop the log up to here; applied by the end of this batch. */
+  /** Position to compact the log to. It must be applied by the end of this batch. */
   readonly compactTo: SnapshotMeta | null;
 }
 
-/** Count and sum over all entries of a state, the same on all members that have applied the same log. */
+/** Entry count and sum of checksums of a state. Identical on all members that have applied the same log. */
 export interface StateDigest {
   readonly count: number;
   readonly sum: number;
 }
 
-/** The state at one place in the log, unchanged by later writes. */
+/** The state at one log position, unaffected by later writes. */
 export interface StateView {
   readonly at: SnapshotMeta;
   readonly digest: StateDigest;
-  /** Entries after `afterKey` (null: from the start) in key order, about `maxBytes` of them. */
+  /** Reads about `maxBytes` of entries after `afterKey` (null: from the start), in key order. */
   read(afterKey: string | null, maxBytes: number): Promise<{ readonly entries: StateEntry[]; readonly done: boolean }>;
   close(): Promise<void>;
 }
 
-/** A state that is being received beside the current one. */
+/** The staging area for a snapshot that is being received. */
 export interface Staging {
-  /** Resolves when the entries are durable. Keys come in order and once. */
+  /** Resolves when the entries are durable. Keys must be in order and unique. */
   add(entries: readonly StateEntry[]): Promise<void>;
   digest(): StateDigest;
   discard(): Promise<void>;
@@ -51,19 +53,19 @@ export interface Staging {
 
 export interface RaftStorage {
   readonly initial: InitialState;
-  /** How often this directory was opened, this time included; durable before anyone hears of it. */
+  /** Number of times this directory has been opened, including now. Durable before it is used. */
   readonly starts: number;
-  /** The stored state, verified. */
+  /** Reads and verifies the stored state. */
   readState(): Promise<StateEntry[]>;
-  /** One at a time. A rejection means that the disk cannot be trusted any more. */
+  /** Writes a batch, one at a time. After a rejection the disk can no longer be trusted. */
   write(batch: StorageBatch): Promise<void>;
-  /** The place in the log up to which the stored state has been applied. */
+  /** Applied index of the stored state. */
   readonly applied: LogIndex;
   view(): Promise<StateView>;
   stage(): Promise<Staging>;
-  /** Replaces state and log by a staged snapshot, atomically. */
+  /** Atomically replaces state and log with a staged snapshot. */
   install(staging: Staging, at: SnapshotMeta, hardState: HardState | null): Promise<void>;
-  /** Called now and then while the disk is idle, for what need not be synced at once. */
+  /** Syncs data that does not need an immediate sync. Called periodically while the disk is idle. */
   settle(): Promise<void>;
   close(): Promise<void>;
 }

@@ -1,17 +1,21 @@
 /**
- * The watermark: a file beside the database that says how far it was synced. LevelDB skips damaged records of its log
- * in silence, so only something outside can tell a torn last write (harmless: nobody was promised it) from a record
- * that was acknowledged and is gone.
+ * The watermark is a file next to the database that records how far the database was synced. LevelDB silently skips
+ * damaged records in its log, so only an external record can distinguish a torn last write (harmless: never
+ * acknowledged) from the loss of an acknowledged one.
  *
- * The file is written after each sync, by itself unsynced (that would cost a second wait for the disk), and synced
- * about once a second. So after the death of the process it is exact, and after a power failure it may be a second old:
- * then it proves less, never something false.
+ * The file is written after each sync, but is itself synced only about once a second, to avoid a second wait for the
+ * disk. It is therefore exact after a process crash and up to a second old after a power failure. An old watermark
+ * detects less, but never reports a false loss.
  *
- * Layout: two slots, at 0 and 512, written in turn, so that a torn write leaves the other one.
+ * Layout: two slots, at offsets 0 and 512, written alternately so that a torn write leaves one intact.
  *
- *   0  u32 crc of what follows    4  u32 version, 1    8  u64 batch    16  u64 term    24  u64 last index    32  u32
- *                                                      chain there
- *  36  u32 CRC-32 of the name voted for, 0 for none
+ *    0  u32 CRC-32 of the rest of the slot
+ *    4  u32 version, 1
+ *    8  u64 batch
+ *   16  u64 term
+ *   24  u64 last index
+ *   32  u32 chain value at the last index
+ *   36  u32 CRC-32 of the name voted for, 0 for none
  */
 import { closeSync, fdatasync, fsyncSync, openSync, readSync, write } from 'node:fs';
 import { promisify } from 'node:util';
@@ -39,8 +43,8 @@ export function markOf(meta: Meta): Mark {
 
 export interface Marks {
   /**
-   * Notes what the last sync made durable, one at a time. Even the page cache may keep a writer waiting for seconds,
-   * and heartbeats go on meanwhile.
+   * Records the last synced batch, one call at a time. It is asynchronous because even a write to the page cache can
+   * block for seconds, and heartbeats must continue.
    */
   note(mark: Mark): Promise<void>;
   syncNow(): void;
