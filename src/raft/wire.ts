@@ -1,6 +1,6 @@
 /**
- * Frames between members: protobuf, so that fields can be added. A frame of an unknown version, or with numbers that
- * cannot be, is refused as a whole.
+ * The wire format between members. It is protobuf, so that fields can be added. A frame with an unknown version or an
+ * out-of-range number is rejected as a whole.
  *
  * Version 1:
  *
@@ -10,11 +10,11 @@
  *     string clientId = 5; uint64 session = 6; uint64 sequence = 7; uint64 acknowledged = 8;
  *   }
  *   message Configuration {
- *     repeated string voters = 1; repeated string outgoing = 2; repeated string learners = 3; repeated string
- *     learnersNext = 4;
+ *     repeated string voters = 1; repeated string outgoing = 2;
+ *     repeated string learners = 3; repeated string learnersNext = 4;
  *   }
  *   message Snapshot { uint64 index = 1; uint64 term = 2; Configuration configuration = 3; }
- *   // One for all types: a field that a type does not have is absent.
+ *   // Shared by all message types. Fields that a type does not use are absent.
  *   message Raft {
  *     uint32 type = 1; uint64 term = 2;
  *     uint64 lastIndex = 3; uint64 lastTerm = 4; bool force = 5; bool granted = 6;
@@ -25,11 +25,10 @@
  *   message StateEntry { string key = 1; bytes value = 2; }
  *   // Part of a snapshot. Chunks count from 0 within a transfer; the last one carries the digest of the whole.
  *   message Chunk {
- *     uint64 transfer = 1; uint64 term = 2; Snapshot snapshot = 3; uint64 sequence = 4; repeated StateEntry entries =
- *     5;
- *     bool last = 6; uint64 count = 7; uint32 sum = 8;
+ *     uint64 transfer = 1; uint64 term = 2; Snapshot snapshot = 3; uint64 sequence = 4;
+ *     repeated StateEntry entries = 5; bool last = 6; uint64 count = 7; uint32 sum = 8;
  *   }
- *   // 'next' is the chunk that the receiver waits for; with 'restart' it has none of this transfer.
+ *   // 'next' is the chunk that the receiver expects. 'restart' means that it has no chunk of this transfer.
  *   message ChunkReply { uint64 transfer = 1; uint64 next = 2; bool restart = 3; }
  *   message Frame {
  *     uint32 version = 1; string from = 2; string to = 3;

@@ -1,17 +1,17 @@
-/** Members that take no part until they are admitted. */
+/** Members that do not participate until they are admitted. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { Cluster } from './support/cluster.ts';
 
 const THREE = ['a', 'b', 'c'] as const;
 
-describe('a member that waits for its admission', () => {
+describe('a member awaiting admission', () => {
   let cluster: Cluster;
 
   afterEach(async () => {
     await cluster.stop();
   });
 
-  it('says nothing, and then votes for who has waited for it', async () => {
+  it('sends nothing, and then votes for a candidate whose request it buffered', async () => {
     cluster = await Cluster.start(THREE);
     await cluster.leader();
     for (const id of THREE) await cluster.kill(id);
@@ -28,11 +28,11 @@ describe('a member that waits for its admission', () => {
     const beforeMs = cluster.clock.nowMs();
     admission.resolve();
     expect(await cluster.leader()).toBe('a');
-    // Less than an election timeout: a's question was kept.
+    // Less than an election timeout: a's vote request was buffered.
     expect(cluster.clock.nowMs() - beforeMs).toBeLessThan(1_000);
   });
 
-  it('campaigns at once when nobody was heard', async () => {
+  it('campaigns immediately if it received no frames', async () => {
     cluster = await Cluster.start([]);
     const admission = Promise.withResolvers<void>();
     await cluster.open('a', { bootstrap: ['a'], admission: admission.promise });
@@ -43,7 +43,7 @@ describe('a member that waits for its admission', () => {
     expect(await cluster.append('a', 'k', '1')).toBe('1');
   });
 
-  it('fails with what its admission fails with', async () => {
+  it('fails with the error of its admission', async () => {
     cluster = await Cluster.start([]);
     const admission = Promise.withResolvers<void>();
     await cluster.open('a', { bootstrap: ['a'], admission: admission.promise });
@@ -53,14 +53,14 @@ describe('a member that waits for its admission', () => {
   });
 });
 
-describe('what a member may not forget', () => {
+describe('the durable position of a member', () => {
   let cluster: Cluster;
 
   afterEach(async () => {
     await cluster.stop();
   });
 
-  it('is what its disk has of it, and is there again after a restart', async () => {
+  it('reflects its disk and survives a restart', async () => {
     cluster = await Cluster.start(THREE);
     const leader = await cluster.leader();
     for (let round = 0; round < 5; round++) await cluster.append(leader, 'k', `${round}`);

@@ -1,4 +1,4 @@
-/** Sessions: a command counts once, however often it comes, and through whatever the state goes. */
+/** Client sessions: a command is applied once, across retries and reloads of the state. */
 import { describe, expect, it } from 'vitest';
 import { Applier } from '../../src/raft/applier.ts';
 import type { Entry, LogIndex, Term } from '../../src/raft/index.ts';
@@ -21,7 +21,7 @@ function entry(session: number, sequence: number, text: string, acknowledged = 1
   };
 }
 
-/** A member with the state that it has stored. */
+/** An applier with its stored state. */
 class Member {
   readonly registers = new Registers();
   readonly applier = new Applier(this.registers);
@@ -53,7 +53,7 @@ class Member {
 }
 
 describe('a session', () => {
-  it('answers a repeated command with the first result, also from stored state', () => {
+  it('returns the first result for a repeated command, also after a reload', () => {
     const member = new Member();
     expect(member.apply(entry(1, 1, 'x'))).toBe('x');
     expect(member.apply(entry(1, 1, 'x'))).toBe('x');
@@ -63,7 +63,7 @@ describe('a session', () => {
     expect(restarted.apply(entry(1, 2, 'y'))).toBe('xy');
   });
 
-  it('forgets what its client has acknowledged, and does not run it again', () => {
+  it('discards acknowledged results and does not apply their commands again', () => {
     const member = new Member();
     member.apply(entry(1, 1, 'x'));
     member.store();
@@ -72,19 +72,19 @@ describe('a session', () => {
     member.store();
     expect([...member.stored.keys()].sort()).toEqual(['c/a', 'r/a/0000000000000002', 'u/k']);
     expect(new Member(member.stored).apply(entry(1, 1, 'x'))).toBe('forgotten');
-    // What is gone from the disk is not removed again.
+    // Keys that are already deleted are not deleted again.
     member.apply(entry(1, 3, 'z', 3));
     expect(member.store()).toEqual(['c/a', 'r/a/0000000000000002', 'r/a/0000000000000003', 'u/k']);
   });
 
-  it('is not written for results that came and went between two stores', () => {
+  it('does not store results that were discarded between two writes', () => {
     const member = new Member();
     for (let sequence = 1; sequence <= 100; sequence++) member.apply(entry(1, sequence, '.', sequence));
     expect(member.store()).toEqual(['c/a', 'r/a/0000000000000064', 'u/k']);
     expect(member.applier.hasChanges).toBe(false);
   });
 
-  it('ends when its client begins another, whose results take their place', () => {
+  it('is replaced, with its results, by a newer session of the same client', () => {
     const member = new Member();
     for (const sequence of [1, 2, 3]) member.apply(entry(1, sequence, `${sequence}`));
     member.store();

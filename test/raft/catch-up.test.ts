@@ -1,6 +1,6 @@
 /**
- * A new member of a group with a large state, over real disks and in real time: the snapshot goes in pieces, and the
- * group goes on.
+ * A new member joins a group with a large state, on real disks and in real time. The snapshot is sent in chunks while
+ * the group keeps committing.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,11 +15,13 @@ const STATE_BYTES = Number(process.env['CATCH_UP_BYTES'] ?? 100e6);
 const BLOCK_BYTES = 64 * 1024;
 const BLOCKS_PER_COMMAND = 16;
 const CHUNK_BYTES = 128 * 1024;
-/** Of the sender; a receiver never has more to take in at once. */
+/** The sender's window, which also bounds the receiver's queue. */
 const WINDOW = 8;
 const VOTERS = ['a', 'b', 'c'];
 
-/** A command 'fill N' makes some blocks of noise; 'count' counts. Only checksums stay in memory. */
+/**
+ * The command 'fill N' creates blocks of random data, and 'count' increments a counter. Only checksums stay in memory.
+ */
 class Blocks implements StateMachine {
   readonly sums = new Map<string, number>();
   counted = 0;
@@ -54,7 +56,7 @@ function counter(value: number): Uint8Array {
   return bytes;
 }
 
-/** Bytes that do not compress (xorshift). */
+/** Returns incompressible bytes (xorshift). */
 function noise(seed: number): Uint8Array {
   const words = new Uint32Array(BLOCK_BYTES / 4);
   let word = seed;
@@ -71,7 +73,7 @@ class Group {
   readonly root = mkdtempSync(join(tmpdir(), 'catch-up-'));
   readonly nodes = new Map<string, RaftNode>();
   readonly machines = new Map<string, Blocks>();
-  /** Decides what becomes of a frame. */
+  /** Decides whether a frame is delivered. */
   passes: (from: string, to: string, frame: Uint8Array) => boolean = () => true;
 
   async open(id: string, bootstrap: readonly string[]): Promise<void> {
@@ -89,7 +91,7 @@ class Group {
       clock: systemClock,
       log: silentLog,
       random: new Prng(id.charCodeAt(0)),
-      // All members share one thread with the work of the test: nobody is to think that the leader is gone.
+      // All members share one thread with the test, so the timeout must be long enough to avoid spurious elections.
       tickMs: 20,
       electionTicks: 250,
       heartbeatTicks: 10,
@@ -121,11 +123,11 @@ function turn(): Promise<void> {
 }
 
 /**
- * What passes between the leader and the newcomer, until the first snapshot is there; on a slow machine another one may
- * have to follow.
+ * Traffic between the leader and the new member until the first snapshot is complete. A slow machine may need a second
+ * snapshot.
  */
 class Watched {
-  /** Chunks sent, repetitions included, and those acknowledged. */
+  /** Chunks sent, including retransmissions, and chunks acknowledged. */
   sent = 0;
   firsts = 0;
   acknowledged = 0;
@@ -157,7 +159,7 @@ describe(`a new member of a group with ${Math.round(STATE_BYTES / 1e6)} MB of st
     await group.stop();
   });
 
-  it('catches up by snapshot, across a broken link, while the leader goes on committing', async () => {
+  it('catches up by snapshot across a broken link while the leader keeps committing', async () => {
     group = new Group();
     for (const id of VOTERS) await group.open(id, VOTERS);
     const leader = await group.leader();
@@ -165,13 +167,13 @@ describe(`a new member of a group with ${Math.round(STATE_BYTES / 1e6)} MB of st
     const fills = Math.ceil(STATE_BYTES / (BLOCK_BYTES * BLOCKS_PER_COMMAND));
     for (let number = 0; number < fills; number++)
       await leader.propose(encode(`fill ${number}`), { timeoutMs: 120_000 });
-    // A snapshot is made of the stored state, which lags behind the applied one.
+    // A snapshot is created from the stored state, which lags behind the applied state.
     const { storage } = leader as unknown as { storage: { applied: number } };
     while (storage.applied < leader.status().appliedIndex) await turn();
 
     const watched = new Watched();
     const expectedChunks = Math.ceil((fills * BLOCKS_PER_COMMAND * BLOCK_BYTES) / CHUNK_BYTES);
-    // In the middle the link is down until the sender's window has run dry and it has begun to send again.
+    // Halfway through, the link goes down until the sender's window is exhausted and it starts to retransmit.
     let refused = 0;
     group.passes = (_from, to, frame) => {
       const isChunk = to === 'd' && 'chunk' in decodeFrame(frame);
@@ -187,8 +189,8 @@ describe(`a new member of a group with ${Math.round(STATE_BYTES / 1e6)} MB of st
     const newcomer = group.nodes.get('d') as RaftNode;
     leader.changeMembers({ voters: VOTERS, learners: ['d'] });
 
-    // One client that never rests, and what it had committed at each quarter of the transfer. A single slow sync takes
-    // as long as a tenth does.
+    // One continuous client, and its commit count at each quarter of the transfer. A single slow sync can last a tenth
+    // of the transfer.
     const quarters: number[] = [];
     let commits = 0;
     while (group.machines.get('d')?.sums.size !== fills * BLOCKS_PER_COMMAND) {
@@ -199,13 +201,13 @@ describe(`a new member of a group with ${Math.round(STATE_BYTES / 1e6)} MB of st
     }
 
     expect(refused).toBe(2 * WINDOW);
-    // In pieces, a few ahead of their acknowledgements, and from where the link broke rather than from the start.
+    // The snapshot was sent in chunks within the window, and resumed where the link broke.
     expect(watched.highest + 1).toBeGreaterThanOrEqual(expectedChunks);
     expect(watched.mostUnderWay).toBeLessThanOrEqual(WINDOW);
     expect(watched.largestFrame).toBeLessThan(CHUNK_BYTES + BLOCK_BYTES + 1024);
     expect(watched.firsts).toBe(1);
     expect(watched.sent).toBeLessThan(expectedChunks + 4 * WINDOW);
-    // The leader went on in every part of it.
+    // The leader committed in every quarter.
     expect(new Set(quarters.slice(0, 3)).size).toBe(3);
 
     while (newcomer.status().appliedIndex < leader.status().commitIndex) await turn();

@@ -1,4 +1,4 @@
-/** The example of `docs/design/raft.md`: it runs, and the document quotes it as it is. */
+/** Checks that the example in `docs/design/raft.md` runs and that the page quotes it exactly. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -8,19 +8,19 @@ import { main } from './example.ts';
 
 const document = readFileSync(join(import.meta.dirname, '../../docs/design/raft.md'), 'utf8');
 
-describe('the example of the library', () => {
-  it('adds up, at the member that was asked and at another', async () => {
+describe('the library example', () => {
+  it('computes the same sum on the proposing member and on another', async () => {
     expect(await main()).toEqual(['42', 42]);
   });
 
-  it('is quoted word for word', () => {
+  it('is quoted verbatim in the docs', () => {
     const quoted = /```ts\n([\s\S]*?)```/.exec(document)?.[1];
     expect(quoted).toBe(readFileSync(join(import.meta.dirname, 'example.ts'), 'utf8'));
   });
 });
 
 describe('the table of options', () => {
-  it('names every option that has a default, with that default', () => {
+  it('lists every option that has a default, with that default', () => {
     const rows = new Map(
       [...document.matchAll(/^\| `([\w.]+)` \| ([\d ]+)/gm)].map(([, name, value]) => [
         name,
@@ -35,7 +35,7 @@ describe('the table of options', () => {
   });
 });
 
-/** The two that count ticks are options of the node. */
+/** The two tick counts are options of the node. */
 function coreName(name: string): string {
   return name.endsWith('Ticks') ? name : `core.${name}`;
 }

@@ -1,4 +1,4 @@
-/** Stories of running members over real directories. */
+/** Tests of running members on real directories. */
 import { afterEach, describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/index.ts';
 import { decodeFrame } from '../../src/raft/wire.ts';
@@ -14,7 +14,7 @@ describe('a running group', () => {
     await cluster.stop();
   });
 
-  it('of one elects itself without waiting and answers', async () => {
+  it('of one member elects itself immediately and applies proposals', async () => {
     cluster = await Cluster.start(['a']);
     await cluster.until(() => cluster.node('a').status().role === 'leader', 'a leads');
     expect(await cluster.append('a', 'k', '1')).toBe('1');
@@ -23,14 +23,14 @@ describe('a running group', () => {
     expect(cluster.clock.nowMs()).toBeLessThan(100);
   });
 
-  it('elects one leader and takes proposals from every member', async () => {
+  it('elects one leader and accepts proposals from every member', async () => {
     cluster = await Cluster.start(THREE);
     await cluster.leader();
     for (const id of THREE) await cluster.append(id, 'k', id);
     await cluster.until(() => THREE.every((id) => cluster.machine(id).values.get('k') === 'abc'), 'all have all');
   });
 
-  it('lets its frames go before it gives its disk the same entries', async () => {
+  it('flushes its frames before it writes the same entries to disk', async () => {
     cluster = await Cluster.start(THREE);
     const leader = await cluster.leader();
     await cluster.pass(1_000);
@@ -43,7 +43,7 @@ describe('a running group', () => {
     expect(flushes[0]).toEqual({ sent: 2, writes: 0 });
   });
 
-  it('lets a follower’s acknowledgement go at once', async () => {
+  it('flushes a follower’s acknowledgement immediately', async () => {
     cluster = await Cluster.start(THREE);
     const leader = await cluster.leader();
     await cluster.pass(1_000);
@@ -58,7 +58,7 @@ describe('a running group', () => {
     expect(unflushed).toBe(0);
   });
 
-  it('serves reads that see every write answered before', async () => {
+  it('serves reads that see every acknowledged write', async () => {
     cluster = await Cluster.start(THREE);
     await cluster.leader();
     for (const [position, writer] of THREE.entries()) {
@@ -70,7 +70,7 @@ describe('a running group', () => {
     }
   });
 
-  it('loses a leader, goes on, and takes it back with everything', async () => {
+  it('survives the loss of its leader, which later rejoins and catches up', async () => {
     cluster = await Cluster.start(THREE);
     const first = await cluster.leader();
     await cluster.append(first, 'k', '1');
@@ -83,7 +83,7 @@ describe('a running group', () => {
     expect(await cluster.append(first, 'k', '3')).toBe('123');
   });
 
-  it('keeps answering during a partition on the side of the majority only', async () => {
+  it('stays available only on the majority side of a partition', async () => {
     cluster = await Cluster.start(THREE);
     const old = await cluster.leader();
     const others = THREE.filter((id) => id !== old);
@@ -97,7 +97,7 @@ describe('a running group', () => {
     await cluster.until(() => cluster.node(old).status().role !== 'leader', 'the old leader steps down');
     await cluster.pass(6_000);
     expect(await outcomes).toMatchObject([{ reason: { code: 'timeout' } }, { reason: { code: 'unavailable' } }]);
-    // Nobody took this one, and the caller may rely on that.
+    // No leader accepted this proposal, and the caller can rely on that.
     const refused = cluster.node(old).propose(Registers.command({ key: 'k', append: 'y' }), { timeoutMs: 1_000 });
     await expect(cluster.settle(refused)).rejects.toMatchObject({ code: 'unavailable' });
     cluster.heal();
@@ -106,7 +106,7 @@ describe('a running group', () => {
     expect(await cluster.append(old, 'k', '2')).toBe('12');
   });
 
-  it('does not disturb a leader when a member that was cut off comes back', async () => {
+  it('keeps its leader when a partitioned member returns', async () => {
     cluster = await Cluster.start(THREE);
     const leader = await cluster.leader();
     const { term } = cluster.node(leader).status();
@@ -121,7 +121,7 @@ describe('a running group', () => {
     expect(cluster.node(leader).status()).toMatchObject({ role: 'leader', term });
   });
 
-  it('elects within two seconds after all were restarted, with everything that was answered', async () => {
+  it('elects a leader within two seconds of a full restart and keeps all acknowledged writes', async () => {
     cluster = await Cluster.start(THREE);
     await cluster.leader();
     for (let i = 0; i < 20; i++) await cluster.append('b', 'k', `${i},`);
@@ -135,11 +135,11 @@ describe('a running group', () => {
     expect(cluster.machine('a').values.get('k')).toBe(expected);
   });
 
-  it('applies a proposal once, however often it is sent', async () => {
+  it('applies a proposal once, however often it is retried', async () => {
     cluster = await Cluster.start(THREE);
     const leader = await cluster.leader();
     const follower = THREE.find((id) => id !== leader) as string;
-    // The leader hears the follower, but the follower hears nothing, so it asks again and again.
+    // The link works only from follower to leader, so the follower keeps retrying.
     cluster.allow = (from, to) => !(from === leader && to === follower);
     const answer = cluster.node(follower).propose(Registers.command({ key: 'k', append: 'x' }), { timeoutMs: 30_000 });
     await cluster.pass(900);
@@ -149,7 +149,7 @@ describe('a running group', () => {
     for (const id of THREE) expect(cluster.machine(id).values.get('k')).toBe('x');
   });
 
-  it('keeps out of the log what the state machine refuses', async () => {
+  it('keeps commands that the state machine rejects out of the log', async () => {
     cluster = await Cluster.start(THREE);
     const leader = await cluster.leader();
     await cluster.append(leader, 'k', '1');
@@ -171,11 +171,11 @@ describe('a running group', () => {
       () => THREE.every((id) => cluster.machine(id).values.get('k') === texts.join('')),
       'all have all, in order',
     );
-    // One batch a member, and maybe one more of what was applied before.
+    // One batch per member, and possibly one more for earlier applied changes.
     expect(cluster.writes - before).toBeLessThanOrEqual(2 * THREE.length);
   });
 
-  it('hands leadership over', async () => {
+  it('transfers leadership', async () => {
     cluster = await Cluster.start(THREE);
     const leader = await cluster.leader();
     const target = THREE.find((id) => id !== leader) as string;
@@ -185,7 +185,7 @@ describe('a running group', () => {
     expect(cluster.clock.nowMs() - before).toBeLessThan(500);
   });
 
-  it('rejects whoever waits when it is stopped', async () => {
+  it('rejects pending calls when it is stopped', async () => {
     cluster = await Cluster.start(THREE);
     cluster.partition(['a'], ['b'], ['c']);
     const barrier = cluster.node('a').readBarrier();
@@ -194,7 +194,7 @@ describe('a running group', () => {
     expect(await outcome).toMatchObject([{ reason: { code: 'unavailable' } }]);
   });
 
-  it('goes on without a member whose disk fails, and that member promises nothing more', async () => {
+  it('continues without a member whose disk fails, and that member acknowledges nothing more', async () => {
     cluster = await Cluster.start(THREE);
     const leader = await cluster.leader();
     await cluster.append(leader, 'k', '1');
@@ -205,7 +205,7 @@ describe('a running group', () => {
       return true;
     };
     const stranded = Promise.allSettled([cluster.node(leader).propose(Registers.command({ key: 'k', append: '2' }))]);
-    // The leader's own write fails; whether the others had its entry before is open, and so is the outcome.
+    // The leader's own write fails. The others may already have its entry, so the outcome is unknown.
     expect(await stranded).toMatchObject([{ reason: { code: 'timeout' } }]);
     expect(cluster.failures.splice(0)).toMatchObject([{ code: 'io-error' }]);
     await expect(cluster.node(leader).propose(new Uint8Array(1))).rejects.toMatchObject({ code: 'unavailable' });
@@ -215,7 +215,7 @@ describe('a running group', () => {
     expect(framesAfterwards).toBe(0);
   });
 
-  it('survives frames that are lost, doubled and reordered', async () => {
+  it('survives lost, duplicated and reordered frames', async () => {
     cluster = await Cluster.start(THREE);
     const random = new Prng(5);
     const late: { from: string; to: string; frame: Uint8Array }[] = [];
@@ -235,7 +235,7 @@ describe('a running group', () => {
     }
   });
 
-  it('drops frames that make no sense', async () => {
+  it('drops malformed frames', async () => {
     cluster = await Cluster.start(THREE);
     await cluster.leader();
     for (const junk of [new Uint8Array(0), new Uint8Array([0xff, 0xff, 0xff]), new Uint8Array([8, 99])])
@@ -251,7 +251,7 @@ describe('snapshots', () => {
     await cluster.stop();
   });
 
-  it('bring back a member that missed what the log no longer has', async () => {
+  it('bring a member up to date when the entries it missed are compacted', async () => {
     cluster = await Cluster.start(THREE, { overrides: { keepEntries: 8, snapshotChunkBytes: 200 } });
     const leader = await cluster.leader();
     const away = THREE.find((id) => id !== leader) as string;
@@ -264,7 +264,7 @@ describe('snapshots', () => {
     await cluster.until(() => cluster.machine(away).values.get('key-29') === '29;59;', 'it caught up');
     expect(cluster.machine(away).loads).toBe(2);
     expect([...cluster.machine(away).values].sort()).toEqual([...cluster.machine(leader).values].sort());
-    // And it is a member like any other, also after another restart.
+    // It then behaves like any other member, also after another restart.
     await cluster.append(away, 'once', 'y');
     await cluster.kill(away);
     await cluster.open(away);
@@ -272,14 +272,14 @@ describe('snapshots', () => {
   });
 });
 
-describe('a snapshot on its way', () => {
+describe('a snapshot transfer', () => {
   const KEYS = 60;
   let cluster: Cluster;
   let leader: string;
   let away: string;
   let chunks: number;
 
-  /** A group in which one member was away too long; `disturb` decides what becomes of each chunk. */
+  /** Creates a group with one member that needs a snapshot. `disturb` decides whether each chunk is delivered. */
   async function lagging(disturb: (chunk: number) => boolean): Promise<void> {
     cluster = await Cluster.start(THREE, { overrides: { keepEntries: 4, snapshotChunkBytes: 600 } });
     leader = await cluster.leader();
@@ -298,12 +298,12 @@ describe('a snapshot on its way', () => {
     await cluster.stop();
   });
 
-  it('arrives although chunks are lost', async () => {
+  it('completes despite lost chunks', async () => {
     await lagging((chunk) => chunk % 3 !== 1);
     await cluster.until(hasAll, 'it caught up');
   });
 
-  it('counts as applied when the state machine has it, not before', async () => {
+  it('counts as applied only once the state machine has loaded it', async () => {
     await lagging(() => true);
     const machine = cluster.machine(away);
     const load = machine.load.bind(machine);
@@ -313,11 +313,11 @@ describe('a snapshot on its way', () => {
       load(entries);
     };
     await cluster.until(hasAll, 'it caught up');
-    // It was away for all of the keys.
+    // The member missed all of the keys.
     expect(appliedBefore).toBeLessThan(KEYS);
   });
 
-  it('has only so many chunks under way', async () => {
+  it('limits the chunks in flight', async () => {
     await lagging(() => false);
     await cluster.until(() => chunks > 0, 'the first chunk');
     await cluster.pass(500);
@@ -326,13 +326,13 @@ describe('a snapshot on its way', () => {
     await cluster.until(hasAll, 'it caught up');
   });
 
-  it('is known to have arrived although the receiver’s word to the core is lost', async () => {
+  it('completes on the leader even if the receiver’s append reply is lost', async () => {
     await lagging(() => true);
     const { allow } = cluster;
     let lost = 0;
     cluster.allow = (from, to, frame) => {
       const decoded = decodeFrame(frame);
-      // The first acknowledgement of the log is the one of the snapshot.
+      // The first append reply is the one for the snapshot.
       if (
         from === away &&
         'raft' in decoded &&
@@ -352,7 +352,7 @@ describe('a snapshot on its way', () => {
     expect(cluster.clock.nowMs() - before).toBeLessThan(1_000);
   });
 
-  it('starts over when the receiver was restarted in the middle of it', async () => {
+  it('starts over if the receiver restarts midway', async () => {
     await lagging(() => true);
     await cluster.until(() => chunks >= 6, 'some chunks');
     await cluster.kill(away);
@@ -361,7 +361,7 @@ describe('a snapshot on its way', () => {
     await cluster.until(hasAll, 'it caught up');
   });
 
-  it('comes from the next leader when the first one dies in the middle of it', async () => {
+  it('is repeated by the next leader if the first one crashes midway', async () => {
     await lagging(() => true);
     await cluster.until(() => chunks >= 6, 'some chunks');
     await cluster.kill(leader);
@@ -369,7 +369,7 @@ describe('a snapshot on its way', () => {
     await cluster.leader();
   });
 
-  it('does not hold up the leader, and what was committed meanwhile follows it', async () => {
+  it('does not block the leader, and is followed by the entries committed meanwhile', async () => {
     const random = new Prng(3);
     await lagging(() => random.chance(0.5));
     await cluster.until(() => chunks >= 2, 'the transfer began');

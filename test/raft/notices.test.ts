@@ -1,4 +1,4 @@
-/** When members that follow are told of a commit. */
+/** When followers are notified of a commit. */
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import type { LogIndex, Message, MessageOf, Term } from '../../src/raft/core/types.ts';
@@ -30,8 +30,8 @@ function world() {
   return { clock, sent, notices, due: () => notices.sendAll() };
 }
 
-describe('a notice of a commit', () => {
-  it('goes by itself after two milliseconds, the newest one to each member', () => {
+describe('a commit notification', () => {
+  it('is sent after two milliseconds, only the newest one per member', () => {
     const { clock, sent, notices, due } = world();
     notices.hold(append(1), due);
     notices.hold(append(1, { to: 'c' }), due);
@@ -45,7 +45,7 @@ describe('a notice of a commit', () => {
     expect(sent.at(-1)).toEqual(append(3));
   });
 
-  it('is spared by an append to its member that tells as much', () => {
+  it('is dropped if an append to the same member supersedes it', () => {
     const { clock, sent, notices, due } = world();
     notices.hold(append(4), due);
     notices.precede(append(4, { to: 'c' }));
@@ -60,7 +60,7 @@ describe('a notice of a commit', () => {
     ['an append of another term', append(5, { term: 2 })],
     ['a heartbeat', { type: 'heartbeat', from: 'a', to: 'b', term: 1 as Term, commit: 4 as LogIndex, round: 1 }],
     ['the word to take over', { type: 'timeoutNow', from: 'a', to: 'b', term: 1 as Term }],
-  ])('goes before %s', (_what, message) => {
+  ])('is sent before %s', (_what, message) => {
     const { clock, sent, notices, due } = world();
     notices.hold(append(4), due);
     notices.precede(message);
@@ -69,7 +69,7 @@ describe('a notice of a commit', () => {
     expect(sent).toHaveLength(1);
   });
 
-  it('is forgotten with its member', () => {
+  it('is discarded when the member stops', () => {
     const { clock, sent, notices, due } = world();
     notices.hold(append(1), due);
     notices.close();
@@ -84,7 +84,7 @@ describe('a group', () => {
     readonly atMs: number;
   }
 
-  /** `notices` are the frames that carry nothing but a commit index. */
+  /** `notices` are the frames that carry only a commit index. */
   async function withNotices(
     story: (cluster: Cluster, leader: string, notices: Notice[]) => Promise<void>,
   ): Promise<void> {
@@ -108,31 +108,31 @@ describe('a group', () => {
 
   const appended = (cluster: Cluster, id: string) => cluster.machine(id).values.get('k') ?? '';
 
-  it('spends no frame on the commit of a command if the next one follows', () =>
+  it('sends no separate commit notification if the next command follows', () =>
     withNotices(async (cluster, leader, notices) => {
       const commands = async () => {
-        // Nothing comes between an answer and the next command, not even time.
+        // The next command follows each result without any delay.
         for (let round = 0; round < 20; round++)
           await cluster.node(leader).propose(Registers.command({ key: 'k', append: '.' }));
       };
       await cluster.settle(commands());
       await cluster.until(() => THREE.every((id) => appended(cluster, id).length === 20), 'all have all');
-      // Those of the last one.
+      // Only the notifications for the last command.
       expect(notices).toHaveLength(2);
     }));
 
-  it('tells the member that asked at once, since it answers then, and the others soon', () =>
+  it('notifies the proposing member immediately and the others shortly after', () =>
     withNotices(async (cluster, leader, notices) => {
       const [asking, other] = THREE.filter((id) => id !== leader) as [string, string];
       await cluster.append(asking, 'k', 'x');
       await cluster.until(() => appended(cluster, other) === 'x', 'the other one applies it as well');
       const [first, second] = notices as [Notice, Notice];
       expect([first.to, second.to]).toEqual([asking, other]);
-      // One step of the clock, where a heartbeat is ten.
+      // One clock step. A heartbeat interval is ten.
       expect(second.atMs - first.atMs).toBe(20);
     }));
 
-  it('tells everybody at once of what presses', () =>
+  it('notifies all members immediately of an urgent command', () =>
     withNotices(async (cluster, leader, notices) => {
       const [asking, other] = THREE.filter((id) => id !== leader) as [string, string];
       await cluster.append(asking, 'urgent', 'x');
@@ -144,7 +144,7 @@ describe('a group', () => {
       expect(second.atMs).toBe(first.atMs);
     }));
 
-  it('confirms a read behind the commits before it', () =>
+  it('confirms a read after the commits that precede it', () =>
     withNotices(async (cluster, leader, notices) => {
       const allow = cluster.allow;
       let noticesBefore = -1;

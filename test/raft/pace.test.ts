@@ -1,9 +1,9 @@
-/** When the proposals of a leader leave. */
+/** When a leader submits its own proposals. */
 import { expect, it } from 'vitest';
 import type { LogIndex, Role, Term } from '../../src/raft/index.ts';
 import { Pace } from '../../src/raft/pace.ts';
 
-/** A core that counts, and proposals that are so many entries. */
+/** A fake core that counts entries, and a fake queue of proposals. */
 class World {
   role: Role = 'leader';
   term = 1 as Term;
@@ -13,7 +13,7 @@ class World {
   waiting = 0;
   private readonly pace = new Pace();
 
-  /** Some are proposed; tells whether they left. */
+  /** Proposes entries and returns whether they were submitted. */
   propose(count: number): boolean {
     this.waiting += count;
     return this.again();
@@ -34,7 +34,7 @@ class World {
   }
 }
 
-it('lets two batches leave at once, and what comes then together when the older one is committed', () => {
+it('keeps two batches in flight, and submits later proposals together when the older one commits', () => {
   const world = new World();
   expect([world.propose(1), world.propose(2)]).toEqual([true, true]);
   expect([world.propose(3), world.propose(4)]).toEqual([false, false]);
@@ -43,23 +43,23 @@ it('lets two batches leave at once, and what comes then together when the older 
   world.commit(11);
   expect(world.again()).toBe(true);
   expect(world.lastIndex).toBe(20);
-  // That was a batch: two are under way again.
+  // That was one batch, so two are in flight again.
   expect(world.propose(1)).toBe(false);
   world.commit(20);
   expect([world.again(), world.propose(1), world.propose(1)]).toEqual([true, true, false]);
 });
 
-it('waits for nothing of an older term, nor for what a leader did not take', () => {
+it('does not wait for batches of an older term or for rejected proposals', () => {
   const world = new World();
   expect([world.propose(5), world.propose(5), world.propose(5)]).toEqual([true, true, false]);
-  // Its entries were replaced by fewer ones, and it leads again.
+  // Its log was truncated to a shorter one, and it is the leader again.
   Object.assign(world, { term: 3, lastIndex: 12, commitIndex: 10 });
   expect([world.again(), world.propose(1), world.propose(1)]).toEqual([true, true, false]);
   Object.assign(world, { term: 4, takes: false });
   expect([world.again(), world.again(), world.again()]).toEqual([true, true, true]);
 });
 
-it('holds nothing back at a member that follows', () => {
+it('does not delay proposals on a follower', () => {
   const world = new World();
   world.role = 'follower';
   expect([1, 1, 1, 1].map((count) => world.propose(count))).toEqual([true, true, true, true]);

@@ -1,7 +1,4 @@
-/**
- * Members whose disks are put back to earlier copies, in the simulator: as the code is, and without the rule that
- * refuses them.
- */
+/** Simulates members whose disks are restored from older copies, with and without the check that refuses them. */
 import { expect, it } from 'vitest';
 import { RESTORE_BUGS } from '../../chaos/sim/raft/bugs/restores.ts';
 import { RAFT } from '../../chaos/sim/raft/scenario.ts';
@@ -24,7 +21,7 @@ it('are refused, and nothing is lost', async () => {
   expect(restores).toBeGreaterThan(20);
 });
 
-it('lose what was acknowledged where they take part', async () => {
+it('lose acknowledged writes if they are allowed to participate', async () => {
   let found = 0;
   for (const seed of seeds(12)) if ((await runWorld(RAFT, seed, bug.name)).failure?.detector === bug.caughtBy) found++;
   expect(found).toBeGreaterThan(2);

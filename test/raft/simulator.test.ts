@@ -1,4 +1,4 @@
-/** The simulator itself: that it replays, that its linearizability checker works, and a few clean seeds. */
+/** Tests of the simulator itself: deterministic replay, the linearizability checker, and a few clean seeds. */
 import { describe, expect, it } from 'vitest';
 import { decideBySearch, isLinearizable, type Operation } from '../../chaos/checkers/linearizability.ts';
 import { Network } from '../../chaos/sim/network.ts';
@@ -9,7 +9,7 @@ import { Prng } from '../../src/base/index.ts';
 import { itRunsClean, seedRange } from '../chaos/seeds.ts';
 
 describe('simulated time', () => {
-  it('runs events in order of time, and those of one moment in the order in which they were made', () => {
+  it('runs events in time order, and simultaneous events in creation order', () => {
     const scheduler = new Scheduler();
     const random = new Prng(1);
     const expected: { at: number; order: number }[] = [];
@@ -28,7 +28,7 @@ describe('simulated time', () => {
 });
 
 describe('a held link', () => {
-  it('lets frames arrive when it is released, in their order, and heals', () => {
+  it('delivers its frames in order when released, and then works again', () => {
     const scheduler = new Scheduler();
     const arrived: number[] = [];
     const network = new Network(scheduler, new Prng(1), (_from, _to, frame) => arrived.push(frame[0] as number));
@@ -97,13 +97,13 @@ describe('linearizability', () => {
     expect(isLinearizable([...history].reverse())).toBe(expected);
   });
 
-  it('is found in histories that one register made, and not when one read is falsified', () => {
+  it('holds for histories of a single register, but not once a read is falsified', () => {
     const random = new Prng(11);
     for (let round = 0; round < 50; round++) {
       let value: string | undefined;
       const history: Operation[] = [];
       for (let step = 1; step <= 30; step++) {
-        // Each takes effect at 10 * step; calls and returns reach beyond their neighbours.
+        // Each operation takes effect at 10 * step. Its call and return overlap its neighbours.
         const [call, end] = [10 * step - random.below(25), 10 * step + random.below(25)];
         if (random.chance(0.5)) {
           value = `${step}`;
@@ -122,7 +122,7 @@ describe('linearizability', () => {
 });
 
 describe('linearizability by zones', () => {
-  it('comes to the same as the search, in small histories of all sorts', () => {
+  it('agrees with the exhaustive search on arbitrary small histories', () => {
     const random = new Prng(12);
     const verdicts = { yes: 0, no: 0 };
     for (let round = 0; round < 4_000; round++) {
@@ -143,7 +143,7 @@ describe('linearizability by zones', () => {
     expect(Math.min(verdicts.yes, verdicts.no)).toBeGreaterThan(800);
   });
 
-  it('leaves histories that write a value twice to the search', () => {
+  it('falls back to the search for histories that write a value twice', () => {
     const operation = (id: number, kind: 'read' | 'write', value: string, call: number): Operation => ({
       id,
       kind,
@@ -164,7 +164,7 @@ describe('linearizability by zones', () => {
 });
 
 describe('a simulated group', () => {
-  it('lives the same life again from its seed', async () => {
+  it('replays identically from its seed', async () => {
     const first = await new World(2, null).run();
     expect(await new World(2, null).run()).toEqual(first);
     expect(first.events).toBeGreaterThan(200);

@@ -1,4 +1,4 @@
-/** A group that has lost its majority goes on with one member. */
+/** Recovery of a group from a lost majority, with one surviving member. */
 import { afterEach, expect, it } from 'vitest';
 import { silentLog } from '../../src/base/index.ts';
 import { LevelStorage, Survivor } from '../../src/raft/index.ts';
@@ -26,17 +26,17 @@ async function goOnAlone(id: string, ...texts: readonly string[]): Promise<strin
   }
 }
 
-it('has all that the member had, committed or not, and what was added', async () => {
+it('keeps all of the member’s entries, committed or not, and the added ones', async () => {
   cluster = await Cluster.start(['a', 'b', 'c']);
   const leader = await cluster.leader();
   for (let entry = 0; entry < 20; entry++) await cluster.append(leader, 'k', 'x');
   const others = ['a', 'b', 'c'].filter((id) => id !== leader);
   cluster.partition([leader], others);
-  // Nobody else hears of it.
+  // No other member receives this entry.
   cluster
     .node(leader)
     .propose(Registers.command({ key: 'k', append: 'y' }), { timeoutMs: 100 })
-    .catch(() => undefined); // nobody answers it
+    .catch(() => undefined); // It never commits.
   await cluster.pass(1_000);
   for (const id of ['a', 'b', 'c']) await cluster.kill(id);
 
@@ -49,7 +49,7 @@ it('has all that the member had, committed or not, and what was added', async ()
   expect(cluster.node(leader).status().term).toBeGreaterThan(1_000);
 });
 
-it('goes on from a learner too', async () => {
+it('also recovers from a learner', async () => {
   cluster = await Cluster.start(['a', 'b', 'c']);
   await cluster.append(await cluster.leader(), 'k', 'x');
   await cluster.pass(1_000);

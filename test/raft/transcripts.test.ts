@@ -1,19 +1,20 @@
 /**
- * Protocol tests as transcripts: `transcripts/*.txt` hold commands, and below each what the members did in answer.
- * `REWRITE=1` writes the files anew; the diff is what is reviewed.
+ * Protocol tests as transcripts. `transcripts/*.txt` contain commands, each followed by the members' effects.
+ * `REWRITE=1` regenerates the files; review the diff.
  *
- *   new a b c [learners=d] [option=number …]   members of one group
+ *   new a b c [learners=d] [option=number …]   creates a group
  *   tick ID [times] · campaign ID · propose ID text … · read ID context · transfer ID target
  *   configure ID voters=a,b,c [learners=d]
- *   persist ID [times]          the disk finishes the oldest writes
- *   deliver FROM→TO [type]      the messages on that link arrive; all of them, or those of one type
- *   repeat FROM→TO [type]       … and will arrive once more
- *   drop FROM→TO [type]         … are lost        hold FROM→TO [type]: … are set aside     release: … arrive now
- *   stabilize [ID …]            writes and messages among these members (default: all), until nothing is left
- *   elect ID with ID …          makes ID the leader by the votes of the others named, whom it lets forget their leader;
- *                               what else was in flight is lost
- *   quietly …                   any of these, without its lines; several commands of one line are separated by `;`
- *                               restart ID · compact ID index · status [ID …] · in-flight
+ *   persist ID [times]       completes the oldest disk writes
+ *   deliver FROM→TO [type]   delivers the messages on that link, or only those of one type
+ *   repeat FROM→TO [type]    delivers them and keeps a duplicate in flight
+ *   drop FROM→TO [type]      drops them
+ *   hold FROM→TO [type]      sets them aside until `release` delivers them
+ *   stabilize [ID …]         runs all writes and messages among these members (default: all)
+ *   elect ID with ID …       expires the leader of the named voters and elects ID with their votes;
+ *                            other messages in flight are lost
+ *   quietly …                runs any of these without output; `;` separates commands on one line
+ *   restart ID · compact ID index · status [ID …] · in-flight
  */
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -27,7 +28,7 @@ class Transcript {
   private readonly world = new CoreWorld();
   private held: Message[] = [];
 
-  /** The lines that a command gives. */
+  /** Runs a command and returns its output lines. */
   run(line: string): string[] {
     const quiet = line.startsWith('quietly ');
     for (const part of (quiet ? line.slice('quietly '.length) : line).split(';')) {
@@ -133,15 +134,15 @@ class Transcript {
   private elect(id: string, voters: readonly string[]): void {
     const { world } = this;
     for (const voter of voters) {
-      // Until it would vote for another, and not long enough to campaign itself, whatever timeout it drew: a
-      // pre-candidate votes too.
+      // Tick until stickiness expires, but not so long that it campaigns, whatever its timeout. A pre-candidate votes
+      // too.
       for (let left = 10; left > 0; left--) world.member(voter).core.tick();
     }
     world.collect();
     world.inFlight = [];
     for (let round = 0; world.member(id).core.role !== 'leader'; round++) {
       if (round > 20) throw new Error(`${id} is not elected`);
-      // Again after a refusal, which tells it the others' term.
+      // Retry after a rejection, which carries the other members' term.
       if (world.member(id).core.role === 'follower') world.member(id).core.campaign();
       world.collect();
       for (const each of [id, ...voters])
@@ -179,7 +180,7 @@ class Transcript {
     if (refusal !== null) this.world.say(`${id}: refused, ${refusal}`);
   }
 
-  /** Takes the messages of a link, as `a→b` with an optional type, out of the network; `*` is anyone. */
+  /** Removes and returns the messages of a link, given as `a→b` with an optional type. `*` matches any member. */
   private pick([link = '', type]: readonly string[]): Message[] {
     const [from, to] = link.split('→');
     const fits = (message: Message) =>
@@ -215,7 +216,7 @@ function listOf(words: readonly string[], name: string): string[] {
         .filter(Boolean);
 }
 
-/** Runs a file: comments and blank lines stay, each command is followed by `----` and its lines. */
+/** Runs a file. Comments and blank lines are kept, and each command is followed by `----` and its output. */
 function play(text: string): string {
   const transcript = new Transcript();
   const out: string[] = [];

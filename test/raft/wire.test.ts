@@ -1,4 +1,4 @@
-/** Frames, beside protobufjs, which reads and writes the same schema. */
+/** Frame encoding, compared with protobufjs on the same schema. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import protobuf from 'protobufjs';
@@ -7,7 +7,7 @@ import { Prng } from '../../src/base/index.ts';
 import type { Entry, Message, MessageBody } from '../../src/raft/core/types.ts';
 import { decodeFrame, encodeFrame, type Frame, type FrameBody } from '../../src/raft/wire.ts';
 
-/** The schema as the comment of the module has it. */
+/** The schema from the module's header comment. */
 function frameType(): protobuf.Type {
   const source = readFileSync(join(import.meta.dirname, '../../src/raft/wire.ts'), 'utf8');
   const schema = source
@@ -25,7 +25,7 @@ class Draw {
     this.random = new Prng(seed);
   }
 
-  /** Of every length, zero and the largest among them. */
+  /** Integers of every encoded length, including zero and the maximum. */
   counter = <Number extends number>(): Number => {
     const bits = this.random.below(54);
     return Math.floor(this.random.unit() * 2 ** bits) as Number;
@@ -96,7 +96,7 @@ class Draw {
   }
 }
 
-/** As good as the entry, but another object. */
+/** An equal entry with a different identity. */
 function copyOf(entry: Entry): Entry {
   return { ...entry };
 }
@@ -105,22 +105,22 @@ const draw = new Draw(5);
 const FRAMES = Array.from({ length: 15 }, () => draw.frames()).flat();
 
 describe('a frame', () => {
-  it('comes out as it went in', () => {
+  it('round-trips', () => {
     for (const frame of FRAMES) expect(decodeFrame(encodeFrame(frame.from, frame.to, frame))).toEqual(frame);
   });
 
-  it('is what protobufjs reads and writes', () => {
+  it('is compatible with protobufjs in both directions', () => {
     const type = frameType();
     for (const frame of FRAMES) {
       const bytes = encodeFrame(frame.from, frame.to, frame);
       const again = type.encode(type.decode(bytes)).finish();
       expect(decodeFrame(again)).toEqual(frame);
-      // Nothing is lost on the way through the other one; only zeros that it writes out could make a difference.
+      // The round trip through protobufjs loses nothing. Only zeros that it writes explicitly could differ.
       expect(Buffer.from(again).equals(bytes)).toBe(true);
     }
   });
 
-  it('with entries that were sent or received before is the same as without such a memory', () => {
+  it('has the same encoding with and without the entry cache', () => {
     const frame = (entries: readonly Entry[]) => {
       const message = {
         from: 'a',
@@ -156,14 +156,14 @@ describe('a frame', () => {
     for (const entries of lists) expect(Buffer.from(frame(entries)).equals(frame(entries.map(copyOf)))).toBe(true);
   });
 
-  it('may have fields that nobody knows yet', () => {
+  it('may have unknown fields', () => {
     const bytes = encodeFrame('a', 'b', { chunkReply: { transfer: 300, next: 1, restart: true } });
     // Fields 15 (a number), 14 (eight bytes), 13 (bytes) and 12 (four bytes).
     const unknown = [15 * 8, 0x96, 1, 14 * 8 + 1, 1, 2, 3, 4, 5, 6, 7, 8, 13 * 8 + 2, 2, 9, 9, 12 * 8 + 5, 1, 2, 3, 4];
     expect(decodeFrame(Uint8Array.from([...bytes, ...unknown]))).toEqual(decodeFrame(bytes));
   });
 
-  it('that is cut short, of another version or nonsense is refused and nothing else', () => {
+  it('that is truncated, malformed or of another version is rejected with the documented errors', () => {
     const random = new Prng(3);
     for (const frame of FRAMES.slice(0, 30)) {
       const bytes = encodeFrame(frame.from, frame.to, frame).subarray(0, 300);

@@ -1,4 +1,4 @@
-/** The small algorithms of the core beside naive twins that are plainly right. */
+/** Compares the core's small algorithms with naive reference implementations. */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
@@ -72,8 +72,8 @@ describe('a quorum', () => {
         expect(path.at(-1)).toEqual(configurationOf(to));
         for (const [position, one] of path.slice(0, -1).entries()) {
           const other = path[position + 1] as typeof one;
-          // No two disjoint sets of members may both decide: whoever is not in a quorum of one must not be one of the
-          // other.
+          // Two disjoint sets must never both decide: the complement of a quorum of one configuration is no quorum of
+          // the other.
           for (let mask = 0; mask < 1 << NAMES.length; mask++) {
             const inside = (id: string) => (mask & (1 << NAMES.indexOf(id)) ? 1 : 0);
             const both = quorumValue(one, inside) === 1 && quorumValue(other, (id) => 1 - inside(id)) === 1;
@@ -87,14 +87,14 @@ describe('a quorum', () => {
 });
 
 describe('a configuration', () => {
-  it('survives its encoding', () => {
+  it('round-trips through its encoding', () => {
     const joint = changeTo(configurationOf(['a', 'b', 'c'], ['x']), { voters: ['c', 'd'], learners: ['a'] });
     expect(joint).toEqual({ voters: ['c', 'd'], outgoing: ['a', 'b', 'c'], learners: [], learnersNext: ['a'] });
     expect(decodeConfiguration(encodeConfiguration(joint))).toEqual(joint);
     expect(leaveJoint(joint)).toEqual(configurationOf(['c', 'd'], ['a']));
   });
 
-  it('refuses members that cannot be', () => {
+  it('rejects invalid memberships', () => {
     const current = configurationOf(['a']);
     expect(() => changeTo(current, { voters: [], learners: ['a'] })).toThrow(
       expect.objectContaining({ code: 'invalid-argument' }),
@@ -119,7 +119,7 @@ function entry(index: number, term: number): Entry {
   };
 }
 
-/** A log with the given terms, from index 1 on. */
+/** Returns a log with the given terms, starting at index 1. */
 function logOf(terms: readonly number[], applied = 0): RaftLog {
   return new RaftLog({
     hardState: { term: 99 as Term, votedFor: null },
@@ -134,7 +134,7 @@ const termsOf = (log: RaftLog) =>
     log.termAt((log.baseIndex + offset + 1) as LogIndex),
   );
 
-/** Rising terms; two of these share a prefix by chance. */
+/** Non-decreasing terms. Two such logs may share a prefix by chance. */
 const terms = fc.array(fc.nat(2), { maxLength: 8 }).map((steps) => {
   let term = 1;
   return steps.map((step) => {
@@ -144,11 +144,11 @@ const terms = fc.array(fc.nat(2), { maxLength: 8 }).map((steps) => {
 });
 
 describe('a log', () => {
-  it('merges as a list that is cut at the first contradiction', () => {
+  it('merges like a list that is truncated at the first conflict', () => {
     fc.assert(
       fc.property(terms, terms, fc.nat(8), fc.nat(8), (mine, theirs, from, count) => {
         const previous = Math.min(from, theirs.length, mine.length);
-        // Raft's log matching: what agrees at `previous` agrees before it.
+        // Raft's Log Matching property: logs that match at `previous` also match before it.
         const shared = [...theirs.slice(0, previous), ...mine.slice(previous)];
         fc.pre(shared.every((term, position) => position === 0 || term >= (shared[position - 1] as number)));
         const sent = theirs.slice(previous, previous + count);
@@ -171,23 +171,23 @@ describe('a log', () => {
     );
   });
 
-  it('does not take back what is committed', () => {
+  it('does not truncate committed entries', () => {
     const log = logOf([1, 1, 1], 2);
-    expect(() => log.merge([entry(2, 2)])).toThrow('committed and cannot be taken back');
+    expect(() => log.merge([entry(2, 2)])).toThrow('committed and cannot be truncated');
   });
 
-  it('counts a finished write only while it is still part of the log', () => {
+  it('counts a completed write only if its entries are still in the log', () => {
     const log = logOf([1, 1]);
     log.merge([entry(2, 2), entry(3, 2)]);
     expect(log.persisted).toBe(1);
-    // The write of 2/1 ends late: it was overwritten meanwhile.
+    // The write of 2/1 completes late, after it was overwritten.
     log.notePersisted(2 as LogIndex, 1 as Term);
     expect(log.persisted).toBe(1);
     log.notePersisted(3 as LogIndex, 2 as Term);
     expect(log.persisted).toBe(3);
   });
 
-  it('finds where two logs may agree', () => {
+  it('finds the index at which two logs may match', () => {
     fc.assert(
       fc.property(terms, fc.nat(10), fc.nat(5), (mine, from, term) => {
         const upTo = Math.min(from, mine.length);
@@ -204,7 +204,7 @@ describe('a log', () => {
     expect([0, one, 2 * one - 1, 2 * one, 100 * one].map(count)).toEqual([1, 1, 1, 2, 3]);
   });
 
-  it('keeps a tail of what is applied when it is compacted', () => {
+  it('retains a tail of applied entries on compaction', () => {
     const log = logOf([1, 1, 2, 2, 3], 4);
     expect(log.compactionTarget(0, 1000)).toBe(4);
     expect(log.compactionTarget(3, 1000)).toBe(1);
@@ -221,7 +221,7 @@ describe('a log', () => {
     expect(() => log.compact(5 as LogIndex)).toThrow('only what is applied');
   });
 
-  it('takes a configuration back with its entry', () => {
+  it('reverts a configuration when its entry is truncated', () => {
     const log = logOf([1]);
     const next = configurationOf(['a', 'b']);
     log.append([{ ...entry(2, 1), kind: 'configuration', data: encodeConfiguration(next) }]);
@@ -232,15 +232,15 @@ describe('a log', () => {
   });
 });
 
-describe('a window of appends', () => {
-  it('bounds what is under way by number and by bytes', () => {
+describe('the append window', () => {
+  it('limits in-flight appends by count and by size', () => {
     const progress = new Progress(1 as LogIndex, { maxInflightAppends: 3, maxInflightBytes: 100 });
     progress.becomeReplicate();
     for (const last of [2, 4, 6]) progress.sent(last as LogIndex, 10);
     expect(progress.windowIsFull).toBe(true);
     expect(progress.acknowledged(4 as LogIndex)).toBe(true);
     expect(progress.inflight).toEqual({ appends: 1, bytes: 10 });
-    // Old news, as after a reordering.
+    // A stale acknowledgement, as after reordering.
     expect(progress.acknowledged(2 as LogIndex)).toBe(false);
     progress.sent(7 as LogIndex, 95);
     expect(progress.windowIsFull).toBe(true);
@@ -249,8 +249,8 @@ describe('a window of appends', () => {
   });
 });
 
-describe('writes that wait', () => {
-  it('are one list that later batches overwrite', () => {
+describe('pending writes', () => {
+  it('form one list that later batches overwrite', () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.nat(6), fc.integer({ min: 1, max: 3 })), { minLength: 1, maxLength: 6 }),
@@ -259,7 +259,7 @@ describe('writes that wait', () => {
           let naive: Entry[] = [];
           let end = 10;
           for (const [position, [back, count]] of batches.entries()) {
-            // A batch begins anywhere up to one behind the end, even before what waits.
+            // A batch may start at any index up to one past the end, even before the pending entries.
             const first = Math.max(1, end + 1 - back);
             const entries = [...Array(count).keys()].map((offset) => entry(first + offset, position + 1));
             writes.add({ hardState: null, entries, messagesAfterPersist: [] });

@@ -1,4 +1,4 @@
-/** What storage keeps, and that it notices what a disk lost. */
+/** Tests that the storage persists its data and detects data that the disk lost. */
 import {
   cpSync,
   existsSync,
@@ -90,7 +90,7 @@ async function reopened(): Promise<Content> {
 }
 
 describe('storage', () => {
-  it('begins with the voters of a new group and counts its openings', async () => {
+  it('starts with the bootstrap voters and counts how often it is opened', async () => {
     const first = await open();
     expect(first.initial).toEqual({
       hardState: { term: 0, votedFor: null },
@@ -105,7 +105,7 @@ describe('storage', () => {
     await second.close();
   });
 
-  it('keeps term, vote, entries and state', async () => {
+  it('persists term, vote, entries and state', async () => {
     const storage = await open();
     await storage.readState();
     await storage.write(batch({ hardState: { term: 3 as Term, votedFor: 'b' }, entries: [entry(1, 1), entry(2, 3)] }));
@@ -125,7 +125,7 @@ describe('storage', () => {
     ]);
   });
 
-  it('replaces a tail by a shorter one', async () => {
+  it('replaces a tail with a shorter one', async () => {
     const storage = await open();
     await storage.write(
       batch({
@@ -139,7 +139,7 @@ describe('storage', () => {
     expect((await reopened()).initial.entries).toEqual([entry(1, 1), entry(2, 1), entry(3, 2), entry(4, 2)]);
   });
 
-  it('drops what is compacted and goes on behind it', async () => {
+  it('discards compacted entries and continues after them', async () => {
     const storage = await open();
     await storage.readState();
     await storage.write(
@@ -156,7 +156,7 @@ describe('storage', () => {
     expect(initial).toMatchObject({ base: { index: 3, term: 1 }, entries: [entry(4, 1), entry(5, 1)], applied: 3 });
   });
 
-  it('keeps what random batches leave, as a list of entries does', async () => {
+  it('matches a plain list of entries after random batches', async () => {
     const random = new Prng(11);
     let storage = await open();
     await storage.readState();
@@ -207,7 +207,7 @@ describe('storage', () => {
     expect(Math.min(...Object.values(tally))).toBeGreaterThan(5);
   });
 
-  it('installs a staged state in place of everything, and forgets one that was not installed', async () => {
+  it('installs a staged state in place of state and log, and discards one that was not installed', async () => {
     const storage = await open();
     await storage.readState();
     await storage.write(
@@ -236,7 +236,7 @@ describe('storage', () => {
     expect(state.map(({ key }) => key)).toEqual(['new', 'newer']);
   });
 
-  it('shows a view that later writes do not change, in chunks', async () => {
+  it('reads a view in chunks, unaffected by later writes', async () => {
     const storage = await open();
     await storage.readState();
     await storage.write(
@@ -263,7 +263,7 @@ describe('storage', () => {
     await storage.close();
   });
 
-  it('is not opened twice, nor by another member', async () => {
+  it('cannot be opened twice or by another member', async () => {
     const storage = await open();
     await expect(open()).rejects.toMatchObject({ code: 'in-use' });
     await storage.close();
@@ -273,8 +273,8 @@ describe('storage', () => {
 
 describe('a damaged log', () => {
   /**
-   * Batches as a member writes them; the state of the directory after each, as a power failure would leave it, is
-   * copied by `afterEachBatch`.
+   * Writes batches as a member does. `afterEachBatch` copies the directory after each, as a power failure would leave
+   * it.
    */
   async function history(afterEachBatch: (number: number, storage: LevelStorage) => void = () => {}): Promise<void> {
     const storage = await open();
@@ -317,20 +317,20 @@ describe('a damaged log', () => {
     return [...readdirSync(join(directory, 'log')).map((name) => join('log', name)), 'watermark'];
   }
 
-  /** Restores the pristine copy, so that each damage stands alone. */
+  /** Restores the pristine copy, so that each corruption is tested alone. */
   function restore(pristine: string): void {
     rmSync(directory, { recursive: true });
     cpSync(pristine, directory, { recursive: true });
   }
 
-  it('whose last write is torn is cut there, if that was never synced', async () => {
+  it('is truncated at a torn last write that was never synced', async () => {
     const marks: Uint8Array[] = [];
     const sizes: number[] = [];
     await history(() => {
       marks.push(readFileSync(join(directory, 'watermark')));
       sizes.push(statSync(logFile()).size);
     });
-    // The power failed during the last batch: the mark is that of the batch before, and a part of the record is there.
+    // Power failed during the last batch: the watermark is at the previous batch, and the record is partly written.
     for (const missing of [1, 30, (sizes[5] as number) - (sizes[4] as number) - 1]) {
       const torn = join(root, `torn-${missing}`);
       cpSync(directory, torn, { recursive: true });
@@ -346,7 +346,7 @@ describe('a damaged log', () => {
     }
   });
 
-  it('whose last write is torn although it was synced stops the node', async () => {
+  it('with a torn last write that was synced stops the node', async () => {
     await history();
     truncateSync(logFile(), statSync(logFile()).size - 1);
     await expect(open()).rejects.toMatchObject({
@@ -356,7 +356,7 @@ describe('a damaged log', () => {
     });
   });
 
-  it('whose term went back stops the node', async () => {
+  it('whose term regressed stops the node', async () => {
     let old = '';
     await history((number) => {
       if (number !== 2) return;
@@ -373,16 +373,15 @@ describe('a damaged log', () => {
 
   it.each(['CURRENT', 'MANIFEST', '.log', 'watermark', '.ldb'])('without its %s stops the node', async (name) => {
     await history();
-    // A second opening moves the log's records to a table.
+    // Opening it again moves LevelDB's log records to a table.
     await reopened();
     const victim = filesOf().find((file) => file.includes(name)) as string;
     rmSync(join(directory, victim));
     await expect(open()).rejects.toMatchObject({ code: 'corrupt' });
   });
 
-  it.each([4, 5])('in which an old record of entry %i came back stops the node', async (index) => {
-    // Each record is whole, and so is the rest: only the links between them tell. The last one is held by the meta
-    // record.
+  it.each([4, 5])('in which a stale record of entry %i reappeared stops the node', async (index) => {
+    // Every record is intact, so only the chain reveals the damage. The meta record has the last chain value.
     const key = `e/${index.toString(16).padStart(16, '0')}`;
     const storage = await open();
     await storage.write(
@@ -402,16 +401,16 @@ describe('a damaged log', () => {
 
   it.each([
     [1, 'entry 1 is missing'],
-    // The record before has an entry 4 too, from before it was replaced.
+    // The previous record also has an entry 4, from before it was replaced.
     [4, 'entry 6 does not follow'],
     [6, 'the log ends at entry 5'],
-  ])('without the record that begins at %i stops the node', async (first, message) => {
+  ])('without the record that starts at %i stops the node', async (first, message) => {
     await history();
     await withDatabase((database) => database.del(`e/000000000000000${first}`));
     await expect(open()).rejects.toMatchObject({ code: 'corrupt', message: expect.stringContaining(message) });
   });
 
-  it('with a hole between two records stops the node', async () => {
+  it('with a gap between two records stops the node', async () => {
     const storage = await open();
     for (const at of [1, 2, 3])
       await storage.write(batch({ hardState: { term: 1 as Term, votedFor: null }, entries: [entry(at, 1)] }));
@@ -423,13 +422,13 @@ describe('a damaged log', () => {
     });
   });
 
-  it('that is gone altogether but for its watermark stops the node', async () => {
+  it('of which only the watermark remains stops the node', async () => {
     await history();
     rmSync(join(directory, 'log'), { recursive: true });
     await expect(open()).rejects.toMatchObject({ code: 'corrupt', message: expect.stringContaining('missing') });
   });
 
-  it('with any byte changed either stops the node or still says the same', async () => {
+  it('with any byte changed either stops the node or returns the same data', async () => {
     await history();
     await reopened();
     await history2();
@@ -461,12 +460,12 @@ describe('a damaged log', () => {
         tally.same++;
       }
     }
-    // The test must see both, or it changes nothing that matters.
+    // Both outcomes must occur, or the test is not changing any relevant byte.
     expect(tally.stopped).toBeGreaterThan(50);
     expect(tally.same).toBeGreaterThan(0);
   });
 
-  it('cut at any length is stopped', async () => {
+  it('truncated at any length stops the node', async () => {
     await history();
     const pristine = join(root, 'pristine');
     cpSync(directory, pristine, { recursive: true });
@@ -478,7 +477,7 @@ describe('a damaged log', () => {
     }
   });
 
-  /** A few batches more, so that records lie in a table and in a log. */
+  /** Write a few more batches, so that records are in both a LevelDB table and its log. */
   async function history2(): Promise<void> {
     const storage = await open();
     await storage.readState();

@@ -1,6 +1,6 @@
 /**
- * Running members in one process: real directories, time that the test moves, and a network that it can cut. Time moves
- * only while no disk works, so no timeout depends on the speed of the machine.
+ * Running members in one process, with real directories, a simulated clock and a network that the test can partition.
+ * Time advances only while all disks are idle, so no timeout depends on the speed of the machine.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,7 +11,7 @@ import { LevelStorage, RaftNode, type RaftOptions } from '../../../src/raft/inde
 import { Registers } from './register.ts';
 
 const STEP_MS = 20;
-/** Simulated time after which a story has failed. */
+/** Simulated time after which a test fails. */
 const PATIENCE_MS = 60_000;
 
 interface Member {
@@ -24,11 +24,11 @@ type Link = `${string}>${string}`;
 export class Cluster {
   readonly clock = new ManualClock();
   readonly members = new Map<string, Member>();
-  /** What `fatal` was called with; a story that expects one takes it out. */
+  /** Errors passed to `fatal`. A test that expects one must remove it. */
   readonly failures: Error[] = [];
-  /** Members whose next writes their disk refuses. */
+  /** Members whose next disk writes fail. */
   readonly brokenDisks = new Set<string>();
-  /** Drops frames for which it is false. */
+  /** Frames for which this returns false are dropped. */
   allow: (from: string, to: string, frame: Uint8Array) => boolean = () => true;
   private readonly root = mkdtempSync(join(tmpdir(), 'raft-'));
   private readonly random: Prng;
@@ -39,9 +39,9 @@ export class Cluster {
   private disksAtWork = 0;
   onFlush: (id: string) => void = () => {};
   onSend: (id: string) => void = () => {};
-  /** Frames that any member sent. */
+  /** Frames sent by all members. */
   sent = 0;
-  /** Batches that any disk was given. */
+  /** Batches written by all members. */
   writes = 0;
 
   static async start(
@@ -110,7 +110,7 @@ export class Cluster {
     return this.member(id).machine;
   }
 
-  /** Ends a member as a crash would, but for what its disk was doing. */
+  /** Stops a member as a crash would, except for its disk writes in flight. */
   async kill(id: string): Promise<void> {
     const { node } = this.member(id);
     this.members.delete(id);
@@ -141,7 +141,7 @@ export class Cluster {
     return [...this.members].filter(([, { node }]) => node.status().role === 'leader').map(([id]) => id);
   }
 
-  /** The one leader, among `ids` (default: everyone), that all of them follow, once there is one. */
+  /** Waits until all of `ids` (default: all members) follow one leader among them, and returns it. */
   async leader(ids: readonly string[] = [...this.members.keys()]): Promise<string> {
     let leader: string | null = null;
     await this.until(
@@ -157,7 +157,7 @@ export class Cluster {
     return leader as unknown as string;
   }
 
-  /** Lets time, network and disks work until `condition` holds. */
+  /** Runs the clock, network and disks until `condition` holds. */
   async until(condition: () => boolean, what: string): Promise<void> {
     const end = this.clock.nowMs() + PATIENCE_MS;
     while (!condition()) {
@@ -168,13 +168,13 @@ export class Cluster {
     }
   }
 
-  /** Waits for a promise while the world goes on. */
+  /** Runs the simulation until a promise settles. */
   async settle<Value>(promise: Promise<Value>, what = 'an answer'): Promise<Value> {
     let done = false;
     const noted = promise.finally(() => {
       done = true;
     });
-    // Whoever awaits `noted` below hears of it; until then a rejection is not an accident.
+    // The caller gets the rejection through `noted` below. Until then it must not count as unhandled.
     noted.catch(() => {});
     await this.until(() => done, what);
     return noted;
@@ -215,10 +215,7 @@ export class Cluster {
     if (this.disksAtWork === 0 && frames.length === 0) this.clock.advance(STEP_MS);
   }
 
-  /**
-   * Counts the operations under way, so that time can stand still meanwhile; also those of the views and stagings that
-   * a storage gives.
-   */
+  /** Counts operations in flight, including those of views and staging areas, so that the clock can pause for them. */
   private watched<Watched extends object>(id: string, storage: Watched): Watched {
     return new Proxy(storage, {
       get: (target, name) => {

@@ -1,6 +1,6 @@
 /**
- * Cores without shells: a test decides when each disk finishes and which message arrives. Everything that a core lets
- * out is written down in one line each, which is what transcripts consist of.
+ * Cores without shells: the test decides when each disk write completes and which messages arrive. Each effect of a
+ * core is recorded as one line of the transcript.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { configurationOf } from '../../../src/raft/core/configuration.ts';
@@ -28,7 +28,7 @@ interface Disk {
 interface Member {
   core: RaftCore;
   readonly disk: Disk;
-  /** Batches that the disk has not finished. */
+  /** Batches whose write has not completed. */
   writes: Ready[];
   readonly options: Partial<CoreOptions>;
   sequence: number;
@@ -61,14 +61,14 @@ export class CoreWorld {
     return taken;
   }
 
-  /** Takes every effect that is due; disks stay busy until `persist`. */
+  /** Takes all pending effects. Disk writes stay in flight until `persist`. */
   collect(): void {
     for (const [id, member] of this.members) {
       while (member.core.hasReady()) this.carryOut(id, member, member.core.takeReady());
     }
   }
 
-  /** Finishes the oldest write of a member. */
+  /** Completes the oldest write of a member. */
   persist(id: NodeId): void {
     const member = this.member(id);
     const write = member.writes.shift();
@@ -97,7 +97,7 @@ export class CoreWorld {
     this.collect();
   }
 
-  /** Finishes all writes and delivers all messages among `ids` until nothing is left. */
+  /** Completes all writes and delivers all messages among `ids` until none are left. */
   stabilize(ids: readonly NodeId[]): void {
     for (let round = 0; round < 1000; round++) {
       const busy = ids.filter((id) => this.member(id).writes.length > 0);
@@ -110,7 +110,7 @@ export class CoreWorld {
     throw new Error('the world does not come to rest');
   }
 
-  /** A crash: what the disk had not finished is gone. */
+  /** Simulates a crash: incomplete writes are lost. */
   restart(id: NodeId): void {
     const member = this.member(id);
     member.writes = [];
@@ -156,8 +156,8 @@ export class CoreWorld {
 }
 
 function newCore(id: NodeId, disk: Disk, options: Partial<CoreOptions>): RaftCore {
-  // What a disk holds of a log may be shorter than what is applied, if the writes were lost in the crash; the state is
-  // then that of the log's end.
+  // If writes were lost in the crash, the stored log may end before the applied index. The state then restarts at the
+  // end of the log.
   const applied = Math.min(disk.applied, disk.base.index + disk.entries.length) as LogIndex;
   return new RaftCore(id, { ...disk, applied }, new Prng(1), options);
 }
@@ -165,7 +165,10 @@ function newCore(id: NodeId, disk: Disk, options: Partial<CoreOptions>): RaftCor
 export function describeConfiguration(configuration: Configuration): string {
   const { voters, outgoing, learners, learnersNext } = configuration;
   const part = (name: string, ids: readonly NodeId[]) => (ids.length === 0 ? '' : ` ${name} ${ids.join(' ')}`);
-  return `voters ${voters.join(' ')}${part('outgoing', outgoing)}${part('learners', learners)}${part('later-learners', learnersNext)}`;
+  return (
+    'voters ' +
+    `${voters.join(' ')}${part('outgoing', outgoing)}${part('learners', learners)}${part('later-learners', learnersNext)}`
+  );
 }
 
 function describeMeta(meta: SnapshotMeta): string {

@@ -8,11 +8,11 @@ export interface RegisterCommand {
   readonly key: string;
   /** Replaces the value … */
   readonly set?: string;
-  /** … or is added at its end, which shows whether a command was applied twice. */
+  /** … or is appended to it, which shows whether a command was applied twice. */
   readonly append?: string;
 }
 
-/** Named texts; each command answers the text that it leaves. */
+/** A map of strings. Each command returns the resulting value. */
 export class Registers implements StateMachine {
   readonly values = new Map<string, string>();
   loads = 0;

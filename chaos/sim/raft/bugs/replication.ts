@@ -174,7 +174,7 @@ export const REPLICATION_BUGS: readonly Bug[] = [
     name: 'tail-stays-on-disk',
     mistake: 'overwriting a part of the log leaves the old entries behind it on the disk',
     seed: 9,
-    caughtBy: 'assertion: terms do not fall along the log: N after N at N',
+    caughtBy: 'assertion: terms must not decrease along the log: N after N at N',
     plant({ disk }) {
       disk.bug = {
         store: (durable, batch, store) => {

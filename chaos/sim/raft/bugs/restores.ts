@@ -5,7 +5,7 @@ export const RESTORE_BUGS: readonly Bug[] = [
     name: 'takes-part-with-an-earlier-copy',
     mistake: 'a member whose disk was put back to an earlier copy starts as if nothing were missing',
     seed: 1,
-    caughtBy: 'assertion: commit index N is beyond the end of the log at N: entries that were acknowledged are gone',
+    caughtBy: 'assertion: commit index N is beyond the end of the log at N: acknowledged entries were lost',
     plant: () => undefined,
     acceptsLoss: true,
   },
