@@ -1,6 +1,6 @@
 /**
- * Taking in what an earlier incarnation of the cluster has left in the store, from a copy of its registry. Ids stay as
- * they are, since they name what is in the store; nothing else of this incarnation has them.
+ * Adoption: re-registering, from a registry backup, the volumes that an earlier incarnation of the cluster left in the
+ * store. Volume ids are kept because they name objects in the store. They cannot collide with ids of this incarnation.
  */
 import type { Epoch } from '../base/index.ts';
 import { command } from './command.ts';
@@ -12,13 +12,14 @@ import type { State } from './state.ts';
 import { keptUnder, TABLE_NAME } from './tables.ts';
 import { checkFree } from './volumes.ts';
 
-/** The level that brings it. */
+/** The feature level that introduces these commands. */
 const LEVEL = 3;
 
 export const adoptionCommands = {
   /**
-   * One that is there gets the name and, where that is larger, the size. Any other has no owner, as after a recovery.
-   * Refused once the adoption has ended, because from then on what nothing refers to is removed.
+   * Adopts a volume. A volume that is already registered takes the backup's name and, if larger, its size. Any other is
+   * added without an owner, as after a recovery. That is refused once adoption has ended, because GC may have deleted
+   * its data since.
    */
   adopt: command(
     { volume: volumeRecord },
@@ -63,7 +64,7 @@ export const adoptionCommands = {
     LEVEL,
   ),
 
-  /** All that can be had was adopted: collection goes on. */
+  /** Ends adoption and resumes GC. */
   endAdoption: command(
     {},
     collectionRecord,
@@ -75,7 +76,7 @@ export const adoptionCommands = {
   ),
 };
 
-/** Volume ids, generations and epochs below are of earlier incarnations. */
+/** Returns the first id, generation and epoch of this incarnation. Lower ones belong to earlier incarnations. */
 function firstNumber(state: State): number {
   const { nextVolumeId } = state.nextNumbers();
   return nextVolumeId - (nextVolumeId % NUMBERS);
@@ -85,7 +86,8 @@ function renewed(state: State, known: StoredVolume, volume: VolumeRecord): Volum
   const { name, sizeBytes, root, reverted, logEnd } = volume;
   const { record } = known;
   if (name !== record.name) checkFree(state, name);
-  // What its log held before may be gone. Once it was opened here, there is something in it that nobody else has.
+  // The log from before the revert may be gone. But once opened in this incarnation, it has data that exists nowhere
+  // else.
   const isUnused = record.epoch === firstNumber(state);
   if (reverted !== undefined && reverted.logId !== record.reverted?.logId && isUnused) {
     const { logEnd: _, ...kept } = record;
@@ -94,7 +96,7 @@ function renewed(state: State, known: StoredVolume, volume: VolumeRecord): Volum
       record: { ...kept, name, sizeBytes, root, reverted, ...(logEnd && { logEnd }) },
     });
   }
-  // What was shrunk just now is still being cleared beyond its end.
+  // A volume that was just shrunk cannot grow until the blocks past its end are dropped.
   const grows = record.kind === 'volume' && sizeBytes > record.sizeBytes && record.zeroFromBytes === null;
   if (name === record.name && !grows) return record;
   if (grows) checkSize(sizeBytes, record.blockSizeBytes);

@@ -1,15 +1,15 @@
-/** Proposing a command and reading its answer. */
+/** Proposes a registry command and decodes its result. */
 import { ArchipelagoError } from '../base/index.ts';
 import { decodeResult, encodeCommand } from './codec.ts';
 import type { Command, CommandValues } from './commands.ts';
 
-/** What gets a command into the log and resolves with its result once it was applied. */
+/** Appends a command to the Raft log and resolves with its result once it is applied. */
 export interface Proposer<Options = unknown> {
   propose(command: Uint8Array, options?: Options): Promise<Uint8Array>;
 }
 
 /**
- * Rejects with the registry's refusal as a typed error, or with the proposer's own: then the outcome may be unknown.
+ * Rejects with the registry's typed error, or with the proposer's own error, in which case the outcome may be unknown.
  */
 export async function propose<Type extends Command['type'], Options = unknown>(
   proposer: Proposer<Options>,

@@ -1,14 +1,14 @@
-/** The bytes of commands and of their results; see `packing.ts`. */
+/** Encoding of commands and their results; see `packing.ts`. */
 import { z } from 'zod';
 import { ArchipelagoError } from '../base/index.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { corrupt, firstIssue, pack, packChecked, unpack } from './packing.ts';
 import { errorBody } from './records.ts';
 
-/** No command that the rules allow is longer; a longer one is refused before it gets into a log. */
+/** Upper bound for any valid command. A longer one is rejected before it reaches the log. */
 export const MAX_COMMAND_BYTES = 64 * 1024;
 
-/** Enough for the longest type of a command, and what is around it. */
+/** Enough bytes for the longest command type and the JSON around it. */
 const TYPE_BYTES = 48;
 
 type Type = Command['type'];
@@ -25,7 +25,7 @@ const results = Object.fromEntries(
   readonly [Of in Type]: z.ZodType<CommandResult<CommandValues[Of]>>;
 };
 
-/** Throws `invalid-argument` where a field has the wrong type, as a size that is no number. */
+/** Throws `invalid-argument` if a field has the wrong type, such as a size that is not a number. */
 export function encodeCommand(value: Command): Uint8Array {
   const checked = command.safeParse(value);
   if (!checked.success)
@@ -50,13 +50,13 @@ export function decodeCommand(bytes: Uint8Array): Command {
   return decoded;
 }
 
-/** What kind of command this is; empty for what is none. Looks at its first bytes alone. */
+/** Returns the command's type from its first bytes, without decoding it. Returns '' for anything but a command. */
 export function typeOfCommand(bytes: Uint8Array): string {
   const start = String.fromCharCode(...bytes.subarray(1, 1 + TYPE_BYTES));
   return /^\{"type":"(\w+)"/.exec(start)?.[1] ?? '';
 }
 
-/** Raft keeps results with its clients' sessions, so they are stored entries too. */
+/** Encodes a result. Raft stores results in its client sessions, so they are part of the replicated state. */
 export function encodeResult<Of extends Type>(
   type: Of,
   result: CommandResult<CommandValues[Of]>,
@@ -65,7 +65,7 @@ export function encodeResult<Of extends Type>(
   return packChecked(results[type], result, level, `result of ${type}`);
 }
 
-/** Throws `unsupported-version` or `corrupt`; a refusal is a result like any other. */
+/** Throws `unsupported-version` or `corrupt`. A rejected command's error is returned as a result, not thrown. */
 export function decodeResult<Of extends Type>(type: Of, bytes: Uint8Array): CommandResult<CommandValues[Of]> {
   return unpack(results[type], bytes, `result of ${type}`);
 }

@@ -1,4 +1,4 @@
-/** Commands about the collection of what nothing refers to any more. */
+/** Commands for garbage collection (GC) of unreferenced objects. */
 import { ArchipelagoError } from '../base/index.ts';
 import { command } from './command.ts';
 import { checkTime, quote } from './names.ts';
@@ -15,13 +15,10 @@ export function suspendedCollection(): ArchipelagoError {
 }
 
 export const collectionCommands = {
-  /**
-   * Answered with the number that the next cycle will have; one that is under way may have passed what the sender
-   * means.
-   */
+  /** Returns the number of the next cycle. A running cycle may already have passed the caller's garbage. */
   requestCollection: command({}, counter, (state) => state.wantCollection().wanted),
 
-  /** Ends whatever cycle runs: one that goes on all the same does no harm. */
+  /** Starts a cycle and supersedes any running one. It is harmless if the superseded cycle keeps running. */
   beginCollection: command(
     { node, livenessEpoch, startedAt: time },
     begunCycle,

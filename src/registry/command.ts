@@ -1,10 +1,9 @@
 /**
- * How a command is said: its fields, what its proposer learns, and what it does, in one place. `commands.ts` lists them
- * all.
+ * The definition of a command: its fields, its result and its effect. `commands.ts` lists all commands.
  *
- * It first checks all that it names and throws a typed error, which becomes its answer; only then does it change
- * anything. Its outcome depends on its fields and on the state alone, which is the same on every node: never on the
- * program's version, on tables of Unicode or on a clock.
+ * A command must validate everything before it changes any state. A typed error that it throws becomes its result. The
+ * outcome must depend only on the fields and the replicated state, never on the program version, Unicode tables or a
+ * clock.
  */
 import type { z } from 'zod';
 import { FIRST_LEVEL } from './levels.ts';
@@ -15,12 +14,12 @@ type Fields = Readonly<Record<string, z.ZodType>>;
 type Values<Of extends Fields> = { readonly [Key in keyof Of]: Frozen<z.output<Of[Key]>> };
 
 export interface Definition<Of extends Fields, Value extends z.ZodType> {
-  /** The feature level from which it may be proposed. */
+  /** The lowest feature level at which the command may be proposed. */
   readonly level: number;
   readonly fields: Of;
-  /** What its proposer learns. */
+  /** Schema of the result. */
   readonly value: Value;
-  /** `term` is the log entry's: that of the leader that took the command. */
+  /** `term` is the term of the log entry, that is, of the leader that appended it. */
   readonly execute: (state: State, command: Values<Of>, term: number) => Frozen<z.output<Value>>;
 }
 

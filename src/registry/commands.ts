@@ -1,6 +1,6 @@
 /**
- * All commands, and what the others make of them. A new one goes into the table of its subject, with the feature level
- * that brings it.
+ * The table of all commands and the types derived from it. Add a new command to the table for its subject, with the
+ * feature level that introduces it.
  */
 import type { z } from 'zod';
 import type { ErrorBody } from '../base/index.ts';
@@ -32,8 +32,8 @@ export const COMMANDS = {
 type Commands = typeof COMMANDS;
 
 /**
- * What Raft replicates. It names what it expects, a volume's id and epoch for instance, so that an entry that commits
- * late does no harm.
+ * A command in the Raft log. Commands carry their preconditions, such as a volume's id and epoch, so an entry that
+ * commits late is harmless.
  */
 export type Command = {
   readonly [Type in keyof Commands]: { readonly type: Type } & {
@@ -41,12 +41,12 @@ export type Command = {
   };
 }[keyof Commands];
 
-/** What the proposer of each command learns once it was applied. */
+/** The result type of each command. */
 export type CommandValues = { readonly [Type in keyof Commands]: Frozen<z.output<Commands[Type]['value']>> };
 
 export type CommandResult<Value = unknown> = { readonly ok: Value } | { readonly error: ErrorBody };
 
-/** The feature level that a command needs. */
+/** Returns the feature level that a command requires. */
 export function levelOf(command: Command): number {
   return command.type === 'raiseLevel' ? command.level : COMMANDS[command.type].level;
 }

@@ -1,4 +1,4 @@
-/** The state as Raft's storage keeps it: a key, and the packed record, of each thing that the registry holds. */
+/** Maps registry records to the keys and packed values in Raft's storage. */
 import type { z } from 'zod';
 import { hex16 } from '../base/index.ts';
 import { corrupt, packChecked, unpack } from './packing.ts';
@@ -27,7 +27,7 @@ interface Form<Value> {
   readonly keyOf: (value: Value) => string;
 }
 
-/** What there may be an entry for. Keys sort volumes by id. */
+/** The record type of each kind of entry. Volume keys sort by id. */
 export interface Entries {
   readonly counters: Counters;
   readonly collection: CollectionRecord;
@@ -73,10 +73,7 @@ export function encodeEntry<Kind extends keyof Entries>(kind: Kind, value: Entri
   return packChecked(FORMS[kind].schema, value, level, `${kind} entry`);
 }
 
-/**
- * The entries of a state in which `node` is a member, even if it had been removed or had not joined yet. Only a
- * recovery may do that.
- */
+/** Returns the entries with `node` as a member, even if it was removed or had not joined yet. For recovery only. */
 export function withMember(entries: readonly StoredEntry[], node: NodeRecord, level: number): readonly StoredEntry[] {
   const key = keyOf('node', node);
   if (entries.some((entry) => entry.key === key)) return entries;
@@ -86,13 +83,13 @@ export function withMember(entries: readonly StoredEntry[], node: NodeRecord, le
   ];
 }
 
-/** Throws `unsupported-version`, or `corrupt`, also for a key that is not its value's. */
+/** Throws `unsupported-version` or `corrupt`, the latter also if the key does not match the value. */
 export function decodeEntry(key: string, bytes: Uint8Array): Entry {
   const what = `registry entry ${JSON.stringify(key)}`;
   const kind = KINDS[key.split('/', 1)[0] ?? ''];
   if (kind === undefined) throw corrupt(what, 'unknown kind of key');
   const entry = { kind, value: unpack(FORMS[kind].schema, bytes, what) } as Entry;
   const own = keyOf(entry.kind, entry.value as never);
-  if (own !== key) throw corrupt(what, `it holds what belongs to ${JSON.stringify(own)}`);
+  if (own !== key) throw corrupt(what, `its value belongs to key ${JSON.stringify(own)}`);
   return entry;
 }

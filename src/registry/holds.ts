@@ -1,4 +1,4 @@
-/** Commands about which nodes have a volume open, and what that keeps others from. */
+/** Commands for open modes and locks. A hold records which nodes have a volume open, and in which mode. */
 import { z } from 'zod';
 import type { LivenessEpoch, VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
@@ -21,8 +21,8 @@ export const holdCommands = {
   ),
 
   /**
-   * As `open`, and counted. A `sticky` hold outlives the node's processes. With `force`, who is in the way is fenced,
-   * as by `revoke`.
+   * Like `open`, and assigns an `opening` number. A `sticky` hold survives restarts of the node. `force` fences
+   * conflicting holders, as `revoke` does.
    */
   openFirmly: command(
     { id: volumeId, node, livenessEpoch, shared: z.boolean(), sticky: z.boolean(), force: z.boolean() },
@@ -68,8 +68,8 @@ export const holdCommands = {
   }),
 
   /**
-   * Breaks the lock, the exclusive or the sticky hold of `holder`, which changes nothing from here on. Where it is the
-   * owner, its consent or a `grant` has to follow.
+   * Breaks the lock, exclusive open or sticky hold of `holder` and fences that node. If it is the owner, it must then
+   * give up the volume, or a `grant` must follow.
    */
   revoke: command({ id: volumeId, holder: node }, volumeRecord, (state, { id, holder }) => {
     const volume = changeable(state, id);
@@ -85,7 +85,7 @@ export const holdCommands = {
     return update(state, volume, { ...fencing(volume.record, [holder]), hold: without(hold, holder) });
   }),
 
-  /** Each node sends away the clients that it has when it hears of this: all, or those of an address. */
+  /** Makes each node disconnect its current clients when it applies this: all of them, or those from one address. */
   disconnect: command(
     { id: volumeId, client: z.string().nullable() },
     volumeRecord,
@@ -137,9 +137,9 @@ function opened(state: State, { id, node, livenessEpoch, shared, sticky, force, 
   return held(state, { ...volume, record }, { mode: shared ? 'shared' : 'exclusive', holders }, broken);
 }
 
-/** Gives up the sticky holds of a node that is removed: it can never do so itself. */
+/** Releases the sticky holds of a removed node, which can no longer release them itself. */
 export function dropStickyHolds(state: State, node: string): void {
-  // Ascending, so that all replicas visit them in one order.
+  // Sort, so that all replicas process the volumes in the same order.
   const ids = state.names().flatMap((name) => state.idOfName(name) ?? []);
   for (const id of ids.sort((a, b) => a - b)) {
     const volume = state.volume(id);
@@ -149,8 +149,8 @@ export function dropStickyHolds(state: State, node: string): void {
 }
 
 /**
- * Nodes that change nothing from here on, until they open the volume again. An owner that was to give it up before
- * still is: it answers nobody any more, whoever has locked the volume since.
+ * Fences `nodes`: they cannot write until they open the volume again. A revoked owner stays revoked even if another
+ * node has locked the volume since, because it has already stopped serving.
  */
 function fencing(
   { owner, fenced, revoked }: VolumeRecord,
@@ -162,14 +162,14 @@ function fencing(
   };
 }
 
-/** Nobody but the holder of a lock becomes the owner, or takes its lock away. */
+/** Throws if another node holds the lock. Only the lock holder may become the owner or unlock the volume. */
 export function checkLock({ name, hold }: VolumeRecord, node: string): void {
   if (hold?.mode !== 'locked' || isHolder(hold, node)) return;
   const hint = 'unlock it there; with --force the lock is broken, and that node can change the volume no longer';
   throw refusal('in-use', `volume ${quote(name)} is locked by node ${quote(hold.holders[0]?.node ?? '')}`, hint);
 }
 
-/** The number of the node's open; null where it has none, or an older one. */
+/** Returns the node's `opening` number. Null if it does not have the volume open, or opened it with `open`. */
 function openingOf(hold: Hold | null, node: string): number | null {
   return hold?.holders.find((holder) => holder.node === node)?.opening ?? null;
 }
@@ -178,7 +178,7 @@ function isHolder(hold: Hold | null, node: string): boolean {
   return hold?.holders.some((holder) => holder.node === node) ?? false;
 }
 
-/** Other nodes that have the volume open, and have neither died nor expired since, or hold on to it all the same. */
+/** Returns the other holders that still count: those that are sticky, or have not restarted or expired. */
 function livingOthers(state: State, { record }: StoredVolume, node: string): Hold['holders'] {
   const others = record.hold?.holders.filter((holder) => holder.node !== node) ?? [];
   return others.filter((holder) => holder.sticky || isCurrent(state, holder.node, holder.livenessEpoch));
@@ -189,7 +189,7 @@ function isCurrent(state: State, name: string, livenessEpoch: LivenessEpoch): bo
   return node?.alive === true && node.livenessEpoch === livenessEpoch;
 }
 
-/** `broken`: nodes whose holds it takes the place of by force. */
+/** Stores a hold. `broken` lists the nodes whose holds it replaces by force. */
 function held(
   state: State,
   volume: StoredVolume,

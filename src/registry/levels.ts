@@ -1,33 +1,33 @@
 /**
- * The feature level: which commands, fields and rules the cluster uses. It is part of the registry's state, so all
- * nodes go over to a new one with the same entry of the log. Nodes of two versions in a row work together at the level
- * of the older one; the level is raised when none of the older ones is left, and never falls.
+ * The feature level determines which commands, fields and rules the cluster uses. It is registry state, so all nodes
+ * switch at the same log entry. During a rolling upgrade, two consecutive versions work together at the older one's
+ * level. The level is raised when no older node is left, and never decreases.
  *
- * A level is needed by each new command, each new field, and each change in what an existing command does or refuses,
- * since two versions that apply one entry by different rules would drift apart unnoticed. Commands carry the level that
- * they need as their version byte, and stored entries the level at which they were written.
+ * Every new command, new field and change in an existing command's behaviour requires a new level. Otherwise two
+ * versions would apply one entry differently and diverge silently. A command's version byte is the level it requires. A
+ * stored entry's version byte is the level at which it was written.
  */
 import { assert } from '../base/index.ts';
 
-/** By level, counted from 1, the first version of the program that knows it. A line stays as it is for ever. */
+/** The first program version that supports each level, starting at level 1. Existing entries must never change. */
 const FIRST_VERSIONS = ['0.1.0', '0.2.0', '0.3.0', '0.4.0'] as const;
 
 export const FIRST_LEVEL = 1;
-/** The newest that this program knows. */
+/** The highest level that this program supports. */
 export const LATEST_LEVEL = FIRST_VERSIONS.length;
 
 const VERSION = /^(\d+)\.(\d+)\.(\d+)(-?)/;
 
-/** The first version that knows the level. */
+/** Returns the first version that supports the level. */
 export function versionOf(level: number): string {
   const version = FIRST_VERSIONS[level - 1];
-  assert(version !== undefined, `level ${level} is one that this program knows`);
+  assert(version !== undefined, `this program supports level ${level}`);
   return version;
 }
 
 /**
- * Whether a program of this version can work at the level. One that is no version, or comes before a release, counts as
- * older.
+ * Returns true if a program version supports the level. An unparsable version counts as older, and so does a prerelease
+ * of the level's first version.
  */
 export function knowsLevel(version: string, level: number): boolean {
   const has = VERSION.exec(version);

@@ -1,7 +1,7 @@
 /**
- * What the registry knows about the log of a volume or of the object index. The store cannot tell a lost log from one
- * that never existed, or a journal that lost its end from a shorter one. So owners record here how far their log is
- * durable, and a log that falls short of that is corrupt.
+ * The registry's record of the log of a volume or of the object index. The store cannot distinguish a lost log from one
+ * that never existed, or a truncated journal from a shorter one. Owners therefore record how far their log is durable,
+ * and a log that ends earlier is corrupt.
  */
 import { command } from './command.ts';
 import { doubtOf, LOG_IS_MISSING } from './doubt.ts';
@@ -9,14 +9,14 @@ import { changeable, ownedVolume, refusal, staleEpoch, update } from './lookup.t
 import { epoch, type LogEnd, logEnd, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
 import { incarnationOf, NUMBERS } from './recovery.ts';
 
-/** The level from which owners record the ends of their logs. */
+/** The feature level from which owners record the end of their log. */
 export const LOG_END_LEVEL = 4;
 
-/** The least that a log must contain: everything up to a position, a checkpoint, or any record at all. */
+/** The minimum that a log must contain: everything up to a position, a checkpoint, or any record at all. */
 export type ExpectedLog = LogEnd | 'checkpoint' | 'anything';
 
 export const logCommands = {
-  /** The owner has made its log durable up to `end`. */
+  /** Records that the owner's log is durable up to `end`. */
   noteLog: command(
     { id: volumeId, epoch, end: logEnd },
     volumeRecord,
@@ -25,8 +25,8 @@ export const logCommands = {
   ),
 
   /**
-   * An operator gives up what the log has lost: the next attempt to open it takes the log as it is. `epoch` is the last
-   * one given out.
+   * Accepts a log's data loss on an operator's request: the next open uses the log as it is. `epoch` must be the
+   * volume's latest epoch.
    */
   forgetLog: command(
     { id: volumeId, epoch },
@@ -43,16 +43,16 @@ export const logCommands = {
 };
 
 /**
- * Null where the log may be empty or missing. Without a recorded end, as below level 4, the result is what the rest of
- * the record proves.
+ * Returns the minimum content of the log, or null if it may be empty or missing. Without a recorded end, as below level
+ * 4, the result is inferred from the rest of the record.
  */
 export function expectedLog(record: VolumeRecord): ExpectedLog | null {
   if (record.logEnd) return record.logEnd;
-  // A revert since the recovery has replaced the log that the mark is about.
+  // A revert since the recovery would have replaced the log that the label refers to.
   if (doubtOf(record) === LOG_IS_MISSING && revertEpochOf(record) === 0) return 'anything';
   if (record.logEnd === null) return null;
-  // Each acquisition opens a generation. Only an owner that has served closes one, or passes the volume on without
-  // opening one.
+  // Each acquisition opens a generation. Only an owner that has served the volume closes one, or hands the volume over
+  // without opening one.
   const wasServed = record.openGenerations.length < ownersOfLog(record);
   // The owner of the object index syncs its log before it does anything else.
   if (record.kind === 'table') return wasServed || record.uploads !== undefined ? 'anything' : null;
@@ -60,17 +60,17 @@ export function expectedLog(record: VolumeRecord): ExpectedLog | null {
   return wasServed ? 'checkpoint' : null;
 }
 
-/** Whether the log was in the store for certain. Of two owners in a row, at least one is taken to have created it. */
+/** Returns true if the log must have existed. Of two consecutive owners, at least one is assumed to have created it. */
 export function hadLog(record: VolumeRecord): boolean {
   return expectedLog(record) !== null || (record.logEnd !== null && ownersOfLog(record) > 1);
 }
 
-/** How many owners the present log has had in this incarnation of the cluster. */
+/** Returns the number of owners that the current log has had in this incarnation of the cluster. */
 export function ownersOfLog(record: VolumeRecord): number {
   return (record.epoch - revertEpochOf(record)) % NUMBERS;
 }
 
-/** Of the last revert in this incarnation; 0 without one. */
+/** Returns the epoch of the last revert in this incarnation, or 0 if there was none. */
 function revertEpochOf({ epoch, reverted }: VolumeRecord): number {
   return reverted !== undefined && incarnationOf(reverted.epoch) === incarnationOf(epoch) ? reverted.epoch : 0;
 }

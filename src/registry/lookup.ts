@@ -1,4 +1,4 @@
-/** What commands look up before they change anything. Each throws the refusal that becomes the command's answer. */
+/** Lookups and precondition checks shared by commands. An error that they throw becomes the command's result. */
 import { ArchipelagoError, type Epoch, type ErrorCode, type LivenessEpoch, type VolumeId } from '../base/index.ts';
 import { quote } from './names.ts';
 import type { NodeRecord, StoredVolume, VolumeRecord } from './records.ts';
@@ -31,7 +31,7 @@ export function changeable(state: State, id: VolumeId): StoredVolume {
   return volume;
 }
 
-/** The volume if `epoch` is its current owner's: what makes an entry harmless that commits after a change of owner. */
+/** Returns the volume if `epoch` is its current owner's. This rejects entries that commit after a change of owner. */
 export function ownedVolume(state: State, id: VolumeId, epoch: Epoch): StoredVolume {
   const volume = changeable(state, id);
   if (volume.record.owner?.epoch !== epoch) throw staleEpoch(volume.record, epoch);
@@ -45,7 +45,8 @@ export function liveNode(state: State, name: string, livenessEpoch: LivenessEpoc
   if (node.livenessEpoch !== livenessEpoch) {
     throw refusal(
       'stale-epoch',
-      `node ${quote(name)} has liveness epoch ${node.livenessEpoch}, not ${livenessEpoch}: its processes have restarted`,
+      `node ${quote(name)} has liveness epoch ${node.livenessEpoch}, not ${livenessEpoch}: ` +
+        'its processes have restarted',
     );
   }
   if (!node.alive) throw refusal('stale-epoch', `node ${quote(name)} has expired: it takes a new liveness epoch first`);

@@ -1,19 +1,16 @@
 /**
- * Commands about writes that a disk did not take. The store that failed is no place to remember that, and its volume's
- * clients are at all nodes, so it stands here until a flush has failed because of it.
+ * Commands that record lost writes. The store that failed cannot hold this record, and the volume's clients may be on
+ * any node, so the registry keeps it until a flush has reported the error.
  */
 import { command } from './command.ts';
 import { changeable, ownedVolume, refusal, update } from './lookup.ts';
 import { epoch, time, volumeId, volumeRecord } from './records.ts';
 
-/** The level that brings them. */
+/** The feature level that introduces these commands. */
 const LEVEL = 3;
 
 export const lossCommands = {
-  /**
-   * The owner has found that some of what was written under `lostEpoch`, or before, may be gone. Known ones change
-   * nothing.
-   */
+  /** Records that writes from `lostEpoch` or earlier may be lost. Does nothing if that is already recorded. */
   noteLoss: command(
     { id: volumeId, epoch, lostEpoch: epoch, noticedAt: time },
     volumeRecord,
@@ -30,7 +27,7 @@ export const lossCommands = {
     LEVEL,
   ),
 
-  /** A client's flush has failed because of it. Clients that were attached before are told all the same. */
+  /** Records that a client's flush has reported the loss. Clients that were attached earlier still get the error. */
   lossTold: command(
     { id: volumeId, lostEpoch: epoch },
     volumeRecord,

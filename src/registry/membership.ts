@@ -1,5 +1,5 @@
 /**
- * Commands about who belongs to the cluster. Raft's configuration follows what they leave behind; see
+ * Commands for cluster membership. The Raft configuration follows their result; see
  * `src/node/control/membership/membership.ts`.
  */
 import { z } from 'zod';
@@ -13,19 +13,19 @@ import { voided } from './ownerships.ts';
 import { counter, invitation, type NodeRecord, node, nodeAddresses, nodeRecord, removedNode } from './records.ts';
 import type { State } from './state.ts';
 
-/** Open ones at a time. Each lets strangers as far as the join protocol. */
+/** Maximum number of open invitations. Each gives non-member peers access to the join protocol. */
 const MAX_INVITATIONS = 32;
-/** With voters and learners; a leader sends the log to each. */
+/** Maximum number of voters and learners together. The leader replicates the log to each. */
 const MAX_NODES = 64;
 const HEX_256 = /^[0-9a-f]{64}$/;
 const INVITATION_ID = /^[A-Za-z0-9_-]{1,64}$/;
 const NEVER_STARTED = 0 as LivenessEpoch;
 
-/** A node as it says what it is. */
+/** The fields with which a node registers itself. */
 const identity = { name: node, peerId: z.string(), ...nodeAddresses, version: z.string() };
 
 export const membershipCommands = {
-  /** A node's processes have (re)started and the ones before are dead: voids every ownership and import of the node. */
+  /** Registers a start of a node whose previous processes are dead. Voids all of its ownerships and imports. */
   startNode: command(identity, nodeRecord, (state, command) => {
     const { name, peerId, controlAddresses, dataAddresses, version } = command;
     checkIdentity(state, command);
@@ -50,7 +50,7 @@ export const membershipCommands = {
     checkHash(secretHash);
     if (expiresAtMs <= nowMs)
       throw refusal('invalid-argument', 'the invitation would have expired already', 'give it a time to live');
-    // Deterministic, because the time is the command's. What has expired is of no use to anyone.
+    // Drop expired invitations. This is deterministic because the time comes from the command.
     const open = state.allInvitations().filter((each) => each.expiresAtMs > nowMs);
     const known = state.invitation(id);
     if (known !== undefined && known.secretHash !== secretHash)
@@ -84,10 +84,7 @@ export const membershipCommands = {
     3,
   ),
 
-  /**
-   * A node that holds an invitation becomes a member. The same node asking again is answered the same, until it has
-   * been started.
-   */
+  /** Adds a node that presents an invitation. Idempotent for the same node until its first start. */
   redeem: command(
     { invitationId: z.string(), secretHash: z.string(), nowMs: counter, ...identity },
     nodeRecord,
@@ -105,7 +102,7 @@ export const membershipCommands = {
         alive: false,
         version,
       };
-      // The answer to the first time was lost, and the invitation went with it. Its addresses may have changed since.
+      // A retry after a lost response: the invitation is already used, and the addresses may have changed.
       if (known?.peerId === peerId && known.livenessEpoch === NEVER_STARTED) return state.putNode(node);
       checkIdentityIsNew(state, name, peerId);
       const found = state.invitation(command.invitationId);
@@ -127,9 +124,9 @@ export const membershipCommands = {
   ),
 
   /**
-   * `peerId` and `controlAddresses` count for a first member that has never been started, which the registry does not
-   * know. Without `force` it is refused while the node holds volumes; with it they are void, as after the death of the
-   * node's processes, which the sender vouches for.
+   * Removes a node. `peerId` and `controlAddresses` are used only for a bootstrap member that never started and so has
+   * no record. A node that owns or imports volumes is refused without `force`. With `force`, the caller guarantees that
+   * its processes are dead, and those ownerships and imports are voided.
    */
   removeNode: command(
     { name: node, peerId: z.string(), controlAddresses: nodeAddresses.controlAddresses, force: z.boolean() },
@@ -146,10 +143,10 @@ export const membershipCommands = {
         throw refusal('conflict', `node ${quote(name)} is the last one`, '`archipelago down` stops it');
       }
       const held = state.volumesOf(name).length;
-      // Also where the node was drained a moment ago: it may have become the owner of another volume since.
+      // Check even after a drain: the node may have acquired another volume since.
       if (held > 0 && !force)
         throw refusal('in-use', `node ${quote(name)} holds ${held} volume${held === 1 ? '' : 's'}`, 'drain it first');
-      // Until it has expired it may answer its clients, so nobody may take its volumes over.
+      // Until its lease expires, the node may still serve clients, so its volumes must not be taken over.
       if (held > 0 && record?.alive) {
         throw refusal(
           'in-use',
@@ -165,8 +162,8 @@ export const membershipCommands = {
   ),
 
   /**
-   * All members know the level, and from here on it is used: there is no way back to an older program. Its version byte
-   * is the level itself, so that one that comes all the same says what is wrong.
+   * Raises the feature level once all members support it. There is no downgrade afterwards. The command's version byte
+   * is the new level, so an older program that reads it reports the right error.
    */
   raiseLevel: command({ level: z.int().min(FIRST_LEVEL + 1) }, counter, (state, { level }) => {
     checkRaise(state, level);
@@ -174,7 +171,7 @@ export const membershipCommands = {
   }),
 };
 
-/** Throws where a member, running or not, could not go on after a raise to the level. */
+/** Throws if any member, running or not, does not support the level. */
 export function checkRaise(state: State, level: number): void {
   const older = state.allNodes().filter(({ version }) => !knowsLevel(version, level));
   if (older.length === 0) return;
@@ -201,7 +198,7 @@ function checkIdentity(
   throw refusal('unsupported-version', message, `install version ${versionOf(state.level)} or later there`);
 }
 
-/** A name, and the identity behind it, are members at most once in the life of a cluster. */
+/** Throws if the name or the identity was ever used in this cluster. */
 function checkIdentityIsNew(state: State, name: string, peerId: string): void {
   if (state.node(name) !== undefined)
     throw refusal('exists', `there is a node ${quote(name)} already`, 'choose another name');
@@ -226,7 +223,7 @@ function checkIdentityIsNew(state: State, name: string, peerId: string): void {
   );
 }
 
-/** What the node owned has no owner any more, and is not clean; what it imported is gone. */
+/** Leaves the node's volumes unowned and unclean, and removes its unfinished imports. */
 function voidHoldings(state: State, name: string): void {
   for (const id of state.volumesOf(name)) {
     const volume = state.volume(id);

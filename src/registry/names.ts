@@ -1,7 +1,7 @@
 /**
- * What the registry refuses in a command, by the rules of `base/names.ts` and some that it alone has. Each `check…`
- * throws `invalid-argument` with a message that names the value and the rule. Messages are results: what is said there
- * of words and rules holds here as well.
+ * Validation of command arguments, by the rules in `base/names.ts` and some of the registry's own. Each `check…`
+ * function throws `invalid-argument` with the value and the rule. These messages are replicated results, so the
+ * stability requirements in `base/names.ts` apply here too.
  */
 import {
   ArchipelagoError,
@@ -33,7 +33,7 @@ export function checkNodeName(name: string): void {
   refuseProblem(`node name ${quote(name)}`, nodeNameProblem(name));
 }
 
-/** Of an account, or of a user in one: clients say `ACCOUNT:USER`, and put the account into addresses. */
+/** Checks an account or user name. Clients write `ACCOUNT:USER`, and the account appears in URLs. */
 export function checkUserName(what: 'account' | 'user', name: string): void {
   if (USER_NAME.test(name)) return;
   const rule = 'it is 1 to 64 of A-Z a-z 0-9 . _ - and starts with a letter or digit';
@@ -48,7 +48,7 @@ export function checkBlockSize(blockSizeBytes: number): void {
   refuseProblem(`block size ${blockSizeBytes}`, blockSizeProblem(blockSizeBytes));
 }
 
-/** All labels of a volume. */
+/** Checks the complete label set of a volume. */
 export function checkLabels(labels: Readonly<Record<string, string>>): void {
   const entries = Object.entries(labels);
   if (entries.length > MAX_LABELS)
@@ -84,7 +84,7 @@ export function checkTime(time: string): void {
     throw invalid(`${quote(time)} is not a time`, 'times are ISO 8601 in UTC, as 2026-01-31T12:00:00.000Z');
 }
 
-/** A value as messages show it: shortened, in quotes, and without a character that could upset a terminal. */
+/** Formats a value for a message: truncated, quoted, and with control characters escaped. */
 export function quote(value: string): string {
   const shown = value.length > MAX_SHOWN ? `${value.slice(0, MAX_SHOWN)}…` : value;
   return JSON.stringify(shown).replace(
@@ -98,8 +98,8 @@ function invalid(message: string, hint: string): ArchipelagoError {
 }
 
 /**
- * Of the table of files, and of snapshots that are for files alone. No volume can have such a name, and people are not
- * shown them.
+ * Returns true for the names of the object index and of snapshots that back stored objects. They are invalid as volume
+ * names and are not shown to users.
  */
 export function isHidden(name: string): boolean {
   return name.startsWith('/');

@@ -1,6 +1,6 @@
 /**
- * Commands about who owns a volume, and which nodes live. An end of an ownership that the owner did not ask for, or
- * that leaves its store as it is, is not clean: the next owner has to fence.
+ * Commands for volume ownership and node liveness. If an ownership ends involuntarily, or without draining to the
+ * store, the volume is unclean and the next owner must fence.
  */
 import { z } from 'zod';
 import type { LivenessEpoch } from '../base/index.ts';
@@ -29,8 +29,8 @@ export const ownershipCommands = {
   ...lossCommands,
 
   /**
-   * The new epoch is in the record; `generation` is the owner's naming generation. Asking again with the epoch before
-   * one's own is answered the same way.
+   * Makes a node the owner. The result has the new epoch in its record, and the generation in which the owner names new
+   * objects. A retry by the owner with the previous epoch returns the same result.
    */
   acquire: command(
     { id: volumeId, node, livenessEpoch, epoch },
@@ -41,8 +41,8 @@ export const ownershipCommands = {
       liveNode(state, command.node, command.livenessEpoch);
       checkImporter(record, command.node);
       checkLock(record, command.node);
-      // An owner got its epoch under its node's current liveness epoch, because a start and an expiry void all others.
-      // So this is the same owner.
+      // A start or an expiry voids all of a node's ownerships, so the recorded owner acquired the volume in its current
+      // liveness epoch. This is therefore a retry by the same owner.
       const again = record.owner?.node === command.node && command.epoch === record.epoch - 1;
       if (again && acquired !== null) return { record, ...acquired };
       if (record.owner !== null || command.epoch !== record.epoch) throw staleEpoch(record, command.epoch);
@@ -83,14 +83,14 @@ export const ownershipCommands = {
     return state.putVolume({ record: { ...voided(record).record, clean: true, openGenerations: [] }, acquired: null });
   }),
 
-  /** The owner gives the volume up and does not know what its store holds. */
+  /** Releases a volume whose state in the store is unknown to the owner. */
   releaseUnclean: command({ id: volumeId, epoch }, volumeRecord, (state, { id, epoch }) =>
     state.putVolume(voided(ownedVolume(state, id, epoch).record)),
   ),
 
   /**
-   * A leader has waited until the last lease of that liveness epoch was over. `term` is the one in which it waited: it
-   * counts only in an entry of that term, so never through a newer leader, which may have renewed the lease.
+   * Expires a liveness epoch after the leader has waited out its last lease. `term` is the term in which the leader
+   * waited. The command is valid only in an entry of that term, because a newer leader may have renewed the lease.
    */
   expireNode: command({ node, livenessEpoch, term: counter }, nodeRecord, (state, command, term) => {
     checkTerm(command.term, term);
@@ -98,16 +98,13 @@ export const ownershipCommands = {
     if (!node.alive) return node;
     for (const id of state.volumesOf(node.name)) {
       const volume = state.volume(id);
-      // What it imports stays its own: only its processes can go on with that, and their next start removes it.
+      // Imports stay with the node: only its processes can continue them, and its next start removes them.
       if (volume?.record.owner?.node === node.name) state.putVolume(voided(volume.record));
     }
     return state.putNode({ ...node, alive: false });
   }),
 
-  /**
-   * A node whose processes have lived through its expiry takes a new liveness epoch. They have nothing left of what it
-   * owned.
-   */
+  /** Gives a new liveness epoch to a node whose processes survived its expiry. They have dropped all their volumes. */
   reviveNode: command({ node, livenessEpoch }, nodeRecord, (state, command) => {
     const node = nodeOf(state, command.node, command.livenessEpoch);
     if (node.alive) throw refusal('conflict', `node ${quote(node.name)} has not expired`);
@@ -115,7 +112,7 @@ export const ownershipCommands = {
   }),
 
   /**
-   * Ends a revoked ownership: a leader has waited until every lease was over that was granted before. `term` as in
+   * Ends a revoked ownership after the leader has waited out all leases granted before the revocation. `term` is as in
    * `expireNode`.
    */
   grant: command({ id: volumeId, epoch, term: counter }, volumeRecord, (state, command, term) => {
@@ -126,7 +123,7 @@ export const ownershipCommands = {
   }),
 };
 
-/** Without an owner, and not clean. */
+/** Returns the volume without an owner. It stays unclean. */
 export function voided(record: VolumeRecord): StoredVolume {
   return { record: { ...record, owner: null, revoked: false }, acquired: null };
 }
@@ -140,7 +137,7 @@ function checkImporter({ name, importer }: VolumeRecord, node: string): void {
   );
 }
 
-/** A leader that was deposed has its proposals carried on by its successor, whose leases it knows nothing of. */
+/** Rejects a deposed leader's proposal that was forwarded to its successor, which may have granted new leases. */
 function checkTerm(named: number, term: number): void {
   if (named !== term)
     throw refusal('stale-epoch', `a leader of term ${named} has waited for leases to end, and this is term ${term}`);

@@ -1,10 +1,10 @@
 /**
- * The form of all that the registry writes: one version byte, then UTF-8 JSON with its keys in the order of the schema,
- * so that equal values have equal bytes on all nodes. The version is a feature level (`levels.ts`).
+ * The encoding of everything that the registry writes: one version byte, which is a feature level (`levels.ts`), then
+ * UTF-8 JSON with keys in schema order. Equal values therefore have equal bytes on all nodes.
  *
- * Only shapes are checked here, both ways, so that no node writes what another cannot read. What a name or a size may
- * be is a rule of the registry (`names.ts`): breaking it is an answer, where a wrong shape in our own log stops the
- * node.
+ * Only the schema is checked here, on both encode and decode, so no node writes data that another cannot read. Valid
+ * names and sizes are registry rules (`names.ts`). A broken rule is an error result, whereas a schema violation in the
+ * log stops the node.
  */
 import type { z } from 'zod';
 import { ArchipelagoError, assert, concatBytes } from '../base/index.ts';

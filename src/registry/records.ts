@@ -1,14 +1,14 @@
 /**
- * What the registry holds, as it is stored and as commands answer it: each record is said once, as the schema that
- * checks its bytes, and its type follows. Keys are written in the order that they have here.
+ * The registry's records, as stored and as returned by commands. Each is declared once as a schema, from which its type
+ * is derived. Keys are serialized in the order of declaration.
  *
- * A field that comes later is optional and stands last. Only commands of its level set it, so that below that level the
- * bytes stay what older programs read and write; without it, all is as it was before there was such a field.
+ * A field added later must be optional and come last. Only commands of its feature level may set it, so that below that
+ * level the bytes stay compatible with older programs. Its absence must mean the behaviour from before it was added.
  */
 import { z } from 'zod';
 import { type Epoch, ERROR_CODES, type Generation, type LivenessEpoch, type VolumeId } from '../base/index.ts';
 
-/** A value that nobody changes any more, all inside it included. */
+/** A deeply read-only value. */
 export type Frozen<Value> = Value extends string | number | boolean | null | undefined
   ? Value
   : Value extends readonly (infer Item)[]
@@ -20,13 +20,13 @@ export const volumeId = counter as unknown as z.ZodType<VolumeId>;
 export const epoch = counter as unknown as z.ZodType<Epoch>;
 export const generation = counter as unknown as z.ZodType<Generation>;
 export const livenessEpoch = counter as unknown as z.ZodType<LivenessEpoch>;
-/** By name. */
+/** A node name. */
 export const node = z.string();
 export const labels = z.record(z.string(), z.string());
 /** ISO 8601. */
 export const time = z.string();
 
-/** An error code of a newer program reads as `internal`, as everywhere. */
+/** An unknown error code from a newer program is read as `internal`, as it is everywhere else. */
 export const errorBody = z.strictObject({
   code: z.enum(ERROR_CODES).catch('internal'),
   message: z.string(),
@@ -41,16 +41,19 @@ export const pageRef = z.strictObject({
 });
 
 /**
- * `shared`: those nodes use the volume, and others may as well. `exclusive`: only that node's clients change it.
- * `locked`: the same, and no other node becomes its owner. A hold counts until it is given up. One whose node has a
- * newer liveness epoch, so that it has died or expired since, is still there, but an `open` of another node takes its
- * place; that of a lock, or of a `sticky` hold, is taken by force only.
+ * A volume's open mode and holders.
+ * - `shared`: these nodes use the volume, and others may open it too.
+ * - `exclusive`: only this node's clients may write.
+ * - `locked`: like `exclusive`, and no other node may become the owner.
+ *
+ * A hold lasts until it is released. If its node has since restarted or expired, the hold stays on record, but another
+ * node's `open` replaces it. A lock or a `sticky` hold is replaced only by force.
  */
 const hold = z.strictObject({
   mode: z.enum(['shared', 'exclusive', 'locked']),
   /**
-   * At least one, in order of names; exactly one unless shared. `opening`: another number each time that a node opens
-   * the volume anew.
+   * Sorted by node name. There is exactly one unless the mode is `shared`. `opening` is a new number each time a node
+   * opens the volume afresh.
    */
   holders: z
     .array(z.strictObject({ node, livenessEpoch, sticky: z.literal(true).optional(), opening: counter.optional() }))
@@ -67,61 +70,61 @@ export type LogEnd = Frozen<z.output<typeof logEnd>>;
 export const volumeRecord = z.strictObject({
   id: volumeId,
   name: z.string(),
-  /** A table has the names of files. People never see it. */
+  /** `table` is the object index, which is hidden from users. */
   kind: z.enum(['volume', 'snapshot', 'table']),
   sizeBytes: counter,
   blockSizeBytes: counter,
-  /**
-   * The snapshot that a clone was made of, or the volume that a snapshot was made of. It may have been removed since.
-   */
+  /** A clone's parent snapshot, or a snapshot's source volume. It may have been removed since. */
   originId: volumeId.nullable(),
-  /** Null also while the epoch's owner is gone: `epoch` keeps the last one given out. */
+  /** Null if the volume has no owner. The record's own `epoch` then still has the latest epoch. */
   owner: z.strictObject({ node, epoch }).nullable(),
   epoch,
   /**
-   * The last owner left by a release: all is synced and nothing is under way in the store. True before the first owner.
+   * True if the last owner released the volume with all data synced and no store I/O in flight, or if it never had one.
    */
   clean: z.boolean(),
-  /** The owner has to give the volume up: a lock of its node was broken. It does so by itself, or its lease ends. */
+  /** True if the owner's lock was broken. The owner must give up the volume, or loses it when its lease expires. */
   revoked: z.boolean(),
-  /** Which nodes have the volume open. Null: nobody has asked for anything. */
+  /** The nodes that have the volume open. Null if none has opened or locked it. */
   hold: hold.nullable(),
-  /** Nodes whose lock was broken: their clients change nothing until the volume is opened there again. */
+  /** Nodes whose lock was broken. Their clients cannot write until the volume is opened there again. */
   fenced: z.array(node),
-  /** A snapshot's map, or where a clone's map starts until its header is written. Null for an empty map. */
+  /** Root of a snapshot's map, or of a clone's initial map until its header is written. Null for an empty map. */
   root: pageRef.nullable(),
-  /** By which the volume's map may still come to name something; see `generations.ts`. Ascending. */
+  /** Generations to which the volume's map may still gain references, ascending. See `generations.ts`. */
   openGenerations: z.array(generation),
   /**
-   * The last one for a snapshot, and by which owner: until it is resolved, that snapshot may refer to what the log does
-   * not show any more.
+   * The last generation reserved for a snapshot, and the reserving owner's epoch. Until it is resolved, that snapshot
+   * may refer to objects that the log no longer does.
    */
   reservation: z.strictObject({ generation, epoch }).nullable(),
   /**
-   * Set by a shrink until the owner has dropped the blocks beyond: from this byte on everything has to read as zeros.
+   * Offset from which the volume must read as zeros. Set by a shrink until the owner has dropped the blocks past it.
    */
   zeroFromBytes: counter.nullable(),
-  /** The node that runs the import this volume is made by; it is removed when that node goes away before the end. */
+  /** The node that is importing this volume. If that node restarts or is removed first, the volume is removed. */
   importer: node.nullable(),
   labels,
   createdAt: time,
   /**
-   * The disk of the store did not take all that was written under that epoch, or before. `told`: a client's flush has
-   * failed for it.
+   * Set if the store's disk lost writes from this epoch or earlier. `told` is true once a client's flush has reported
+   * the error.
    */
   lostWrites: z.strictObject({ epoch, noticedAt: time, told: z.boolean() }).optional(),
-  /** How often clients were sent away, and whom the last time was for: an address, or null for all. */
+  /** Number of disconnect requests, and the target of the last one: a client address, or null for all clients. */
   disconnected: z.strictObject({ count: counter, client: z.string().nullable() }).optional(),
   /**
-   * It became what that snapshot was, by the command that gave out `epoch`. Since then its log is that of `logId`,
-   * which is no volume's id.
+   * The last revert: the snapshot, and the epoch that the revert allocated. Since then the volume's log has the id
+   * `logId`, which is not the id of any volume.
    */
   reverted: z.strictObject({ snapshotId: volumeId, epoch, logId: volumeId }).optional(),
-  /** Of a table: generations by which files are being stored that it may come to name. Ascending. */
+  /** Object index only: the generations that are open for uploads, ascending. */
   uploads: z.array(generation).optional(),
-  /** The last number that a holder got as its `opening`. */
+  /** The last `opening` number assigned to a holder. */
   openings: counter.optional(),
-  /** Its log is durable at least up to here; see `logs.ts`. Null: an operator has accepted the log as it is. */
+  /**
+   * The log is durable at least up to this position; see `logs.ts`. Null if an operator has accepted the log as it is.
+   */
   logEnd: logEnd.nullable().optional(),
 });
 
@@ -130,16 +133,13 @@ export type VolumeRecord = Frozen<z.output<typeof volumeRecord>>;
 /** A volume as the registry stores it. */
 export const storedVolume = z.strictObject({
   record: volumeRecord,
-  /**
-   * What the current owner's `acquire` was answered, for when it asks again. Null where there is no owner, and where it
-   * got the volume by a handover.
-   */
+  /** The result of the current owner's `acquire`, kept for retries. Null without an owner and after a handover. */
   acquired: z.strictObject({ generation, clean: z.boolean() }).nullable(),
 });
 
 export type StoredVolume = Frozen<z.output<typeof storedVolume>>;
 
-/** Multiaddrs of a node's control process, and of its data process. */
+/** Multiaddrs of a node's control process and data process. */
 export const nodeAddresses = { controlAddresses: z.array(z.string()), dataAddresses: z.array(z.string()) };
 
 export const nodeRecord = z.strictObject({
@@ -149,8 +149,8 @@ export const nodeRecord = z.strictObject({
   /** 0 for a node that has joined and was never started. */
   livenessEpoch,
   /**
-   * False once the liveness epoch has expired: the node owns nothing, and nothing can be given to it, until it has a
-   * new one.
+   * False once the liveness epoch has expired. The node then owns nothing and cannot acquire volumes until it has a new
+   * one.
    */
   alive: z.boolean(),
   /** The program's version. */
@@ -159,12 +159,12 @@ export const nodeRecord = z.strictObject({
 
 export type NodeRecord = Frozen<z.output<typeof nodeRecord>>;
 
-/** Kept for ever: a name is a member's identity in Raft, and must never come back with another directory behind it. */
+/** Kept forever: a name is a member's identity in Raft, and must never be reused with another data directory. */
 export const removedNode = z.strictObject({ name: node, peerId: z.string(), controlAddresses: z.array(z.string()) });
 
 export type RemovedNode = Frozen<z.output<typeof removedNode>>;
 
-/** Permission for one node to join. The token that people pass on holds the secret; here is only its hash. */
+/** Permission for one node to join. The join token contains the secret, and the registry stores only its hash. */
 export const invitation = z.strictObject({
   id: z.string(),
   /** SHA-256 of the secret, as hex. */
@@ -175,41 +175,43 @@ export const invitation = z.strictObject({
 
 export type Invitation = Frozen<z.output<typeof invitation>>;
 
-/** Who may use files. */
+/** A user of the object gateway. */
 export const userRecord = z.strictObject({
   account: z.string(),
   name: z.string(),
-  /** `operator`: of the cluster, who sees what every account has. `member`: may do only what containers allow. */
+  /** An `operator` has access to every account in the cluster. A `member` has only the rights in container ACLs. */
   role: z.enum(['owner', 'operator', 'member']),
-  /** Only the user has the key. */
+  /** The key itself is not stored. */
   keyHash: z.string(),
-  /** Wall clock, ms: of the key. */
+  /** Time of the last key change, in wall-clock milliseconds. */
   changedAtMs: counter,
 });
 
 export type User = Frozen<z.output<typeof userRecord>>;
 
-/** With which tokens for files are signed, as hex. */
+/** The secret that signs the object gateway's tokens, as hex. */
 export const tokenSecret = z.strictObject({ secret: z.string() });
 
 export type TokenSecret = Frozen<z.output<typeof tokenSecret>>;
 
-/** What a cycle of collection has removed from the store. */
+/** The objects that a GC cycle deleted from the store. */
 export const freed = {
   /** Block objects, map pages and logs. */
   freedObjects: counter,
-  /** What they took up in the store. */
+  /** Their size in the store. */
   freedBytes: counter,
 };
 
 export type Freed = Frozen<z.output<z.ZodObject<typeof freed>>>;
 
 export const collectionRecord = z.strictObject({
-  /** The number of the last cycle that was begun. */
+  /** The number of the last cycle started. */
   cycle: counter,
-  /** A cycle of at least this number is wanted: something was removed, or somebody asked, after `cycle` was begun. */
+  /**
+   * The highest cycle requested. It exceeds `cycle` after a removal or an explicit request since that cycle started.
+   */
   wanted: counter,
-  /** On `node`: the cycle is over when that node's processes have ended, or another one was begun. */
+  /** The running cycle. It is abandoned if the processes of `node` exit or another cycle starts. */
   running: z.strictObject({ cycle: counter, node, livenessEpoch, startedAt: time }).nullable(),
   last: z
     .strictObject({
@@ -218,33 +220,36 @@ export const collectionRecord = z.strictObject({
       startedAt: time,
       finishedAt: time,
       ...freed,
-      /** Why it has not come to its end; what it freed until then counts all the same. */
+      /** The reason if the cycle did not complete. Space that it had freed by then is still counted. */
       error: errorBody.nullable(),
     })
     .nullable(),
-  /** Of all cycles that finished. */
+  /** Totals over all finished cycles. */
   totals: z.strictObject({ cycles: counter, ...freed }),
-  /** Nothing is collected: the store has data of volumes that this registry does not know. */
+  /** Set while GC is suspended, because the store has data of volumes that are missing from this registry. */
   suspended: z.literal(true).optional(),
 });
 
 export type CollectionRecord = Frozen<z.output<typeof collectionRecord>>;
 
-/** What a cycle knows from the command that begins it; every index it sees later is a later one. */
+/** The counters at the start of a GC cycle. Any registry state that the cycle reads later is at least as new. */
 export const begunCycle = z.strictObject({
   cycle: counter,
-  /** Only objects of generations below were allocated before the cycle. */
+  /** Only objects of lower generations were allocated before the cycle. */
   nextGeneration: generation,
   nextVolumeId: volumeId,
 });
 
 export type BegunCycle = Frozen<z.output<typeof begunCycle>>;
 
-/** The next of each number to be given out, and the feature level. */
+/** The next volume id and generation to allocate, and the feature level. */
 export const counters = z.strictObject({
   nextVolumeId: volumeId,
   nextGeneration: generation,
-  /** See `levels.ts`. It stands here because an older program reads this entry first, and so says what is wrong. */
+  /**
+   * See `levels.ts`. It is stored here because an older program reads this entry first and then reports the right
+   * error.
+   */
   level: z.int().min(2).optional(),
 });
 

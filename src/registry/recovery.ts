@@ -1,7 +1,7 @@
 /**
- * Going on from a registry that lacks something, because no node is left that knows more, while the store is as new as
- * it was. There are volumes in it that this registry has never heard of, and later owners of those that it knows. So
- * each incarnation of a cluster has numbers of its own.
+ * Recovery from a stale registry, when no surviving node has a newer one but the store is current. The store may have
+ * volumes that this registry lacks, and later epochs of those that it has. Each incarnation of a cluster therefore
+ * allocates from its own range of numbers.
  */
 import type { Epoch } from '../base/index.ts';
 import { command } from './command.ts';
@@ -9,21 +9,21 @@ import { refusal } from './lookup.ts';
 import { voided } from './ownerships.ts';
 import { collectionRecord, counter, type VolumeRecord } from './records.ts';
 
-/** The level that brings it. */
+/** The feature level that introduces this command. */
 const LEVEL = 3;
-/** How many ids, generations and epochs an incarnation has: more than any cluster gives out. */
+/** Size of an incarnation's range of ids, generations and epochs. No cluster allocates that many. */
 export const NUMBERS = 2 ** 32;
-/** All numbers are safe integers. */
+/** Keeps all numbers within the safe integer range. */
 const LAST_INCARNATION = Number.MAX_SAFE_INTEGER / NUMBERS - 1;
 
-/** In which a volume id, generation or epoch was given out. */
+/** Returns the incarnation that allocated a volume id, generation or epoch. */
 export function incarnationOf(number: number): number {
   return Math.floor(number / NUMBERS);
 }
 
 /**
- * For a volume of an earlier incarnation: a recovery gives it the first epoch of the new one, and each owner or revert
- * raises that.
+ * Applies to a volume of an earlier incarnation. Recovery gives it the first epoch of the new one, and each owner or
+ * revert increments that.
  */
 export function wasOpenedSinceRecovery({ epoch }: VolumeRecord): boolean {
   return epoch % NUMBERS > 0;
@@ -31,8 +31,8 @@ export function wasOpenedSinceRecovery({ epoch }: VolumeRecord): boolean {
 
 export const recoveryCommands = {
   /**
-   * Proposed by nobody: it stands in the log of the one node that goes on, before that is started. Collection is
-   * suspended, since it would remove what is not known.
+   * Starts a new incarnation. It is never proposed: recovery writes it to the surviving node's log before that node
+   * starts. GC is suspended, because it would delete the data of unregistered volumes.
    */
   recover: command(
     { incarnation: counter },
@@ -46,10 +46,10 @@ export const recoveryCommands = {
         const volume = id === undefined ? undefined : state.volume(id);
         if (volume === undefined || volume.record.kind === 'snapshot') continue;
         const { record } = voided(volume.record);
-        // Snapshots that are not known here may have closed its generations; its next owner, who comes before any
-        // collection, names by none of them.
+        // Snapshots missing from this registry may have closed these generations. The next owner, which precedes any
+        // GC, uses none of them.
         const closed = { ...record, openGenerations: [], reservation: null, ...(record.uploads && { uploads: [] }) };
-        // It may have grown since it was shrunk: what is beyond that end then is data.
+        // The volume may have grown since it was shrunk, and then has valid data past that offset.
         const recovered = {
           ...closed,
           zeroFromBytes: null,

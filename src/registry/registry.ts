@@ -1,6 +1,6 @@
 /**
- * The state machine that Raft replicates: which volumes, snapshots and nodes there are, and who owns what. Equal
- * entries in equal order give equal states on every node, byte for byte; nothing here knows of time or chance.
+ * The state machine that Raft replicates: volumes, snapshots, nodes and ownership. The same entries in the same order
+ * produce byte-identical state on every node. Nothing here uses a clock or randomness.
  */
 import { ArchipelagoError, assert, type VolumeId, volumeIdIn } from '../base/index.ts';
 import type { StateChange, StateMachine } from '../raft/index.ts';
@@ -13,7 +13,7 @@ import { incarnationOf } from './recovery.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
 import { TABLE_NAME } from './tables.ts';
 
-/** Somebody's I/O waits until another node than the one that proposed it has applied it. */
+/** Commands for which client I/O waits until a node other than the proposer has applied them. */
 const URGENT: ReadonlySet<string> = new Set([
   'acquire',
   'handOver',
@@ -32,14 +32,14 @@ export type StoredListener = (changes: readonly StateChange[], index: number) =>
 export class Registry implements StateMachine {
   private state = new State();
   private readonly listeners = new Set<(change: RegistryChange) => void>();
-  /** Names in order, made again after a name came or went. */
+  /** Sorted names, rebuilt lazily after a volume changes or is removed. */
   private sortedNames: readonly string[] | null = [];
   private storedListener: StoredListener | null = null;
   private busy = false;
 
   /**
-   * Applies one committed command. A refusal is an answer and changes nothing. A command that cannot be decoded throws,
-   * and the node must stop: skipping it would make its state another one than that of the other nodes.
+   * Applies one committed command. A rejected command returns an error result and changes nothing. An undecodable
+   * command throws, and the node must stop: skipping it would make its state diverge from the other nodes.
    */
   apply(command: Uint8Array, index: number, term: number): { result: Uint8Array; changes: StateChange[] } {
     const decoded = decodeAt(command, index);
@@ -53,8 +53,8 @@ export class Registry implements StateMachine {
   }
 
   /**
-   * Keeps out of the log what some member could not read: a command of a level that the cluster is not at. Levels never
-   * fall, so what passes here is applied at its level or a higher one. Throws `conflict`.
+   * Throws `conflict` for a command above the cluster's feature level, which some member might not be able to decode.
+   * Levels never decrease, so a command that passes is applied at its level or a higher one.
    */
   check(command: Uint8Array): void {
     if (command[0] === undefined || command[0] <= this.state.level) return;
@@ -75,20 +75,17 @@ export class Registry implements StateMachine {
     );
   }
 
-  /** The feature level that the cluster is at; see `levels.ts`. */
+  /** The cluster's feature level; see `levels.ts`. */
   get level(): number {
     return this.state.level;
   }
 
-  /**
-   * How often the cluster has gone on from a registry that lacked something: each time its numbers begin anew, far
-   * above.
-   */
+  /** Increases with each recovery from a stale registry, which moves all numbers to a new, higher range. */
   get incarnation(): number {
     return incarnationOf(this.nextVolumeId);
   }
 
-  /** All ids below were given out, or belong to an earlier incarnation. */
+  /** All lower ids are allocated or belong to an earlier incarnation. */
   get nextVolumeId(): VolumeId {
     return this.state.nextNumbers().nextVolumeId;
   }
@@ -98,8 +95,8 @@ export class Registry implements StateMachine {
   }
 
   /**
-   * Replaces everything by stored entries, in any order. Throws `corrupt` or `unsupported-version` and then changes
-   * nothing.
+   * Replaces the state with stored entries, in any order. Throws `corrupt` or `unsupported-version` without changing
+   * anything.
    */
   load(entries: Iterable<{ key: string; value: Uint8Array }>): void {
     this.state = this.alone(() => State.load(entries));
@@ -107,7 +104,7 @@ export class Registry implements StateMachine {
     this.tell({ kind: 'reset' });
   }
 
-  /** All that `load` would need to make this state again, as it is at this call; encoded bit by bit, as it is taken. */
+  /** Returns the current state as entries for `load`. They are encoded lazily during iteration. */
   entries(): Iterable<StoredEntry> {
     return this.state.entries();
   }
@@ -116,20 +113,20 @@ export class Registry implements StateMachine {
     return this.state.volume(id)?.record ?? null;
   }
 
-  /** Null before the first file. */
+  /** Returns the record of the object index, or null until it has been created. */
   table(): VolumeRecord | null {
     const id = this.state.idOfName(TABLE_NAME);
     return id === undefined ? null : this.byId(id);
   }
 
-  /** Also by `id:42`. */
+  /** Also accepts the form `id:42`. */
   byName(name: string): VolumeRecord | null {
     const id = this.idOf(name);
     const record = id === null ? null : this.byId(id);
     return record === null || isHidden(record.name) ? null : record;
   }
 
-  /** Also of one that was removed, where the name is `id:42`. */
+  /** Resolves a name to an id. The form `id:42` also resolves for a removed volume. */
   idOf(name: string): VolumeId | null {
     return this.state.idOfName(name) ?? volumeIdIn(name);
   }
@@ -139,21 +136,21 @@ export class Registry implements StateMachine {
   }
 
   /**
-   * All volumes and snapshots in order of their names, or those after a name; those with an `importer` too, which
-   * people are not shown.
+   * Yields volumes and snapshots in name order, starting after `after`. Includes unfinished imports, which must not be
+   * shown to users.
    */
   *volumes(after = ''): IterableIterator<VolumeRecord> {
     for (const record of this.records(after)) if (!isHidden(record.name)) yield record;
   }
 
-  /** As `volumes`, and those that are hidden. */
+  /** Like `volumes`, but includes hidden records. */
   *records(after = ''): IterableIterator<VolumeRecord> {
     this.sortedNames ??= this.state.names().sort();
     const names = this.sortedNames;
     for (let place = placeAfter(names, after); place < names.length; place++) {
       const id = this.state.idOfName(names[place]!);
       const record = id === undefined ? null : this.byId(id);
-      // One may have gone since the caller began.
+      // The volume may have been removed during the iteration.
       if (record !== null) yield record;
     }
   }
@@ -162,7 +159,7 @@ export class Registry implements StateMachine {
     return this.state.collection();
   }
 
-  /** What a node owns or imports, by id. */
+  /** Returns the volumes that a node owns or imports, ordered by id. */
   volumesOf(node: string): VolumeRecord[] {
     return this.state.volumesOf(node).flatMap((id) => this.byId(id) ?? []);
   }
@@ -175,17 +172,17 @@ export class Registry implements StateMachine {
     return this.state.allNodes().sort((a, b) => order(a.name, b.name));
   }
 
-  /** Nodes that were members once. */
+  /** Returns the former members. */
   removedNodes(): RemovedNode[] {
     return this.state.removedNodes();
   }
 
-  /** Those that can still be used. */
+  /** Returns the invitations that have not expired. */
   openInvitations(nowMs: number): Invitation[] {
     return this.state.allInvitations().filter(({ expiresAtMs }) => expiresAtMs > nowMs);
   }
 
-  /** Those who may use files, in order of account and name. */
+  /** Returns the object gateway's users, sorted by account and name. */
   users(): User[] {
     return this.state
       .allUsers()
@@ -196,19 +193,19 @@ export class Registry implements StateMachine {
     return this.state.user({ account, name }) ?? null;
   }
 
-  /** With which tokens for files are signed; null until there is a user. */
+  /** The secret that signs the object gateway's tokens. Null until the first user is added. */
   get tokenSecret(): string | null {
     return this.state.tokenSecret;
   }
 
-  /** The name of what a volume or snapshot was made of, or null if that is gone or there was none. */
+  /** Returns the name of a clone's parent or a snapshot's source volume. Null if it has none or that was removed. */
   originName(record: VolumeRecord): string | null {
     return record.originId === null ? null : (this.byId(record.originId)?.name ?? null);
   }
 
   /**
-   * Calls the listener after each change, when queries show it already; it may query, and must not apply. Returns what
-   * ends it.
+   * Calls the listener after each change, once queries reflect it. The listener may query but must not apply commands.
+   * Returns a function that unsubscribes.
    */
   onChange(listener: (change: RegistryChange) => void): () => void {
     this.listeners.add(listener);
@@ -218,8 +215,7 @@ export class Registry implements StateMachine {
   }
 
   /**
-   * Has the listener told what each command has changed of the entries, and its place in the log. It is not told of a
-   * `load`.
+   * Sets the listener for the entries that each command changes, with the command's log index. `load` does not call it.
    */
   onStored(listener: StoredListener): void {
     this.storedListener = listener;
@@ -248,7 +244,7 @@ export class Registry implements StateMachine {
   }
 
   private alone<Value>(work: () => Value): Value {
-    assert(!this.busy, 'the registry is not changed while it changes');
+    assert(!this.busy, 'the registry is not modified re-entrantly');
     this.busy = true;
     try {
       return work();
@@ -262,7 +258,7 @@ function order(a: string, b: string): number {
   return a < b ? -1 : 1;
 }
 
-/** Of the first of the sorted names that comes after one. */
+/** Returns the position of the first name greater than `after`, by binary search. */
 function placeAfter(names: readonly string[], after: string): number {
   let [from, to] = [0, names.length];
   while (from < to) {
@@ -283,6 +279,6 @@ function decodeAt(command: Uint8Array, index: number): Command {
 }
 
 function located(error: ArchipelagoError, index: number): ArchipelagoError {
-  const hint = error.hint ?? 'this node cannot go on: remove it from the cluster and let it join anew';
+  const hint = error.hint ?? 'this node cannot continue: remove it from the cluster and join it again as a new node';
   return new ArchipelagoError(error.code, `log entry ${index}: ${error.message}`, { cause: error, hint });
 }

@@ -1,6 +1,6 @@
 /**
- * What the registry holds, with its indexes, and what the command at hand changed of it. Every record is frozen:
- * whoever has one keeps what it was.
+ * The registry's records and indexes, and the changes made by the current command. Records are frozen, so a reference
+ * to one is a stable snapshot.
  */
 import { ArchipelagoError, assert, type Generation, type VolumeId } from '../base/index.ts';
 import type { StateChange } from '../raft/index.ts';
@@ -26,13 +26,13 @@ const NO_COLLECTION: CollectionRecord = {
   totals: { cycles: 0, freedObjects: 0, freedBytes: 0 },
 };
 
-/** A record as Raft's storage has it. */
+/** A record as stored by Raft. */
 export interface StoredEntry {
   readonly key: string;
   readonly value: Uint8Array;
 }
 
-/** What listeners learn; `reset` means that anything may have changed. */
+/** A change event for listeners. `reset` means that anything may have changed. */
 export type RegistryChange =
   | { readonly kind: 'volume'; readonly volume: VolumeRecord; readonly previous: VolumeRecord | null }
   | { readonly kind: 'removed'; readonly volume: VolumeRecord }
@@ -49,17 +49,17 @@ export class State {
   private readonly nodes = new Map<string, NodeRecord>();
   private readonly removed = new Map<string, RemovedNode>();
   private readonly invitations = new Map<string, Invitation>();
-  /** By the key of their entry. */
+  /** Indexed by entry key. */
   private readonly users = new Map<string, User>();
   private secret: string | null = null;
-  /** Per node: the volumes that it owns or imports, so that its start visits no others. */
+  /** The volumes that each node owns or imports, so that a node start does not scan all volumes. */
   private readonly volumesByNode = new Map<string, Set<VolumeId>>();
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
   private cycles = freeze(NO_COLLECTION);
   private pendingWrites = new Map<string, Uint8Array | null>();
   private pendingEvents: RegistryChange[] = [];
 
-  /** Throws `corrupt` or `unsupported-version` for entries that no registry of this version has written. */
+  /** Throws `corrupt` or `unsupported-version` for entries that this version cannot have written. */
   static load(entries: Iterable<{ key: string; value: Uint8Array }>): State {
     const state = new State();
     const stored = Array.from(entries, ({ key, value }) => decodeEntry(key, value));
@@ -75,8 +75,8 @@ export class State {
   }
 
   /**
-   * All that is stored, as it is at this call. Each is encoded when it is taken, so that whoever has many to take can
-   * do so bit by bit.
+   * Returns all entries as of this call. Each is encoded during iteration, so a caller can process a large state
+   * incrementally.
    */
   entries(): Iterable<StoredEntry> {
     const all: Entry[] = [
@@ -128,7 +128,7 @@ export class State {
     return [...this.idsByName.keys()];
   }
 
-  /** The ids of the volumes that a node owns or imports, ascending, so that all replicas visit them in one order. */
+  /** Returns the ids of the volumes that a node owns or imports, ascending so that all replicas use the same order. */
   volumesOf(node: string): VolumeId[] {
     return [...(this.volumesByNode.get(node) ?? [])].sort((a, b) => a - b);
   }
@@ -145,7 +145,7 @@ export class State {
     return generation;
   }
 
-  /** Volume ids and generations below are not given out any more. */
+  /** Ensures that no volume id or generation below `first` is allocated from now on. */
   skipNumbersTo(first: number): void {
     const { nextVolumeId, nextGeneration } = this.counters;
     this.setCounters({
@@ -155,13 +155,13 @@ export class State {
     });
   }
 
-  /** The next of each to be given out. */
+  /** Returns the next volume id and generation without allocating them. */
   nextNumbers(): Pick<Counters, 'nextVolumeId' | 'nextGeneration'> {
     const { nextVolumeId, nextGeneration } = this.counters;
     return { nextVolumeId, nextGeneration };
   }
 
-  /** The feature level that the cluster is at. */
+  /** The cluster's feature level. */
   get level(): number {
     return this.counters.level ?? FIRST_LEVEL;
   }
@@ -184,7 +184,7 @@ export class State {
     return this.cycles;
   }
 
-  /** There is something to collect that the cycle begun last may not see. */
+  /** Requests another GC cycle, because the last one started may miss new garbage. */
   wantCollection(): CollectionRecord {
     const { cycle, wanted } = this.cycles;
     return wanted > cycle ? this.cycles : this.putCollection({ ...this.cycles, wanted: cycle + 1 });
@@ -219,7 +219,7 @@ export class State {
     return frozen;
   }
 
-  /** What it held has been voided before. */
+  /** The node's ownerships and imports must already be voided. */
   removeNode(removed: RemovedNode): RemovedNode {
     const { name } = removed;
     assert(this.volumesOf(name).length === 0, `node ${name} to remove holds nothing`);
@@ -270,7 +270,7 @@ export class State {
     return user;
   }
 
-  /** Null until there is a user. */
+  /** Null until the first user is added. */
   get tokenSecret(): string | null {
     return this.secret;
   }
@@ -280,7 +280,7 @@ export class State {
     this.write('tokenSecret', { secret });
   }
 
-  /** What has changed since this was last asked. */
+  /** Returns and clears the changes since the last call. */
   takeChanges(): { changes: StateChange[]; events: RegistryChange[] } {
     const changes = Array.from(this.pendingWrites, ([key, value]) => ({ key, value }));
     const events = this.pendingEvents;
@@ -300,41 +300,39 @@ export class State {
 
   private loadRemoved(node: RemovedNode): void {
     if (this.nodes.has(node.name))
-      throw new ArchipelagoError('corrupt', `registry contradicts itself: node ${node.name} is there and was removed`);
+      throw new ArchipelagoError('corrupt', `registry is inconsistent: node ${node.name} is both a member and removed`);
     this.removed.set(node.name, freeze(node));
   }
 
   private loadVolume(volume: StoredVolume): void {
     const { id } = volume.record;
-    const problem = this.volumes.has(id) ? 'it is there twice' : this.contradiction(volume);
-    if (problem !== null)
-      throw new ArchipelagoError('corrupt', `registry contradicts itself: volume ${id}: ${problem}`);
+    const problem = this.volumes.has(id) ? 'it occurs twice' : this.contradiction(volume);
+    if (problem !== null) throw new ArchipelagoError('corrupt', `registry is inconsistent: volume ${id}: ${problem}`);
     this.index(volume);
   }
 
-  /** Why a volume cannot be part of this state, or null. Checked before every write and after every load. */
+  /** Returns the invariant that a volume record violates, or null. Checked before every write and on every load. */
   private contradiction({ record, acquired }: StoredVolume): string | null {
     const { id, name, kind, owner, epoch, zeroFromBytes, importer } = record;
     const holder = this.idsByName.get(name);
-    if (holder !== undefined && holder !== id) return `its name is volume ${holder}'s`;
-    if (id < 1 || id >= this.counters.nextVolumeId) return 'its id was never given out';
+    if (holder !== undefined && holder !== id) return `its name belongs to volume ${holder}`;
+    if (id < 1 || id >= this.counters.nextVolumeId) return 'its id was never allocated';
     if (record.reverted !== undefined && record.reverted.logId >= this.counters.nextVolumeId)
-      return "its log's id was never given out";
+      return 'its log id was never allocated';
     if (owner !== null && owner.epoch !== epoch)
-      return `its owner has epoch ${owner.epoch}, and ${epoch} was the last one`;
-    if (owner !== null && !this.nodes.has(owner.node)) return `its owner ${owner.node} is no node`;
+      return `its owner has epoch ${owner.epoch}, but the latest epoch is ${epoch}`;
+    if (owner !== null && !this.nodes.has(owner.node)) return `its owner ${owner.node} is not a member`;
     if (owner === null && record.revoked) return 'it is revoked and has no owner';
     if (record.hold !== null && record.hold.mode !== 'shared' && record.hold.holders.length !== 1)
-      return 'two nodes have it for themselves';
+      return 'two nodes have it open exclusively';
     if (owner !== null && record.clean) return 'it has an owner and is clean';
-    if (importer !== null && !this.nodes.has(importer)) return `its importer ${importer} is no node`;
-    if (importer !== null && owner !== null && owner.node !== importer)
-      return 'it is owned by another node than its importer';
+    if (importer !== null && !this.nodes.has(importer)) return `its importer ${importer} is not a member`;
+    if (importer !== null && owner !== null && owner.node !== importer) return 'its owner is not its importer';
     if (acquired !== null && owner === null) return 'it was acquired and has no owner';
     if (acquired !== null && (acquired.generation < 1 || acquired.generation >= this.counters.nextGeneration))
-      return 'its generation was never given out';
+      return 'its generation was never allocated';
     if (zeroFromBytes !== null && zeroFromBytes !== record.sizeBytes)
-      return 'it grew before it was cleared beyond its end';
+      return 'it grew before its truncated blocks were dropped';
     if (
       kind === 'snapshot' &&
       (owner !== null || epoch !== 0 || importer !== null || zeroFromBytes !== null || record.hold !== null)
@@ -373,7 +371,7 @@ function holdersOf({ owner, importer }: VolumeRecord): string[] {
   return [owner?.node, importer].filter((node) => node != null);
 }
 
-/** Freezes a record and all inside it. */
+/** Freezes a record recursively. */
 function freeze<Value extends object>(value: Value): Value {
   if (Object.isFrozen(value)) return value;
   for (const inner of Object.values(value)) if (typeof inner === 'object' && inner !== null) freeze(inner);

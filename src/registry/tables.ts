@@ -1,7 +1,7 @@
 /**
- * Commands about the table that has the names of all files. It is owned as a volume is, by the same commands. What its
- * entries refer to is written by other processes than its owner, each under generations of its own: the owner has them
- * opened, and closed once nobody can tell it any more of what they name.
+ * Commands for the object index, which has the names of all stored objects. It is owned like a volume, through the same
+ * commands. Other processes write the data that its entries refer to, each in its own generations. The owner opens
+ * those generations, and closes them once no upload in them can still be committed.
  */
 import { z } from 'zod';
 import { type Epoch, MIN_BLOCK_BYTES, type VolumeId } from '../base/index.ts';
@@ -12,24 +12,24 @@ import { counter, epoch, generation, pageRef, type StoredVolume, time, volumeId,
 import type { State } from './state.ts';
 import { ACCOUNT_LABEL, addVolume, checkNew } from './volumes.ts';
 
-/** The level that brings them. */
+/** The feature level that introduces these commands. */
 const LEVEL = 3;
 /** From this level on, `cloneFile` with an empty account sets no label. */
 const NO_ACCOUNT_LEVEL = 4;
-/** No volume can have it. */
+/** Not a valid volume name, so it cannot collide with one. */
 export const TABLE_NAME = '/files';
-/** In one command. */
+/** Maximum number of generations opened by one command. */
 const MOST_OPENED = 1024;
 
 export const tableCommands = {
-  /** Answers with the one that is there, if there is one. */
+  /** Creates the object index, or returns the existing one. */
   createTable: command(
     { createdAt: time },
     volumeRecord,
     (state, { createdAt }) => {
       const id = state.idOfName(TABLE_NAME);
       if (id !== undefined) return volumeOf(state, id).record;
-      // A table may be among what is still to be adopted.
+      // An earlier object index may still be waiting for adoption.
       if (state.collection().suspended)
         throw refusal('unavailable', 'files are stored again when everything was adopted', 'archipelago gc adopt');
       checkTime(createdAt);
@@ -46,7 +46,7 @@ export const tableCommands = {
     LEVEL,
   ),
 
-  /** Generations for uploads, one for each at a time. */
+  /** Opens generations for uploads. Each is used by one upload at a time. */
   openUploads: command(
     { id: volumeId, epoch, count: counter },
     z.array(generation),
@@ -62,9 +62,9 @@ export const tableCommands = {
   ),
 
   /**
-   * A volume out of a file. Its map was made by the owner of the table under `generation`, and has blocks that the file
-   * had then. As long as that generation is open the table has them too, if only in a grave; so collection finds them
-   * there, or here.
+   * Creates a volume from a stored object. The owner of the object index built its map in `generation`, from the
+   * object's blocks at that time. While that generation is open, the index still refers to those blocks, at least from
+   * a tombstone, so GC reaches them through either the index or this volume.
    */
   cloneFile: command(
     {
@@ -102,7 +102,7 @@ export const tableCommands = {
     LEVEL,
   ),
 
-  /** A snapshot for one file, which has what another one has, and stays when that is removed. */
+  /** Creates a hidden copy of a snapshot to back one stored object. It outlives the original snapshot. */
   keepSnapshot: command(
     { id: volumeId, epoch, snapshotId: volumeId, createdAt: time },
     volumeRecord,
@@ -128,7 +128,7 @@ export const tableCommands = {
     LEVEL,
   ),
 
-  /** Removes snapshots whose files are gone. */
+  /** Removes hidden snapshots whose objects were deleted. */
   dropSnapshots: command(
     { id: volumeId, epoch, snapshots: z.array(volumeId) },
     z.array(volumeId),
@@ -142,8 +142,9 @@ export const tableCommands = {
   ),
 
   /**
-   * Removes those that owners before have had made and not named: of the ids from `from` up to `to`, which is not among
-   * them, or null for no end, all but `named`. An owner names none that was made before it.
+   * Removes hidden snapshots that earlier owners created but never referenced: those with ids in [`from`, `to`) that
+   * are not in `named`. A null `to` means no upper bound. An owner never adds a reference to a snapshot from an earlier
+   * epoch.
    */
   dropUnnamed: command(
     { id: volumeId, epoch, from: volumeId, to: volumeId.nullable(), named: z.array(volumeId) },
@@ -174,8 +175,7 @@ export const tableCommands = {
   ),
 
   /**
-   * The owner knows that the table will not come to name anything of these that it does not name now. Its own stays
-   * open.
+   * Closes generations to which the object index will gain no more references. The owner's own generation stays open.
    */
   closeGenerations: command(
     { id: volumeId, epoch, generations: z.array(generation) },
@@ -196,7 +196,7 @@ export const tableCommands = {
 
 export const keptName = (epoch: Epoch, id: VolumeId) => `${TABLE_NAME}/${epoch}/${id}`;
 
-/** The epoch of the table under which a snapshot was made for a file; null for all else. */
+/** Returns the object index epoch in which a hidden snapshot was created, or null for any other name. */
 export function keptUnder(name: string | undefined): number | null {
   const [, epoch] = /^\/files\/(\d+)\/\d+$/.exec(name ?? '') ?? [];
   return epoch === undefined ? null : Number(epoch);

@@ -1,4 +1,4 @@
-/** Commands about who may use files: users, each of an account. Also the clone that is made for an account. */
+/** Commands for the object gateway's users, each of which belongs to an account, and for cloning into an account. */
 import { z } from 'zod';
 import { command } from './command.ts';
 import { refusal, update, volumeOf } from './lookup.ts';
@@ -7,7 +7,7 @@ import { counter, type User, userRecord, volumeRecord } from './records.ts';
 import type { State } from './state.ts';
 import { ACCOUNT_LABEL, volumeCommands } from './volumes.ts';
 
-/** The level that brings them. */
+/** The feature level that introduces these commands. */
 const LEVEL = 3;
 export const ROTATION_LEVEL = 4;
 const KEY_HASH = /^[!-~]{1,255}$/;
@@ -16,7 +16,7 @@ const HEX_256 = /^[0-9a-f]{64}$/;
 const identity = { account: z.string(), name: z.string() };
 
 export const userCommands = {
-  /** `tokenSecret` counts for the first user of the cluster: all tokens are made with it. */
+  /** `tokenSecret` is used only with the cluster's first user. It signs all tokens from then on. */
   addUser: command(
     { user: userRecord, tokenSecret: z.string() },
     userRecord,
@@ -38,7 +38,7 @@ export const userCommands = {
     LEVEL,
   ),
 
-  /** What was given out before `changedAtMs` counts no more. */
+  /** Changes a user's key. Tokens issued before `changedAtMs` become invalid. */
   changeKey: command(
     { ...identity, keyHash: z.string(), changedAtMs: counter },
     userRecord,
@@ -64,7 +64,7 @@ export const userCommands = {
     ROTATION_LEVEL,
   ),
 
-  /** As `clone`, but the volume belongs to `account` from the start, never to the account of its snapshot. */
+  /** Like `clone`, but the volume belongs to `account` from the start, never to the account of its snapshot. */
   cloneForAccount: command(
     { ...volumeCommands.clone.fields, account: z.string() },
     volumeRecord,

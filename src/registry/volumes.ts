@@ -1,6 +1,6 @@
 /**
- * Commands about volumes and snapshots. Volumes are named by id where the sender has looked at one already, so that a
- * reused name is never hit by mistake.
+ * Commands for volumes and snapshots. They refer to an existing volume by id, so they never affect another volume that
+ * reuses its name.
  */
 import { z } from 'zod';
 import { type ArchipelagoError, type Epoch, volumeIdIn } from '../base/index.ts';
@@ -23,11 +23,11 @@ import {
 import type { State } from './state.ts';
 
 const FIRST_EPOCH = 0 as Epoch;
-/** The account in whose container `snapshots` a snapshot shows as a file. */
+/** The account whose `snapshots` container shows a snapshot as an object. */
 export const ACCOUNT_LABEL = 'archipelago/account';
 const ACCOUNT_LEVEL = 3;
 const name = z.string();
-/** What a size may be is a rule, so a wrong one is an answer. */
+/** Any number passes the schema. Valid sizes are a registry rule, so an invalid one gives an error result. */
 const size = z.number();
 
 export const volumeCommands = {
@@ -38,8 +38,8 @@ export const volumeCommands = {
       blockSizeBytes: size,
       labels,
       /**
-       * The node whose import makes the volume. A start of its processes voids it, even one that was applied before
-       * this command.
+       * The node that imports the volume. A restart of that node voids the import, even one applied before this
+       * command.
        */
       importer: z.strictObject({ node, livenessEpoch }).nullable(),
       createdAt: time,
@@ -51,7 +51,7 @@ export const volumeCommands = {
       checkLabels(labels);
       checkTime(createdAt);
       checkNew(state, name);
-      // The import's node may have restarted since: nothing would ever finish or remove the volume then.
+      // If the importing node has restarted since, nothing would ever finish or remove the volume.
       if (importer !== null) liveNode(state, importer.node, importer.livenessEpoch);
       return addVolume(state, {
         name,
@@ -73,7 +73,7 @@ export const volumeCommands = {
     return update(state, volume, { importer: null });
   }),
 
-  /** `sizeBytes` null: the snapshot's own size. */
+  /** A null `sizeBytes` means the size of the snapshot. */
   clone: command(
     { snapshotId: volumeId, name, sizeBytes: size.nullable(), createdAt: time },
     volumeRecord,
@@ -114,7 +114,7 @@ export const volumeCommands = {
     },
   ),
 
-  /** For a snapshot. The one before, if it was not used, will not be. */
+  /** Reserves a generation for a snapshot, replacing any unused reservation. */
   reserveGeneration: command({ id: volumeId, epoch }, generation, (state, { id, epoch }) => {
     const volume = ownedVolume(state, id, epoch);
     const generation = state.takeGeneration();
@@ -122,17 +122,17 @@ export const volumeCommands = {
     return generation;
   }),
 
-  /** The snapshot that the generation was reserved for will not come; one that comes all the same is refused. */
+  /** Cancels a reservation. A later snapshot with that generation is refused. */
   cancelReservation: command({ id: volumeId, epoch, generation }, volumeRecord, (state, { id, epoch, generation }) => {
     const volume = ownedVolume(state, id, epoch);
     if (pendingReservation(volume.record) !== generation) return volume.record;
-    // What it names stays open: the cut may have been made.
+    // The generation stays open, because the owner may already have passed the snapshot point.
     return update(state, volume, { reservation: null });
   }),
 
   /**
-   * `generation` was reserved for it, and names everything since its cut. Refused while `zeroFromBytes` is set: the
-   * owner clears it first, so that nothing beyond the end gets into the snapshot.
+   * Records a snapshot. `generation` was reserved for it and has all objects written since the snapshot point. Refused
+   * while `zeroFromBytes` is set: the owner must clear it first, so that no data past the end gets into the snapshot.
    */
   snapshot: command(
     { id: volumeId, epoch, generation, name, root: pageRef.nullable(), createdAt: time },
@@ -176,8 +176,8 @@ export const volumeCommands = {
   ),
 
   /**
-   * `epoch` is the last one given out: a volume without an owner is resized by this alone. Growing one whose
-   * `zeroFromBytes` is set is refused: the owner clears it first.
+   * `epoch` must be the volume's latest epoch. For a volume without an owner, this command is the whole resize. Growing
+   * is refused while `zeroFromBytes` is set: the owner must clear it first.
    */
   resize: command(
     { id: volumeId, epoch, sizeBytes: size, shrink: z.boolean() },
@@ -208,7 +208,7 @@ export const volumeCommands = {
   ),
 
   /**
-   * `zeroFromBytes` is the value whose blocks were dropped; after another shrink it is not the record's, and refused.
+   * `zeroFromBytes` is the offset from which the owner dropped blocks. Refused if another shrink has changed it since.
    */
   clearZeroFrom: command(
     { id: volumeId, epoch, zeroFromBytes: size },
@@ -226,9 +226,9 @@ export const volumeCommands = {
   ),
 
   /**
-   * The volume becomes what a snapshot of it is. Its map begins at that root, in a log of its own: so what a former
-   * owner still writes, or the log before says, is read by nobody, and collection finds it as that of a removed volume.
-   * Whoever comes from before is refused by the new epoch, and clients that nobody has seen are sent away.
+   * Rolls a volume back to one of its snapshots. The map restarts from the snapshot's root in a new log. The old log,
+   * including any late writes by a previous owner, is never read again, and GC treats it like that of a removed volume.
+   * The new epoch rejects stale requests, and any remaining clients are disconnected.
    */
   revert: command(
     { id: volumeId, epoch, snapshotId: volumeId },
@@ -292,7 +292,7 @@ export const volumeCommands = {
     },
   ),
 
-  /** `epoch` is the last one given out, owner or not. */
+  /** `epoch` must be the volume's latest epoch, whether or not it has an owner. */
   remove: command({ id: volumeId, epoch }, volumeRecord, (state, { id, epoch }) => {
     const { record } = volumeOf(state, id);
     if (epoch !== record.epoch) throw staleEpoch(record, epoch);
@@ -324,23 +324,23 @@ export function addVolume(state: State, volume: NewVolume): VolumeRecord {
   return state.putVolume({ record, acquired: null });
 }
 
-/** It is no disk, and found by its name. */
+/** Throws for the object index, which is not a disk and must keep its name. */
 function refuseTable({ kind, name }: VolumeRecord): void {
   if (kind === 'table') throw refusal('invalid-argument', `${quote(name)} has the names of files, and is no volume`);
 }
 
-/** Whose it is stays with clones and snapshots; other labels are of one volume. Before, all of them were. */
+/** Returns the labels that a clone or snapshot inherits: only the account, and none below `ACCOUNT_LEVEL`. */
 function inherited(state: State, { labels }: VolumeRecord): Record<string, string> {
   const account = state.level < ACCOUNT_LEVEL ? undefined : labels[ACCOUNT_LABEL];
   return account === undefined ? {} : { [ACCOUNT_LABEL]: account };
 }
 
-/** In key order, so that equal labels have equal bytes whatever order they were set in. */
+/** Sorts labels by key, so that equal label sets have equal bytes. */
 function sorted(labels: Readonly<Record<string, string>>): Record<string, string> {
   return Object.fromEntries(Object.entries(labels).sort(([a], [b]) => (a < b ? -1 : 1)));
 }
 
-/** `id:42` stands for a volume by its id, which no other may hide. */
+/** Checks the name for a new volume. The form `id:42` is reserved for referring to a volume by id. */
 export function checkNew(state: State, name: string): void {
   if (state.level >= 3 && volumeIdIn(name) !== null) {
     throw refusal(

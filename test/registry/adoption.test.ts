@@ -1,13 +1,10 @@
-/** Taking in what an earlier incarnation has left, from a copy of its registry. */
+/** Adoption of an earlier incarnation's volumes from a registry backup. */
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { NUMBERS } from '../../src/registry/recovery.ts';
 import { epoch, GIB, id, life, NOON, Story } from './story.ts';
 
-/**
- * Two volumes and a snapshot; the second volume and the snapshot were made after a copy, from which the cluster then
- * goes on.
- */
+/** Two volumes and a snapshot. The cluster recovers from a backup that predates the second volume and the snapshot. */
 function lost() {
   const [before, after] = [new Story(), new Story()];
   for (const story of [before, after]) {
@@ -33,7 +30,7 @@ function lost() {
   return { after, records, snapshot, made };
 }
 
-it('brings back what was made since, under the same ids, without an owner', () => {
+it('restores newer volumes with the same ids and no owner', () => {
   const { after, records, snapshot, made } = lost();
   for (const volume of records) after.do({ type: 'adopt', volume });
   expect(after.volume(id(1))).toMatchObject({ name: 'renamed', sizeBytes: 2 * GIB });
@@ -51,7 +48,7 @@ it('brings back what was made since, under the same ids, without an owner', () =
   expect(after.create('new').id).toBe(NUMBERS);
 });
 
-it('never shrinks a volume, and gives no name twice', () => {
+it('never shrinks a volume or assigns a name twice', () => {
   const { after, records } = lost();
   after.do({ type: 'resize', id: id(1), epoch: epoch(NUMBERS), sizeBytes: 3 * GIB, shrink: false });
   after.create('made');
@@ -60,14 +57,14 @@ it('never shrinks a volume, and gives no name twice', () => {
   after.refuse({ type: 'adopt', volume: records[1]! }, 'exists');
 });
 
-it('takes nothing of this incarnation, and no import that has not ended', () => {
+it('refuses volumes of this incarnation and unfinished imports', () => {
   const { after, records } = lost();
   const [, made] = records;
   after.refuse({ type: 'adopt', volume: { ...made!, id: id(NUMBERS) } }, 'invalid-argument', /no earlier incarnation/);
   after.refuse({ type: 'adopt', volume: { ...made!, importer: 'a' } }, 'invalid-argument', /import/);
 });
 
-it('ends with collection, which may remove what was left out', () => {
+it('ends by resuming GC, which may delete volumes that were not adopted', () => {
   const { after, records } = lost();
   after.do({ type: 'adopt', volume: records[0]! });
   expect(after.do({ type: 'endAdoption' })).toMatchObject({ wanted: 1, cycle: 0 });

@@ -1,4 +1,4 @@
-/** Random commands: any at all, and ones that a cluster might well propose, late and mistaken ones among them. */
+/** Generators of random commands: arbitrary ones, and plausible ones that include late and invalid proposals. */
 import fc from 'fast-check';
 import type { Command } from '../../src/registry/commands.ts';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
@@ -49,7 +49,7 @@ const anyRecord = shape({
   createdAt: text,
 });
 
-/** Any command that has the right types, most of them against the rules. */
+/** Any well-typed command. Most break a registry rule. */
 export const anyCommand = fc.oneof(
   shape({
     type: fc.constant('startNode'),
@@ -214,14 +214,14 @@ export const anyCommand = fc.oneof(
   }),
 ) as fc.Arbitrary<Command>;
 
-/** What somebody means to do, before it is known to what. The numbers choose among what there is. */
+/** A command without a target yet. The numbers select among the existing volumes and nodes. */
 export interface Intent {
   readonly type: Command['type'];
   readonly volume: number;
   readonly node: number;
   readonly name: number;
   readonly size: number;
-  /** Added to the epochs that are right: mostly 0. */
+  /** Offset added to the correct epochs, usually 0. */
   readonly epochError: number;
   readonly livenessError: number;
   readonly flag: boolean;
@@ -233,7 +233,7 @@ const mostlyZero = fc.oneof(
   { weight: 6, arbitrary: fc.constant(0) },
   { weight: 1, arbitrary: fc.constantFrom(-1, 1, -2) },
 );
-/** A removed node never comes back, so that too many removals leave nobody to do anything. */
+/** Removal is permanent, so too many removals would leave no node to run commands. */
 const TYPES: [Command['type'], number][] = [
   ['startNode', 4],
   ['create', 12],
@@ -301,18 +301,18 @@ export const intents: fc.Arbitrary<Intent[]> = fc.noBias(
       livenessError: mostlyZero,
       flag: fc.boolean(),
     }),
-    // Short ones get nowhere: an ownership, say, takes a node, a volume and an acquisition first.
+    // Short sequences reach few states: an ownership, for example, needs a node, a volume and an acquisition.
     { minLength: 20, maxLength: 80, size: 'max' },
   ),
 );
 
-/** The command that the intent comes to in the registry's present state. */
+/** Resolves an intent to a command against the registry's current state. */
 export function commandFor(intent: Intent, registry: Registry): Command {
   const { type, flag } = intent;
   const records = [...registry.records()].sort((a, b) => a.id - b.id);
-  // What few volumes are in the state for is not left to chance alone.
+  // Prefer a suitable volume for commands whose preconditions few volumes meet.
   const fit = records.find((record) => isFor(type, record));
-  // Now and then one that is not there.
+  // Occasionally pick one that does not exist.
   const target = fit ?? records[intent.volume % (records.length + 1)];
   const volume = target?.id ?? id(999);
   const held = { id: volume, epoch: epoch(Math.max(0, (target?.epoch ?? 0) + intent.epochError)) };
@@ -413,7 +413,7 @@ export function commandFor(intent: Intent, registry: Registry): Command {
     case 'disconnect':
       return { type, id: volume, client: flag ? '10.0.0.7' : null };
     case 'lock': {
-      // As often as not by the owner, since only then a broken lock has to be followed by more.
+      // Use the owner half of the time, because only then does a broken lock need further commands.
       const by = (flag ? target?.owner?.node : null) ?? node;
       return {
         type,
@@ -552,7 +552,7 @@ export function commandFor(intent: Intent, registry: Registry): Command {
   }
 }
 
-/** As a copy has it, of a volume that was in use. */
+/** The record of a volume in use, as a registry backup has it. */
 const adoptable: VolumeRecord = {
   id: id(1),
   name: 'v',

@@ -4,7 +4,7 @@ import { type Proposer, propose } from '../../src/registry/client.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import { creation, id } from './story.ts';
 
-/** A log of one node: what is proposed is applied at once. */
+/** A single-node log that applies each proposal immediately. */
 function logOf(registry: Registry): Proposer<{ timeoutMs: number }> & { options: unknown[] } {
   const options: unknown[] = [];
   return {
@@ -20,13 +20,13 @@ describe('propose', () => {
   it('resolves with the value of the command', async () => {
     const log = logOf(new Registry());
     expect(await propose(log, creation('disk'), { timeoutMs: 5 })).toMatchObject({ id: 1, name: 'disk' });
-    // The compiler knows each command's value.
+    // The result type of each command is inferred.
     const name: string = (await propose(log, { type: 'rename', id: id(1), name: 'disc' })).name;
     expect(name).toBe('disc');
     expect(log.options).toEqual([{ timeoutMs: 5 }]);
   });
 
-  it('rejects with the refusal, its hint included', async () => {
+  it('rejects with the error result, including its hint', async () => {
     const log = logOf(new Registry());
     await propose(log, creation('disk'));
     const refused = await propose(log, creation('disk')).catch((error: unknown) => error);
@@ -34,12 +34,12 @@ describe('propose', () => {
     expect(refused).toMatchObject({ code: 'exists', exitStatus: 4, hint: expect.stringContaining('another name') });
   });
 
-  it('passes on what goes wrong before the command is applied', async () => {
+  it('propagates errors that occur before the command is applied', async () => {
     const cut = new ArchipelagoError('timeout', 'no answer');
     await expect(propose({ propose: () => Promise.reject(cut) }, creation('disk'))).rejects.toBe(cut);
   });
 
-  it('does not propose what no node could decode', async () => {
+  it('does not propose a command that cannot be decoded', async () => {
     let proposed = 0;
     const log: Proposer = {
       propose: async () => {

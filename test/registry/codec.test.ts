@@ -22,7 +22,7 @@ const coded = (code: string, message = /./) =>
   expect.objectContaining({ code, message: expect.stringMatching(message) });
 
 describe('commands', () => {
-  it('look like this in the log; a change of these lines is a new version', () => {
+  it('have this exact encoding; any change needs a new format version', () => {
     const command: Command = { type: 'acquire', id: id(5), node: 'a', livenessEpoch: life(2), epoch: epoch(7) };
     expect(Buffer.from(encodeCommand(command)).toString('latin1')).toBe(
       '\u0001{"type":"acquire","id":5,"node":"a","livenessEpoch":2,"epoch":7}',
@@ -32,7 +32,7 @@ describe('commands', () => {
     );
   });
 
-  it('come back as they were, whatever order their keys had', () => {
+  it('round-trip regardless of key order', () => {
     fc.assert(
       fc.property(anyCommand, (command) => {
         const bytes = encodeCommand(command);
@@ -45,7 +45,7 @@ describe('commands', () => {
     );
   });
 
-  it('that no node could read are not encoded', () => {
+  it('are not encoded if they could not be decoded', () => {
     const bad: unknown[] = [
       creation('disk', { sizeBytes: Number.NaN }),
       creation('disk', { sizeBytes: Number.POSITIVE_INFINITY }),
@@ -63,7 +63,7 @@ describe('commands', () => {
     expect(() => encodeCommand(creation('x'.repeat(MAX_COMMAND_BYTES)))).toThrow(coded('invalid-argument', /too long/));
   });
 
-  it('have room for all that the rules allow', () => {
+  it('fit the size limit with the largest valid arguments', () => {
     // Quotes and backslashes take two bytes in JSON.
     const value = '"'.repeat(MAX_LABEL_VALUE_BYTES);
     const labels = Object.fromEntries(Array.from({ length: MAX_LABELS }, (_, i) => [`${i}`.padStart(63, 'k'), value]));
@@ -78,7 +78,7 @@ describe('commands', () => {
       version: '1',
     } as const;
     new Story().do(start);
-    // A relabelling of all names all keys twice: those to go and those to come.
+    // Replacing all labels lists the maximum number of keys twice: removed and added.
     const story = new Story();
     story.create('disk', { labels });
     const gone = Object.fromEntries(Object.keys(labels).map((key) => [key, null]));
@@ -103,8 +103,8 @@ describe('commands', () => {
   ];
   it.each(broken)('decoding %s: %s', (_, code, bytes) => expect(() => decodeCommand(bytes)).toThrow(coded(code)));
 
-  it('that decode have only values that the registry can answer', () => {
-    // A wrong value of the right type is refused by the rules, not by the codec: the log goes on.
+  it('that decode always get a result from the registry', () => {
+    // The rules, not the codec, reject an invalid value of the right type, so the node keeps applying the log.
     for (const sizeBytes of [-1, 0.5, 1e300]) new Story().refuse(creation('disk', { sizeBytes }), 'invalid-argument');
     new Story().refuse(creation('\ud800'), 'invalid-argument');
   });
@@ -114,7 +114,7 @@ describe('results', () => {
   const story = ownedDisk();
   const record = story.volume(id(1));
 
-  it('come back as they were', () => {
+  it('round-trip', () => {
     expect(decodeResult('rename', encodeResult('rename', { ok: record }, 1))).toEqual({ ok: record });
     const acquired = { ok: { record, generation: generation(4), clean: false } };
     expect(decodeResult('acquire', encodeResult('acquire', acquired, 1))).toEqual(acquired);
@@ -125,7 +125,7 @@ describe('results', () => {
     expect(decodeResult('startNode', encodeResult('startNode', refused, 1))).toEqual(refused);
   });
 
-  it('of another command, or broken, are refused', () => {
+  it('are rejected if malformed or of another command', () => {
     const bytes = encodeResult('rename', { ok: record }, 1);
     expect(() => decodeResult('acquire', bytes)).toThrow(coded('corrupt', /result of acquire/));
     expect(() => decodeResult('reserveGeneration', bytes)).toThrow(coded('corrupt'));
@@ -148,7 +148,7 @@ describe('stored entries', () => {
     expect(keys.toSorted()).toEqual(keys);
   });
 
-  it('come back as they were, in one order of keys', () => {
+  it('round-trip with a canonical key order', () => {
     const story = ownedDisk();
     const volume = { acquired: { clean: true, generation: generation(1) }, record: story.volume(id(1)) };
     const bytes = encodeEntry('volume', volume, 1);
@@ -160,7 +160,7 @@ describe('stored entries', () => {
     );
   });
 
-  it('are checked before they are written', () => {
+  it('are validated before they are written', () => {
     expect(() =>
       encodeEntry('counters', { nextVolumeId: Number.NaN as VolumeId, nextGeneration: generation(1) }, 1),
     ).toThrow(AssertionFailure);

@@ -1,4 +1,4 @@
-/** Cycles of collection as the registry has them, and which generations of a volume are open, as short stories. */
+/** GC cycles in the registry, and the open generations of a volume. */
 import { describe, expect, it } from 'vitest';
 import { pendingReservation } from '../../src/registry/generations.ts';
 import { epoch, generation, id, life, NOON, ownedDisk, Story } from './story.ts';
@@ -33,7 +33,7 @@ describe('the open generations of a volume', () => {
 });
 
 describe('a reservation', () => {
-  it('is pending until it is used, given back, replaced, or its owner is gone', () => {
+  it('is pending until it is used, cancelled or replaced, or the ownership ends', () => {
     const pending = (story: Story) => pendingReservation(story.volume(id(1)));
     const story = ownedDisk();
     expect(pending(story)).toBe(3);
@@ -56,7 +56,7 @@ describe('a reservation', () => {
   });
 });
 
-describe('a cycle', () => {
+describe('a GC cycle', () => {
   const begin = (story: Story, node: string) =>
     story.do({ type: 'beginCollection', node, livenessEpoch: story.lifeOf(node), startedAt: NOON });
   const finish = (
@@ -73,7 +73,7 @@ describe('a cycle', () => {
       error,
     }) as const;
 
-  it('learns what was given out before it, and adds to the totals at its end', () => {
+  it('gets the counters at its start and adds to the totals at its end', () => {
     const story = ownedDisk();
     expect(begin(story, 'a')).toEqual({ cycle: 1, nextGeneration: 4, nextVolumeId: 3 });
     expect(story.registry.collection().running).toEqual({ cycle: 1, node: 'a', livenessEpoch: 1, startedAt: NOON });
@@ -90,7 +90,7 @@ describe('a cycle', () => {
     expect(story.reload().collection()).toEqual(story.registry.collection());
   });
 
-  it('that another one has followed does not end that one', () => {
+  it('cannot finish once another cycle has started', () => {
     const story = ownedDisk();
     begin(story, 'a');
     begin(story, 'b');
@@ -100,7 +100,7 @@ describe('a cycle', () => {
     expect(story.registry.collection().totals.freedObjects).toBe(1);
   });
 
-  it('is begun only for processes that are there', () => {
+  it('starts only for a node’s current liveness epoch', () => {
     const story = ownedDisk();
     story.refuse({ type: 'beginCollection', node: 'a', livenessEpoch: life(7), startedAt: NOON }, 'stale-epoch');
     story.refuse({ type: 'beginCollection', node: 'x', livenessEpoch: life(1), startedAt: NOON }, 'stale-epoch');
@@ -110,13 +110,13 @@ describe('a cycle', () => {
     );
   });
 
-  it('is wanted after a removal or a request, until the next one is begun', () => {
+  it('is requested by a removal or explicitly, until the next cycle starts', () => {
     const story = ownedDisk();
     const collection = () => story.registry.collection();
     expect(story.do({ type: 'requestCollection' })).toBe(1);
     begin(story, 'a');
     expect(collection()).toMatchObject({ cycle: 1, wanted: 1 });
-    // The one that runs may have read the registry before.
+    // The running cycle may have read the registry before the removal.
     story.do({ type: 'remove', id: id(2), epoch: epoch(0) });
     expect(collection()).toMatchObject({ cycle: 1, wanted: 2 });
     expect(story.do({ type: 'requestCollection' })).toBe(2);

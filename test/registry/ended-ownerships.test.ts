@@ -1,11 +1,11 @@
-/** Ownerships that end without their owner: expiry, revocation, a store that failed. */
+/** Ownerships that end without a clean release: expiry, revocation and store failure. */
 import { describe, expect, it } from 'vitest';
 import { epoch, id, life, ownedDisk } from './story.ts';
 
 const expiry = { type: 'expireNode', node: 'a', livenessEpoch: life(1), term: 1 } as const;
 
 describe('expireNode', () => {
-  it('voids everything the node owns in one entry, for a takeover that fences', () => {
+  it('voids all ownerships of the node in one entry, so that the next owner fences', () => {
     const story = ownedDisk();
     story.create('second');
     story.acquire(id(3), 'a');
@@ -18,7 +18,7 @@ describe('expireNode', () => {
     expect(story.acquire(id(1), 'b')).toMatchObject({ clean: false, record: { epoch: 2 } });
   });
 
-  it('takes nothing from a node that has come back since', () => {
+  it('does not affect a node that has a newer liveness epoch', () => {
     const story = ownedDisk();
     story.startNode('a');
     story.acquire(id(1), 'a');
@@ -27,16 +27,16 @@ describe('expireNode', () => {
     story.refuse({ ...expiry, node: 'nobody' }, 'not-found');
   });
 
-  // A leader of term 1 waited, was deposed, and its proposal went on to the leader of term 2, which has renewed the
-  // lease meanwhile.
-  it('counts in an entry of the term that was waited in, and in no other', () => {
+  // The leader of term 1 waited and was deposed. Its proposal reached the leader of term 2, which has renewed the
+  // lease.
+  it('is valid only in an entry of the term in which the leader waited', () => {
     const story = ownedDisk();
     story.term = 2;
     story.refuse(expiry, 'stale-epoch', /term 1/);
     story.do({ ...expiry, term: 2 });
   });
 
-  it('is answered the same when it comes twice', () => {
+  it('is idempotent', () => {
     const story = ownedDisk();
     story.do(expiry);
     const events = story.events.length;
@@ -44,7 +44,7 @@ describe('expireNode', () => {
     expect(story.events.length).toBe(events);
   });
 
-  it('leaves what the node imports to its next start', () => {
+  it('leaves the node’s imports until its next start', () => {
     const story = ownedDisk();
     story.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
     story.acquire(id(3), 'a');
@@ -56,7 +56,7 @@ describe('expireNode', () => {
 });
 
 describe('an expired node', () => {
-  it('owns nothing and is given nothing until it has a new liveness epoch', () => {
+  it('owns and acquires nothing until it has a new liveness epoch', () => {
     const story = ownedDisk();
     story.do(expiry);
     const acquire = { type: 'acquire', id: id(1), node: 'a', livenessEpoch: life(1), epoch: epoch(1) } as const;
@@ -86,7 +86,7 @@ describe('an expired node', () => {
     expect(story.lifeOf('a')).toBe(2);
   });
 
-  it('comes back by a start as well', () => {
+  it('also becomes alive by restarting', () => {
     const story = ownedDisk();
     story.do(expiry);
     expect(story.startNode('a')).toBe(2);
@@ -95,7 +95,7 @@ describe('an expired node', () => {
 });
 
 describe('releaseUnclean', () => {
-  it('gives the volume up, and the next owner has to fence', () => {
+  it('releases the volume, and the next owner must fence', () => {
     const story = ownedDisk();
     story.do({ type: 'releaseUnclean', id: id(1), epoch: epoch(1) });
     expect(story.volume(id(1))).toMatchObject({ owner: null, clean: false });
@@ -112,7 +112,7 @@ describe('grant', () => {
   };
   const grant = { type: 'grant', id: id(1), epoch: epoch(1), term: 1 } as const;
 
-  it('ends the ownership of a broken lock, and of nothing else', () => {
+  it('ends only an ownership whose lock was broken', () => {
     const story = locked();
     story.refuse(grant, 'stale-epoch');
     story.do({ type: 'revoke', id: id(1), holder: 'a' });
@@ -123,7 +123,7 @@ describe('grant', () => {
     expect(story.volume(id(1))).toMatchObject({ owner: null, revoked: false, clean: false });
   });
 
-  it('is not needed where the owner has consented', () => {
+  it('is not needed if the owner has given up the volume', () => {
     const story = locked();
     story.do({ type: 'revoke', id: id(1), holder: 'a' });
     story.release(id(1));
@@ -132,7 +132,7 @@ describe('grant', () => {
     story.refuse(grant, 'stale-epoch');
   });
 
-  it('is not needed where the lock was held by another node than the owner', () => {
+  it('is not needed if the lock holder was not the owner', () => {
     const story = ownedDisk();
     story.do({ type: 'lock', id: id(1), node: 'b', livenessEpoch: life(1) });
     expect(story.do({ type: 'revoke', id: id(1), holder: 'b' })).toMatchObject({

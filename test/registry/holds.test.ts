@@ -1,4 +1,4 @@
-/** Open, close, lock and unlock: who keeps whom from what. */
+/** Open modes and locks, and the operations that each one excludes. */
 import { describe, expect, it } from 'vitest';
 import type { VolumeRecord } from '../../src/registry/records.ts';
 import { epoch, id, life, ownedDisk, type Story } from './story.ts';
@@ -17,13 +17,13 @@ const locking = (story: Story, node: string) =>
 const unlocking = (node: string) => ({ type: 'unlock', id: id(1), node }) as const;
 const revoking = (holder: string) => ({ type: 'revoke', id: id(1), holder }) as const;
 
-/** As `exclusive a`. */
+/** Formats the hold, for example as `exclusive a`. */
 function holdOf({ hold }: VolumeRecord): string {
   return hold === null ? '' : [hold.mode, ...hold.holders.map(({ node }) => node)].join(' ');
 }
 
 describe('open', () => {
-  it('is exclusive, and works a second time at the same node', () => {
+  it('is exclusive, and idempotent on the same node', () => {
     const story = disk();
     expect(holdOf(story.do(opening(story, 'b')))).toBe('exclusive b');
     expect(holdOf(story.do(opening(story, 'b')))).toBe('exclusive b');
@@ -31,7 +31,7 @@ describe('open', () => {
     story.refuse(opening(story, 'c', true), 'in-use', /exclusively/);
   });
 
-  it('goes from exclusive to shared and back in place, as long as nobody else has come', () => {
+  it('switches between exclusive and shared while no other node has the volume open', () => {
     const story = disk();
     story.do(opening(story, 'b'));
     expect(holdOf(story.do(opening(story, 'b', true)))).toBe('shared b');
@@ -51,7 +51,7 @@ describe('open', () => {
     expect(holdOf(story.do(opening(story, 'b')))).toBe('exclusive b');
   });
 
-  it("does not wait for a holder that has died or expired, and that one's open is still there until then", () => {
+  it('replaces a restarted or expired holder, whose hold stays on record until then', () => {
     for (const gone of ['restarted', 'expired'] as const) {
       const story = disk();
       story.do(opening(story, 'a'));
@@ -63,7 +63,7 @@ describe('open', () => {
     }
   });
 
-  it('is for volumes', () => {
+  it('is refused for snapshots', () => {
     const story = disk();
     story.refuse({ ...opening(story, 'a'), id: id(2) }, 'read-only');
     story.refuse({ ...opening(story, 'a'), id: id(9) }, 'not-found');
@@ -72,7 +72,7 @@ describe('open', () => {
 });
 
 describe('close', () => {
-  it('fails the second time, and where nothing was opened', () => {
+  it('fails if repeated or if the volume is not open', () => {
     const story = disk();
     story.refuse(closing('a'), 'conflict', /not open at node "a"/);
     story.do(opening(story, 'a'));
@@ -112,14 +112,14 @@ describe('lock', () => {
     story.do(unlocking('a'));
   });
 
-  it('lets the volume move to its holder', () => {
+  it('allows a handover to its holder', () => {
     const story = disk();
     story.do(locking(story, 'b'));
     expect(story.handOver(id(1), 'b').owner?.node).toBe('b');
     story.refuse({ type: 'handOver', id: id(1), epoch: epoch(2), to: 'c', toLivenessEpoch: life(1) }, 'in-use');
   });
 
-  it('waits until others have closed', () => {
+  it('is refused until other nodes have closed the volume', () => {
     const story = disk();
     story.do(opening(story, 'a', true));
     story.refuse(locking(story, 'b'), 'in-use', /open at node "a"/);
@@ -139,7 +139,7 @@ describe('revoke', () => {
     expect(story.do(opening(story, 'a'))).toMatchObject({ fenced: [] });
   });
 
-  it('breaks an exclusive open too, and no shared one', () => {
+  it('also breaks an exclusive open, but not a shared one', () => {
     const story = disk();
     story.do(opening(story, 'b'));
     story.refuse(revoking('a'), 'conflict');
@@ -148,18 +148,18 @@ describe('revoke', () => {
     story.refuse(revoking('c'), 'conflict');
   });
 
-  it('of a lock that another node has taken meanwhile leaves the owner to give the volume up as before', () => {
+  it('keeps the owner revoked when another node’s later lock is broken', () => {
     const story = disk();
     story.do(locking(story, 'a'));
     story.do(revoking('a'));
     story.do(locking(story, 'b'));
     expect(story.do(revoking('b'))).toMatchObject({ owner: { node: 'a' }, fenced: ['a', 'b'], revoked: true });
-    // A has no lease for it any more, so that nobody would serve it.
+    // Node a's lease no longer covers the volume, so no node would serve it.
     story.do({ type: 'grant', id: id(1), epoch: epoch(1), term: 1 });
     expect(story.acquire(id(1), 'c')).toMatchObject({ record: { owner: { node: 'c' }, revoked: false } });
   });
 
-  it('is over when the volume has changed hands', () => {
+  it('ends when the volume changes owner', () => {
     const story = disk();
     story.do(locking(story, 'a'));
     story.do(revoking('a'));
@@ -177,12 +177,12 @@ describe('openFirmly', () => {
     return story;
   }
 
-  it('needs the level that brings it', () => {
+  it('requires its feature level', () => {
     const story = disk();
     story.refuse(firmly(story, 'a', { sticky: true }), 'conflict', /needs feature level 3/);
   });
 
-  it('holds on through a restart and an expiry when it is sticky, also where its node opens again without', () => {
+  it('keeps a sticky hold across a restart, an expiry and a non-sticky reopen', () => {
     const story = upgraded();
     story.do(firmly(story, 'a', { sticky: true }));
     story.do({ type: 'expireNode', node: 'a', livenessEpoch: life(1), term: 1 });
@@ -196,7 +196,7 @@ describe('openFirmly', () => {
     expect(holdOf(story.do(opening(story, 'b')))).toBe('exclusive b');
   });
 
-  it('has the same number until its node has closed or lost the volume, and another one from then on', () => {
+  it('keeps its opening number until the node closes or loses the volume', () => {
     const story = upgraded();
     const numbers = ({ hold }: VolumeRecord) => hold?.holders.map(({ opening }) => opening);
     expect(numbers(story.do(opening(story, 'a')))).toEqual([undefined]);
@@ -210,7 +210,7 @@ describe('openFirmly', () => {
     expect(numbers(story.do(firmly(story, 'a', { force: true })))).toEqual([3]);
   });
 
-  it('is given up by revoke, shared or not, and the others go on', () => {
+  it('is released by revoke, even if shared, without affecting other holders', () => {
     const story = upgraded();
     story.do(firmly(story, 'b', { shared: true, sticky: true }));
     story.do(opening(story, 'c', true));
@@ -221,14 +221,14 @@ describe('openFirmly', () => {
     story.refuse(revoking('c'), 'conflict');
   });
 
-  it('is given up by the removal of its node', () => {
+  it('is released when its node is removed', () => {
     const story = upgraded();
     story.do(firmly(story, 'c', { sticky: true }));
     story.do({ type: 'removeNode', name: 'c', peerId: 'peerc', controlAddresses: [], force: false });
     expect(holdOf(story.volume(id(1)))).toBe('');
   });
 
-  it('takes the place of every hold by force, and fences who had it', () => {
+  it('replaces any hold by force and fences the previous holders', () => {
     for (const take of ['sticky', 'shared', 'locked'] as const) {
       const story = upgraded();
       if (take === 'locked') story.do(locking(story, 'a'));
@@ -244,7 +244,7 @@ describe('openFirmly', () => {
     }
   });
 
-  it('breaks nothing that it can share', () => {
+  it('does not break a hold that it can share', () => {
     const story = upgraded();
     story.do(opening(story, 'a', true));
     expect(story.do(firmly(story, 'b', { shared: true, force: true }))).toMatchObject({ fenced: [], revoked: false });

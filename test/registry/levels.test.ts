@@ -1,4 +1,4 @@
-/** The feature level: who may raise it, and what older programs make of what is written from then on. */
+/** The feature level: when it can be raised, and how older programs handle the data written afterwards. */
 import { describe, expect, it } from 'vitest';
 import { encodeCommand } from '../../src/registry/codec.ts';
 import { knowsLevel, LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
@@ -23,15 +23,15 @@ describe('a version', () => {
     ['0.2.0-rc.1', false],
     ['0.2', false],
     ['newest', false],
-  ])('%s knows level 2: %s', (version, knows) => expect(knowsLevel(version, 2)).toBe(knows));
+  ])('%s supports level 2: %s', (version, knows) => expect(knowsLevel(version, 2)).toBe(knows));
 
-  it('of each level knows it', () => {
+  it('that introduces a level supports it', () => {
     for (let level = 1; level <= LATEST_LEVEL; level++) expect(knowsLevel(versionOf(level), level)).toBe(true);
   });
 });
 
 describe('raising the level', () => {
-  it('waits for every member, also one that is down, and names it', () => {
+  it('is refused while any member is older, even one that is down, and names that member', () => {
     const story = clusterOf({ a: '0.2.0', b: '0.1.0', c: '0.1.0' });
     story.do({ type: 'expireNode', node: 'c', livenessEpoch: story.lifeOf('c'), term: 1 });
     story.refuse(raise, 'conflict', /needs version 0\.2\.0.*"b" \(0\.1\.0\), "c" \(0\.1\.0\)/);
@@ -46,7 +46,7 @@ describe('raising the level', () => {
     expect(story.do(raise), 'again').toBe(2);
   });
 
-  it('survives a restart, and is told to listeners', () => {
+  it('survives a restart and notifies listeners', () => {
     const story = clusterOf({ a: '0.2.0' });
     story.do(raise);
     expect(story.events.at(-1)).toEqual({ kind: 'level', level: 2 });
@@ -72,8 +72,8 @@ describe('raising the level', () => {
   });
 });
 
-describe('what is written', () => {
-  it('begins with the first version byte until the level is raised, and with the second from then on', () => {
+describe('the encoding', () => {
+  it('has version byte 1 until the level is raised, and 2 afterwards', () => {
     const story = clusterOf({ a: '0.2.0' });
     story.create('before');
     expect([...story.stored.values()].map(([version]) => version)).toEqual([...story.stored].map(() => 1));
@@ -89,7 +89,7 @@ describe('what is written', () => {
     expect([...story.reload().volumes()].map(({ name }) => name)).toEqual(['after', 'before']);
   });
 
-  it('is the same for commands that older programs know', () => {
+  it('is unchanged for commands that older programs support', () => {
     expect(encodeCommand(creation('disk'))[0]).toBe(1);
     expect(encodeCommand(raise)[0]).toBe(2);
     expect(encodeCommand({ type: 'rename', id: id(1), name: 'x' })[0]).toBe(1);

@@ -1,4 +1,4 @@
-/** What the registry knows of writes that a disk did not take. */
+/** The registry's record of lost writes. */
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { epoch, id, NOON, ownedDisk, type Story } from './story.ts';
@@ -14,7 +14,7 @@ function upgraded(): Story {
   return story;
 }
 
-it('is noted once for each owner, and stays when the owner goes, until a client was told', () => {
+it('is recorded once per owner and outlives the ownership until it is reported to a client', () => {
   const story = upgraded();
   const lostWrites = { epoch: 1, noticedAt: NOON, told: false };
   expect(story.do({ ...note, epoch: epoch(2) })).toMatchObject({ lostWrites });
@@ -22,7 +22,7 @@ it('is noted once for each owner, and stays when the owner goes, until a client 
   expect(story.acquire(id(1), 'b').record).toMatchObject({ lostWrites });
   story.do(told);
   expect(story.reload().byId(id(1))).toMatchObject({ lostWrites: { ...lostWrites, told: true } });
-  // Late, and twice.
+  // A late, duplicate report.
   story.do({ ...note, epoch: epoch(3), noticedAt: 'later' });
   expect(story.volume(id(1)).lostWrites).toEqual({ ...lostWrites, told: true });
   story.do({ ...note, epoch: epoch(3), lostEpoch: epoch(3) });
@@ -30,12 +30,12 @@ it('is noted once for each owner, and stays when the owner goes, until a client 
   expect(story.volume(id(1)).lostWrites).toEqual({ ...lostWrites, epoch: 3 });
 });
 
-it('is noted by the owner alone, and of nobody who comes later', () => {
+it('can be recorded only by the owner, and not for a future epoch', () => {
   const story = upgraded();
   story.refuse(note, 'stale-epoch');
   story.refuse({ ...note, epoch: epoch(2), lostEpoch: epoch(3) }, 'invalid-argument');
 });
 
-it('waits for the last node that does not know of it', () => {
+it('requires all nodes to support its feature level', () => {
   ownedDisk().refuse(note, 'conflict');
 });

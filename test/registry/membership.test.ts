@@ -1,7 +1,4 @@
-/**
- * Who may join, who has left for good, and what becomes of a removed node's volumes: each command and refusal as a
- * short story.
- */
+/** Membership commands and their errors: joining, removal, and the volumes of a removed node. */
 import { describe, expect, it } from 'vitest';
 import type { Command } from '../../src/registry/commands.ts';
 import { epoch, hashOf, id, life, ownedDisk, Story } from './story.ts';
@@ -36,7 +33,7 @@ function invited(): Story {
 }
 
 describe('invite', () => {
-  it('opens an invitation until its time; what has expired goes with the next one', () => {
+  it('opens an invitation until it expires, and drops expired ones', () => {
     const story = invited();
     expect(story.registry.openInvitations(EXPIRES_MS - 1)).toEqual([
       { id: 'first', secretHash: hashOf('first'), expiresAtMs: EXPIRES_MS },
@@ -48,7 +45,7 @@ describe('invite', () => {
     expect(story.reload().openInvitations(0)).toEqual(story.registry.openInvitations(0));
   });
 
-  it('is answered again the same, and refused for the id of another', () => {
+  it('is idempotent, and refuses the id of another invitation', () => {
     const story = invited();
     story.do(invitation('first'));
     expect(story.registry.openInvitations(0)).toHaveLength(1);
@@ -58,7 +55,7 @@ describe('invite', () => {
     );
   });
 
-  it('can be taken back, and then nobody joins with it', () => {
+  it('can be revoked, after which no node can join with it', () => {
     const story = new Story();
     story.startNode('a', { version: '0.3.0' });
     story.do({ type: 'raiseLevel', level: 3 });
@@ -69,7 +66,7 @@ describe('invite', () => {
     expect(story.reload().openInvitations(0)).toEqual([]);
   });
 
-  it('refuses what is malformed, over before it began, or too many', () => {
+  it('refuses malformed, already expired and too many invitations', () => {
     const story = new Story();
     story.refuse(invitation('a/b'), 'invalid-argument');
     story.refuse(
@@ -84,7 +81,7 @@ describe('invite', () => {
 });
 
 describe('redeem', () => {
-  it('makes a node that was never started, and uses the invitation up', () => {
+  it('adds a node that has never started, and consumes the invitation', () => {
     const story = invited();
     const node = {
       name: 'c',
@@ -102,10 +99,10 @@ describe('redeem', () => {
     story.refuse(joining('d'), 'forbidden', /was used/);
   });
 
-  it('is answered again the same to the same node, with its newest addresses, until that was started', () => {
+  it('is idempotent for the same node until it starts, and updates its addresses', () => {
     const story = invited();
     story.do(joining('c'));
-    // The reply was lost; the second attempt found other ports.
+    // The reply was lost, and the second attempt chose other ports.
     expect(story.do(joining('c', { controlAddresses: ['/dns4/c/tcp/9'] }))).toMatchObject({
       controlAddresses: ['/dns4/c/tcp/9'],
       livenessEpoch: 0,
@@ -123,7 +120,7 @@ describe('redeem', () => {
     story.do(joining('c', { nowMs: EXPIRES_MS - 1 }));
   });
 
-  it('refuses a name or an identity that somebody has, and leaves the invitation open', () => {
+  it('refuses a name or identity that is in use, and leaves the invitation open', () => {
     const story = invited();
     story.refuse(joining('a', { peerId: 'peerx' }), 'exists', /there is a node "a"/);
     story.refuse(joining('c', { peerId: 'peera' }), 'exists', /belongs to node "a"/);
@@ -131,7 +128,7 @@ describe('redeem', () => {
     expect(story.registry.openInvitations(0)).toHaveLength(1);
   });
 
-  it('never takes a removed name or identity back', () => {
+  it('never accepts a removed name or identity again', () => {
     const story = invited();
     story.startNode('c');
     story.do(removal('c'));
@@ -142,7 +139,7 @@ describe('redeem', () => {
 });
 
 describe('removeNode', () => {
-  it('takes a node out for good, and tells listeners', () => {
+  it('removes a node permanently and notifies listeners', () => {
     const story = ownedDisk();
     story.events.length = 0;
     expect(story.do(removal('b'))).toEqual({ name: 'b', peerId: 'peerb', controlAddresses: ['/dns4/b/tcp/1'] });
@@ -150,7 +147,7 @@ describe('removeNode', () => {
     expect(story.registry.nodes().map(({ name }) => name)).toEqual(['a']);
     expect([...story.stored.keys()].sort()).toEqual(['c', 'n/a', 'r/b', 'v/0000000000000001', 'v/0000000000000002']);
     expect(story.reload().removedNodes()).toEqual(story.registry.removedNodes());
-    // Its start was under way, or it begins again without knowing.
+    // Its start was in flight, or it restarts unaware of the removal.
     const start = {
       type: 'startNode',
       name: 'b',
@@ -164,7 +161,7 @@ describe('removeNode', () => {
     story.refuse({ type: 'acquire', id: id(1), node: 'b', livenessEpoch: life(1), epoch: epoch(1) }, 'not-found');
   });
 
-  it('is refused while the node holds a volume, even one that it got after it was drained', () => {
+  it('is refused while the node owns a volume, even one acquired after a drain', () => {
     const story = ownedDisk();
     story.refuse(removal('a'), 'in-use', /holds 1 volume$/);
     story.handOver(id(1), 'b');
@@ -172,7 +169,7 @@ describe('removeNode', () => {
     expect(story.volume(id(1))).toMatchObject({ owner: { node: 'b', epoch: 2 } });
   });
 
-  it('waits until a node that holds something has expired, with force too', () => {
+  it('is refused, even with force, until a node that owns volumes has expired', () => {
     const story = ownedDisk();
     story.refuse(removal('a', true), 'in-use', /its lease is not over/);
     story.do({ type: 'expireNode', node: 'a', livenessEpoch: life(1), term: 1 });
@@ -180,7 +177,7 @@ describe('removeNode', () => {
     expect(story.acquire(id(1), 'b')).toMatchObject({ clean: false, record: { epoch: 2 } });
   });
 
-  it('with force voids what an expired node held: no owner, not clean, its imports gone', () => {
+  it('with force leaves an expired node’s volumes unowned and unclean, and removes its imports', () => {
     const story = ownedDisk();
     story.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
     story.refuse(removal('a'), 'in-use', /holds 2 volumes/);
@@ -192,13 +189,13 @@ describe('removeNode', () => {
     expect(story.acquire(id(1), 'b')).toMatchObject({ clean: false, record: { epoch: 2 } });
   });
 
-  it('is answered the same again, whatever is asked the second time', () => {
+  it('is idempotent, whatever the arguments of the second call', () => {
     const story = ownedDisk();
     const removed = story.do(removal('b'));
     expect(story.do({ ...removal('b', true), peerId: 'other' })).toEqual(removed);
   });
 
-  it('takes out a first member that never started, as the sender knows it', () => {
+  it('removes a bootstrap member that never started, using the caller’s identity data', () => {
     const story = ownedDisk();
     const gone = {
       type: 'removeNode',
@@ -219,14 +216,14 @@ describe('removeNode', () => {
     story.refuse(start, 'removed');
   });
 
-  it('leaves the last node, and refuses names that are none', () => {
+  it('refuses the last node and invalid names', () => {
     const story = ownedDisk();
     story.do(removal('b'));
     story.refuse(removal('a', true), 'conflict', /the last one/);
     story.refuse(removal('b c'), 'invalid-argument');
   });
 
-  it('leaves no node twice: a state that has it both ways is corrupt', () => {
+  it('rejects as corrupt a state in which a node is both a member and removed', () => {
     const story = ownedDisk();
     const node = story.stored.get('n/b');
     story.do(removal('b'));

@@ -12,7 +12,7 @@ import {
 } from '../../src/registry/names.ts';
 import { KIB, MIB } from './story.ts';
 
-/** The message and hint of a refusal, or 'fine'. */
+/** Returns the error's message and hint, or 'fine'. */
 function verdict(check: () => void): string {
   try {
     check();
@@ -36,7 +36,7 @@ describe('a volume name', () => {
     ['100%', 'fine'],
     ['"quoted"', 'fine'],
     ['x'.repeat(255), 'fine'],
-    // 63 characters of four bytes each are 252 bytes; with three more it is full.
+    // 63 characters of four bytes each are 252 bytes. Three more bytes reach the limit.
     [`${'💾'.repeat(63)}xyz`, 'fine'],
     ['', 'empty'],
     ['a/b', 'has a "/"'],
@@ -52,7 +52,7 @@ describe('a volume name', () => {
   ];
   it.each(cases)('%j: %s', (name, expected) => expect(verdict(() => checkVolumeName(name))).toContain(expected));
 
-  it('is shown in messages without control characters, and shortened', () => {
+  it('is truncated and has its control characters escaped in messages', () => {
     expect(verdict(() => checkVolumeName('a\u001b[31m\u009b\u007f'))).toBe(
       String.raw`volume name "a\u001b[31m\u009b\u007f" has a control character`,
     );
@@ -97,7 +97,7 @@ describe('a size', () => {
     expect(verdict(() => checkSize(size, blockSize))).toContain(expected),
   );
 
-  it('comes with the size to use instead', () => {
+  it('is rejected with a suggested valid size', () => {
     expect(() => checkSize(1000, MIB)).toThrow(expect.objectContaining({ hint: 'the next larger multiple is 1024' }));
   });
 });
@@ -135,7 +135,7 @@ describe('labels', () => {
     expect(verdict(() => checkLabels({ [key]: value })) === 'fine').toBe(fine),
   );
 
-  it('are bounded in number', () => {
+  it('are limited in number', () => {
     const some = (count: number) => Object.fromEntries(Array.from({ length: count }, (_, i) => [`k${i}`, '']));
     expect(verdict(() => checkLabels(some(MAX_LABELS)))).toBe('fine');
     expect(verdict(() => checkLabels(some(MAX_LABELS + 1)))).toContain('too many');
@@ -143,8 +143,8 @@ describe('labels', () => {
   });
 });
 
-describe('a refusal', () => {
-  /** As nodes of the first release word it: a result is the same on all nodes, so these do not change. */
+describe('an error result', () => {
+  /** The wording of the first release. Results must be identical on all nodes, so these must not change. */
   const NAME = 'a name is 1 to 255 bytes of UTF-8 without "/" and control characters';
   const cases: [() => void, string, string][] = [
     [() => checkVolumeName(''), 'the volume name is empty', NAME],
@@ -189,7 +189,7 @@ describe('a refusal', () => {
     expect(check).toThrow(expect.objectContaining({ code: 'invalid-argument', message, hint }));
   });
 
-  it('does not depend on the version of Unicode: control characters are U+0000 to U+001F and U+007F to U+009F', () => {
+  it('treats U+0000-U+001F and U+007F-U+009F as control characters in any Unicode version', () => {
     const refused: number[] = [];
     for (let code = 0; code <= 0xffff; code++) {
       const isHalf = code >= 0xd800 && code < 0xe000;

@@ -1,7 +1,4 @@
-/**
- * Who owns a volume, under which epoch, and what an entry that commits late can no longer do: each command and refusal
- * as a short story.
- */
+/** Ownership commands and their errors: owners, epochs, and entries that commit late. */
 import { describe, expect, it } from 'vitest';
 import type { ErrorCode } from '../../src/base/index.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
@@ -11,7 +8,7 @@ import { epoch, GIB, generation, id, life, MIB, NOON, ownedDisk, Story } from '.
 const ROOT = { generation: generation(3), sequence: 7, checksum: 0xdead_beef, blocks: 256 };
 
 describe('startNode', () => {
-  it('counts the starts of a node, and takes over its new addresses and version', () => {
+  it('increments the liveness epoch and updates addresses and version', () => {
     const story = new Story();
     expect(story.startNode('a')).toBe(1);
     const start = {
@@ -35,14 +32,14 @@ describe('startNode', () => {
     expect(story.registry.nodes().map(({ name }) => name)).toEqual(['a', 'b']);
   });
 
-  it('voids what the node owned: no owner, the epoch kept, not clean; others keep theirs', () => {
+  it('leaves the node’s volumes unowned and unclean at the same epoch, and no others', () => {
     const story = ownedDisk();
     story.create('other');
     story.acquire(id(3), 'b');
     story.startNode('a');
     expect(story.volume(id(1))).toMatchObject({ owner: null, epoch: 1, clean: false });
     expect(story.volume(id(3))).toMatchObject({ owner: { node: 'b', epoch: 1 } });
-    // The next owner learns that it has to fence.
+    // The result shows the next owner that it must fence.
     expect(story.acquire(id(1), 'b')).toMatchObject({ clean: false, record: { epoch: 2 } });
   });
 
@@ -58,7 +55,7 @@ describe('startNode', () => {
     expect(story.create('half').id).toBe(6);
   });
 
-  it('refuses another identity under a known name, and the node keeps what it owns', () => {
+  it('refuses another identity under an existing name, and the node keeps its volumes', () => {
     const story = ownedDisk();
     const start = {
       type: 'startNode',
@@ -102,7 +99,7 @@ describe('import', () => {
     return story;
   }
 
-  it('is owned by its node only, until it is finished', () => {
+  it('can be owned only by the importing node until it is finished', () => {
     const story = importing();
     story.refuse(
       { type: 'acquire', id: id(3), node: 'b', livenessEpoch: life(1), epoch: epoch(0) },
@@ -127,7 +124,7 @@ describe('import', () => {
     expect(story.handOver(id(3), 'b').owner).toEqual({ node: 'b', epoch: 2 });
   });
 
-  it('stays when its node restarts after the end, and finishing twice is fine', () => {
+  it('survives a restart of its node once finished, and finishing is idempotent', () => {
     const story = importing();
     story.do({ type: 'finishImport', id: id(3) });
     story.events.length = 0;
@@ -143,7 +140,7 @@ describe('import', () => {
     story.refuse({ type: 'finishImport', id: id(3) }, 'not-found');
   });
 
-  it('can be removed before its end', () => {
+  it('can be removed before it is finished', () => {
     const story = importing();
     story.do({ type: 'remove', id: id(3), epoch: epoch(0) });
     expect(story.registry.byName('new')).toBeNull();
@@ -152,7 +149,7 @@ describe('import', () => {
 });
 
 describe('acquire', () => {
-  it('gives the next epoch and a naming generation of its own', () => {
+  it('allocates the next epoch and a new generation', () => {
     const story = ownedDisk();
     story.create('second');
     expect(story.acquire(id(3), 'b')).toMatchObject({
@@ -168,21 +165,21 @@ describe('acquire', () => {
     });
   });
 
-  it('answers the owner that asks again like the first time, whatever it did since', () => {
+  it('returns the original result when the owner retries, even after other commands', () => {
     const story = ownedDisk();
     story.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(1) });
     story.resize(id(1), 2 * GIB);
     const again = { type: 'acquire', id: id(1), node: 'a', livenessEpoch: life(1), epoch: epoch(0) } as const;
     expect(story.do(again)).toEqual({ record: story.volume(id(1)), generation: 1, clean: true });
     expect(story.volume(id(1)).epoch).toBe(1);
-    // Also at a replica that was made of stored entries, and the answer is not given to another node.
+    // The same holds on a replica loaded from stored entries. Another node does not get that result.
     expect(story.reload().apply(encodeCommand(again), 99, 1)).toEqual(
       story.registry.apply(encodeCommand(again), 99, 1),
     );
     story.refuse({ ...again, node: 'b' }, 'stale-epoch');
   });
 
-  it('is not answered again under a newer liveness epoch, or after a release, a handover or a handover back', () => {
+  it('is no retry in a newer liveness epoch, or after a release, a handover or a handover back', () => {
     const again = { type: 'acquire', id: id(1), node: 'a', livenessEpoch: life(1), epoch: epoch(0) } as const;
     const restarted = ownedDisk();
     restarted.startNode('a');
@@ -194,8 +191,7 @@ describe('acquire', () => {
     const handedOver = ownedDisk();
     handedOver.handOver(id(1), 'b');
     handedOver.refuse(again, 'stale-epoch');
-    // b got epoch 2 by the handover: that it asked for it, too, and late, does not make it an acquisition with a
-    // generation.
+    // b got epoch 2 through the handover. Its late `acquire` must not turn that into an acquisition with a generation.
     handedOver.refuse({ ...again, node: 'b', epoch: epoch(1) }, 'stale-epoch');
     handedOver.handOver(id(1), 'a');
     handedOver.refuse({ ...again, epoch: epoch(2) }, 'stale-epoch');
@@ -216,7 +212,7 @@ describe('acquire', () => {
     );
   });
 
-  it('refuses all but the last epoch of a volume without an owner', () => {
+  it('accepts only the latest epoch for a volume without an owner', () => {
     const story = ownedDisk();
     story.release(id(1));
     for (const stale of [0, 2, 3])
@@ -229,11 +225,11 @@ describe('acquire', () => {
 });
 
 describe('handOver', () => {
-  it('moves the volume to the target under the next epoch, not clean, without a new generation', () => {
+  it('moves the volume to the target in the next epoch, unclean and without a new generation', () => {
     const story = ownedDisk();
     expect(story.handOver(id(1), 'b')).toMatchObject({ owner: { node: 'b', epoch: 2 }, epoch: 2, clean: false });
     expect(story.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(2) })).toBe(4);
-    // A start of the old owner no longer touches it, one of the new owner does.
+    // A restart of the previous owner no longer affects the volume, but a restart of the new owner does.
     story.startNode('a');
     expect(story.volume(id(1)).owner?.node).toBe('b');
     story.startNode('b');
@@ -257,7 +253,7 @@ describe('handOver', () => {
   });
 });
 
-describe('commands that only the owner may give', () => {
+describe('owner-only commands', () => {
   const owners: Command[] = [
     { type: 'handOver', id: id(1), epoch: epoch(1), to: 'b', toLivenessEpoch: life(1) },
     { type: 'release', id: id(1), epoch: epoch(1) },
@@ -283,7 +279,7 @@ describe('commands that only the owner may give', () => {
     ownedDisk().do(command);
   });
 
-  it.each(owners)('$type: refused once the owner is gone, although the epoch is still the last one', (command) => {
+  it.each(owners)('$type: refused once the ownership has ended, even with the latest epoch', (command) => {
     const released = ownedDisk();
     released.release(id(1));
     released.refuse(command, 'stale-epoch', /no owner/);
@@ -292,23 +288,23 @@ describe('commands that only the owner may give', () => {
     restarted.refuse(command, 'stale-epoch');
   });
 
-  // Counterexample 'registry commands conditional on (owner, epoch)': a proposes, is cut off and loses its lease; b
-  // takes over, and only then the proposal commits. Applying it would cut a snapshot of b's volume at a's map, or take
+  // The reason why registry commands are conditional on (owner, epoch): a proposes, is partitioned and loses its lease.
+  // b takes over, and only then does the proposal commit. Applying it would snapshot b's volume with a's map, or take
   // the volume from b.
   it.each([...owners, ...epochs])(
-    '$type: proposed before a failover and committed after it, does nothing',
+    '$type: has no effect if proposed before a failover and committed after it',
     (command) => {
       const story = ownedDisk();
       story.startNode('a');
       story.acquire(id(1), 'b');
       story.refuse(command, 'stale-epoch', /owner b and epoch 2/);
-      // Nor when a owns it again: its map has been another one since.
+      // It is also refused when a owns the volume again, because the map has changed since.
       story.handOver(id(1), 'a');
       story.refuse(command, 'stale-epoch', /owner a and epoch 3/);
     },
   );
 
-  it.each([...owners, ...epochs])('$type: of a volume whose name was given away, meets nothing', (command) => {
+  it.each([...owners, ...epochs])('$type: does not affect another volume that reuses the name', (command) => {
     const story = ownedDisk();
     story.do({ type: 'remove', id: id(1), epoch: epoch(1) });
     story.create('disk');
@@ -321,7 +317,7 @@ describe('commands that only the owner may give', () => {
 });
 
 describe('release', () => {
-  it('leaves no owner, and a clean history for the next one', () => {
+  it('leaves the volume unowned and clean', () => {
     const story = ownedDisk();
     expect(story.release(id(1))).toMatchObject({ owner: null, epoch: 1, clean: true });
     expect(story.acquire(id(1), 'b').clean).toBe(true);
@@ -330,7 +326,7 @@ describe('release', () => {
 });
 
 describe('reserveGeneration', () => {
-  it('never gives the same generation twice, to whomever', () => {
+  it('never allocates the same generation twice', () => {
     const story = ownedDisk();
     story.create('second');
     const second = story.acquire(id(3), 'b');

@@ -1,8 +1,9 @@
 /**
- * What no sequence of commands may break. Verified after each command: names, ids, epochs, ownerships, generations and
- * snapshots follow the rules below; replicas agree byte for byte, one that has just loaded its state among them;
- * listeners can keep up. Not verified here: that each command does what it is for (the stories), and what Raft does
- * with the entries.
+ * Invariants that every command sequence must preserve, checked after each command. Names, ids, epochs, ownerships,
+ * generations and snapshots follow the rules below. Replicas are byte-identical, including one that has just loaded its
+ * state. Listeners can reconstruct the state from events.
+ *
+ * The effect of each command, and Raft's handling of the entries, are tested elsewhere.
  */
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -33,7 +34,7 @@ function volumesOf(registry: Registry): Volumes {
   return new Map(Array.from(registry.volumes(), (record) => [record.id, record]));
 }
 
-/** Watches one story and remembers what a single state cannot show. */
+/** Observes one command sequence and keeps the history that a single state does not show. */
 class Watch {
   private lastId = 0;
   private readonly given = new Set<number>();
@@ -42,7 +43,7 @@ class Watch {
   /** The liveness epoch under which each owner got its volume. */
   private readonly ownedUnder = new Map<VolumeId, number>();
   private readonly removedNames = new Set<string>();
-  /** What a listener alone makes of the events. */
+  /** The state as reconstructed from listener events alone. */
   private readonly mirror = new Map<VolumeId, VolumeRecord>();
 
   constructor(registry: Registry) {
@@ -110,7 +111,7 @@ class Watch {
         clean: true,
         openGenerations: [],
       });
-      // No volume gets the number of its log.
+      // No volume may get the id of this log.
       expect(is.reverted).toMatchObject({ logId: Math.max(this.lastId + 1, first), epoch: is.epoch });
       this.lastId = is.reverted!.logId;
       return;
@@ -121,7 +122,7 @@ class Watch {
       expect(is.owner.epoch).toBe(is.epoch);
       expect(is.clean).toBe(false);
       if (!gained) expect(is.owner).toEqual(was.owner);
-      // It has no lease for this ownership any more, and gets none.
+      // The owner has no lease for this ownership any more, and never gets one again.
       if (!gained && was.revoked) expect(is.revoked, 'who is to give a volume up is to until it has').toBe(true);
       const livenessEpoch = registry.node(is.owner.node)?.livenessEpoch ?? -1;
       if (gained) this.ownedUnder.set(is.id, livenessEpoch);
@@ -130,7 +131,7 @@ class Watch {
       if (gained && is.hold?.mode === 'locked') expect(is.hold.holders[0]?.node).toBe(is.owner.node);
     }
     if (is.zeroFromBytes !== null) expect(is.zeroFromBytes).toBeLessThanOrEqual(is.sizeBytes);
-    // What was cut off stays cut off until it is cleared.
+    // A truncated range stays truncated until its blocks are dropped.
     if (was.zeroFromBytes !== null && is.zeroFromBytes !== null)
       expect(is.zeroFromBytes).toBeLessThanOrEqual(was.zeroFromBytes);
     if (is.sizeBytes < was.sizeBytes) expect(is.zeroFromBytes).toBe(is.sizeBytes);
@@ -167,8 +168,8 @@ class Watch {
       }
       this.removedNames.add(command.name);
     }
-    // The end of an ownership closes no generation: what a paused owner still appends counts until the next one has
-    // taken the log over.
+    // The end of an ownership closes no generation: a paused owner's appends are valid until the next owner has taken
+    // the log over.
     for (const [id, { openGenerations }] of before) {
       const open = after.get(id)?.openGenerations ?? [];
       const closed = after.has(id) && openGenerations.some((generation) => !open.includes(generation));
@@ -179,7 +180,7 @@ class Watch {
         expect(after.get(id)?.owner).toEqual(record.owner?.node === command.node ? null : record.owner);
     }
     if (command.type === 'expireNode' || command.type === 'grant') expect(command.term).toBe(1);
-    // Only a release makes a history clean.
+    // Only a release makes a volume clean.
     for (const [id, record] of after)
       if (record.clean && before.get(id)?.clean === false) expect([command.type, target?.id]).toEqual(['release', id]);
     if (!['startNode', 'remove', 'removeNode'].includes(command.type))
@@ -192,7 +193,7 @@ class Watch {
   }
 }
 
-/** Where stories begin: in an empty registry most commands are refused. */
+/** Initial commands for each sequence, since an empty registry refuses most commands. */
 const SOMETHING_TO_DO: readonly Command[] = [
   ...['a', 'b'].map(
     (name) =>
@@ -210,7 +211,7 @@ const SOMETHING_TO_DO: readonly Command[] = [
 ];
 
 describe('any sequence of commands', () => {
-  it('keeps the rules, and all replicas equal', () => {
+  it('preserves the invariants and keeps all replicas equal', () => {
     const outcomes = new Map<string, number>();
     fc.assert(
       fc.property(intents, fc.integer({ min: 1, max: 20 }), (sequence, reloadEvery) => {
@@ -236,11 +237,10 @@ describe('any sequence of commands', () => {
       }),
       { numRuns: 150 },
     );
-    // The test is only worth something if the sequences get somewhere: every command succeeds, and the interesting
-    // refusals happen.
+    // Check coverage: every command must succeed at least once, and the interesting errors must occur.
     const seen = [...outcomes.keys()];
     const succeeded = seen.filter((outcome) => outcome.endsWith(' ok'));
-    // Of 30; the rarest few take a lucky row of others before them.
+    // Out of 30. The rarest few need an unlikely sequence of earlier commands.
     expect(succeeded.length).toBeGreaterThanOrEqual(27);
     expect(seen).toEqual(
       expect.arrayContaining([
@@ -254,7 +254,7 @@ describe('any sequence of commands', () => {
     );
   });
 
-  it('of whatever content is answered, and never throws', () => {
+  it('with arbitrary content returns results and never throws', () => {
     fc.assert(
       fc.property(fc.array(anyCommand, { maxLength: 30 }), (commands) => {
         const story = new Story();

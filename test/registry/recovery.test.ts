@@ -1,4 +1,4 @@
-/** Going on from a registry that lacks something, over a store that is newer. */
+/** Recovery from a stale registry over a newer store. */
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
 import { NUMBERS } from '../../src/registry/recovery.ts';
@@ -15,7 +15,7 @@ function copied(): Story {
   return story;
 }
 
-it('gives out nothing that the store may have', () => {
+it('allocates no number that the store may already use', () => {
   const story = copied();
   story.do({ type: 'recover', incarnation: 1 });
   for (const volume of [id(1), id(2)])
@@ -31,7 +31,7 @@ it('gives out nothing that the store may have', () => {
   expect([...story.reload().volumes()].map(({ name }) => name)).toEqual(['left', 'new', 'owned']);
 });
 
-it('has numbers of its own in each incarnation, also from the same copy', () => {
+it('uses a separate number range in each incarnation, even from the same backup', () => {
   const ids = [1, 2].map((incarnation) => {
     const story = copied();
     story.do({ type: 'recover', incarnation });
@@ -40,7 +40,7 @@ it('has numbers of its own in each incarnation, also from the same copy', () => 
   expect(ids).toEqual([NUMBERS, 2 * NUMBERS]);
 });
 
-it('collects nothing, since it would remove what it does not know', () => {
+it('suspends GC, which would delete the data of unregistered volumes', () => {
   const story = copied();
   story.do({ type: 'recover', incarnation: 1 });
   story.refuse(
@@ -50,7 +50,7 @@ it('collects nothing, since it would remove what it does not know', () => {
   );
 });
 
-it('drops nothing beyond an end that a volume had before', () => {
+it('does not drop data past an earlier end of a volume', () => {
   const story = copied();
   story.do({ type: 'resize', id: id(1), epoch: story.volume(id(1)).epoch, sizeBytes: MIB, shrink: true });
   expect(story.volume(id(1)).zeroFromBytes).toBe(MIB);

@@ -1,6 +1,4 @@
-/**
- * What the registry answers and tells, what it loads, and what stops it. Its commands are in the files beside this one.
- */
+/** The registry's queries, events, loading and fatal errors. The other files in this directory test its commands. */
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, AssertionFailure, type ErrorCode } from '../../src/base/index.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
@@ -9,7 +7,7 @@ import { Registry } from '../../src/registry/registry.ts';
 import { creation, epoch, GIB, id, life, MIB, ownedDisk, Story, snapshotOf } from './story.ts';
 
 describe('queries', () => {
-  it('lists in order of names, volumes and snapshots together, also while names come and go', () => {
+  it('lists volumes and snapshots together in name order, also during additions and removals', () => {
     const story = ownedDisk();
     story.create('zebra');
     story.create('Älg');
@@ -31,7 +29,7 @@ describe('queries', () => {
     expect(names()).toEqual(['base', 'zebra', 'Älg']);
   });
 
-  it('hands out records that nobody can change', () => {
+  it('returns immutable records', () => {
     const story = ownedDisk();
     const [node] = story.registry.nodes() as [NodeRecord, NodeRecord];
     const record = story.registry.byName('disk') as {
@@ -45,7 +43,7 @@ describe('queries', () => {
     expect(() => (node.dataAddresses as string[]).push('x')).toThrow(TypeError);
   });
 
-  it('tells listeners what has changed, once queries show it', () => {
+  it('notifies listeners of a change once queries reflect it', () => {
     const story = ownedDisk();
     story.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
     story.events.length = 0;
@@ -68,7 +66,7 @@ describe('queries', () => {
     expect(story.events.at(-1)).toMatchObject({ kind: 'volume', volume: { name: 'more' }, previous: null });
   });
 
-  it('stops a listener that wants to apply', () => {
+  it('throws if a listener applies a command', () => {
     const registry = new Registry();
     registry.onChange(() => registry.apply(encodeCommand(creation('b')), 2, 1));
     expect(() => registry.apply(encodeCommand(creation('a')), 1, 1)).toThrow(AssertionFailure);
@@ -78,7 +76,7 @@ describe('queries', () => {
 describe('load', () => {
   const entriesOf = (story: Story) => Array.from(story.stored, ([key, value]) => ({ key, value }));
 
-  it('replaces everything, and tells listeners to look again', () => {
+  it('replaces all state and sends listeners a reset', () => {
     const story = ownedDisk();
     const other = new Story();
     other.create('old');
@@ -123,59 +121,59 @@ describe('load', () => {
     [
       'a volume under the key of another',
       'corrupt',
-      'belongs to "v/0000000000000001"',
+      'belongs to key "v/0000000000000001"',
       (stored) => stored.set(BASE, stored.get(DISK) ?? Buffer.of()),
     ],
     [
       'a node under the key of another',
       'corrupt',
-      'belongs to "n/a"',
+      'belongs to key "n/a"',
       (stored) => stored.set('n/b', stored.get('n/a') ?? Buffer.of()),
     ],
-    ['no counters', 'corrupt', 'its id was never given out', (stored) => stored.delete('c')],
-    ['no node of an owner', 'corrupt', 'its owner a is no node', (stored) => stored.delete('n/a')],
+    ['no counters', 'corrupt', 'its id was never allocated', (stored) => stored.delete('c')],
+    ['no node of an owner', 'corrupt', 'its owner a is not a member', (stored) => stored.delete('n/a')],
   ];
-  it.each(unreadable)('refuses %s, and keeps what was there', (_, code, message, harm) => {
+  it.each(unreadable)('refuses %s and keeps the previous state', (_, code, message, harm) => {
     const story = ownedDisk();
     harm(story.stored);
     expectRefused(story, code, message);
   });
 
-  // Each changes one thing of `disk`, owned by a under epoch 1, or of its snapshot `base`.
+  // Each case changes one field of `disk`, which a owns in epoch 1, or of its snapshot `base`.
   const contradictions: [string, string, object][] = [
-    ["its name is volume 1's", BASE, { name: 'disk' }],
-    ['its owner has epoch 1, and 7 was the last one', DISK, { epoch: 7 }],
+    ['its name belongs to volume 1', BASE, { name: 'disk' }],
+    ['its owner has epoch 1, but the latest epoch is 7', DISK, { epoch: 7 }],
     ['it has an owner and is clean', DISK, { clean: true }],
-    ['its importer x is no node', DISK, { importer: 'x' }],
-    ['it is owned by another node than its importer', DISK, { importer: 'b' }],
+    ['its importer x is not a member', DISK, { importer: 'x' }],
+    ['its owner is not its importer', DISK, { importer: 'b' }],
     ['it was acquired and has no owner', DISK, { owner: null }],
-    ['it grew before it was cleared beyond its end', DISK, { zeroFromBytes: MIB }],
+    ['it grew before its truncated blocks were dropped', DISK, { zeroFromBytes: MIB }],
     ['it has an owner and no open generation', DISK, { openGenerations: [] }],
-    ['an open generation was never given out', DISK, { openGenerations: [3, 4] }],
+    ['an open generation was never allocated', DISK, { openGenerations: [3, 4] }],
     ['its open generations are out of order', DISK, { openGenerations: [3, 2] }],
-    ['it was left clean, and a generation is open', BASE, { openGenerations: [1] }],
-    ['a generation is reserved and not open', DISK, { openGenerations: [2] }],
+    ['it is clean but has an open generation', BASE, { openGenerations: [1] }],
+    ['a generation is reserved but not open', DISK, { openGenerations: [2] }],
     ['it is a snapshot and was owned', BASE, { epoch: 1 }],
     ['it is a snapshot and was owned', BASE, { importer: 'a' }],
     ['it is a snapshot and was owned', BASE, { zeroFromBytes: GIB }],
     ['it is a snapshot and was owned', BASE, { epoch: 1, clean: false, owner: { node: 'a', epoch: 1 } }],
   ];
-  it.each(contradictions)('refuses what contradicts itself: %s', (message, key, fields) => {
+  it.each(contradictions)('refuses an inconsistent state: %s', (message, key, fields) => {
     const story = ownedDisk();
     const { record, acquired } = JSON.parse(Buffer.from(story.stored.get(key) ?? []).toString('utf8', 1));
     story.stored.set(key, json({ record: { ...record, ...fields }, acquired }));
     expectRefused(story, 'corrupt', message);
   });
 
-  it('refuses counters that are behind: they would give out a number again', () => {
+  it('refuses stale counters, which would allocate a number twice', () => {
     const story = ownedDisk();
     story.stored.set('c', json({ nextVolumeId: 2, nextGeneration: 4 }));
-    expectRefused(story, 'corrupt', 'volume 2: its id was never given out');
+    expectRefused(story, 'corrupt', 'volume 2: its id was never allocated');
     story.stored.set('c', json({ nextVolumeId: 3, nextGeneration: 1 }));
-    expectRefused(story, 'corrupt', 'volume 1: its generation was never given out');
+    expectRefused(story, 'corrupt', 'volume 1: its generation was never allocated');
   });
 
-  it('refuses an entry that comes twice', () => {
+  it('refuses a duplicate entry', () => {
     const story = ownedDisk();
     const entries = entriesOf(story);
     expect(() => story.registry.load([...entries, ...entries])).toThrow(

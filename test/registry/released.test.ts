@@ -1,6 +1,6 @@
 /**
- * Until the level is raised, this version and those before it apply every entry alike, byte for byte: else their states
- * would drift apart.
+ * Until the level is raised, this version and earlier ones must apply every entry with byte-identical results.
+ * Otherwise their states would diverge.
  */
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -17,7 +17,7 @@ const LOGS = 200;
 
 const base64 = (command: Command) => Buffer.from(encodeCommand(command)).toString('base64');
 
-/** What a cluster of the level might propose, with anything at all in between. */
+/** Plausible commands for a cluster at this level, mixed with arbitrary ones. */
 function logOf(level: number, meant: readonly Intent[], strange: readonly Command[]): string[] {
   const registry = new Registry();
   const log: string[] = [];
@@ -38,7 +38,7 @@ it.each([
   { level: 1, module: 'src/mapper/registry/registry.ts' },
   { level: 2, module: 'src/registry/registry.ts' },
   { level: 3, module: 'src/registry/registry.ts' },
-] as const)('random logs of level $level leave equal answers and states', async ({ level, module }) => {
+] as const)('random logs at level $level produce equal results and states', async ({ level, module }) => {
   const earlier = join(await earlierVersion(level), module);
   const logs = fc
     .sample(fc.tuple(intents, fc.array(anyCommand, { maxLength: 30 })), { numRuns: LOGS })

@@ -1,7 +1,4 @@
-/**
- * A small vocabulary for tests of the registry: commands go in as bytes, as Raft would apply them, and come back as
- * values or refusals.
- */
+/** A test harness for the registry. Commands go in as bytes, as Raft would apply them, and return values or errors. */
 import { createHash } from 'node:crypto';
 import { expect } from 'vitest';
 import type { Epoch, ErrorCode, Generation, LivenessEpoch, VolumeId } from '../../src/base/index.ts';
@@ -16,7 +13,7 @@ export const MIB = 1024 * KIB;
 export const GIB = 1024 * MIB;
 export const NOON = '2026-01-31T12:00:00.000Z';
 
-/** A hash as an invitation's secret has it. */
+/** A valid hash for an invitation secret. */
 export const hashOf = (text: string) => createHash('sha256').update(text).digest('hex');
 
 export const id = (value: number) => value as VolumeId;
@@ -28,11 +25,11 @@ type CommandOf<Type extends Command['type']> = Extract<Command, { type: Type }>;
 
 export class Story {
   readonly registry = new Registry();
-  /** What Raft's storage would hold. */
+  /** The entries that Raft's storage would hold. */
   readonly stored = new Map<string, Uint8Array>();
   readonly events: RegistryChange[] = [];
   private index = 0;
-  /** Of the entries that come. */
+  /** The term of subsequent entries. */
   term = 1;
 
   constructor() {
@@ -51,7 +48,7 @@ export class Story {
     return decoded;
   }
 
-  /** Applies a command that has to succeed. */
+  /** Applies a command that must succeed. */
   do<Type extends Command['type']>(command: CommandOf<Type>): CommandValues[Type] {
     const result = this.apply<Type>(command);
     if ('error' in result)
@@ -59,7 +56,7 @@ export class Story {
     return result.ok;
   }
 
-  /** Applies a command that has to be refused, with this code and nothing changed. */
+  /** Applies a command that must fail with this code and change nothing. */
   refuse(command: Command, code: ErrorCode, message?: RegExp): void {
     const before = snapshotOf(this.registry);
     const result = this.apply(command);
@@ -83,7 +80,7 @@ export class Story {
     return this.do(creation(name, fields));
   }
 
-  /** What a node does that looked at the record just now. */
+  /** Acquires the volume with the epoch from its current record. */
   acquire(volume: VolumeId, node: string): CommandValues['acquire'] {
     return this.do({
       type: 'acquire',
@@ -131,7 +128,7 @@ export class Story {
     return this.registry.node(node)?.livenessEpoch ?? life(0);
   }
 
-  /** Another registry, made of what this one has stored. */
+  /** Returns a new registry loaded from this one's stored entries. */
   reload(): Registry {
     const registry = new Registry();
     registry.load(Array.from(this.stored, ([key, value]) => ({ key, value })).reverse());
@@ -152,7 +149,7 @@ export function creation(name: string, fields: Partial<CommandOf<'create'>> = {}
   };
 }
 
-/** All that queries can see. */
+/** Returns all state that is visible to queries. */
 export function snapshotOf(registry: Registry): unknown {
   const volumes = [...registry.volumes()];
   const nodes = registry.nodes();
@@ -175,13 +172,14 @@ export function snapshotOf(registry: Registry): unknown {
   );
 }
 
-/** A registry that has loaded its state has it in another order. */
+/** A reloaded registry has these in a different order. */
 function sortedBy<Key extends string>(values: readonly { readonly [K in Key]: string }[], key: Key): unknown[] {
   return [...values].sort((a, b) => (a[key] < b[key] ? -1 : 1));
 }
 
 /**
- * Nodes a and b; volume 1 `disk`, owned by a under epoch 1; snapshot 2 `base` of it; generation 3 reserved for another.
+ * Sets up nodes a and b, volume 1 `disk` owned by a in epoch 1, its snapshot 2 `base`, and generation 3 reserved for
+ * another snapshot.
  */
 export function ownedDisk(): Story {
   const story = new Story();

@@ -1,4 +1,4 @@
-/** The commands about the table of files, as short stories. */
+/** Commands for the object index. */
 import { describe, expect, it } from 'vitest';
 import { epoch, GIB, generation, id, MIB, NOON, Story } from './story.ts';
 
@@ -13,7 +13,7 @@ function owned(): Story {
   return story;
 }
 
-describe('a volume out of a file', () => {
+describe('a volume cloned from an object', () => {
   const clone = {
     type: 'cloneFile',
     root: ROOT,
@@ -24,7 +24,7 @@ describe('a volume out of a file', () => {
     createdAt: NOON,
   } as const;
 
-  it('begins with the map, and is of the account', () => {
+  it('starts from the given map and belongs to the account', () => {
     const story = owned();
     const [first, second] = story.do({ type: 'openUploads', id: id(1), epoch: epoch(1), count: 2 });
     const made = story.do({ ...clone, generation: second! });
@@ -41,7 +41,7 @@ describe('a volume out of a file', () => {
     expect(story.do({ ...clone, generation: first!, name: 'empty', root: null }).root).toBeNull();
   });
 
-  it('is refused once the generation of its map is closed, whoever owns the files by then', () => {
+  it('is refused once its map’s generation is closed, even under a new index owner', () => {
     const story = owned();
     const [closed, open] = story.do({ type: 'openUploads', id: id(1), epoch: epoch(1), count: 2 });
     story.do({ type: 'closeGenerations', id: id(1), epoch: epoch(1), generations: [closed!] });
@@ -50,7 +50,7 @@ describe('a volume out of a file', () => {
     expect(story.do({ ...clone, generation: open! })).toMatchObject({ name: 'vm' });
   });
 
-  it('is refused where no files are stored', () => {
+  it('is refused if there is no object index', () => {
     const story = new Story();
     story.startNode('a');
     for (const level of [2, 3]) story.do({ type: 'raiseLevel', level });
@@ -58,8 +58,8 @@ describe('a volume out of a file', () => {
   });
 });
 
-describe('a snapshot that is kept for a file', () => {
-  it('has what another one has, is seen by nobody, and stays when that is removed', () => {
+describe('a snapshot that backs an object', () => {
+  it('is a hidden copy of another snapshot and outlives it', () => {
     const story = owned();
     const disk = story.create('disk');
     story.acquire(disk.id, 'b');
@@ -90,7 +90,7 @@ describe('a snapshot that is kept for a file', () => {
     story.refuse({ ...keep, snapshotId: disk.id }, 'invalid-argument', /no snapshot/);
     story.refuse({ ...keep, epoch: epoch(2) }, 'stale-epoch');
 
-    // Only the next owner knows that nothing will name the second.
+    // Only the next owner can establish that the second will never be referenced.
     const drop = { type: 'dropUnnamed', id: id(1), epoch: epoch(1), from: id(0), to: null, named: [first.id] } as const;
     expect(story.do(drop)).toEqual([]);
     story.release(id(1));

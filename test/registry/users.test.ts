@@ -1,4 +1,4 @@
-/** Who may use files: each command and refusal as a short story. */
+/** Commands for the object gateway's users, and their errors. */
 import { expect, it } from 'vitest';
 import { hashOf, Story } from './story.ts';
 
@@ -13,7 +13,7 @@ function atLevel3(): Story {
   return story;
 }
 
-it('adds users, and keeps the secret that came with the first one', () => {
+it('adds users and keeps the token secret from the first one', () => {
   const story = atLevel3();
   expect(story.registry.tokenSecret).toBeNull();
   expect(story.do(adding())).toEqual(anna);
@@ -31,7 +31,7 @@ it('adds users, and keeps the secret that came with the first one', () => {
   expect(again.tokenSecret).toBe(hashOf('first'));
 });
 
-it('changes a key, and takes a user away', () => {
+it('changes a key and removes a user', () => {
   const story = atLevel3();
   story.do(adding());
   story.do({ type: 'changeKey', account: 'demo', name: 'anna', keyHash: 'hash-2', changedAtMs: 2000 });
@@ -42,7 +42,7 @@ it('changes a key, and takes a user away', () => {
   expect(story.registry.tokenSecret, 'tokens of others go on').toBe(hashOf('first'));
 });
 
-it('refuses what is there, what is not, and what is no name', () => {
+it('refuses duplicate users, unknown users and invalid names', () => {
   const story = atLevel3();
   story.do(adding());
   story.refuse(adding({ keyHash: 'other' }), 'exists', /user "anna" in account "demo"/);

@@ -1,4 +1,4 @@
-/** The commands that make, change and remove volumes and snapshots, each with its refusals, as short stories. */
+/** Commands that create, change and remove volumes and snapshots, and their errors. */
 import { describe, expect, it } from 'vitest';
 import type { ErrorCode } from '../../src/base/index.ts';
 import { MAX_LABELS } from '../../src/registry/names.ts';
@@ -14,7 +14,7 @@ describe('revert', () => {
     return made;
   };
 
-  it('makes a volume what its snapshot is, with a log of its own, and sends away who may still be attached', () => {
+  it('rolls a volume back to its snapshot in a new log, and disconnects remaining clients', () => {
     const made = story();
     const lost = { type: 'noteLoss', id: id(1), epoch: epoch(1), lostEpoch: epoch(1), noticedAt: NOON } as const;
     made.do(lost);
@@ -42,7 +42,7 @@ describe('revert', () => {
     expect(made.create('next').id, 'the number of the log is taken').toBe(4);
   });
 
-  it('refuses what is no snapshot of it, a locked volume, and a removed snapshot', () => {
+  it('refuses anything but its own snapshots, a locked volume, and a removed snapshot', () => {
     const made = story();
     made.release(id(1));
     const other = made.create('other');
@@ -58,7 +58,7 @@ describe('revert', () => {
 });
 
 describe('create', () => {
-  it('makes a volume that nobody owns yet', () => {
+  it('creates a volume without an owner', () => {
     const story = new Story();
     expect(story.create('disk', { labels: { b: '2', a: '1' } })).toEqual({
       id: 1,
@@ -84,7 +84,7 @@ describe('create', () => {
     expect(story.registry.byName('disk')).toBe(story.registry.byId(id(1)));
   });
 
-  it('refuses a taken name: a volume, a snapshot, or an import that nobody sees yet', () => {
+  it('refuses a name in use by a volume, a snapshot or an unfinished import', () => {
     const story = ownedDisk();
     story.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
     story.refuse(creation('disk'), 'exists', /taken by a volume/);
@@ -92,7 +92,7 @@ describe('create', () => {
     story.refuse(creation('half'), 'exists', /importing/);
   });
 
-  it('keeps names like id:7 for the volume with that id, from level 3 on', () => {
+  it('reserves names like id:7 for the volume with that id, from level 3 on', () => {
     const story = ownedDisk();
     const early = story.create('id:1');
     expect(story.registry.byName('id:1'), 'one that has the name is found by it').toEqual(early);
@@ -122,7 +122,7 @@ describe('create', () => {
   ];
   it.each(bad)('refuses %s', (_, fields) => new Story().refuse(creation('disk', fields), 'invalid-argument'));
 
-  it('refuses an import whose node has restarted since, even though the command commits after the start', () => {
+  it('refuses an import whose node has restarted before the command commits', () => {
     const story = ownedDisk();
     const late = creation('half', { importer: { node: 'a', livenessEpoch: life(1) } });
     story.startNode('a');
@@ -186,7 +186,7 @@ describe('clone', () => {
 });
 
 describe('snapshot', () => {
-  it('records the root under a name and an id of its own, and leaves the volume as it is', () => {
+  it('records the root under a new name and id, and leaves the volume unchanged', () => {
     const story = ownedDisk();
     const before = story.volume(id(1));
     const snapshot = story.do({
@@ -213,7 +213,7 @@ describe('snapshot', () => {
     expect(story.volume(id(1))).toEqual({ ...before, openGenerations: [3], reservation: null });
   });
 
-  it('needs the generation that was reserved last, once, and not one that was given back', () => {
+  it('accepts only the last reserved generation, once, and not after a cancellation', () => {
     const story = ownedDisk();
     const cut = { type: 'snapshot', id: id(1), epoch: epoch(1), name: 'cut', root: null, createdAt: NOON } as const;
     expect(story.reserve(id(1))).toBe(4);
@@ -231,7 +231,7 @@ describe('snapshot', () => {
     story.refuse({ ...cut, name: 'late', generation: generation(5) }, 'conflict');
   });
 
-  it('refuses a taken or a bad name, and a volume that has yet to drop what a shrink cut off', () => {
+  it('refuses a used or invalid name, and a shrunk volume whose blocks are not dropped yet', () => {
     const story = ownedDisk();
     const cut = {
       type: 'snapshot',
@@ -254,7 +254,7 @@ describe('snapshot', () => {
 });
 
 describe('resize', () => {
-  it('grows, and shrinks when told so', () => {
+  it('grows, and shrinks only on request', () => {
     const story = ownedDisk();
     expect(story.resize(id(1), 2 * GIB)).toMatchObject({ sizeBytes: 2 * GIB, zeroFromBytes: null, epoch: 1 });
     expect(story.resize(id(1), 2 * GIB)).toMatchObject({ sizeBytes: 2 * GIB, zeroFromBytes: null });
@@ -263,12 +263,12 @@ describe('resize', () => {
     expect(story.resize(id(1), MIB)).toMatchObject({ sizeBytes: MIB, zeroFromBytes: MIB });
   });
 
-  it('does not grow over what it has cut off until that is dropped: it would come back', () => {
+  it('does not grow until the truncated blocks are dropped, since their data would reappear', () => {
     const story = ownedDisk();
     story.resize(id(1), GIB / 2, true);
     const grow = { type: 'resize', id: id(1), epoch: epoch(1), sizeBytes: GIB, shrink: false } as const;
     story.refuse(grow, 'in-use', /being dropped/);
-    // The owner dropped from there on; meanwhile the volume was shrunk once more.
+    // The owner dropped blocks from that offset, but the volume was shrunk again meanwhile.
     story.resize(id(1), MIB, true);
     story.refuse(
       { type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: GIB / 2 },
@@ -284,7 +284,7 @@ describe('resize', () => {
     expect(story.do(grow)).toMatchObject({ sizeBytes: GIB, zeroFromBytes: null });
   });
 
-  it('works without an owner, and the next one learns what to drop', () => {
+  it('works without an owner, and records for the next one which blocks to drop', () => {
     const story = ownedDisk();
     story.release(id(1));
     story.resize(id(1), MIB, true);
@@ -309,7 +309,7 @@ describe('resize', () => {
 });
 
 describe('rename', () => {
-  it('moves the name and nothing else; the old one is free again', () => {
+  it('changes only the name and frees the old one', () => {
     const story = ownedDisk();
     expect(story.do({ type: 'rename', id: id(1), name: 'disc' })).toEqual({ ...story.volume(id(1)), name: 'disc' });
     expect(story.registry.byName('disk')).toBeNull();
@@ -319,7 +319,7 @@ describe('rename', () => {
     expect(story.registry.byName('foundation')?.kind).toBe('snapshot');
   });
 
-  it('to its own name changes nothing; to a taken or bad one it is refused', () => {
+  it('does nothing for the same name, and refuses a used or invalid one', () => {
     const story = ownedDisk();
     story.events.length = 0;
     story.do({ type: 'rename', id: id(1), name: 'disk' });
@@ -343,7 +343,7 @@ describe('label', () => {
     expect(story.do({ type: 'label', id: id(2), labels: { keep: '' } }).labels).toEqual({ keep: '' });
   });
 
-  it('stores equal labels as equal bytes, whatever order they came in', () => {
+  it('stores equal labels as equal bytes, regardless of their order', () => {
     const one = new Story();
     const other = new Story();
     const third = new Story();
@@ -355,7 +355,7 @@ describe('label', () => {
     expect(third.stored).toEqual(one.stored);
   });
 
-  it('refuses bad ones, all or nothing, and too many', () => {
+  it('refuses invalid or too many labels, without applying any', () => {
     const story = ownedDisk();
     story.refuse({ type: 'label', id: id(1), labels: { ok: 'x', 'not ok': 'x' } }, 'invalid-argument');
     story.refuse({ type: 'label', id: id(1), labels: { ok: 'line\nbreak' } }, 'invalid-argument');
@@ -363,7 +363,7 @@ describe('label', () => {
     const many = Object.fromEntries(Array.from({ length: MAX_LABELS }, (_, i) => [`k${i}`, 'x']));
     story.do({ type: 'label', id: id(1), labels: many });
     story.refuse({ type: 'label', id: id(1), labels: { more: 'x' } }, 'invalid-argument', /too many/);
-    // Room is made in the same command.
+    // Labels removed by the same command do not count toward the limit.
     story.do({ type: 'label', id: id(1), labels: { more: 'x', k0: null } });
   });
 });
@@ -379,7 +379,7 @@ describe('remove', () => {
     story.refuse({ type: 'remove', id: id(1), epoch: epoch(1) }, 'not-found');
   });
 
-  it('does not wait for an owner, and refuses all epochs but the last', () => {
+  it('does not wait for an owner, and accepts only the latest epoch', () => {
     const story = ownedDisk();
     story.release(id(1));
     story.refuse({ type: 'remove', id: id(1), epoch: epoch(0) }, 'stale-epoch');

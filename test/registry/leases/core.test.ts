@@ -1,4 +1,4 @@
-/** Both sides of a lease, one rule at a time. The simulation beside this shows them together. */
+/** Unit tests for both sides of a lease. `simulation.test.ts` tests them together. */
 import { describe, expect, it } from 'vitest';
 import type { LivenessEpoch } from '../../../src/base/index.ts';
 import { LeaseHolder } from '../../../src/registry/leases/core/holder.ts';
@@ -27,7 +27,7 @@ describe('the holder', () => {
     expect(made.deadline).toBe(3000);
   });
 
-  it('keeps the latest of what comes out of order or twice', () => {
+  it('keeps the latest deadline when responses are reordered or duplicated', () => {
     const made = holder();
     made.answered(answer(), 1500, 10);
     expect(made.answered(answer(), 1000, 10)).toBe(false);
@@ -35,7 +35,7 @@ describe('the holder', () => {
     expect(made.deadline).toBe(3500);
   });
 
-  it('counts nothing before it has applied what the answer names', () => {
+  it('ignores a response until it has applied the response’s index', () => {
     const made = holder();
     expect(made.answered(answer(12), 1000, 10)).toBe(false);
     expect(made.applied(11)).toBe(false);
@@ -43,14 +43,14 @@ describe('the holder', () => {
     expect(made.deadline).toBe(3000);
   });
 
-  it('has no lease under a liveness epoch that none was granted for', () => {
+  it('has no lease in a liveness epoch for which none was granted', () => {
     const made = holder();
     made.answered(answer(10), 1000, 10);
     made.answered(answer(12), 1100, 10);
     made.begin(life(4));
     expect(made.deadline).toBe(Number.NEGATIVE_INFINITY);
     expect(made.applied(12)).toBe(false);
-    // Granted to what it was before, answered late.
+    // A late response for the previous liveness epoch.
     expect(made.answered(answer(), 1500, 20)).toBe(false);
     expect(made.answered(answer(20, 4), 1500, 20)).toBe(true);
     made.begin(null);
@@ -72,7 +72,7 @@ describe('the leader', () => {
     nodes = [node('a'), node('b')];
     revoked: RevokedVolume[] = [];
 
-    /** Time passes as in a process that runs. Returns whose end was proposed at the last tick. */
+    /** Advances time without stalls. Returns the nodes whose expiry was proposed on the last tick. */
     pass(ms: number, beats: readonly string[] = []): string[] {
       let last: string[] = [];
       for (const end = this.now + ms; this.now < end; ) {
@@ -88,7 +88,7 @@ describe('the leader', () => {
     }
   }
 
-  it('answers with the lease, and expires who is silent after lease and allowance', () => {
+  it('grants leases, and expires an unresponsive node after the lease plus the drift allowance', () => {
     const story = new Story();
     expect(story.beat('a')).toEqual({ livenessEpoch: 1, leaseMs: 2000, appliedIndex: 5 });
     story.pass(1000, ['a', 'b']);
@@ -96,22 +96,22 @@ describe('the leader', () => {
     expect(story.pass(TICK_MS, ['b'])).toEqual(['a']);
   });
 
-  it('waits a whole lease and the allowance when it is new, whoever is silent', () => {
+  it('waits a full lease plus the drift allowance after it is elected', () => {
     const story = new Story();
     expect(story.pass(2100)).toEqual([]);
     expect(story.pass(2 * TICK_MS)).toEqual(['a', 'b']);
   });
 
-  it('does not count the time in which it stood still itself', () => {
+  it('does not count time during which it was stalled', () => {
     const story = new Story();
     story.pass(1000, ['a', 'b']);
     story.now += 5000;
-    // What it stood still for counts as one allowance.
+    // The stall counts as one drift allowance.
     expect(story.pass(2050)).toEqual([]);
     expect(story.pass(TICK_MS)).toEqual(['a', 'b']);
   });
 
-  it('expires who is silent even if it stands still again and again', () => {
+  it('expires an unresponsive node despite repeated stalls of its own', () => {
     const story = new Story();
     story.pass(1000, ['a', 'b']);
     const began = story.now;
@@ -119,7 +119,7 @@ describe('the leader', () => {
     expect(story.now - began).toBe(22 * 150 - 100);
   });
 
-  it('counts a heartbeat from when it came, whatever stood still before it was confirmed', () => {
+  it('counts a heartbeat from its arrival, despite a stall before its confirmation', () => {
     const story = new Story();
     story.pass(1000, ['a', 'b']);
     const came = story.now + 25;
@@ -130,7 +130,7 @@ describe('the leader', () => {
     expect(story.pass(2 * TICK_MS, ['b'])).toEqual(['a']);
   });
 
-  it('never renews what it has proposed to end, and proposes it until it is done', () => {
+  it('never renews a lease after proposing its expiry, and repeats the proposal until it applies', () => {
     const story = new Story();
     story.pass(2200, ['b']);
     expect(story.beat('a')).toBeNull();
@@ -145,7 +145,7 @@ describe('the leader', () => {
     expect(story.pass(300, ['b'])).toEqual(['a']);
   });
 
-  it('counts a heartbeat that was confirmed late from when it came, and not at all after the end was proposed', () => {
+  it('counts a late-confirmed heartbeat from its arrival, and ignores it once expiry is proposed', () => {
     const story = new Story();
     story.pass(1000, ['a', 'b']);
     const came = story.now;
@@ -156,7 +156,7 @@ describe('the leader', () => {
     expect(story.beat('a', story.now - 1000)).toBeNull();
   });
 
-  it('gives none to whom the registry does not know so', () => {
+  it('denies a lease unless the registry has the node alive in that liveness epoch', () => {
     const story = new Story();
     expect(story.beat('stranger')).toBeNull();
     expect(story.beat('a', 0, 2)).toBeNull();
@@ -164,7 +164,7 @@ describe('the leader', () => {
     expect(story.beat('a')).toBeNull();
   });
 
-  it('ends a revoked ownership one lease and the allowance after it saw it, however often the owner is heard', () => {
+  it('ends a revoked ownership after one lease plus the drift allowance, despite heartbeats', () => {
     const story = new Story();
     story.pass(1000, ['a', 'b']);
     const volume = { id: 4, epoch: 9 } as RevokedVolume;
@@ -173,7 +173,7 @@ describe('the leader', () => {
     expect(story.table.tick(story.now, story.nodes, story.revoked).volumes).toEqual([]);
     story.pass(TICK_MS, ['a', 'b']);
     expect(story.table.tick(story.now, story.nodes, story.revoked).volumes).toEqual([volume]);
-    // Owned anew and revoked again: another wait.
+    // A new ownership that is revoked again needs a new wait.
     const again = { ...volume, epoch: 10 } as RevokedVolume;
     expect(story.table.tick(story.now, story.nodes, [again]).volumes).toEqual([]);
   });

@@ -1,8 +1,7 @@
 /**
- * Leases in worlds of three nodes with clocks that run at different speeds, pauses, lost, doubled and late messages,
- * and changes of leader. What must never be: that a node thinks its lease valid for an ownership that the registry has
- * given to another node. The cores are the production's, and so is the registry; Raft is a model that keeps just what
- * leases rely on.
+ * Simulates leases on three nodes with clock drift, pauses, leader changes, and lost, duplicated and delayed messages.
+ * Invariant: no node has a valid lease for an ownership that the registry has given to another node. The lease cores
+ * and the registry are production code. Raft is a model with only the properties that leases rely on.
  */
 import { describe, expect, it } from 'vitest';
 import { type LivenessEpoch, Prng, type VolumeId } from '../../../src/base/index.ts';
@@ -31,22 +30,22 @@ interface LogEntry {
   readonly term: number;
 }
 
-/** A node: its replica, its clock, and what it believes. */
+/** A node: its replica, its clock and its local view. */
 class Member {
   readonly name: string;
   readonly registry = new Registry();
   readonly holder = new LeaseHolder();
   readonly rate: number;
   applied = 0;
-  /** The term in which it thinks that it leads. */
+  /** The term in which it acts as leader, possibly a stale one. */
   leads: number | null = null;
-  /** The latest term that it has heard of, and so voted in. */
+  /** The latest term that it has seen, and so voted in. */
   term = 0;
   table: LeaseTable | null = null;
   pausedUntilMs = 0;
-  /** Cut off from the others. */
+  /** Partitioned from the others. */
   cutUntilMs = 0;
-  /** Hears, and is heard, but gets no entries. */
+  /** Exchanges messages but receives no log entries. */
   lagsUntilMs = 0;
   life: LivenessEpoch | null = null;
 
@@ -132,7 +131,7 @@ class World {
     this.events.push({ atMs: this.now + ms, order: this.order++, work });
   }
 
-  /** Runs when the member is awake. */
+  /** Runs the action once the member is not paused. */
   private at(member: Member, delayMs: number, work: () => void): void {
     this.after(delayMs, () => {
       if (member.pausedUntilMs > this.now) this.at(member, member.pausedUntilMs - this.now, work);
@@ -140,7 +139,7 @@ class World {
     });
   }
 
-  /** Mostly quick; sometimes it takes a second or two. */
+  /** Returns a message delay: usually short, sometimes a second or two. */
   private delay(): number {
     return this.prng.chance(0.03) ? this.prng.below(2500) : 1 + this.prng.below(20);
   }
@@ -149,7 +148,7 @@ class World {
     return from === to || (from.cutUntilMs <= this.now && to.cutUntilMs <= this.now);
   }
 
-  /** A message is lost, comes once, or twice. */
+  /** Delivers a message zero, one or two times. */
   private send(from: Member, to: Member, work: () => void): void {
     if (!this.reaches(from, to) || this.prng.chance(0.05)) return;
     this.at(to, this.delay(), work);
@@ -168,7 +167,7 @@ class World {
     for (const member of this.members) this.at(member, this.delay(), () => this.follow(member));
   }
 
-  /** Gets what was committed, once it can. */
+  /** Applies committed entries as soon as the member can. */
   private follow(member: Member): void {
     const untilMs = Math.max(member.cutUntilMs, member.lagsUntilMs);
     if (untilMs <= this.now) this.catchUp(member);
@@ -189,7 +188,7 @@ class World {
     member.holder.applied(member.applied);
   }
 
-  /** As the control process does. */
+  /** Mirrors the control process. */
   private noteOwnRecord(member: Member): void {
     const record = member.registry.node(member.name);
     if (!record) return;
@@ -205,7 +204,7 @@ class World {
     }
   }
 
-  /** To the leader there is when it arrives; what a deposed leader proposed goes on to the next one. */
+  /** A proposal goes to the leader at its arrival time, so a deposed leader's proposals reach its successor. */
   private propose(from: Member, command: Command): void {
     this.after(this.delay(), () => {
       const leader = this.members.find(({ leads }) => leads === this.term);
@@ -223,16 +222,16 @@ class World {
     if (voters.length === 1) voters.push(this.pick(awake.filter((member) => member !== leader)));
     for (const voter of voters) {
       voter.term = this.term;
-      // Who votes for another one leads no longer.
+      // A member that votes for another one steps down.
       voter.leads = null;
     }
     leader.leads = this.term;
-    // Its no-op: everything of earlier terms is in its log, and applied.
+    // The new leader's no-op: all entries of earlier terms are in its log and applied.
     this.catchUp(leader);
     const { term } = this;
     for (const member of this.members) {
       if (member === leader) continue;
-      // A leader that was deposed learns of it late.
+      // A deposed leader steps down late.
       this.at(member, this.delay() * 20, () => this.hearOf(member, term));
     }
   }
@@ -260,7 +259,7 @@ class World {
       } else if (what === 2) {
         member.cutUntilMs = this.now + ms;
       } else if (leader && what === 3) {
-        // Another one takes its place, and it learns of that when it is back.
+        // Another member becomes leader. The old one steps down when it returns.
         leader.cutUntilMs = this.now + ms;
       } else if (leader && what === 4) {
         leader.pausedUntilMs = this.now + ms;
@@ -280,7 +279,7 @@ class World {
     if (life === null) return;
     const sentMs = this.clock(member);
     this.send(member, leader, () => this.answer(leader, member, life, sentMs));
-    // Whoever sees that nobody owns the volume takes it.
+    // Any node that sees the volume unowned acquires it.
     const record = member.registry.byId(VOLUME);
     if (record?.owner === null && member.registry.node(member.name)?.alive)
       this.propose(member, {
@@ -364,14 +363,14 @@ function simulate(seed: number, bug: Bug | null): World {
   return world;
 }
 
-/** The first of 100 seeds at which a lease holds for what another node owns. */
+/** Returns the first of 100 seeds at which a lease is valid for a volume that another node owns. */
 function searchSeed(bug: Bug): number | null {
   for (let seed = 1; seed <= 100; seed++) if (simulate(seed, bug).violations > 0) return seed;
   return null;
 }
 
-describe('leases in a world of drifting clocks, pauses and deposed leaders', () => {
-  it('never hold for what another node owns', () => {
+describe('leases under clock drift, pauses and leader changes', () => {
+  it('are never valid for a volume that another node owns', () => {
     let takeovers = 0;
     for (let seed = 1; seed <= 10; seed++) {
       const world = simulate(seed, null);
@@ -387,7 +386,7 @@ describe('leases in a world of drifting clocks, pauses and deposed leaders', () 
     ['no round', 0],
     ['not bound to the liveness epoch', 4],
     ['carried on by the next leader', 0],
-  ])('show it when a rule is missing: %s, at seed %i', (bug, seed) => {
+  ])('violate the invariant when a rule is missing: %s, at seed %i', (bug, seed) => {
     if (simulate(seed, bug).violations === 0)
       expect.fail(`Seed ${seed} no longer exposes '${bug}'. Record this seed instead: ${searchSeed(bug)}`);
     expect(simulate(seed, null).violations).toBe(0);

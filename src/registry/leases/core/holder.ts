@@ -1,8 +1,8 @@
-/** A node's side of its lease: turns answers to its heartbeats into a deadline on its own clock. */
+/** The node's side of its lease: converts heartbeat responses into a deadline on the local clock. */
 import type { LivenessEpoch } from '../../../base/index.ts';
 import type { HeartbeatAnswer } from './types.ts';
 
-/** Answers that wait for their index at a time. Older ones are worth less than newer ones. */
+/** Maximum number of responses waiting for their index to be applied. The oldest is dropped first. */
 const MAX_WAITING = 8;
 
 interface Waiting {
@@ -15,10 +15,7 @@ export class LeaseHolder {
   private deadlineMs = Number.NEGATIVE_INFINITY;
   private waiting: Waiting[] = [];
 
-  /**
-   * The registry has given this node a liveness epoch, or (null) it has none that counts: there is no lease until a
-   * heartbeat is answered.
-   */
+  /** Switches to a new liveness epoch, or to none (null). There is no lease until a heartbeat gets a response. */
   begin(livenessEpoch: LivenessEpoch | null): void {
     this.livenessEpoch = livenessEpoch;
     this.deadlineMs = Number.NEGATIVE_INFINITY;
@@ -26,8 +23,8 @@ export class LeaseHolder {
   }
 
   /**
-   * An answer came to the heartbeat that was sent at `sentMs`, perhaps late, twice or out of order. True when the
-   * deadline has moved; `appliedIndex` is what this node has applied.
+   * Handles the response to the heartbeat sent at `sentMs`. Responses may be late, duplicated or reordered.
+   * `appliedIndex` is this node's applied index. Returns true if the deadline advanced.
    */
   answered(answer: HeartbeatAnswer, sentMs: number, appliedIndex: number): boolean {
     this.waiting.push({ answer, sentMs });
@@ -35,12 +32,12 @@ export class LeaseHolder {
     return this.applied(appliedIndex);
   }
 
-  /** This node has applied everything up to `index`. True when the deadline has moved. */
+  /** Reports this node's applied index. Returns true if the deadline advanced. */
   applied(index: number): boolean {
     let moved = false;
     this.waiting = this.waiting.filter(({ answer, sentMs }) => {
       if (answer.appliedIndex > index) return true;
-      // Granted to what this node was before: what it owns now it did not own then.
+      // The lease is for an earlier liveness epoch and does not cover the volumes that the node owns now.
       if (answer.livenessEpoch !== this.livenessEpoch) return false;
       const deadlineMs = sentMs + answer.leaseMs;
       moved ||= deadlineMs > this.deadlineMs;
@@ -51,8 +48,8 @@ export class LeaseHolder {
   }
 
   /**
-   * Until when what is owned under `begin`'s liveness epoch may be answered for; minus infinity before the first
-   * answer.
+   * The time until which the node may serve the volumes it owns in the current liveness epoch. -Infinity before the
+   * first response.
    */
   get deadline(): number {
     return this.deadlineMs;

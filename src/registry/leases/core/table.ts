@@ -1,33 +1,33 @@
 /**
- * The leader's side: who has a lease, and whose is over. A table belongs to one term of one leader and is thrown away
- * with it.
+ * The leader's side of leases: tracks renewals and expiry. A table belongs to one term of one leader and is discarded
+ * when that term ends.
  *
- * Why a table that knows nothing of earlier terms is right after a whole lease and the allowance: an earlier leader
- * answered a heartbeat only after a round of a quorum that began after the heartbeat came. One of that quorum voted for
- * this leader, and did so later. So every lease of an earlier term was asked for before this term began, and is over
- * one lease later.
+ * A new table needs no state from earlier terms if it waits a full lease plus the drift allowance. An earlier leader
+ * responded to a heartbeat only after a quorum round that started after the heartbeat arrived. Some member of that
+ * quorum later voted for this leader. So every lease of an earlier term was requested before this term started, and
+ * expires at most one lease later.
  *
- * Time in which this process stood still does not count: heartbeats that came then lie unread, and nobody died of that.
- * So the table has a time of its own, which never runs faster than the clock and goes on by an allowance at most
- * between two ticks. To wait by it is to wait long enough.
+ * Time during which this process was stalled does not count, because heartbeats that arrived then are still unread. The
+ * table therefore keeps its own time, which never runs faster than the clock and advances by at most one drift
+ * allowance per tick. A wait in table time is always long enough.
  */
 import type { Epoch, LivenessEpoch, VolumeId } from '../../../base/index.ts';
 import { checkTiming, type HeartbeatAnswer, type LeaseTiming } from './types.ts';
 
-/** A node as the registry has it. */
+/** A node's liveness as recorded in the registry. */
 export interface RegisteredNode {
   readonly name: string;
   readonly livenessEpoch: LivenessEpoch;
   readonly alive: boolean;
 }
 
-/** A volume whose owner has to give it up. */
+/** A volume that its owner must give up. */
 export interface RevokedVolume {
   readonly id: VolumeId;
   readonly epoch: Epoch;
 }
 
-/** What to propose now. It counts in an entry of this table's term only. */
+/** Expirations to propose now. They are valid only in log entries of this table's term. */
 export interface Ended {
   readonly nodes: readonly { readonly node: string; readonly livenessEpoch: LivenessEpoch }[];
   readonly volumes: readonly RevokedVolume[];
@@ -35,9 +35,9 @@ export interface Ended {
 
 interface Lease {
   readonly livenessEpoch: LivenessEpoch;
-  /** In the table's time: when the latest heartbeat came that was answered, or when the table first met the node. */
+  /** Table time at which the last granted heartbeat arrived, or at which the table first saw the node. */
   lastMs: number;
-  /** The end was proposed. Whatever becomes of that, this liveness epoch has no lease any more. */
+  /** True once expiry was proposed. Whatever the outcome, this liveness epoch gets no further lease. */
   ended: boolean;
 }
 
@@ -45,9 +45,9 @@ export class LeaseTable {
   readonly term: number;
   private readonly timing: LeaseTiming;
   private readonly leases = new Map<string, Lease>();
-  /** By volume and epoch: when this leader first saw that the owner has to give it up, in the table's time. */
+  /** Table time at which this leader first saw each revocation, by volume and epoch. */
   private readonly revoked = new Map<string, number>();
-  /** The table's time, and the clock's, at the last tick. */
+  /** Table time and clock time at the last tick. */
   private timeMs = 0;
   private tickMs: number;
 
@@ -59,9 +59,9 @@ export class LeaseTable {
   }
 
   /**
-   * Answers a heartbeat that came at `cameMs`, of a node that the registry has as `node`. Only after leadership was
-   * confirmed, for this term, by a round that began after `cameMs`, and from state that has everything up to the index
-   * of that round. Null: no lease.
+   * Returns the response to a heartbeat that arrived at `cameMs`, or null to deny the lease. The caller must first
+   * confirm leadership for this term with a round that started after `cameMs`, and must read `node` from a registry
+   * that has applied that round's index.
    */
   answer(
     node: RegisteredNode | null,
@@ -72,14 +72,14 @@ export class LeaseTable {
     if (node === null || !node.alive || node.livenessEpoch !== livenessEpoch) return null;
     const lease = this.leaseOf(node);
     if (lease.ended) return null;
-    // Confirmed late, it counts from when it came: the node counts from before that.
+    // Count from arrival even if confirmation was slow. The node counts from an even earlier time.
     lease.lastMs = Math.max(lease.lastMs, this.timeMs + cameMs - this.tickMs);
     return { livenessEpoch, leaseMs: this.timing.leaseMs, appliedIndex };
   }
 
   /**
-   * What is over by now. To be called with the registry's state of now, at least a few times in the time of a drift
-   * allowance.
+   * Returns the expired leases and revocations. Must be called with the current registry state, at least a few times
+   * per drift allowance.
    */
   tick(nowMs: number, nodes: readonly RegisteredNode[], revoked: readonly RevokedVolume[]): Ended {
     this.timeMs += Math.min(nowMs - this.tickMs, this.timing.driftMs);
@@ -93,7 +93,7 @@ export class LeaseTable {
       if (!node.alive) continue;
       const lease = this.leaseOf(node);
       if (!lease.ended && !this.isOver(lease.lastMs)) continue;
-      // Again with each tick, until the registry says so: a proposal may get lost.
+      // Repeat on every tick until the registry shows the expiry, because a proposal can be lost.
       lease.ended = true;
       ended.push({ node: node.name, livenessEpoch: node.livenessEpoch });
     }
@@ -105,15 +105,15 @@ export class LeaseTable {
     for (const key of this.revoked.keys()) if (!keys.has(key)) this.revoked.delete(key);
     return volumes.filter((volume) => {
       const key = keyOf(volume);
-      // From here on this leader answers from a state in which it is revoked, so a lease that is granted later says
-      // nothing about it.
+      // From now on this leader's responses carry an index that includes the revocation, so later leases do not cover
+      // this volume.
       const sinceMs = this.revoked.get(key) ?? this.timeMs;
       this.revoked.set(key, sinceMs);
       return this.isOver(sinceMs);
     });
   }
 
-  /** A liveness epoch that this table has not met began before now, and has a whole lease from now on. */
+  /** Returns the node's lease. An unseen liveness epoch started earlier, so it gets a full lease from now. */
   private leaseOf({ name, livenessEpoch }: RegisteredNode): Lease {
     const known = this.leases.get(name);
     if (known?.livenessEpoch === livenessEpoch) return known;

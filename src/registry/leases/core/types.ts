@@ -1,25 +1,25 @@
 /**
- * Node leases. A node may answer for what it owns until its lease is over, and only then the cluster gives it to
- * others. A lease is counted on two clocks that are never compared: the node counts from when it *sent* the heartbeat,
- * the leader from when the heartbeat *came*, which is later, and waits for the drift allowance besides. So the node's
- * lease is over first.
+ * Node leases. A node may serve its volumes until its lease expires, and only then does the cluster reassign them. A
+ * lease is measured on two clocks that are never compared. The node counts from when it *sent* the heartbeat. The
+ * leader counts from when the heartbeat *arrived*, which is later, and adds the drift allowance. So the lease always
+ * expires on the node first.
  */
 import { assert, type LivenessEpoch } from '../../../base/index.ts';
 
 export interface LeaseTiming {
   readonly leaseMs: number;
-  /** More than two clocks can differ over one lease. */
+  /** The drift allowance. It must exceed the drift between any two clocks over one lease. */
   readonly driftMs: number;
 }
 
 export function checkTiming({ leaseMs, driftMs }: LeaseTiming): void {
-  assert(leaseMs > 0 && driftMs > 0 && driftMs < leaseMs, 'a lease has a length, and an allowance that is shorter');
+  assert(leaseMs > 0 && driftMs > 0 && driftMs < leaseMs, 'the drift allowance is positive and shorter than the lease');
 }
 
-/** What a leader answers to a heartbeat. */
+/** The leader's response to a heartbeat. */
 export interface HeartbeatAnswer {
   readonly livenessEpoch: LivenessEpoch;
   readonly leaseMs: number;
-  /** The lease counts once the node has applied this: it knows by then what was taken from it. */
+  /** The lease is valid only once the node has applied this index, and with it all earlier revocations. */
   readonly appliedIndex: number;
 }
