@@ -4,6 +4,7 @@
  */
 import { ArchipelagoError, assert, type Timer } from '../base/index.ts';
 import { Applier } from './applier.ts';
+import { Notices } from './commit-notifier.ts';
 import type { Members } from './core/configuration.ts';
 import { type CoreStatus, RaftCore } from './core/core.ts';
 import {
@@ -17,11 +18,10 @@ import {
   type Term,
 } from './core/types.ts';
 import { HeldFrames } from './held-frames.ts';
-import { Notices } from './notices.ts';
 import { DEFAULTS, type DurablePlace, type RaftOptions, type RaftStatus } from './options.ts';
 import { OutgoingSnapshots } from './outgoing-snapshots.ts';
-import { Pace } from './pace.ts';
 import { type PendingBatch, PendingWrites } from './pending-writes.ts';
+import { Pace } from './proposal-batcher.ts';
 import { Proposals } from './proposals.ts';
 import { ReadBarriers } from './read-barriers.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.ts';

@@ -1,7 +1,7 @@
 /** When a leader submits its own proposals. */
 import { expect, it } from 'vitest';
 import type { LogIndex, Role, Term } from '../../src/raft/index.ts';
-import { Pace } from '../../src/raft/pace.ts';
+import { Pace } from '../../src/raft/proposal-batcher.ts';
 
 /** A fake core that counts entries, and a fake queue of proposals. */
 class World {

@@ -1,8 +1,8 @@
 /** When followers are notified of a commit. */
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
+import { Notices } from '../../src/raft/commit-notifier.ts';
 import type { LogIndex, Message, MessageOf, Term } from '../../src/raft/core/types.ts';
-import { Notices } from '../../src/raft/notices.ts';
 import { decodeFrame } from '../../src/raft/wire.ts';
 import { Cluster } from './support/cluster.ts';
 import { Registers } from './support/register.ts';
