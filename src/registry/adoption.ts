@@ -6,10 +6,10 @@ import type { Epoch } from '../base/index.ts';
 import { command } from './command.ts';
 import { refusal, update } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime } from './names.ts';
+import { keptUnder, TABLE_NAME } from './object-index.ts';
 import { collectionRecord, type StoredVolume, type VolumeRecord, volumeRecord } from './records.ts';
 import { NUMBERS } from './recovery.ts';
 import type { State } from './state.ts';
-import { keptUnder, TABLE_NAME } from './tables.ts';
 import { checkFree } from './volumes.ts';
 
 /** The feature level that introduces these commands. */

@@ -5,14 +5,14 @@
 import type { z } from 'zod';
 import type { ErrorBody } from '../base/index.ts';
 import { adoptionCommands } from './adoption.ts';
-import { collectionCommands } from './collection.ts';
+import { collectionCommands } from './gc.ts';
 import { holdCommands } from './holds.ts';
 import { logCommands } from './logs.ts';
 import { membershipCommands } from './membership.ts';
+import { tableCommands } from './object-index.ts';
 import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
-import { tableCommands } from './tables.ts';
 import { userCommands } from './users.ts';
 import { volumeCommands } from './volumes.ts';
 

@@ -8,7 +8,7 @@ import { command } from './command.ts';
 import { withOpen } from './generations.ts';
 import { checkLock } from './holds.ts';
 import { changeable, liveNode, nextEpoch, ownedVolume, refusal, staleEpoch } from './lookup.ts';
-import { lossCommands } from './losses.ts';
+import { lossCommands } from './lost-writes.ts';
 import { quote } from './names.ts';
 import {
   counter,

@@ -8,10 +8,10 @@ import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
+import { TABLE_NAME } from './object-index.ts';
 import type { CollectionRecord, Invitation, NodeRecord, RemovedNode, User, VolumeRecord } from './records.ts';
 import { incarnationOf } from './recovery.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
-import { TABLE_NAME } from './tables.ts';
 
 /** Commands for which client I/O waits until a node other than the proposer has applied them. */
 const URGENT: ReadonlySet<string> = new Set([
