@@ -10,7 +10,7 @@ import type { Message, MessageOf, NodeId } from './core/types.ts';
 /** About two sequential commits on a fast disk. */
 const WAIT_MS = 2;
 
-export class Notices {
+export class CommitNotifier {
   private readonly held = new Map<NodeId, MessageOf<'append'>>();
   private readonly clock: Clock;
   private readonly send: (message: Message) => void;
@@ -34,12 +34,12 @@ export class Notices {
     if (held === undefined) return;
     this.held.delete(message.to);
     const { term, previousIndex, commit } = held;
-    const tellsIt =
+    const isSuperseded =
       message.type === 'append' &&
       message.term === term &&
       message.previousIndex >= previousIndex &&
       message.commit >= commit;
-    if (!tellsIt) this.send(held);
+    if (!isSuperseded) this.send(held);
   }
 
   sendAll(): void {

@@ -4,7 +4,7 @@
  */
 import { ArchipelagoError, assert, type Timer } from '../base/index.ts';
 import { Applier } from './applier.ts';
-import { Notices } from './commit-notifier.ts';
+import { CommitNotifier } from './commit-notifier.ts';
 import type { Members } from './core/configuration.ts';
 import { type CoreStatus, RaftCore } from './core/core.ts';
 import {
@@ -21,7 +21,7 @@ import { HeldFrames } from './held-frames.ts';
 import { DEFAULTS, type DurablePlace, type RaftOptions, type RaftStatus } from './options.ts';
 import { OutgoingSnapshots } from './outgoing-snapshots.ts';
 import { type PendingBatch, PendingWrites } from './pending-writes.ts';
-import { Pace } from './proposal-batcher.ts';
+import { ProposalBatcher } from './proposal-batcher.ts';
 import { Proposals } from './proposals.ts';
 import { ReadBarriers } from './read-barriers.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.ts';
@@ -60,8 +60,8 @@ export class RaftNode {
   private readonly receiver: SnapshotReceiver;
   private readonly writes = new PendingWrites();
   private readonly outgoing: OutgoingSnapshots;
-  private readonly notices: Notices;
-  private readonly pace = new Pace();
+  private readonly notifier: CommitNotifier;
+  private readonly batcher = new ProposalBatcher();
   private readonly keepEntries: number;
   private readonly keepBytes: number;
   private state: State = 'running';
@@ -142,13 +142,13 @@ export class RaftNode {
         chunkBytes: options.snapshotChunkBytes ?? DEFAULTS.snapshotChunkBytes,
         window: 8,
         resendTicks: electionTicks,
-        giveUpTicks: 30 * electionTicks,
+        abortTicks: 30 * electionTicks,
       },
       send: (to, chunk) => this.transmit(to, { chunk }),
       uniqueNumber: () => this.uniqueNumber(),
       inBackground: (work) => this.inBackground(work),
     });
-    this.notices = new Notices(clock, (message) => this.transmit(message.to, { raft: message }));
+    this.notifier = new CommitNotifier(clock, (message) => this.transmit(message.to, { raft: message }));
     const { leader, term, votedFor, configuration, appliedIndex } = this.core.status();
     this.known = { leader, term };
     this.durableVote = { term, votedFor };
@@ -156,7 +156,7 @@ export class RaftNode {
     if (options.admission !== undefined) {
       this.held = new HeldFrames();
       options.admission.then(
-        () => this.takePart(),
+        () => this.admit(),
         (error: unknown) => this.fail(error),
       );
     } else if (
@@ -332,7 +332,7 @@ export class RaftNode {
    * Admits the member. Buffered frames come first, since a leader or a candidate may have sent some. If there are none,
    * the member has waited long enough and campaigns.
    */
-  private takePart(): void {
+  private admit(): void {
     const frames = this.held?.take() ?? [];
     this.held = null;
     for (const { from, frame } of frames) this.receive(from, frame);
@@ -370,7 +370,7 @@ export class RaftNode {
   }
 
   private pump(): void {
-    if (this.proposalsQueued) this.proposalsQueued = !this.pace.submit(this.core, this.proposals);
+    if (this.proposalsQueued) this.proposalsQueued = !this.batcher.submit(this.core, this.proposals);
     this.barriers.submit();
     while (this.installation === null && this.core.hasReady()) this.handle(this.core.takeReady());
     this.noteLeader();
@@ -380,7 +380,7 @@ export class RaftNode {
   private handle(ready: Ready): void {
     for (const message of ready.messages) {
       if (message.type === 'append' && message.quiet && this.mayWait(message.to, ready))
-        this.notices.hold(message, this.sendNotices);
+        this.notifier.hold(message, this.sendNotifications);
       else this.sendMessage(message);
     }
     if (ready.snapshot !== null) {
@@ -419,7 +419,7 @@ export class RaftNode {
     if (message.to === this.options.id) this.core.step(message);
     else if (message.type === 'snapshot') this.inBackground(this.outgoing.begin(message.to, message.term));
     else {
-      this.notices.precede(message);
+      this.notifier.precede(message);
       this.transmit(message.to, { raft: message });
     }
   }
@@ -430,12 +430,12 @@ export class RaftNode {
    */
   private mayWait(to: NodeId, { committed }: Ready): boolean {
     const { stateMachine } = this.options;
-    const presses = ({ kind, clientId, data }: Entry) =>
+    const isUrgent = ({ kind, clientId, data }: Entry) =>
       clientId === to || (kind === 'command' && stateMachine.isUrgent?.(data) === true);
-    return this.core.role === 'leader' && !committed.some(presses);
+    return this.core.role === 'leader' && !committed.some(isUrgent);
   }
 
-  private readonly sendNotices = (): void => this.guard(() => this.notices.sendAll());
+  private readonly sendNotifications = (): void => this.guard(() => this.notifier.sendAll());
 
   private transmit(to: NodeId, body: FrameBody): void {
     if (this.state === 'running') this.options.transport.send(to, encodeFrame(this.options.id, to, body));
@@ -449,7 +449,7 @@ export class RaftNode {
     this.options.log.info({ leader, term }, leader === null ? 'no leader' : 'following a leader');
     if (leader !== null) {
       this.proposals.submit(true);
-      this.barriers.askAgain();
+      this.barriers.requeue();
       this.barriers.submit();
       this.schedulePump();
     }
@@ -465,11 +465,11 @@ export class RaftNode {
       return;
     }
     const batch = this.writes.take();
-    const beganMs = this.options.clock.nowMs();
+    const startedMs = this.options.clock.nowMs();
     this.writing = this.store(batch);
     this.inBackground(
       this.writing.then(() => {
-        this.options.onSynced?.(this.options.clock.nowMs() - beganMs);
+        this.options.onSynced?.(this.options.clock.nowMs() - startedMs);
         this.writing = null;
         this.guard(() => this.finishWrite(batch));
       }),
@@ -592,7 +592,7 @@ export class RaftNode {
   private end(state: State, reason: string): void {
     this.state = state;
     this.timer.cancel();
-    this.notices.close();
+    this.notifier.close();
     this.proposals.failAll(reason);
     this.barriers.failAll(reason);
   }

@@ -9,7 +9,7 @@ import type { Proposals } from './proposals.ts';
 /** With only one batch in flight, the disks would be idle during the network round trip. */
 const MAX_BATCHES = 2;
 
-export class Pace {
+export class ProposalBatcher {
   private term = 0;
   /** Last index of each batch of this term that is not known to be committed. */
   private readonly ends: number[] = [];

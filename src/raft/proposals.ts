@@ -14,7 +14,7 @@ const MAX_WAITING_BYTES = 64 * 1024 * 1024;
 const MAX_BATCH = 256;
 const MAX_BATCH_BYTES = 256 * 1024;
 
-interface Waiting {
+interface PendingProposal {
   readonly entry: Omit<ProposalEntry, 'acknowledged'>;
   readonly deadlineMs: number;
   readonly resolve: (result: Uint8Array) => void;
@@ -30,7 +30,7 @@ export interface ProposalSink {
 }
 
 export class Proposals {
-  private readonly waiting = new Map<number, Waiting>();
+  private readonly waiting = new Map<number, PendingProposal>();
   private bytes = 0;
   private nextSequence = 1;
   private readonly clientId: string;
@@ -89,20 +89,20 @@ export class Proposals {
   /** Submits the proposals that are not submitted yet. With `all`, also resubmits those that may have been lost. */
   submit(all = false): void {
     const now = this.clock.nowMs();
-    let batch: Waiting[] = [];
+    let batch: PendingProposal[] = [];
     let batchBytes = 0;
     for (const waiting of this.waiting.values()) {
       if (!all && waiting.sentAtMs !== null) continue;
       const bytes = entryBytes(waiting.entry);
       if (batch.length >= MAX_BATCH || (batch.length > 0 && batchBytes + bytes > MAX_BATCH_BYTES)) {
-        if (!this.handOn(batch, now)) return;
+        if (!this.submitBatch(batch, now)) return;
         batch = [];
         batchBytes = 0;
       }
       batch.push(waiting);
       batchBytes += bytes;
     }
-    if (batch.length > 0) this.handOn(batch, now);
+    if (batch.length > 0) this.submitBatch(batch, now);
   }
 
   /**
@@ -150,7 +150,7 @@ export class Proposals {
     }
   }
 
-  private handOn(batch: readonly Waiting[], now: number): boolean {
+  private submitBatch(batch: readonly PendingProposal[], now: number): boolean {
     const { acknowledged } = this;
     const refusal = this.sink.propose(batch.map(({ entry }) => ({ ...entry, acknowledged })));
     if (refusal !== null) return false;
@@ -161,7 +161,7 @@ export class Proposals {
     return true;
   }
 
-  private remove(sequence: number, waiting: Waiting): void {
+  private remove(sequence: number, waiting: PendingProposal): void {
     this.waiting.delete(sequence);
     this.bytes -= waiting.entry.data.byteLength;
   }

@@ -5,7 +5,7 @@
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import type { ReadState } from './core/types.ts';
 
-interface Waiting {
+interface PendingBarrier {
   readonly deadlineMs: number;
   readonly resolve: () => void;
   readonly reject: (error: ArchipelagoError) => void;
@@ -13,12 +13,12 @@ interface Waiting {
 
 export class ReadBarriers {
   /** Barriers that arrived after the in-flight request was sent. Its response is not valid for them. */
-  private queued: Waiting[] = [];
-  private asked: { readonly context: number; readonly atMs: number; waiting: Waiting[] } | null = null;
+  private queued: PendingBarrier[] = [];
+  private inFlight: { readonly context: number; readonly atMs: number; waiting: PendingBarrier[] } | null = null;
   /** Barriers that have a read index and wait for the state machine to reach it. */
-  private confirmed: { readonly index: number; readonly waiting: Waiting[] }[] = [];
+  private confirmed: { readonly index: number; readonly waiting: PendingBarrier[] }[] = [];
   private readonly clock: Clock;
-  private readonly ask: (context: number) => void;
+  private readonly requestIndex: (context: number) => void;
   private readonly nextContext: () => number;
   private readonly retryMs: number;
 
@@ -26,9 +26,9 @@ export class ReadBarriers {
    * `nextContext` must never repeat a number, even after a restart. Otherwise a stale response could match a new
    * request.
    */
-  constructor(clock: Clock, ask: (context: number) => void, nextContext: () => number, retryMs: number) {
+  constructor(clock: Clock, requestIndex: (context: number) => void, nextContext: () => number, retryMs: number) {
     this.clock = clock;
-    this.ask = ask;
+    this.requestIndex = requestIndex;
     this.nextContext = nextContext;
     this.retryMs = retryMs;
   }
@@ -41,16 +41,16 @@ export class ReadBarriers {
 
   /** Requests a read index for the queued barriers, unless a request is in flight. */
   submit(): void {
-    if (this.asked !== null || this.queued.length === 0) return;
-    this.asked = { context: this.nextContext(), atMs: this.clock.nowMs(), waiting: this.queued };
+    if (this.inFlight !== null || this.queued.length === 0) return;
+    this.inFlight = { context: this.nextContext(), atMs: this.clock.nowMs(), waiting: this.queued };
     this.queued = [];
-    this.ask(this.asked.context);
+    this.requestIndex(this.inFlight.context);
   }
 
   answer(read: ReadState, appliedIndex: number): void {
-    if (this.asked?.context !== read.context) return;
-    const { waiting } = this.asked;
-    this.asked = null;
+    if (this.inFlight?.context !== read.context) return;
+    const { waiting } = this.inFlight;
+    this.inFlight = null;
     // A refused request is retried on the next tick.
     if (read.refused) this.queued = [...waiting, ...this.queued];
     else {
@@ -72,22 +72,22 @@ export class ReadBarriers {
 
   tick(): void {
     const now = this.clock.nowMs();
-    if (this.asked !== null && now - this.asked.atMs >= this.retryMs) this.askAgain();
-    if (this.asked !== null) this.asked.waiting = withoutOverdue(this.asked.waiting, now);
+    if (this.inFlight !== null && now - this.inFlight.atMs >= this.retryMs) this.requeue();
+    if (this.inFlight !== null) this.inFlight.waiting = withoutOverdue(this.inFlight.waiting, now);
     this.queued = withoutOverdue(this.queued, now);
     this.confirmed = this.confirmed.map(({ index, waiting }) => ({ index, waiting: withoutOverdue(waiting, now) }));
     this.submit();
   }
 
   /** Queues the in-flight request again, since it may have been lost with the previous leader. */
-  askAgain(): void {
-    if (this.asked === null) return;
-    this.queued = [...this.asked.waiting, ...this.queued];
-    this.asked = null;
+  requeue(): void {
+    if (this.inFlight === null) return;
+    this.queued = [...this.inFlight.waiting, ...this.queued];
+    this.inFlight = null;
   }
 
   failAll(reason: string): void {
-    this.askAgain();
+    this.requeue();
     const waiting = [...this.queued, ...this.confirmed.flatMap((read) => read.waiting)];
     this.queued = [];
     this.confirmed = [];
@@ -95,7 +95,7 @@ export class ReadBarriers {
   }
 }
 
-function withoutOverdue(waiting: Waiting[], now: number): Waiting[] {
+function withoutOverdue(waiting: PendingBarrier[], now: number): PendingBarrier[] {
   return waiting.filter(({ deadlineMs, reject }) => {
     if (deadlineMs > now) return true;
     reject(

@@ -15,7 +15,7 @@ export interface SenderOptions {
   /** Ticks without progress after which chunks are sent again. */
   readonly resendTicks: number;
   /** Ticks without progress after which the transfer is aborted. */
-  readonly giveUpTicks: number;
+  readonly abortTicks: number;
 }
 
 export class SnapshotSender {
@@ -46,7 +46,7 @@ export class SnapshotSender {
     options: SenderOptions,
   ) {
     assert(
-      options.window >= 1 && options.resendTicks < options.giveUpTicks,
+      options.window >= 1 && options.resendTicks < options.abortTicks,
       'chunks are retransmitted before a transfer is aborted',
     );
     this.to = to;
@@ -103,7 +103,7 @@ export class SnapshotSender {
   tick(): boolean {
     this.stalledTicks++;
     if (this.stalledTicks % this.options.resendTicks === 0) this.next = this.acknowledged;
-    return this.stalledTicks < this.options.giveUpTicks;
+    return this.stalledTicks < this.options.abortTicks;
   }
 
   async close(): Promise<void> {

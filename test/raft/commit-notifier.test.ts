@@ -1,7 +1,7 @@
 /** When followers are notified of a commit. */
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import { Notices } from '../../src/raft/commit-notifier.ts';
+import { CommitNotifier } from '../../src/raft/commit-notifier.ts';
 import type { LogIndex, Message, MessageOf, Term } from '../../src/raft/core/types.ts';
 import { decodeFrame } from '../../src/raft/wire.ts';
 import { Cluster } from './support/cluster.ts';
@@ -26,7 +26,7 @@ function append(commit: number, { to = 'b', term = 1, previous = commit } = {}):
 function world() {
   const clock = new ManualClock();
   const sent: Message[] = [];
-  const notices = new Notices(clock, (message) => sent.push(message));
+  const notices = new CommitNotifier(clock, (message) => sent.push(message));
   return { clock, sent, notices, due: () => notices.sendAll() };
 }
 

@@ -1,7 +1,7 @@
 /** When a leader submits its own proposals. */
 import { expect, it } from 'vitest';
 import type { LogIndex, Role, Term } from '../../src/raft/index.ts';
-import { Pace } from '../../src/raft/proposal-batcher.ts';
+import { ProposalBatcher } from '../../src/raft/proposal-batcher.ts';
 
 /** A fake core that counts entries, and a fake queue of proposals. */
 class World {
@@ -11,7 +11,7 @@ class World {
   lastIndex = 10 as LogIndex;
   takes = true;
   waiting = 0;
-  private readonly pace = new Pace();
+  private readonly pace = new ProposalBatcher();
 
   /** Proposes entries and returns whether they were submitted. */
   propose(count: number): boolean {

@@ -170,7 +170,7 @@ export class RaftCore {
       default:
     }
     if (message.term > state.term && !this.catchUp(message)) return;
-    if (message.term < state.term) this.answerOldTerm(message);
+    if (message.term < state.term) this.handleStaleTerm(message);
     else this.handle(message);
   }
 
@@ -357,7 +357,7 @@ export class RaftCore {
     }
   }
 
-  private answerOldTerm(message: Message): void {
+  private handleStaleTerm(message: Message): void {
     const { state } = this;
     switch (message.type) {
       case 'snapshot':

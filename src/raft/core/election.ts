@@ -20,7 +20,7 @@ export function preCampaign(state: CoreState): void {
   state.leader = null;
   state.resetElection();
   state.votes.set(state.id, true);
-  ask(state, 'preVote', false);
+  requestVotes(state, 'preVote', false);
   decide(state);
 }
 
@@ -34,10 +34,10 @@ export function campaign(state: CoreState, force: boolean): void {
   // Count the candidate's own vote and request the others only once term and vote are durable. Otherwise it could vote
   // twice after a crash.
   state.sendAfterPersist(state.id, { type: 'voteReply', granted: true });
-  ask(state, 'vote', force);
+  requestVotes(state, 'vote', force);
 }
 
-function ask(state: CoreState, type: 'preVote' | 'vote', force: boolean): void {
+function requestVotes(state: CoreState, type: 'preVote' | 'vote', force: boolean): void {
   const { log } = state;
   const body = { type, lastIndex: log.lastIndex, lastTerm: log.lastTerm, force } as const;
   for (const id of membersOf({ ...log.configuration, learners: [], learnersNext: [] })) {

@@ -41,8 +41,8 @@ export function tickLeader(state: CoreState, leadership: Leadership): void {
     leadership.transferTarget = null;
   if (++leadership.quorumElapsed >= state.options.electionTicks) {
     leadership.quorumElapsed = 0;
-    const heard = (id: NodeId) => (id === state.id || leadership.progress.get(id)?.recentlyActive ? 1 : 0);
-    if (quorumValue(state.log.configuration, heard) < 1) {
+    const isActive = (id: NodeId) => (id === state.id || leadership.progress.get(id)?.recentlyActive ? 1 : 0);
+    if (quorumValue(state.log.configuration, isActive) < 1) {
       state.becomeFollower(state.term, null);
       return;
     }
@@ -97,10 +97,10 @@ export function handleAppendReply(state: CoreState, leadership: Leadership, mess
 
 function handleAcceptance(state: CoreState, leadership: Leadership, progress: Progress, index: LogIndex): void {
   assert(index <= state.log.lastIndex, 'a follower matches no further than the leader has entries');
-  const wasNews = progress.acknowledged(index);
+  const advanced = progress.acknowledged(index);
   if (progress.state === 'probe' && progress.match >= index) progress.becomeReplicate();
   else if (progress.state === 'snapshot' && progress.match >= state.log.baseIndex) progress.becomeReplicate();
-  if (!wasNews) return;
+  if (!advanced) return;
   advanceCommit(state, leadership);
   if (state.leadership === leadership) handOverIfCaughtUp(state, leadership);
 }
@@ -163,16 +163,16 @@ export function noteSnapshotFailure(leadership: Leadership, to: NodeId): void {
 /** Sends each follower its missing entries, as far as its in-flight window allows. */
 export function flush(state: CoreState, leadership: Leadership): void {
   for (const [id, progress] of leadership.progress) {
-    while (hasNewsFor(state, progress) && sendAppend(state, progress, id)) {
+    while (needsAppend(state, progress) && sendAppend(state, progress, id)) {
       // Repeat until the window is full or all entries are in flight.
     }
   }
 }
 
-function hasNewsFor(state: CoreState, progress: Progress): boolean {
+function needsAppend(state: CoreState, progress: Progress): boolean {
   if (progress.state === 'snapshot' || progress.windowIsFull) return false;
   if (progress.state === 'probe') return !progress.probing;
-  return progress.next <= state.log.lastIndex || progress.toldCommit < state.log.committed;
+  return progress.next <= state.log.lastIndex || progress.sentCommit < state.log.committed;
 }
 
 /** Sends one append. Returns false if the follower needs a snapshot instead. */
@@ -188,7 +188,7 @@ function sendAppend(state: CoreState, progress: Progress, to: NodeId, asks = fal
   const isNotice = entries.length === 0 && progress.state === 'replicate';
   const quiet = isNotice && !asks;
   state.send(to, { type: 'append', previousIndex, previousTerm, entries, commit: log.committed, quiet });
-  progress.toldCommit = log.committed;
+  progress.sentCommit = log.committed;
   if (!isNotice) progress.sent((previousIndex + entries.length) as LogIndex, entries.reduce(addBytes, 0));
   return true;
 }
@@ -231,10 +231,10 @@ function settleMembership(state: CoreState, leadership: Leadership): void {
   if (isVoter(log.configuration, state.id)) return;
   // The leader has removed itself. Send the commit index, and let the most up-to-date voter campaign at once.
   flush(state, leadership);
-  const heir = log.configuration.voters.reduce((best, id) =>
+  const successor = log.configuration.voters.reduce((best, id) =>
     matchOf(leadership, id) > matchOf(leadership, best) ? id : best,
   );
-  state.send(heir, { type: 'timeoutNow' });
+  state.send(successor, { type: 'timeoutNow' });
   state.becomeFollower(state.term, null);
 }
 

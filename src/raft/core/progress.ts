@@ -16,7 +16,7 @@ export class Progress {
   /** The next entry to send. */
   next: LogIndex;
   /** Highest commit index sent to the follower, so that each one is sent only once. */
-  toldCommit = 0 as LogIndex;
+  sentCommit = 0 as LogIndex;
   /** In `probe`: an append is in flight. The next one waits for its reply or for the next heartbeat reply. */
   probing = false;
   /** True if the follower has responded since the last quorum check. */
@@ -86,6 +86,6 @@ export class Progress {
     this.probing = false;
     this.window.length = 0;
     this.windowBytes = 0;
-    this.toldCommit = 0 as LogIndex;
+    this.sentCommit = 0 as LogIndex;
   }
 }

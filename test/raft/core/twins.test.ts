@@ -218,7 +218,7 @@ describe('a log', () => {
       5,
     ]);
     expect(termsOf(log)).toEqual([2, 3]);
-    expect(() => log.compact(5 as LogIndex)).toThrow('only what is applied');
+    expect(() => log.compact(5 as LogIndex)).toThrow('beyond the applied index');
   });
 
   it('reverts a configuration when its entry is truncated', () => {

@@ -352,7 +352,7 @@ describe('a damaged log', () => {
     await expect(open()).rejects.toMatchObject({
       code: 'corrupt',
       message: expect.stringContaining('synced are gone'),
-      hint: expect.stringContaining('join again'),
+      hint: expect.stringContaining('join it again'),
     });
   });
 

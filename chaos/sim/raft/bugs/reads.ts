@@ -65,10 +65,10 @@ export const READ_BUGS: readonly Bug[] = [
     seed: 10,
     caughtBy: 'linearizability',
     plant({ inside: { barriers } }) {
-      const fields = barriers as unknown as { queued: unknown[]; asked: { waiting: unknown[] } | null };
+      const fields = barriers as unknown as { queued: unknown[]; inFlight: { waiting: unknown[] } | null };
       wrap(barriers, 'add', (add) => (timeoutMs) => {
         const barrier = add(timeoutMs);
-        if (fields.asked !== null) fields.asked.waiting.push(...fields.queued.splice(0));
+        if (fields.inFlight !== null) fields.inFlight.waiting.push(...fields.queued.splice(0));
         return barrier;
       });
     },
