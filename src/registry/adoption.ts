@@ -6,9 +6,9 @@ import type { Epoch } from '../base/index.ts';
 import { command } from './command.ts';
 import { refusal, update } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime } from './names.ts';
-import { keptUnder, TABLE_NAME } from './object-index.ts';
-import { collectionRecord, type StoredVolume, type VolumeRecord, volumeRecord } from './records.ts';
-import { NUMBERS } from './recovery.ts';
+import { hiddenSnapshotEpoch, OBJECT_INDEX_NAME } from './object-index.ts';
+import { gcRecord, type StoredVolume, type VolumeRecord, volumeRecord } from './records.ts';
+import { INCARNATION_RANGE } from './recovery.ts';
 import type { State } from './state.ts';
 import { checkFree } from './volumes.ts';
 
@@ -26,8 +26,8 @@ export const adoptionCommands = {
     volumeRecord,
     (state, { volume }) => {
       const known = state.volume(volume.id);
-      const { suspended } = state.collection();
-      if (known !== undefined) return suspended ? renewed(state, known, volume) : known.record;
+      const { suspended } = state.gc();
+      if (known !== undefined) return suspended ? updateFromBackup(state, known, volume) : known.record;
       if (!suspended)
         throw refusal(
           'conflict',
@@ -39,12 +39,12 @@ export const adoptionCommands = {
       if (volume.importer !== null)
         throw refusal('invalid-argument', `the import of volume ${volume.id} did not come to its end`);
       if (volume.kind === 'table') {
-        if (state.idOfName(TABLE_NAME) !== undefined || volume.name !== TABLE_NAME)
+        if (state.idOfName(OBJECT_INDEX_NAME) !== undefined || volume.name !== OBJECT_INDEX_NAME)
           throw refusal('exists', 'the cluster has a table of its files');
       } else {
         checkBlockSize(volume.blockSizeBytes);
         checkSize(volume.sizeBytes, volume.blockSizeBytes);
-        if (keptUnder(volume.name) === null) checkFree(state, volume.name);
+        if (hiddenSnapshotEpoch(volume.name) === null) checkFree(state, volume.name);
       }
       checkLabels(volume.labels);
       checkTime(volume.createdAt);
@@ -67,10 +67,10 @@ export const adoptionCommands = {
   /** Ends adoption and resumes GC. */
   endAdoption: command(
     {},
-    collectionRecord,
+    gcRecord,
     (state) => {
-      const { suspended, ...collection } = state.collection();
-      return suspended ? state.putCollection({ ...collection, wanted: collection.cycle + 1 }) : state.collection();
+      const { suspended, ...collection } = state.gc();
+      return suspended ? state.putGc({ ...collection, wanted: collection.cycle + 1 }) : state.gc();
     },
     LEVEL,
   ),
@@ -79,10 +79,10 @@ export const adoptionCommands = {
 /** Returns the first id, generation and epoch of this incarnation. Lower ones belong to earlier incarnations. */
 function firstNumber(state: State): number {
   const { nextVolumeId } = state.nextNumbers();
-  return nextVolumeId - (nextVolumeId % NUMBERS);
+  return nextVolumeId - (nextVolumeId % INCARNATION_RANGE);
 }
 
-function renewed(state: State, known: StoredVolume, volume: VolumeRecord): VolumeRecord {
+function updateFromBackup(state: State, known: StoredVolume, volume: VolumeRecord): VolumeRecord {
   const { name, sizeBytes, root, reverted, logEnd } = volume;
   const { record } = known;
   if (name !== record.name) checkFree(state, name);

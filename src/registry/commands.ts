@@ -5,11 +5,11 @@
 import type { z } from 'zod';
 import type { ErrorBody } from '../base/index.ts';
 import { adoptionCommands } from './adoption.ts';
-import { collectionCommands } from './gc.ts';
+import { gcCommands } from './gc.ts';
 import { holdCommands } from './holds.ts';
 import { logCommands } from './logs.ts';
 import { membershipCommands } from './membership.ts';
-import { tableCommands } from './object-index.ts';
+import { objectIndexCommands } from './object-index.ts';
 import { ownershipCommands } from './ownerships.ts';
 import type { Frozen } from './records.ts';
 import { recoveryCommands } from './recovery.ts';
@@ -19,13 +19,13 @@ import { volumeCommands } from './volumes.ts';
 export const COMMANDS = {
   ...volumeCommands,
   ...membershipCommands,
-  ...collectionCommands,
+  ...gcCommands,
   ...ownershipCommands,
   ...holdCommands,
   ...recoveryCommands,
   ...adoptionCommands,
   ...userCommands,
-  ...tableCommands,
+  ...objectIndexCommands,
   ...logCommands,
 };
 

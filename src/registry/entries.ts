@@ -5,8 +5,8 @@ import { corrupt, packChecked, unpack } from './packing.ts';
 import {
   type CollectionRecord,
   type Counters,
-  collectionRecord,
   counters,
+  gcRecord,
   type Invitation,
   invitation,
   type NodeRecord,
@@ -22,7 +22,7 @@ import {
 } from './records.ts';
 import type { StoredEntry } from './state.ts';
 
-interface Form<Value> {
+interface EntryFormat<Value> {
   readonly schema: z.ZodType;
   readonly keyOf: (value: Value) => string;
 }
@@ -39,9 +39,9 @@ export interface Entries {
   readonly volume: StoredVolume;
 }
 
-const FORMS: { readonly [Kind in keyof Entries]: Form<Entries[Kind]> } = {
+const FORMATS: { readonly [Kind in keyof Entries]: EntryFormat<Entries[Kind]> } = {
   counters: { schema: counters, keyOf: () => 'c' },
-  collection: { schema: collectionRecord, keyOf: () => 'g' },
+  collection: { schema: gcRecord, keyOf: () => 'g' },
   invitation: { schema: invitation, keyOf: ({ id }) => `i/${id}` },
   node: { schema: nodeRecord, keyOf: ({ name }) => `n/${name}` },
   removedNode: { schema: removedNode, keyOf: ({ name }) => `r/${name}` },
@@ -66,11 +66,11 @@ export type Entry = {
 }[keyof Entries];
 
 export function keyOf<Kind extends keyof Entries>(kind: Kind, value: Entries[Kind]): string {
-  return FORMS[kind].keyOf(value);
+  return FORMATS[kind].keyOf(value);
 }
 
 export function encodeEntry<Kind extends keyof Entries>(kind: Kind, value: Entries[Kind], level: number): Uint8Array {
-  return packChecked(FORMS[kind].schema, value, level, `${kind} entry`);
+  return packChecked(FORMATS[kind].schema, value, level, `${kind} entry`);
 }
 
 /** Returns the entries with `node` as a member, even if it was removed or had not joined yet. For recovery only. */
@@ -88,7 +88,7 @@ export function decodeEntry(key: string, bytes: Uint8Array): Entry {
   const what = `registry entry ${JSON.stringify(key)}`;
   const kind = KINDS[key.split('/', 1)[0] ?? ''];
   if (kind === undefined) throw corrupt(what, 'unknown kind of key');
-  const entry = { kind, value: unpack(FORMS[kind].schema, bytes, what) } as Entry;
+  const entry = { kind, value: unpack(FORMATS[kind].schema, bytes, what) } as Entry;
   const own = keyOf(entry.kind, entry.value as never);
   if (own !== key) throw corrupt(what, `its value belongs to key ${JSON.stringify(own)}`);
   return entry;

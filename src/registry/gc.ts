@@ -2,7 +2,7 @@
 import { ArchipelagoError } from '../base/index.ts';
 import { command } from './command.ts';
 import { checkTime, quote } from './names.ts';
-import { begunCycle, collectionRecord, counter, errorBody, freed, livenessEpoch, node, time } from './records.ts';
+import { counter, errorBody, freed, gcCycleStart, gcRecord, livenessEpoch, node, time } from './records.ts';
 
 export function suspendedCollection(): ArchipelagoError {
   return new ArchipelagoError(
@@ -14,14 +14,14 @@ export function suspendedCollection(): ArchipelagoError {
   );
 }
 
-export const collectionCommands = {
+export const gcCommands = {
   /** Returns the number of the next cycle. A running cycle may already have passed the caller's garbage. */
-  requestCollection: command({}, counter, (state) => state.wantCollection().wanted),
+  requestCollection: command({}, counter, (state) => state.requestGc().wanted),
 
   /** Starts a cycle and supersedes any running one. It is harmless if the superseded cycle keeps running. */
   beginCollection: command(
     { node, livenessEpoch, startedAt: time },
-    begunCycle,
+    gcCycleStart,
     (state, { node, livenessEpoch, startedAt }) => {
       checkTime(startedAt);
       const known = state.node(node);
@@ -31,25 +31,25 @@ export const collectionCommands = {
           `node ${quote(node)} is not there under liveness epoch ${livenessEpoch}: its processes have restarted`,
         );
       }
-      const before = state.collection();
+      const before = state.gc();
       if (before.suspended) throw suspendedCollection();
       const cycle = before.cycle + 1;
-      state.putCollection({ ...before, cycle, running: { cycle, node, livenessEpoch, startedAt } });
+      state.putGc({ ...before, cycle, running: { cycle, node, livenessEpoch, startedAt } });
       return { cycle, ...state.nextNumbers() };
     },
   ),
 
   finishCollection: command(
     { cycle: counter, finishedAt: time, ...freed, error: errorBody.nullable() },
-    collectionRecord,
+    gcRecord,
     (state, { cycle, finishedAt, error, freedObjects, freedBytes }) => {
       checkTime(finishedAt);
-      const before = state.collection();
+      const before = state.gc();
       const { running, totals } = before;
       if (running?.cycle !== cycle)
         throw new ArchipelagoError('stale-epoch', `cycle ${cycle} is not the one that runs: another was begun since`);
       const { node, startedAt } = running;
-      return state.putCollection({
+      return state.putGc({
         ...before,
         running: null,
         last: { cycle, node, startedAt, finishedAt, freedObjects, freedBytes, error },

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { LivenessEpoch, VolumeId } from '../base/index.ts';
 import { command } from './command.ts';
-import { changeable, liveNode, refusal, update, volumeOf } from './lookup.ts';
+import { liveNode, mutableVolume, refusal, update, volumeOf } from './lookup.ts';
 import { quote } from './names.ts';
 import {
   type Hold,
@@ -17,7 +17,7 @@ import type { State } from './state.ts';
 
 export const holdCommands = {
   open: command({ id: volumeId, node, livenessEpoch, shared: z.boolean() }, volumeRecord, (state, command) =>
-    opened(state, { ...command, sticky: false, force: false, counted: false }),
+    openVolume(state, { ...command, sticky: false, force: false, counted: false }),
   ),
 
   /**
@@ -27,12 +27,12 @@ export const holdCommands = {
   openFirmly: command(
     { id: volumeId, node, livenessEpoch, shared: z.boolean(), sticky: z.boolean(), force: z.boolean() },
     volumeRecord,
-    (state, command) => opened(state, { ...command, counted: true }),
+    (state, command) => openVolume(state, { ...command, counted: true }),
     3,
   ),
 
   close: command({ id: volumeId, node }, volumeRecord, (state, { id, node }) => {
-    const volume = changeable(state, id);
+    const volume = mutableVolume(state, id);
     const { name, hold } = volume.record;
     if (!isHolder(hold, node))
       throw refusal(
@@ -46,20 +46,20 @@ export const holdCommands = {
   }),
 
   lock: command({ id: volumeId, node, livenessEpoch }, volumeRecord, (state, { id, node, livenessEpoch }) => {
-    const volume = changeable(state, id);
+    const volume = mutableVolume(state, id);
     liveNode(state, node, livenessEpoch);
     checkLock(volume.record, node);
-    const others = livingOthers(state, volume, node);
-    if (others.length > 0) throw isOpen(volume.record, others);
+    const others = otherLiveHolders(state, volume, node);
+    if (others.length > 0) throw alreadyOpenError(volume.record, others);
     const opening = openingOf(volume.record.hold, node);
-    return held(state, volume, {
+    return putHold(state, volume, {
       mode: 'locked',
       holders: [{ node, livenessEpoch, ...(opening !== null && { opening }) }],
     });
   }),
 
   unlock: command({ id: volumeId, node }, volumeRecord, (state, { id, node }) => {
-    const volume = changeable(state, id);
+    const volume = mutableVolume(state, id);
     const { name, hold } = volume.record;
     if (hold?.mode !== 'locked')
       throw refusal('conflict', `volume ${quote(name)} is not locked`, 'there is nothing to unlock');
@@ -72,7 +72,7 @@ export const holdCommands = {
    * give up the volume, or a `grant` must follow.
    */
   revoke: command({ id: volumeId, holder: node }, volumeRecord, (state, { id, holder }) => {
-    const volume = changeable(state, id);
+    const volume = mutableVolume(state, id);
     const { name, hold } = volume.record;
     const held = hold?.holders.find((each) => each.node === holder);
     if (held === undefined || (hold?.mode === 'shared' && !held.sticky)) {
@@ -97,7 +97,7 @@ export const holdCommands = {
   ),
 };
 
-interface Opening {
+interface OpenRequest {
   readonly id: VolumeId;
   readonly node: string;
   readonly livenessEpoch: LivenessEpoch;
@@ -107,19 +107,22 @@ interface Opening {
   readonly counted: boolean;
 }
 
-function opened(state: State, { id, node, livenessEpoch, shared, sticky, force, counted }: Opening): VolumeRecord {
-  const volume = changeable(state, id);
+function openVolume(
+  state: State,
+  { id, node, livenessEpoch, shared, sticky, force, counted }: OpenRequest,
+): VolumeRecord {
+  const volume = mutableVolume(state, id);
   liveNode(state, node, livenessEpoch);
   const { hold, name } = volume.record;
   if (hold?.mode === 'locked' && isHolder(hold, node)) {
     if (shared) throw refusal('in-use', `volume ${quote(name)} is locked by this node`, 'unlock it first');
     return volume.record;
   }
-  const goesWithOthers = shared && hold?.mode === 'shared';
-  const living = livingOthers(state, volume, node);
+  const sharesWithOthers = shared && hold?.mode === 'shared';
+  const living = otherLiveHolders(state, volume, node);
   if (!force) {
     checkLock(volume.record, node);
-    if (living.length > 0 && !goesWithOthers) throw isOpen(volume.record, living);
+    if (living.length > 0 && !sharesWithOthers) throw alreadyOpenError(volume.record, living);
   }
   const before = hold?.holders.find((holder) => holder.node === node);
   const openings = volume.record.openings ?? 0;
@@ -131,10 +134,12 @@ function opened(state: State, { id, node, livenessEpoch, shared, sticky, force, 
     ...(opening !== null && { opening }),
   };
   const broken =
-    force && !goesWithOthers ? (hold?.holders.map((holder) => holder.node).filter((name) => name !== node) ?? []) : [];
-  const holders = [...(goesWithOthers ? living : []), own];
+    force && !sharesWithOthers
+      ? (hold?.holders.map((holder) => holder.node).filter((name) => name !== node) ?? [])
+      : [];
+  const holders = [...(sharesWithOthers ? living : []), own];
   const record = opening !== null && opening > openings ? { ...volume.record, openings: opening } : volume.record;
-  return held(state, { ...volume, record }, { mode: shared ? 'shared' : 'exclusive', holders }, broken);
+  return putHold(state, { ...volume, record }, { mode: shared ? 'shared' : 'exclusive', holders }, broken);
 }
 
 /** Releases the sticky holds of a removed node, which can no longer release them itself. */
@@ -179,7 +184,7 @@ function isHolder(hold: Hold | null, node: string): boolean {
 }
 
 /** Returns the other holders that still count: those that are sticky, or have not restarted or expired. */
-function livingOthers(state: State, { record }: StoredVolume, node: string): Hold['holders'] {
+function otherLiveHolders(state: State, { record }: StoredVolume, node: string): Hold['holders'] {
   const others = record.hold?.holders.filter((holder) => holder.node !== node) ?? [];
   return others.filter((holder) => holder.sticky || isCurrent(state, holder.node, holder.livenessEpoch));
 }
@@ -190,7 +195,7 @@ function isCurrent(state: State, name: string, livenessEpoch: LivenessEpoch): bo
 }
 
 /** Stores a hold. `broken` lists the nodes whose holds it replaces by force. */
-function held(
+function putHold(
   state: State,
   volume: StoredVolume,
   { mode, holders }: Hold,
@@ -215,7 +220,7 @@ function without(hold: Hold | null, node: string): Hold | null {
   return hold === null || left.length === 0 ? null : { ...hold, holders: left };
 }
 
-function isOpen({ name, hold }: VolumeRecord, others: Hold['holders']) {
+function alreadyOpenError({ name, hold }: VolumeRecord, others: Hold['holders']) {
   const how = hold?.mode === 'exclusive' ? 'exclusively ' : '';
   const nodes = others.map(({ node }) => quote(node)).join(', ');
   const hint = others.some(({ sticky }) => sticky)

@@ -10,7 +10,7 @@ export type { HeartbeatAnswer, LeaseTiming } from './leases/core/types.ts';
 export { LATEST_LEVEL } from './levels.ts';
 export { type ExpectedLog, expectedLog, hadLog, LOG_END_LEVEL, ownersOfLog } from './logs.ts';
 export { checkSize, isHidden } from './names.ts';
-export { keptName, keptUnder, TABLE_NAME } from './object-index.ts';
+export { hiddenSnapshotEpoch, hiddenSnapshotName, OBJECT_INDEX_NAME } from './object-index.ts';
 export type { BegunCycle, CollectionRecord, Freed, LogEnd, NodeRecord, User, VolumeRecord } from './records.ts';
 export { incarnationOf, wasOpenedSinceRecovery } from './recovery.ts';
 export { Registry } from './registry.ts';

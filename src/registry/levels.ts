@@ -29,7 +29,7 @@ export function versionOf(level: number): string {
  * Returns true if a program version supports the level. An unparsable version counts as older, and so does a prerelease
  * of the level's first version.
  */
-export function knowsLevel(version: string, level: number): boolean {
+export function supportsLevel(version: string, level: number): boolean {
   const has = VERSION.exec(version);
   const needs = VERSION.exec(versionOf(level));
   assert(needs !== null, 'the versions of levels can be compared');

@@ -5,9 +5,9 @@
  */
 import { command } from './command.ts';
 import { doubtOf, LOG_IS_MISSING } from './doubt.ts';
-import { changeable, ownedVolume, refusal, staleEpoch, update } from './lookup.ts';
+import { mutableVolume, ownedVolume, refusal, staleEpoch, update } from './lookup.ts';
 import { epoch, type LogEnd, logEnd, type VolumeRecord, volumeId, volumeRecord } from './records.ts';
-import { incarnationOf, NUMBERS } from './recovery.ts';
+import { INCARNATION_RANGE, incarnationOf } from './recovery.ts';
 
 /** The feature level from which owners record the end of their log. */
 export const LOG_END_LEVEL = 4;
@@ -32,7 +32,7 @@ export const logCommands = {
     { id: volumeId, epoch },
     volumeRecord,
     (state, { id, epoch }) => {
-      const volume = changeable(state, id);
+      const volume = mutableVolume(state, id);
       if (volume.record.kind !== 'volume')
         throw refusal('invalid-argument', 'the object index is no volume', 'archipelago objects repair');
       if (epoch !== volume.record.epoch) throw staleEpoch(volume.record, epoch);
@@ -67,7 +67,7 @@ export function hadLog(record: VolumeRecord): boolean {
 
 /** Returns the number of owners that the current log has had in this incarnation of the cluster. */
 export function ownersOfLog(record: VolumeRecord): number {
-  return (record.epoch - revertEpochOf(record)) % NUMBERS;
+  return (record.epoch - revertEpochOf(record)) % INCARNATION_RANGE;
 }
 
 /** Returns the epoch of the last revert in this incarnation, or 0 if there was none. */

@@ -19,7 +19,7 @@ export function volumeOf(state: State, id: VolumeId): StoredVolume {
   return volume;
 }
 
-export function changeable(state: State, id: VolumeId): StoredVolume {
+export function mutableVolume(state: State, id: VolumeId): StoredVolume {
   const volume = volumeOf(state, id);
   if (volume.record.kind === 'snapshot') {
     throw refusal(
@@ -33,7 +33,7 @@ export function changeable(state: State, id: VolumeId): StoredVolume {
 
 /** Returns the volume if `epoch` is its current owner's. This rejects entries that commit after a change of owner. */
 export function ownedVolume(state: State, id: VolumeId, epoch: Epoch): StoredVolume {
-  const volume = changeable(state, id);
+  const volume = mutableVolume(state, id);
   if (volume.record.owner?.epoch !== epoch) throw staleEpoch(volume.record, epoch);
   return volume;
 }

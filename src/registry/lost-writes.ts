@@ -3,13 +3,13 @@
  * any node, so the registry keeps it until a flush has reported the error.
  */
 import { command } from './command.ts';
-import { changeable, ownedVolume, refusal, update } from './lookup.ts';
+import { mutableVolume, ownedVolume, refusal, update } from './lookup.ts';
 import { epoch, time, volumeId, volumeRecord } from './records.ts';
 
 /** The feature level that introduces these commands. */
 const LEVEL = 3;
 
-export const lossCommands = {
+export const lostWriteCommands = {
   /** Records that writes from `lostEpoch` or earlier may be lost. Does nothing if that is already recorded. */
   noteLoss: command(
     { id: volumeId, epoch, lostEpoch: epoch, noticedAt: time },
@@ -32,7 +32,7 @@ export const lossCommands = {
     { id: volumeId, lostEpoch: epoch },
     volumeRecord,
     (state, command) => {
-      const volume = changeable(state, command.id);
+      const volume = mutableVolume(state, command.id);
       const known = volume.record.lostWrites;
       if (known?.epoch !== command.lostEpoch || known.told) return volume.record;
       return update(state, volume, { lostWrites: { ...known, told: true } });

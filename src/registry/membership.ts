@@ -6,10 +6,10 @@ import { z } from 'zod';
 import type { LivenessEpoch } from '../base/index.ts';
 import { command } from './command.ts';
 import { dropStickyHolds } from './holds.ts';
-import { FIRST_LEVEL, knowsLevel, versionOf } from './levels.ts';
+import { FIRST_LEVEL, supportsLevel, versionOf } from './levels.ts';
 import { refusal } from './lookup.ts';
 import { checkAddresses, checkNodeName, checkPeerId, checkProgramVersion, quote } from './names.ts';
-import { voided } from './ownerships.ts';
+import { withoutOwner } from './ownerships.ts';
 import { counter, invitation, type NodeRecord, node, nodeAddresses, nodeRecord, removedNode } from './records.ts';
 import type { State } from './state.ts';
 
@@ -173,7 +173,7 @@ export const membershipCommands = {
 
 /** Throws if any member, running or not, does not support the level. */
 export function checkRaise(state: State, level: number): void {
-  const older = state.allNodes().filter(({ version }) => !knowsLevel(version, level));
+  const older = state.allNodes().filter(({ version }) => !supportsLevel(version, level));
   if (older.length === 0) return;
   const named = older.map(({ name, version }) => `${quote(name)} (${version})`).sort();
   const hint = 'upgrade and start them first, or remove those that are gone: archipelago cluster remove NAME';
@@ -193,7 +193,7 @@ function checkIdentity(
   checkAddresses(controlAddresses);
   checkAddresses(dataAddresses);
   checkProgramVersion(version);
-  if (state.level === FIRST_LEVEL || knowsLevel(version, state.level)) return;
+  if (state.level === FIRST_LEVEL || supportsLevel(version, state.level)) return;
   const message = `node ${quote(name)} runs version ${version}, and the cluster is at feature level ${state.level}`;
   throw refusal('unsupported-version', message, `install version ${versionOf(state.level)} or later there`);
 }
@@ -229,7 +229,7 @@ function voidHoldings(state: State, name: string): void {
     const volume = state.volume(id);
     if (volume === undefined) continue;
     if (volume.record.importer === name) state.removeVolume(id);
-    else state.putVolume(voided(volume.record));
+    else state.putVolume(withoutOwner(volume.record));
   }
 }
 

@@ -17,20 +17,20 @@ const LEVEL = 3;
 /** From this level on, `cloneFile` with an empty account sets no label. */
 const NO_ACCOUNT_LEVEL = 4;
 /** Not a valid volume name, so it cannot collide with one. */
-export const TABLE_NAME = '/files';
+export const OBJECT_INDEX_NAME = '/files';
 /** Maximum number of generations opened by one command. */
-const MOST_OPENED = 1024;
+const MAX_OPENED = 1024;
 
-export const tableCommands = {
+export const objectIndexCommands = {
   /** Creates the object index, or returns the existing one. */
   createTable: command(
     { createdAt: time },
     volumeRecord,
     (state, { createdAt }) => {
-      const id = state.idOfName(TABLE_NAME);
+      const id = state.idOfName(OBJECT_INDEX_NAME);
       if (id !== undefined) return volumeOf(state, id).record;
       // An earlier object index may still be waiting for adoption.
-      if (state.collection().suspended)
+      if (state.gc().suspended)
         throw refusal('unavailable', 'files are stored again when everything was adopted', 'archipelago gc adopt');
       checkTime(createdAt);
       const nothing = {
@@ -41,7 +41,7 @@ export const tableCommands = {
         importer: null,
         labels: {},
       };
-      return addVolume(state, { name: TABLE_NAME, kind: 'table', createdAt, ...nothing });
+      return addVolume(state, { name: OBJECT_INDEX_NAME, kind: 'table', createdAt, ...nothing });
     },
     LEVEL,
   ),
@@ -51,9 +51,9 @@ export const tableCommands = {
     { id: volumeId, epoch, count: counter },
     z.array(generation),
     (state, { id, epoch, count }) => {
-      const table = ownedTable(state, id, epoch);
-      if (count < 1 || count > MOST_OPENED)
-        throw refusal('invalid-argument', `${count} generations are not from 1 to ${MOST_OPENED}`);
+      const table = ownedObjectIndex(state, id, epoch);
+      if (count < 1 || count > MAX_OPENED)
+        throw refusal('invalid-argument', `${count} generations are not from 1 to ${MAX_OPENED}`);
       const opened = Array.from({ length: count }, () => state.takeGeneration());
       update(state, table, { uploads: [...(table.record.uploads ?? []), ...opened] });
       return opened;
@@ -78,7 +78,7 @@ export const tableCommands = {
     },
     volumeRecord,
     (state, { generation, root, name, account, sizeBytes, blockSizeBytes, createdAt }) => {
-      const table = state.idOfName(TABLE_NAME);
+      const table = state.idOfName(OBJECT_INDEX_NAME);
       const isHeld = table !== undefined && volumeOf(state, table).record.uploads?.includes(generation);
       if (!isHeld) throw refusal('conflict', 'the map of the file was made too long ago', 'try again');
       checkBlockSize(blockSizeBytes);
@@ -107,12 +107,12 @@ export const tableCommands = {
     { id: volumeId, epoch, snapshotId: volumeId, createdAt: time },
     volumeRecord,
     (state, { id, epoch, snapshotId, createdAt }) => {
-      ownedTable(state, id, epoch);
+      ownedObjectIndex(state, id, epoch);
       const { record } = volumeOf(state, snapshotId);
       if (record.kind !== 'snapshot') throw refusal('invalid-argument', `${quote(record.name)} is no snapshot`);
       checkTime(createdAt);
       const { sizeBytes, blockSizeBytes, root } = record;
-      const name = keptName(epoch, state.nextNumbers().nextVolumeId);
+      const name = hiddenSnapshotName(epoch, state.nextNumbers().nextVolumeId);
       return addVolume(state, {
         name,
         kind: 'snapshot',
@@ -133,8 +133,8 @@ export const tableCommands = {
     { id: volumeId, epoch, snapshots: z.array(volumeId) },
     z.array(volumeId),
     (state, { id, epoch, snapshots }) => {
-      ownedTable(state, id, epoch);
-      const dropped = snapshots.filter((snapshot) => keptUnder(state.volume(snapshot)?.record.name) !== null);
+      ownedObjectIndex(state, id, epoch);
+      const dropped = snapshots.filter((snapshot) => hiddenSnapshotEpoch(state.volume(snapshot)?.record.name) !== null);
       for (const snapshot of dropped) state.removeVolume(snapshot);
       return dropped;
     },
@@ -150,14 +150,14 @@ export const tableCommands = {
     { id: volumeId, epoch, from: volumeId, to: volumeId.nullable(), named: z.array(volumeId) },
     z.array(volumeId),
     (state, { id, epoch, from, to, named }) => {
-      ownedTable(state, id, epoch);
+      ownedObjectIndex(state, id, epoch);
       const kept = new Set(named);
       const isUnnamed = (name: string): boolean => {
         const snapshot = state.idOfName(name) as VolumeId;
-        const madeUnder = keptUnder(name);
+        const createdEpoch = hiddenSnapshotEpoch(name);
         return (
-          madeUnder !== null &&
-          madeUnder < epoch &&
+          createdEpoch !== null &&
+          createdEpoch < epoch &&
           snapshot >= from &&
           (to === null || snapshot < to) &&
           !kept.has(snapshot)
@@ -181,7 +181,7 @@ export const tableCommands = {
     { id: volumeId, epoch, generations: z.array(generation) },
     volumeRecord,
     (state, { id, epoch, generations }) => {
-      const table = ownedTable(state, id, epoch);
+      const table = ownedObjectIndex(state, id, epoch);
       const { openGenerations, uploads = [] } = table.record;
       const closed = new Set(generations);
       const isOpen = (each: (typeof openGenerations)[number]) => !closed.has(each);
@@ -194,15 +194,15 @@ export const tableCommands = {
   ),
 };
 
-export const keptName = (epoch: Epoch, id: VolumeId) => `${TABLE_NAME}/${epoch}/${id}`;
+export const hiddenSnapshotName = (epoch: Epoch, id: VolumeId) => `${OBJECT_INDEX_NAME}/${epoch}/${id}`;
 
 /** Returns the object index epoch in which a hidden snapshot was created, or null for any other name. */
-export function keptUnder(name: string | undefined): number | null {
+export function hiddenSnapshotEpoch(name: string | undefined): number | null {
   const [, epoch] = /^\/files\/(\d+)\/\d+$/.exec(name ?? '') ?? [];
   return epoch === undefined ? null : Number(epoch);
 }
 
-function ownedTable(state: State, id: VolumeId, of: Epoch): StoredVolume {
+function ownedObjectIndex(state: State, id: VolumeId, of: Epoch): StoredVolume {
   const table = ownedVolume(state, id, of);
   if (table.record.kind !== 'table')
     throw refusal('invalid-argument', `volume ${quote(table.record.name)} has no files`);

@@ -7,8 +7,8 @@ import type { LivenessEpoch } from '../base/index.ts';
 import { command } from './command.ts';
 import { withOpen } from './generations.ts';
 import { checkLock } from './holds.ts';
-import { changeable, liveNode, nextEpoch, ownedVolume, refusal, staleEpoch } from './lookup.ts';
-import { lossCommands } from './lost-writes.ts';
+import { liveNode, mutableVolume, nextEpoch, ownedVolume, refusal, staleEpoch } from './lookup.ts';
+import { lostWriteCommands } from './lost-writes.ts';
 import { quote } from './names.ts';
 import {
   counter,
@@ -26,7 +26,7 @@ import {
 import type { State } from './state.ts';
 
 export const ownershipCommands = {
-  ...lossCommands,
+  ...lostWriteCommands,
 
   /**
    * Makes a node the owner. The result has the new epoch in its record, and the generation in which the owner names new
@@ -36,7 +36,7 @@ export const ownershipCommands = {
     { id: volumeId, node, livenessEpoch, epoch },
     z.strictObject({ record: volumeRecord, generation, clean: z.boolean() }),
     (state, command) => {
-      const volume = changeable(state, command.id);
+      const volume = mutableVolume(state, command.id);
       const { record, acquired } = volume;
       liveNode(state, command.node, command.livenessEpoch);
       checkImporter(record, command.node);
@@ -80,12 +80,15 @@ export const ownershipCommands = {
 
   release: command({ id: volumeId, epoch }, volumeRecord, (state, { id, epoch }) => {
     const { record } = ownedVolume(state, id, epoch);
-    return state.putVolume({ record: { ...voided(record).record, clean: true, openGenerations: [] }, acquired: null });
+    return state.putVolume({
+      record: { ...withoutOwner(record).record, clean: true, openGenerations: [] },
+      acquired: null,
+    });
   }),
 
   /** Releases a volume whose state in the store is unknown to the owner. */
   releaseUnclean: command({ id: volumeId, epoch }, volumeRecord, (state, { id, epoch }) =>
-    state.putVolume(voided(ownedVolume(state, id, epoch).record)),
+    state.putVolume(withoutOwner(ownedVolume(state, id, epoch).record)),
   ),
 
   /**
@@ -99,7 +102,7 @@ export const ownershipCommands = {
     for (const id of state.volumesOf(node.name)) {
       const volume = state.volume(id);
       // Imports stay with the node: only its processes can continue them, and its next start removes them.
-      if (volume?.record.owner?.node === node.name) state.putVolume(voided(volume.record));
+      if (volume?.record.owner?.node === node.name) state.putVolume(withoutOwner(volume.record));
     }
     return state.putNode({ ...node, alive: false });
   }),
@@ -119,12 +122,12 @@ export const ownershipCommands = {
     checkTerm(command.term, term);
     const { record } = ownedVolume(state, command.id, command.epoch);
     if (!record.revoked) throw staleEpoch(record, command.epoch);
-    return state.putVolume(voided(record));
+    return state.putVolume(withoutOwner(record));
   }),
 };
 
 /** Returns the volume without an owner. It stays unclean. */
-export function voided(record: VolumeRecord): StoredVolume {
+export function withoutOwner(record: VolumeRecord): StoredVolume {
   return { record: { ...record, owner: null, revoked: false }, acquired: null };
 }
 

@@ -204,7 +204,7 @@ export const freed = {
 
 export type Freed = Frozen<z.output<z.ZodObject<typeof freed>>>;
 
-export const collectionRecord = z.strictObject({
+export const gcRecord = z.strictObject({
   /** The number of the last cycle started. */
   cycle: counter,
   /**
@@ -230,17 +230,17 @@ export const collectionRecord = z.strictObject({
   suspended: z.literal(true).optional(),
 });
 
-export type CollectionRecord = Frozen<z.output<typeof collectionRecord>>;
+export type CollectionRecord = Frozen<z.output<typeof gcRecord>>;
 
 /** The counters at the start of a GC cycle. Any registry state that the cycle reads later is at least as new. */
-export const begunCycle = z.strictObject({
+export const gcCycleStart = z.strictObject({
   cycle: counter,
   /** Only objects of lower generations were allocated before the cycle. */
   nextGeneration: generation,
   nextVolumeId: volumeId,
 });
 
-export type BegunCycle = Frozen<z.output<typeof begunCycle>>;
+export type BegunCycle = Frozen<z.output<typeof gcCycleStart>>;
 
 /** The next volume id and generation to allocate, and the feature level. */
 export const counters = z.strictObject({

@@ -6,19 +6,19 @@
 import type { Epoch } from '../base/index.ts';
 import { command } from './command.ts';
 import { refusal } from './lookup.ts';
-import { voided } from './ownerships.ts';
-import { collectionRecord, counter, type VolumeRecord } from './records.ts';
+import { withoutOwner } from './ownerships.ts';
+import { counter, gcRecord, type VolumeRecord } from './records.ts';
 
 /** The feature level that introduces this command. */
 const LEVEL = 3;
 /** Size of an incarnation's range of ids, generations and epochs. No cluster allocates that many. */
-export const NUMBERS = 2 ** 32;
+export const INCARNATION_RANGE = 2 ** 32;
 /** Keeps all numbers within the safe integer range. */
-const LAST_INCARNATION = Number.MAX_SAFE_INTEGER / NUMBERS - 1;
+const LAST_INCARNATION = Number.MAX_SAFE_INTEGER / INCARNATION_RANGE - 1;
 
 /** Returns the incarnation that allocated a volume id, generation or epoch. */
 export function incarnationOf(number: number): number {
-  return Math.floor(number / NUMBERS);
+  return Math.floor(number / INCARNATION_RANGE);
 }
 
 /**
@@ -26,7 +26,7 @@ export function incarnationOf(number: number): number {
  * revert increments that.
  */
 export function wasOpenedSinceRecovery({ epoch }: VolumeRecord): boolean {
-  return epoch % NUMBERS > 0;
+  return epoch % INCARNATION_RANGE > 0;
 }
 
 export const recoveryCommands = {
@@ -36,16 +36,16 @@ export const recoveryCommands = {
    */
   recover: command(
     { incarnation: counter },
-    collectionRecord,
+    gcRecord,
     (state, { incarnation }) => {
       if (incarnation > LAST_INCARNATION) throw refusal('invalid-argument', `there is no incarnation ${incarnation}`);
-      const first = incarnation * NUMBERS;
+      const first = incarnation * INCARNATION_RANGE;
       state.skipNumbersTo(first);
       for (const name of state.names().sort()) {
         const id = state.idOfName(name);
         const volume = id === undefined ? undefined : state.volume(id);
         if (volume === undefined || volume.record.kind === 'snapshot') continue;
-        const { record } = voided(volume.record);
+        const { record } = withoutOwner(volume.record);
         // Snapshots missing from this registry may have closed these generations. The next owner, which precedes any
         // GC, uses none of them.
         const closed = { ...record, openGenerations: [], reservation: null, ...(record.uploads && { uploads: [] }) };
@@ -58,7 +58,7 @@ export const recoveryCommands = {
         };
         state.putVolume({ record: recovered, acquired: null });
       }
-      return state.putCollection({ ...state.collection(), running: null, suspended: true });
+      return state.putGc({ ...state.gc(), running: null, suspended: true });
     },
     LEVEL,
   ),

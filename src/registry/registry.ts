@@ -8,7 +8,7 @@ import { decodeCommand, encodeResult, typeOfCommand } from './codec.ts';
 import { COMMANDS, type Command, type CommandResult, type CommandValues, levelOf } from './commands.ts';
 import { checkRaise } from './membership.ts';
 import { isHidden } from './names.ts';
-import { TABLE_NAME } from './object-index.ts';
+import { OBJECT_INDEX_NAME } from './object-index.ts';
 import type { CollectionRecord, Invitation, NodeRecord, RemovedNode, User, VolumeRecord } from './records.ts';
 import { incarnationOf } from './recovery.ts';
 import { type RegistryChange, State, type StoredEntry } from './state.ts';
@@ -43,11 +43,11 @@ export class Registry implements StateMachine {
    */
   apply(command: Uint8Array, index: number, term: number): { result: Uint8Array; changes: StateChange[] } {
     const decoded = decodeAt(command, index);
-    const outcome = this.alone(() => this.execute(decoded, term));
+    const outcome = this.exclusively(() => this.execute(decoded, term));
     const result = encodeResult(decoded.type, outcome, this.state.level);
     const { changes, events } = this.state.takeChanges();
     if (events.some(({ kind }) => kind === 'volume' || kind === 'removed')) this.sortedNames = null;
-    for (const event of events) this.tell(event);
+    for (const event of events) this.notify(event);
     if (changes.length > 0) this.storedListener?.(changes, index);
     return { result, changes };
   }
@@ -99,9 +99,9 @@ export class Registry implements StateMachine {
    * anything.
    */
   load(entries: Iterable<{ key: string; value: Uint8Array }>): void {
-    this.state = this.alone(() => State.load(entries));
+    this.state = this.exclusively(() => State.load(entries));
     this.sortedNames = null;
-    this.tell({ kind: 'reset' });
+    this.notify({ kind: 'reset' });
   }
 
   /** Returns the current state as entries for `load`. They are encoded lazily during iteration. */
@@ -115,7 +115,7 @@ export class Registry implements StateMachine {
 
   /** Returns the record of the object index, or null until it has been created. */
   table(): VolumeRecord | null {
-    const id = this.state.idOfName(TABLE_NAME);
+    const id = this.state.idOfName(OBJECT_INDEX_NAME);
     return id === undefined ? null : this.byId(id);
   }
 
@@ -156,7 +156,7 @@ export class Registry implements StateMachine {
   }
 
   collection(): CollectionRecord {
-    return this.state.collection();
+    return this.state.gc();
   }
 
   /** Returns the volumes that a node owns or imports, ordered by id. */
@@ -237,13 +237,13 @@ export class Registry implements StateMachine {
     }
   }
 
-  private tell(change: RegistryChange): void {
-    this.alone(() => {
+  private notify(change: RegistryChange): void {
+    this.exclusively(() => {
       for (const listener of this.listeners) listener(change);
     });
   }
 
-  private alone<Value>(work: () => Value): Value {
+  private exclusively<Value>(work: () => Value): Value {
     assert(!this.busy, 'the registry is not modified re-entrantly');
     this.busy = true;
     try {
@@ -274,11 +274,11 @@ function decodeAt(command: Uint8Array, index: number): Command {
     return decodeCommand(command);
   } catch (error) {
     if (!(error instanceof ArchipelagoError)) throw error;
-    throw located(error, index);
+    throw withLogIndex(error, index);
   }
 }
 
-function located(error: ArchipelagoError, index: number): ArchipelagoError {
+function withLogIndex(error: ArchipelagoError, index: number): ArchipelagoError {
   const hint = error.hint ?? 'this node cannot continue: remove it from the cluster and join it again as a new node';
   return new ArchipelagoError(error.code, `log entry ${index}: ${error.message}`, { cause: error, hint });
 }

@@ -18,7 +18,7 @@ import type {
   VolumeRecord,
 } from './records.ts';
 
-const NO_COLLECTION: CollectionRecord = {
+const INITIAL_GC: CollectionRecord = {
   cycle: 0,
   wanted: 0,
   running: null,
@@ -55,7 +55,7 @@ export class State {
   /** The volumes that each node owns or imports, so that a node start does not scan all volumes. */
   private readonly volumesByNode = new Map<string, Set<VolumeId>>();
   private counters: Counters = { nextVolumeId: 1 as VolumeId, nextGeneration: 1 as Generation };
-  private cycles = freeze(NO_COLLECTION);
+  private cycles = freeze(INITIAL_GC);
   private pendingWrites = new Map<string, Uint8Array | null>();
   private pendingEvents: RegistryChange[] = [];
 
@@ -173,11 +173,11 @@ export class State {
     return level;
   }
 
-  collection(): CollectionRecord {
+  gc(): CollectionRecord {
     return this.cycles;
   }
 
-  putCollection(collection: CollectionRecord): CollectionRecord {
+  putGc(collection: CollectionRecord): CollectionRecord {
     this.cycles = freeze(collection);
     this.write('collection', collection);
     this.pendingEvents.push({ kind: 'collection', collection: this.cycles });
@@ -185,13 +185,13 @@ export class State {
   }
 
   /** Requests another GC cycle, because the last one started may miss new garbage. */
-  wantCollection(): CollectionRecord {
+  requestGc(): CollectionRecord {
     const { cycle, wanted } = this.cycles;
-    return wanted > cycle ? this.cycles : this.putCollection({ ...this.cycles, wanted: cycle + 1 });
+    return wanted > cycle ? this.cycles : this.putGc({ ...this.cycles, wanted: cycle + 1 });
   }
 
   putVolume(volume: StoredVolume): VolumeRecord {
-    const problem = this.contradiction(volume);
+    const problem = this.violation(volume);
     assert(problem === null, `volume ${volume.record.id}: ${problem}`);
     const previous = this.volumes.get(volume.record.id)?.record ?? null;
     this.write('volume', volume);
@@ -207,7 +207,7 @@ export class State {
     this.volumes.delete(id);
     this.pendingWrites.set(keyOf('volume', volume), null);
     this.pendingEvents.push({ kind: 'removed', volume: volume.record });
-    this.wantCollection();
+    this.requestGc();
     return volume.record;
   }
 
@@ -306,13 +306,13 @@ export class State {
 
   private loadVolume(volume: StoredVolume): void {
     const { id } = volume.record;
-    const problem = this.volumes.has(id) ? 'it occurs twice' : this.contradiction(volume);
+    const problem = this.volumes.has(id) ? 'it occurs twice' : this.violation(volume);
     if (problem !== null) throw new ArchipelagoError('corrupt', `registry is inconsistent: volume ${id}: ${problem}`);
     this.index(volume);
   }
 
   /** Returns the invariant that a volume record violates, or null. Checked before every write and on every load. */
-  private contradiction({ record, acquired }: StoredVolume): string | null {
+  private violation({ record, acquired }: StoredVolume): string | null {
     const { id, name, kind, owner, epoch, zeroFromBytes, importer } = record;
     const holder = this.idsByName.get(name);
     if (holder !== undefined && holder !== id) return `its name belongs to volume ${holder}`;

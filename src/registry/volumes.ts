@@ -6,7 +6,7 @@ import { z } from 'zod';
 import { type ArchipelagoError, type Epoch, volumeIdIn } from '../base/index.ts';
 import { command } from './command.ts';
 import { pendingReservation, withOpen } from './generations.ts';
-import { changeable, liveNode, nextEpoch, ownedVolume, refusal, staleEpoch, update, volumeOf } from './lookup.ts';
+import { liveNode, mutableVolume, nextEpoch, ownedVolume, refusal, staleEpoch, update, volumeOf } from './lookup.ts';
 import { checkBlockSize, checkLabels, checkSize, checkTime, checkVolumeName, quote } from './names.ts';
 import {
   epoch,
@@ -108,7 +108,7 @@ export const volumeCommands = {
         originId: snapshotId,
         root,
         importer: null,
-        labels: inherited(state, record),
+        labels: inheritedLabels(state, record),
         createdAt,
       });
     },
@@ -141,14 +141,14 @@ export const volumeCommands = {
       const { name, root, createdAt, generation } = command;
       const volume = ownedVolume(state, command.id, command.epoch);
       const { record } = volume;
-      refuseTable(record);
+      refuseObjectIndex(record);
       if (record.importer !== null)
         throw refusal(
           'in-use',
           `volume ${quote(record.name)} is still being imported`,
           'wait until the import has ended',
         );
-      if (record.zeroFromBytes !== null) throw beyondEnd(record);
+      if (record.zeroFromBytes !== null) throw shrinkPendingError(record);
       if (pendingReservation(record) !== generation) {
         const hint = 'take the snapshot again';
         throw refusal(
@@ -169,7 +169,7 @@ export const volumeCommands = {
         originId: id,
         root,
         importer: null,
-        labels: inherited(state, record),
+        labels: inheritedLabels(state, record),
         createdAt,
       });
     },
@@ -183,13 +183,13 @@ export const volumeCommands = {
     { id: volumeId, epoch, sizeBytes: size, shrink: z.boolean() },
     volumeRecord,
     (state, { id, epoch, sizeBytes, shrink }) => {
-      const volume = changeable(state, id);
+      const volume = mutableVolume(state, id);
       const { record } = volume;
       if (epoch !== record.epoch) throw staleEpoch(record, epoch);
       checkSize(sizeBytes, record.blockSizeBytes);
       if (sizeBytes === record.sizeBytes) return record;
       if (sizeBytes > record.sizeBytes) {
-        if (record.zeroFromBytes !== null) throw beyondEnd(record);
+        if (record.zeroFromBytes !== null) throw shrinkPendingError(record);
         return update(state, volume, { sizeBytes });
       }
       if (!shrink) {
@@ -234,7 +234,7 @@ export const volumeCommands = {
     { id: volumeId, epoch, snapshotId: volumeId },
     volumeRecord,
     (state, { id, epoch, snapshotId }) => {
-      const { record } = changeable(state, id);
+      const { record } = mutableVolume(state, id);
       const snapshot = volumeOf(state, snapshotId).record;
       if (snapshot.kind !== 'snapshot' || snapshot.originId !== id) {
         const hint = 'only its own snapshots can take its place; make a new volume of any other with `volume clone`';
@@ -261,7 +261,7 @@ export const volumeCommands = {
         disconnected: { count: (disconnected?.count ?? 0) + 1, client: null },
         reverted: { snapshotId, epoch: next, logId: state.takeVolumeId() },
       };
-      state.wantCollection();
+      state.requestGc();
       return state.putVolume({ record: reverted, acquired: null });
     },
     3,
@@ -269,7 +269,7 @@ export const volumeCommands = {
 
   rename: command({ id: volumeId, name }, volumeRecord, (state, { id, name }) => {
     const volume = volumeOf(state, id);
-    refuseTable(volume.record);
+    refuseObjectIndex(volume.record);
     if (name === volume.record.name) return volume.record;
     checkNew(state, name);
     return update(state, volume, { name });
@@ -325,12 +325,12 @@ export function addVolume(state: State, volume: NewVolume): VolumeRecord {
 }
 
 /** Throws for the object index, which is not a disk and must keep its name. */
-function refuseTable({ kind, name }: VolumeRecord): void {
+function refuseObjectIndex({ kind, name }: VolumeRecord): void {
   if (kind === 'table') throw refusal('invalid-argument', `${quote(name)} has the names of files, and is no volume`);
 }
 
 /** Returns the labels that a clone or snapshot inherits: only the account, and none below `ACCOUNT_LEVEL`. */
-function inherited(state: State, { labels }: VolumeRecord): Record<string, string> {
+function inheritedLabels(state: State, { labels }: VolumeRecord): Record<string, string> {
   const account = state.level < ACCOUNT_LEVEL ? undefined : labels[ACCOUNT_LABEL];
   return account === undefined ? {} : { [ACCOUNT_LABEL]: account };
 }
@@ -365,7 +365,7 @@ export function checkFree(state: State, name: string): void {
   );
 }
 
-function beyondEnd({ name, zeroFromBytes }: VolumeRecord): ArchipelagoError {
+function shrinkPendingError({ name, zeroFromBytes }: VolumeRecord): ArchipelagoError {
   const hint = 'it works as soon as the owner is done; a volume without an owner gets one with its next client';
   return refusal(
     'in-use',

@@ -1,16 +1,16 @@
 /** Adoption of an earlier incarnation's volumes from a registry backup. */
 import { expect, it } from 'vitest';
 import { LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
-import { NUMBERS } from '../../src/registry/recovery.ts';
+import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
 import { epoch, GIB, id, life, NOON, Story } from './story.ts';
 
 /** Two volumes and a snapshot. The cluster recovers from a backup that predates the second volume and the snapshot. */
 function lost() {
   const [before, after] = [new Story(), new Story()];
-  for (const story of [before, after]) {
-    story.startNode('a', { version: versionOf(LATEST_LEVEL) });
-    story.do({ type: 'raiseLevel', level: LATEST_LEVEL });
-    story.create('known');
+  for (const harness of [before, after]) {
+    harness.startNode('a', { version: versionOf(LATEST_LEVEL) });
+    harness.do({ type: 'raiseLevel', level: LATEST_LEVEL });
+    harness.create('known');
   }
   const { id: made } = before.create('made');
   const { record, generation } = before.acquire(made, 'a');
@@ -37,7 +37,7 @@ it('restores newer volumes with the same ids and no owner', () => {
   expect(after.volume(made)).toMatchObject({
     name: 'made',
     owner: null,
-    epoch: NUMBERS,
+    epoch: INCARNATION_RANGE,
     clean: false,
     openGenerations: [],
   });
@@ -45,12 +45,12 @@ it('restores newer volumes with the same ids and no owner', () => {
   const again = [...after.registry.volumes()];
   for (const volume of records) after.do({ type: 'adopt', volume });
   expect([...after.registry.volumes()]).toEqual(again);
-  expect(after.create('new').id).toBe(NUMBERS);
+  expect(after.create('new').id).toBe(INCARNATION_RANGE);
 });
 
 it('never shrinks a volume or assigns a name twice', () => {
   const { after, records } = lost();
-  after.do({ type: 'resize', id: id(1), epoch: epoch(NUMBERS), sizeBytes: 3 * GIB, shrink: false });
+  after.do({ type: 'resize', id: id(1), epoch: epoch(INCARNATION_RANGE), sizeBytes: 3 * GIB, shrink: false });
   after.create('made');
   after.do({ type: 'adopt', volume: records[0]! });
   expect(after.volume(id(1)).sizeBytes).toBe(3 * GIB);
@@ -60,7 +60,11 @@ it('never shrinks a volume or assigns a name twice', () => {
 it('refuses volumes of this incarnation and unfinished imports', () => {
   const { after, records } = lost();
   const [, made] = records;
-  after.refuse({ type: 'adopt', volume: { ...made!, id: id(NUMBERS) } }, 'invalid-argument', /no earlier incarnation/);
+  after.refuse(
+    { type: 'adopt', volume: { ...made!, id: id(INCARNATION_RANGE) } },
+    'invalid-argument',
+    /no earlier incarnation/,
+  );
   after.refuse({ type: 'adopt', volume: { ...made!, importer: 'a' } }, 'invalid-argument', /import/);
 });
 

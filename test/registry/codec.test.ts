@@ -79,11 +79,11 @@ describe('commands', () => {
     } as const;
     new Story().do(start);
     // Replacing all labels lists the maximum number of keys twice: removed and added.
-    const story = new Story();
-    story.create('disk', { labels });
+    const harness = new Story();
+    harness.create('disk', { labels });
     const gone = Object.fromEntries(Object.keys(labels).map((key) => [key, null]));
     const fresh = Object.fromEntries(Object.entries(labels).map(([key, text]) => [`x${key.slice(1)}`, text]));
-    story.do({ type: 'label', id: id(1), labels: { ...gone, ...fresh } });
+    harness.do({ type: 'label', id: id(1), labels: { ...gone, ...fresh } });
   });
 
   const broken: [string, string, Uint8Array][] = [
@@ -111,8 +111,8 @@ describe('commands', () => {
 });
 
 describe('results', () => {
-  const story = ownedDisk();
-  const record = story.volume(id(1));
+  const harness = ownedDisk();
+  const record = harness.volume(id(1));
 
   it('round-trip', () => {
     expect(decodeResult('rename', encodeResult('rename', { ok: record }, 1))).toEqual({ ok: record });
@@ -149,14 +149,14 @@ describe('stored entries', () => {
   });
 
   it('round-trip with a canonical key order', () => {
-    const story = ownedDisk();
-    const volume = { acquired: { clean: true, generation: generation(1) }, record: story.volume(id(1)) };
+    const harness = ownedDisk();
+    const volume = { acquired: { clean: true, generation: generation(1) }, record: harness.volume(id(1)) };
     const bytes = encodeEntry('volume', volume, 1);
     const key = keyOf('volume', volume);
     expect(decodeEntry(key, bytes)).toEqual({ kind: 'volume', value: volume });
-    expect(bytes).toEqual(story.stored.get(key));
+    expect(bytes).toEqual(harness.stored.get(key));
     expect(encodeEntry('counters', { nextGeneration: generation(4), nextVolumeId: id(3) }, 1)).toEqual(
-      story.stored.get('c'),
+      harness.stored.get('c'),
     );
   });
 

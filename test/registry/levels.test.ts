@@ -1,15 +1,15 @@
 /** The feature level: when it can be raised, and how older programs handle the data written afterwards. */
 import { describe, expect, it } from 'vitest';
 import { encodeCommand } from '../../src/registry/codec.ts';
-import { knowsLevel, LATEST_LEVEL, versionOf } from '../../src/registry/levels.ts';
+import { LATEST_LEVEL, supportsLevel, versionOf } from '../../src/registry/levels.ts';
 import { creation, id, Story } from './story.ts';
 
 const raise = { type: 'raiseLevel', level: 2 } as const;
 
 function clusterOf(versions: Readonly<Record<string, string>>): Story {
-  const story = new Story();
-  for (const [name, version] of Object.entries(versions)) story.startNode(name, { version });
-  return story;
+  const harness = new Story();
+  for (const [name, version] of Object.entries(versions)) harness.startNode(name, { version });
+  return harness;
 }
 
 describe('a version', () => {
@@ -23,39 +23,39 @@ describe('a version', () => {
     ['0.2.0-rc.1', false],
     ['0.2', false],
     ['newest', false],
-  ])('%s supports level 2: %s', (version, knows) => expect(knowsLevel(version, 2)).toBe(knows));
+  ])('%s supports level 2: %s', (version, knows) => expect(supportsLevel(version, 2)).toBe(knows));
 
   it('that introduces a level supports it', () => {
-    for (let level = 1; level <= LATEST_LEVEL; level++) expect(knowsLevel(versionOf(level), level)).toBe(true);
+    for (let level = 1; level <= LATEST_LEVEL; level++) expect(supportsLevel(versionOf(level), level)).toBe(true);
   });
 });
 
 describe('raising the level', () => {
   it('is refused while any member is older, even one that is down, and names that member', () => {
-    const story = clusterOf({ a: '0.2.0', b: '0.1.0', c: '0.1.0' });
-    story.do({ type: 'expireNode', node: 'c', livenessEpoch: story.lifeOf('c'), term: 1 });
-    story.refuse(raise, 'conflict', /needs version 0\.2\.0.*"b" \(0\.1\.0\), "c" \(0\.1\.0\)/);
-    expect(() => story.registry.check(encodeCommand(raise)), 'it does not get as far as the log').toThrow(
+    const harness = clusterOf({ a: '0.2.0', b: '0.1.0', c: '0.1.0' });
+    harness.do({ type: 'expireNode', node: 'c', livenessEpoch: harness.lifeOf('c'), term: 1 });
+    harness.refuse(raise, 'conflict', /needs version 0\.2\.0.*"b" \(0\.1\.0\), "c" \(0\.1\.0\)/);
+    expect(() => harness.registry.check(encodeCommand(raise)), 'it does not get as far as the log').toThrow(
       /"b" \(0\.1\.0\)/,
     );
-    story.startNode('b', { version: '0.2.0' });
-    story.do({ type: 'removeNode', name: 'c', peerId: 'peerc', controlAddresses: [], force: false });
-    story.registry.check(encodeCommand(raise));
-    expect(story.do(raise)).toBe(2);
-    expect(story.registry.level).toBe(2);
-    expect(story.do(raise), 'again').toBe(2);
+    harness.startNode('b', { version: '0.2.0' });
+    harness.do({ type: 'removeNode', name: 'c', peerId: 'peerc', controlAddresses: [], force: false });
+    harness.registry.check(encodeCommand(raise));
+    expect(harness.do(raise)).toBe(2);
+    expect(harness.registry.level).toBe(2);
+    expect(harness.do(raise), 'again').toBe(2);
   });
 
   it('survives a restart and notifies listeners', () => {
-    const story = clusterOf({ a: '0.2.0' });
-    story.do(raise);
-    expect(story.events.at(-1)).toEqual({ kind: 'level', level: 2 });
-    expect(story.reload().level).toBe(2);
+    const harness = clusterOf({ a: '0.2.0' });
+    harness.do(raise);
+    expect(harness.events.at(-1)).toEqual({ kind: 'level', level: 2 });
+    expect(harness.reload().level).toBe(2);
   });
 
   it('keeps older programs out', () => {
-    const story = clusterOf({ a: '0.2.0', b: '0.2.0' });
-    story.do(raise);
+    const harness = clusterOf({ a: '0.2.0', b: '0.2.0' });
+    harness.do(raise);
     const older = {
       type: 'startNode',
       name: 'b',
@@ -64,8 +64,8 @@ describe('raising the level', () => {
       dataAddresses: [],
       version: '0.1.0',
     } as const;
-    story.refuse(older, 'unsupported-version', /"b" runs version 0\.1\.0/);
-    story.refuse(
+    harness.refuse(older, 'unsupported-version', /"b" runs version 0\.1\.0/);
+    harness.refuse(
       { ...older, type: 'redeem', name: 'c', invitationId: 'i', secretHash: '0'.repeat(64), nowMs: 0 },
       'unsupported-version',
     );
@@ -74,19 +74,19 @@ describe('raising the level', () => {
 
 describe('the encoding', () => {
   it('has version byte 1 until the level is raised, and 2 afterwards', () => {
-    const story = clusterOf({ a: '0.2.0' });
-    story.create('before');
-    expect([...story.stored.values()].map(([version]) => version)).toEqual([...story.stored].map(() => 1));
-    expect(Buffer.from(story.stored.get('c') ?? []).toString('latin1')).toBe(
+    const harness = clusterOf({ a: '0.2.0' });
+    harness.create('before');
+    expect([...harness.stored.values()].map(([version]) => version)).toEqual([...harness.stored].map(() => 1));
+    expect(Buffer.from(harness.stored.get('c') ?? []).toString('latin1')).toBe(
       '\u0001{"nextVolumeId":2,"nextGeneration":1}',
     );
-    story.do(raise);
-    expect(Buffer.from(story.stored.get('c') ?? []).toString('latin1')).toBe(
+    harness.do(raise);
+    expect(Buffer.from(harness.stored.get('c') ?? []).toString('latin1')).toBe(
       '\u0002{"nextVolumeId":2,"nextGeneration":1,"level":2}',
     );
-    story.create('after');
-    expect(story.stored.get('v/0000000000000002')?.[0]).toBe(2);
-    expect([...story.reload().volumes()].map(({ name }) => name)).toEqual(['after', 'before']);
+    harness.create('after');
+    expect(harness.stored.get('v/0000000000000002')?.[0]).toBe(2);
+    expect([...harness.reload().volumes()].map(({ name }) => name)).toEqual(['after', 'before']);
   });
 
   it('is unchanged for commands that older programs support', () => {

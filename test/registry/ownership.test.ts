@@ -9,8 +9,8 @@ const ROOT = { generation: generation(3), sequence: 7, checksum: 0xdead_beef, bl
 
 describe('startNode', () => {
   it('increments the liveness epoch and updates addresses and version', () => {
-    const story = new Story();
-    expect(story.startNode('a')).toBe(1);
+    const harness = new Story();
+    expect(harness.startNode('a')).toBe(1);
     const start = {
       type: 'startNode',
       name: 'a',
@@ -19,7 +19,7 @@ describe('startNode', () => {
       dataAddresses: [],
       version: '1.1.0',
     } as const;
-    expect(story.do(start)).toEqual({
+    expect(harness.do(start)).toEqual({
       name: 'a',
       peerId: 'peera',
       controlAddresses: ['/ip4/1/tcp/9'],
@@ -28,35 +28,35 @@ describe('startNode', () => {
       alive: true,
       version: '1.1.0',
     });
-    expect(story.startNode('b')).toBe(1);
-    expect(story.registry.nodes().map(({ name }) => name)).toEqual(['a', 'b']);
+    expect(harness.startNode('b')).toBe(1);
+    expect(harness.registry.nodes().map(({ name }) => name)).toEqual(['a', 'b']);
   });
 
   it('leaves the node’s volumes unowned and unclean at the same epoch, and no others', () => {
-    const story = ownedDisk();
-    story.create('other');
-    story.acquire(id(3), 'b');
-    story.startNode('a');
-    expect(story.volume(id(1))).toMatchObject({ owner: null, epoch: 1, clean: false });
-    expect(story.volume(id(3))).toMatchObject({ owner: { node: 'b', epoch: 1 } });
+    const harness = ownedDisk();
+    harness.create('other');
+    harness.acquire(id(3), 'b');
+    harness.startNode('a');
+    expect(harness.volume(id(1))).toMatchObject({ owner: null, epoch: 1, clean: false });
+    expect(harness.volume(id(3))).toMatchObject({ owner: { node: 'b', epoch: 1 } });
     // The result shows the next owner that it must fence.
-    expect(story.acquire(id(1), 'b')).toMatchObject({ clean: false, record: { epoch: 2 } });
+    expect(harness.acquire(id(1), 'b')).toMatchObject({ clean: false, record: { epoch: 2 } });
   });
 
   it('removes the imports of the node, and frees their names', () => {
-    const story = ownedDisk();
-    story.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
-    story.create('whole', { importer: { node: 'a', livenessEpoch: life(1) } });
-    story.create('elsewhere', { importer: { node: 'b', livenessEpoch: life(1) } });
-    story.acquire(id(3), 'a');
-    story.do({ type: 'finishImport', id: id(4) });
-    story.startNode('a');
-    expect([...story.registry.volumes()].map(({ name }) => name)).toEqual(['base', 'disk', 'elsewhere', 'whole']);
-    expect(story.create('half').id).toBe(6);
+    const harness = ownedDisk();
+    harness.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
+    harness.create('whole', { importer: { node: 'a', livenessEpoch: life(1) } });
+    harness.create('elsewhere', { importer: { node: 'b', livenessEpoch: life(1) } });
+    harness.acquire(id(3), 'a');
+    harness.do({ type: 'finishImport', id: id(4) });
+    harness.startNode('a');
+    expect([...harness.registry.volumes()].map(({ name }) => name)).toEqual(['base', 'disk', 'elsewhere', 'whole']);
+    expect(harness.create('half').id).toBe(6);
   });
 
   it('refuses another identity under an existing name, and the node keeps its volumes', () => {
-    const story = ownedDisk();
+    const harness = ownedDisk();
     const start = {
       type: 'startNode',
       name: 'a',
@@ -65,8 +65,8 @@ describe('startNode', () => {
       dataAddresses: [],
       version: '1.0.0',
     } as const;
-    story.refuse(start, 'conflict', /another identity/);
-    expect(story.volume(id(1)).owner?.node).toBe('a');
+    harness.refuse(start, 'conflict', /another identity/);
+    expect(harness.volume(id(1)).owner?.node).toBe('a');
   });
 
   const bad: [string, object][] = [
@@ -94,21 +94,21 @@ describe('startNode', () => {
 
 describe('import', () => {
   function importing(): Story {
-    const story = ownedDisk();
-    story.create('new', { importer: { node: 'a', livenessEpoch: life(1) } });
-    return story;
+    const harness = ownedDisk();
+    harness.create('new', { importer: { node: 'a', livenessEpoch: life(1) } });
+    return harness;
   }
 
   it('can be owned only by the importing node until it is finished', () => {
-    const story = importing();
-    story.refuse(
+    const harness = importing();
+    harness.refuse(
       { type: 'acquire', id: id(3), node: 'b', livenessEpoch: life(1), epoch: epoch(0) },
       'in-use',
       /imported by node "a"/,
     );
-    story.acquire(id(3), 'a');
-    story.refuse({ type: 'handOver', id: id(3), epoch: epoch(1), to: 'b', toLivenessEpoch: life(1) }, 'in-use');
-    story.refuse(
+    harness.acquire(id(3), 'a');
+    harness.refuse({ type: 'handOver', id: id(3), epoch: epoch(1), to: 'b', toLivenessEpoch: life(1) }, 'in-use');
+    harness.refuse(
       {
         type: 'snapshot',
         id: id(3),
@@ -120,45 +120,45 @@ describe('import', () => {
       },
       'in-use',
     );
-    expect(story.do({ type: 'finishImport', id: id(3) })).toMatchObject({ importer: null, owner: { node: 'a' } });
-    expect(story.handOver(id(3), 'b').owner).toEqual({ node: 'b', epoch: 2 });
+    expect(harness.do({ type: 'finishImport', id: id(3) })).toMatchObject({ importer: null, owner: { node: 'a' } });
+    expect(harness.handOver(id(3), 'b').owner).toEqual({ node: 'b', epoch: 2 });
   });
 
   it('survives a restart of its node once finished, and finishing is idempotent', () => {
-    const story = importing();
-    story.do({ type: 'finishImport', id: id(3) });
-    story.events.length = 0;
-    story.do({ type: 'finishImport', id: id(3) });
-    expect(story.events).toEqual([]);
-    story.startNode('a');
-    expect(story.volume(id(3)).name).toBe('new');
+    const harness = importing();
+    harness.do({ type: 'finishImport', id: id(3) });
+    harness.events.length = 0;
+    harness.do({ type: 'finishImport', id: id(3) });
+    expect(harness.events).toEqual([]);
+    harness.startNode('a');
+    expect(harness.volume(id(3)).name).toBe('new');
   });
 
   it('cannot be finished once its node has restarted', () => {
-    const story = importing();
-    story.startNode('a');
-    story.refuse({ type: 'finishImport', id: id(3) }, 'not-found');
+    const harness = importing();
+    harness.startNode('a');
+    harness.refuse({ type: 'finishImport', id: id(3) }, 'not-found');
   });
 
   it('can be removed before it is finished', () => {
-    const story = importing();
-    story.do({ type: 'remove', id: id(3), epoch: epoch(0) });
-    expect(story.registry.byName('new')).toBeNull();
-    story.startNode('a');
+    const harness = importing();
+    harness.do({ type: 'remove', id: id(3), epoch: epoch(0) });
+    expect(harness.registry.byName('new')).toBeNull();
+    harness.startNode('a');
   });
 });
 
 describe('acquire', () => {
   it('allocates the next epoch and a new generation', () => {
-    const story = ownedDisk();
-    story.create('second');
-    expect(story.acquire(id(3), 'b')).toMatchObject({
+    const harness = ownedDisk();
+    harness.create('second');
+    expect(harness.acquire(id(3), 'b')).toMatchObject({
       record: { owner: { node: 'b', epoch: 1 }, epoch: 1, clean: false },
       clean: true,
       generation: 4,
     });
-    story.release(id(3));
-    expect(story.acquire(id(3), 'a')).toMatchObject({
+    harness.release(id(3));
+    expect(harness.acquire(id(3), 'a')).toMatchObject({
       record: { owner: { node: 'a', epoch: 2 } },
       clean: true,
       generation: 5,
@@ -166,17 +166,17 @@ describe('acquire', () => {
   });
 
   it('returns the original result when the owner retries, even after other commands', () => {
-    const story = ownedDisk();
-    story.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(1) });
-    story.resize(id(1), 2 * GIB);
+    const harness = ownedDisk();
+    harness.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(1) });
+    harness.resize(id(1), 2 * GIB);
     const again = { type: 'acquire', id: id(1), node: 'a', livenessEpoch: life(1), epoch: epoch(0) } as const;
-    expect(story.do(again)).toEqual({ record: story.volume(id(1)), generation: 1, clean: true });
-    expect(story.volume(id(1)).epoch).toBe(1);
+    expect(harness.do(again)).toEqual({ record: harness.volume(id(1)), generation: 1, clean: true });
+    expect(harness.volume(id(1)).epoch).toBe(1);
     // The same holds on a replica loaded from stored entries. Another node does not get that result.
-    expect(story.reload().apply(encodeCommand(again), 99, 1)).toEqual(
-      story.registry.apply(encodeCommand(again), 99, 1),
+    expect(harness.reload().apply(encodeCommand(again), 99, 1)).toEqual(
+      harness.registry.apply(encodeCommand(again), 99, 1),
     );
-    story.refuse({ ...again, node: 'b' }, 'stale-epoch');
+    harness.refuse({ ...again, node: 'b' }, 'stale-epoch');
   });
 
   it('is no retry in a newer liveness epoch, or after a release, a handover or a handover back', () => {
@@ -213,27 +213,27 @@ describe('acquire', () => {
   });
 
   it('accepts only the latest epoch for a volume without an owner', () => {
-    const story = ownedDisk();
-    story.release(id(1));
+    const harness = ownedDisk();
+    harness.release(id(1));
     for (const stale of [0, 2, 3])
-      story.refuse(
+      harness.refuse(
         { type: 'acquire', id: id(1), node: 'b', livenessEpoch: life(1), epoch: epoch(stale) },
         'stale-epoch',
       );
-    expect(story.acquire(id(1), 'b').record.epoch).toBe(2);
+    expect(harness.acquire(id(1), 'b').record.epoch).toBe(2);
   });
 });
 
 describe('handOver', () => {
   it('moves the volume to the target in the next epoch, unclean and without a new generation', () => {
-    const story = ownedDisk();
-    expect(story.handOver(id(1), 'b')).toMatchObject({ owner: { node: 'b', epoch: 2 }, epoch: 2, clean: false });
-    expect(story.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(2) })).toBe(4);
+    const harness = ownedDisk();
+    expect(harness.handOver(id(1), 'b')).toMatchObject({ owner: { node: 'b', epoch: 2 }, epoch: 2, clean: false });
+    expect(harness.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(2) })).toBe(4);
     // A restart of the previous owner no longer affects the volume, but a restart of the new owner does.
-    story.startNode('a');
-    expect(story.volume(id(1)).owner?.node).toBe('b');
-    story.startNode('b');
-    expect(story.volume(id(1)).owner).toBeNull();
+    harness.startNode('a');
+    expect(harness.volume(id(1)).owner?.node).toBe('b');
+    harness.startNode('b');
+    expect(harness.volume(id(1)).owner).toBeNull();
   });
 
   const bad: [string, ErrorCode, object][] = [
@@ -294,21 +294,21 @@ describe('owner-only commands', () => {
   it.each([...owners, ...epochs])(
     '$type: has no effect if proposed before a failover and committed after it',
     (command) => {
-      const story = ownedDisk();
-      story.startNode('a');
-      story.acquire(id(1), 'b');
-      story.refuse(command, 'stale-epoch', /owner b and epoch 2/);
+      const harness = ownedDisk();
+      harness.startNode('a');
+      harness.acquire(id(1), 'b');
+      harness.refuse(command, 'stale-epoch', /owner b and epoch 2/);
       // It is also refused when a owns the volume again, because the map has changed since.
-      story.handOver(id(1), 'a');
-      story.refuse(command, 'stale-epoch', /owner a and epoch 3/);
+      harness.handOver(id(1), 'a');
+      harness.refuse(command, 'stale-epoch', /owner a and epoch 3/);
     },
   );
 
   it.each([...owners, ...epochs])('$type: does not affect another volume that reuses the name', (command) => {
-    const story = ownedDisk();
-    story.do({ type: 'remove', id: id(1), epoch: epoch(1) });
-    story.create('disk');
-    story.refuse(command, 'not-found');
+    const harness = ownedDisk();
+    harness.do({ type: 'remove', id: id(1), epoch: epoch(1) });
+    harness.create('disk');
+    harness.refuse(command, 'not-found');
   });
 
   it.each(owners)('$type: refused for a snapshot', (command) => {
@@ -318,24 +318,24 @@ describe('owner-only commands', () => {
 
 describe('release', () => {
   it('leaves the volume unowned and clean', () => {
-    const story = ownedDisk();
-    expect(story.release(id(1))).toMatchObject({ owner: null, epoch: 1, clean: true });
-    expect(story.acquire(id(1), 'b').clean).toBe(true);
-    expect(story.volume(id(1)).clean).toBe(false);
+    const harness = ownedDisk();
+    expect(harness.release(id(1))).toMatchObject({ owner: null, epoch: 1, clean: true });
+    expect(harness.acquire(id(1), 'b').clean).toBe(true);
+    expect(harness.volume(id(1)).clean).toBe(false);
   });
 });
 
 describe('reserveGeneration', () => {
   it('never allocates the same generation twice', () => {
-    const story = ownedDisk();
-    story.create('second');
-    const second = story.acquire(id(3), 'b');
+    const harness = ownedDisk();
+    harness.create('second');
+    const second = harness.acquire(id(3), 'b');
     const given = [
       1,
       second.generation,
-      story.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(1) }),
-      story.do({ type: 'reserveGeneration', id: id(3), epoch: epoch(1) }),
-      story.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(1) }),
+      harness.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(1) }),
+      harness.do({ type: 'reserveGeneration', id: id(3), epoch: epoch(1) }),
+      harness.do({ type: 'reserveGeneration', id: id(1), epoch: epoch(1) }),
     ];
     expect(given).toEqual([1, 4, 5, 6, 7]);
   });

@@ -11,7 +11,7 @@ import type { VolumeId } from '../../src/base/index.ts';
 import { encodeCommand } from '../../src/registry/codec.ts';
 import type { Command, CommandResult } from '../../src/registry/commands.ts';
 import type { VolumeRecord } from '../../src/registry/records.ts';
-import { NUMBERS } from '../../src/registry/recovery.ts';
+import { INCARNATION_RANGE } from '../../src/registry/recovery.ts';
 import { Registry } from '../../src/registry/registry.ts';
 import type { RegistryChange } from '../../src/registry/state.ts';
 import { anyCommand, commandFor, intents } from './arbitrary.ts';
@@ -80,7 +80,7 @@ class Watch {
     is: VolumeRecord,
     by: Command['type'] | null,
   ): void {
-    const first = registry.incarnation * NUMBERS;
+    const first = registry.incarnation * INCARNATION_RANGE;
     if (by === 'recover' && is.kind === 'volume') {
       expect(is).toMatchObject({
         owner: null,
@@ -215,25 +215,25 @@ describe('any sequence of commands', () => {
     const outcomes = new Map<string, number>();
     fc.assert(
       fc.property(intents, fc.integer({ min: 1, max: 20 }), (sequence, reloadEvery) => {
-        const story = new Story();
-        const watch = new Watch(story.registry);
+        const harness = new Story();
+        const watch = new Watch(harness.registry);
         const twin = new Registry();
         let restarted = new Registry();
         [...SOMETHING_TO_DO, ...sequence].forEach((intent, index) => {
-          const command = 'livenessError' in intent ? commandFor(intent, story.registry) : intent;
-          const before = volumesOf(story.registry);
-          const result = story.apply(command);
-          watch.check(story.registry, before, command, result);
+          const command = 'livenessError' in intent ? commandFor(intent, harness.registry) : intent;
+          const before = volumesOf(harness.registry);
+          const result = harness.apply(command);
+          watch.check(harness.registry, before, command, result);
           const outcome = `${command.type} ${'ok' in result ? 'ok' : result.error.code}`;
           outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1);
           const bytes = encodeCommand(command);
           expect(restarted.apply(bytes, index, 1)).toEqual(twin.apply(bytes, index, 1));
           if (index % reloadEvery === 0) {
-            restarted = story.reload();
-            expect(snapshotOf(restarted)).toEqual(snapshotOf(story.registry));
+            restarted = harness.reload();
+            expect(snapshotOf(restarted)).toEqual(snapshotOf(harness.registry));
           }
         });
-        expect(snapshotOf(restarted)).toEqual(snapshotOf(story.registry));
+        expect(snapshotOf(restarted)).toEqual(snapshotOf(harness.registry));
       }),
       { numRuns: 150 },
     );
@@ -257,9 +257,9 @@ describe('any sequence of commands', () => {
   it('with arbitrary content returns results and never throws', () => {
     fc.assert(
       fc.property(fc.array(anyCommand, { maxLength: 30 }), (commands) => {
-        const story = new Story();
-        for (const command of commands) story.apply(command);
-        expect(snapshotOf(story.reload())).toEqual(snapshotOf(story.registry));
+        const harness = new Story();
+        for (const command of commands) harness.apply(command);
+        expect(snapshotOf(harness.reload())).toEqual(snapshotOf(harness.registry));
       }),
       { numRuns: 200 },
     );

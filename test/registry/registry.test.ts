@@ -8,11 +8,11 @@ import { creation, epoch, GIB, id, life, MIB, ownedDisk, Story, snapshotOf } fro
 
 describe('queries', () => {
   it('lists volumes and snapshots together in name order, also during additions and removals', () => {
-    const story = ownedDisk();
-    story.create('zebra');
-    story.create('Älg');
-    const namesAfter = (name: string) => Array.from(story.registry.volumes(name), (record) => record.name);
-    const names = () => [...story.registry.volumes()].map(({ name }) => name);
+    const harness = ownedDisk();
+    harness.create('zebra');
+    harness.create('Älg');
+    const namesAfter = (name: string) => Array.from(harness.registry.volumes(name), (record) => record.name);
+    const names = () => [...harness.registry.volumes()].map(({ name }) => name);
     expect(names()).toEqual(['base', 'disk', 'zebra', 'Älg']);
     expect(['base', 'c', 'Älg', 'a'].map(namesAfter)).toEqual([
       ['disk', 'zebra', 'Älg'],
@@ -21,18 +21,18 @@ describe('queries', () => {
       names(),
     ]);
     const seen: string[] = [];
-    for (const { name } of story.registry.volumes()) {
+    for (const { name } of harness.registry.volumes()) {
       seen.push(name);
-      if (name === 'base') story.do({ type: 'remove', id: id(1), epoch: epoch(1) });
+      if (name === 'base') harness.do({ type: 'remove', id: id(1), epoch: epoch(1) });
     }
     expect(seen).toEqual(['base', 'zebra', 'Älg']);
     expect(names()).toEqual(['base', 'zebra', 'Älg']);
   });
 
   it('returns immutable records', () => {
-    const story = ownedDisk();
-    const [node] = story.registry.nodes() as [NodeRecord, NodeRecord];
-    const record = story.registry.byName('disk') as {
+    const harness = ownedDisk();
+    const [node] = harness.registry.nodes() as [NodeRecord, NodeRecord];
+    const record = harness.registry.byName('disk') as {
       owner: { epoch: number };
       labels: Record<string, string>;
       sizeBytes: number;
@@ -44,16 +44,16 @@ describe('queries', () => {
   });
 
   it('notifies listeners of a change once queries reflect it', () => {
-    const story = ownedDisk();
-    story.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
-    story.events.length = 0;
+    const harness = ownedDisk();
+    harness.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
+    harness.events.length = 0;
     let seen: unknown;
-    const stop = story.registry.onChange(() => {
-      seen = story.registry.byName('half');
+    const stop = harness.registry.onChange(() => {
+      seen = harness.registry.byName('half');
     });
-    story.startNode('a');
+    harness.startNode('a');
     expect(seen).toBeNull();
-    expect(story.events).toMatchObject([
+    expect(harness.events).toMatchObject([
       { kind: 'node', node: { name: 'a', livenessEpoch: 2 } },
       { kind: 'volume', volume: { id: 1, owner: null }, previous: { id: 1, owner: { node: 'a' } } },
       { kind: 'removed', volume: { name: 'half' } },
@@ -61,9 +61,9 @@ describe('queries', () => {
     ]);
     stop();
     seen = 'nothing';
-    story.create('more');
+    harness.create('more');
     expect(seen).toBe('nothing');
-    expect(story.events.at(-1)).toMatchObject({ kind: 'volume', volume: { name: 'more' }, previous: null });
+    expect(harness.events.at(-1)).toMatchObject({ kind: 'volume', volume: { name: 'more' }, previous: null });
   });
 
   it('throws if a listener applies a command', () => {
@@ -74,16 +74,16 @@ describe('queries', () => {
 });
 
 describe('load', () => {
-  const entriesOf = (story: Story) => Array.from(story.stored, ([key, value]) => ({ key, value }));
+  const entriesOf = (harness: Story) => Array.from(harness.stored, ([key, value]) => ({ key, value }));
 
   it('replaces all state and sends listeners a reset', () => {
-    const story = ownedDisk();
+    const harness = ownedDisk();
     const other = new Story();
     other.create('old');
     other.events.length = 0;
-    other.registry.load(entriesOf(story));
+    other.registry.load(entriesOf(harness));
     expect(other.events).toEqual([{ kind: 'reset' }]);
-    expect(snapshotOf(other.registry)).toEqual(snapshotOf(story.registry));
+    expect(snapshotOf(other.registry)).toEqual(snapshotOf(harness.registry));
     expect(other.registry.byName('old')).toBeNull();
     other.registry.load([]);
     expect(snapshotOf(other.registry)).toEqual(snapshotOf(new Registry()));
@@ -94,12 +94,12 @@ describe('load', () => {
   const DISK = 'v/0000000000000001';
   const BASE = 'v/0000000000000002';
 
-  function expectRefused(story: Story, code: ErrorCode, message: string): void {
-    const before = snapshotOf(story.registry);
-    expect(() => story.registry.load(entriesOf(story))).toThrow(
+  function expectRefused(harness: Story, code: ErrorCode, message: string): void {
+    const before = snapshotOf(harness.registry);
+    expect(() => harness.registry.load(entriesOf(harness))).toThrow(
       expect.objectContaining({ code, message: expect.stringContaining(message) }),
     );
-    expect(snapshotOf(story.registry)).toEqual(before);
+    expect(snapshotOf(harness.registry)).toEqual(before);
   }
 
   const unreadable: [string, ErrorCode, string, (stored: Map<string, Uint8Array>) => void][] = [
@@ -134,9 +134,9 @@ describe('load', () => {
     ['no node of an owner', 'corrupt', 'its owner a is not a member', (stored) => stored.delete('n/a')],
   ];
   it.each(unreadable)('refuses %s and keeps the previous state', (_, code, message, harm) => {
-    const story = ownedDisk();
-    harm(story.stored);
-    expectRefused(story, code, message);
+    const harness = ownedDisk();
+    harm(harness.stored);
+    expectRefused(harness, code, message);
   });
 
   // Each case changes one field of `disk`, which a owns in epoch 1, or of its snapshot `base`.
@@ -159,24 +159,24 @@ describe('load', () => {
     ['it is a snapshot and was owned', BASE, { epoch: 1, clean: false, owner: { node: 'a', epoch: 1 } }],
   ];
   it.each(contradictions)('refuses an inconsistent state: %s', (message, key, fields) => {
-    const story = ownedDisk();
-    const { record, acquired } = JSON.parse(Buffer.from(story.stored.get(key) ?? []).toString('utf8', 1));
-    story.stored.set(key, json({ record: { ...record, ...fields }, acquired }));
-    expectRefused(story, 'corrupt', message);
+    const harness = ownedDisk();
+    const { record, acquired } = JSON.parse(Buffer.from(harness.stored.get(key) ?? []).toString('utf8', 1));
+    harness.stored.set(key, json({ record: { ...record, ...fields }, acquired }));
+    expectRefused(harness, 'corrupt', message);
   });
 
   it('refuses stale counters, which would allocate a number twice', () => {
-    const story = ownedDisk();
-    story.stored.set('c', json({ nextVolumeId: 2, nextGeneration: 4 }));
-    expectRefused(story, 'corrupt', 'volume 2: its id was never allocated');
-    story.stored.set('c', json({ nextVolumeId: 3, nextGeneration: 1 }));
-    expectRefused(story, 'corrupt', 'volume 1: its generation was never allocated');
+    const harness = ownedDisk();
+    harness.stored.set('c', json({ nextVolumeId: 2, nextGeneration: 4 }));
+    expectRefused(harness, 'corrupt', 'volume 2: its id was never allocated');
+    harness.stored.set('c', json({ nextVolumeId: 3, nextGeneration: 1 }));
+    expectRefused(harness, 'corrupt', 'volume 1: its generation was never allocated');
   });
 
   it('refuses a duplicate entry', () => {
-    const story = ownedDisk();
-    const entries = entriesOf(story);
-    expect(() => story.registry.load([...entries, ...entries])).toThrow(
+    const harness = ownedDisk();
+    const entries = entriesOf(harness);
+    expect(() => harness.registry.load([...entries, ...entries])).toThrow(
       expect.objectContaining({ code: 'corrupt', message: expect.stringContaining('twice') }),
     );
   });

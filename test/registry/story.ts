@@ -182,12 +182,12 @@ function sortedBy<Key extends string>(values: readonly { readonly [K in Key]: st
  * another snapshot.
  */
 export function ownedDisk(): Story {
-  const story = new Story();
-  story.startNode('a');
-  story.startNode('b');
-  story.create('disk');
-  story.acquire(id(1), 'a');
-  story.snapshot(id(1), 'base');
-  story.reserve(id(1));
-  return story;
+  const harness = new Story();
+  harness.startNode('a');
+  harness.startNode('b');
+  harness.create('disk');
+  harness.acquire(id(1), 'a');
+  harness.snapshot(id(1), 'base');
+  harness.reserve(id(1));
+  return harness;
 }

@@ -8,14 +8,14 @@ const ROOT = { generation: generation(3), sequence: 7, checksum: 0xdead_beef, bl
 
 describe('revert', () => {
   const revert = { type: 'revert', id: id(1), epoch: epoch(1), snapshotId: id(2) } as const;
-  const story = () => {
+  const harness = () => {
     const made = ownedDisk();
     for (const level of [2, 3]) made.do({ type: 'raiseLevel', level });
     return made;
   };
 
   it('rolls a volume back to its snapshot in a new log, and disconnects remaining clients', () => {
-    const made = story();
+    const made = harness();
     const lost = { type: 'noteLoss', id: id(1), epoch: epoch(1), lostEpoch: epoch(1), noticedAt: NOON } as const;
     made.do(lost);
     made.resize(id(1), 2 * GIB);
@@ -43,7 +43,7 @@ describe('revert', () => {
   });
 
   it('refuses anything but its own snapshots, a locked volume, and a removed snapshot', () => {
-    const made = story();
+    const made = harness();
     made.release(id(1));
     const other = made.create('other');
     made.refuse({ ...revert, snapshotId: other.id }, 'invalid-argument', /no snapshot of volume "disk"/);
@@ -59,8 +59,8 @@ describe('revert', () => {
 
 describe('create', () => {
   it('creates a volume without an owner', () => {
-    const story = new Story();
-    expect(story.create('disk', { labels: { b: '2', a: '1' } })).toEqual({
+    const harness = new Story();
+    expect(harness.create('disk', { labels: { b: '2', a: '1' } })).toEqual({
       id: 1,
       name: 'disk',
       kind: 'volume',
@@ -81,33 +81,33 @@ describe('create', () => {
       labels: { a: '1', b: '2' },
       createdAt: NOON,
     });
-    expect(story.registry.byName('disk')).toBe(story.registry.byId(id(1)));
+    expect(harness.registry.byName('disk')).toBe(harness.registry.byId(id(1)));
   });
 
   it('refuses a name in use by a volume, a snapshot or an unfinished import', () => {
-    const story = ownedDisk();
-    story.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
-    story.refuse(creation('disk'), 'exists', /taken by a volume/);
-    story.refuse(creation('base'), 'exists', /taken by a snapshot/);
-    story.refuse(creation('half'), 'exists', /importing/);
+    const harness = ownedDisk();
+    harness.create('half', { importer: { node: 'a', livenessEpoch: life(1) } });
+    harness.refuse(creation('disk'), 'exists', /taken by a volume/);
+    harness.refuse(creation('base'), 'exists', /taken by a snapshot/);
+    harness.refuse(creation('half'), 'exists', /importing/);
   });
 
   it('reserves names like id:7 for the volume with that id, from level 3 on', () => {
-    const story = ownedDisk();
-    const early = story.create('id:1');
-    expect(story.registry.byName('id:1'), 'one that has the name is found by it').toEqual(early);
-    expect(story.registry.byName('id:2')?.name).toBe('base');
-    for (const level of [2, 3]) story.do({ type: 'raiseLevel', level });
-    story.refuse(creation('id:9'), 'invalid-argument', /kept for the volume with that id/);
-    story.refuse({ type: 'rename', id: id(1), name: 'id:9' }, 'invalid-argument');
-    story.refuse(
+    const harness = ownedDisk();
+    const early = harness.create('id:1');
+    expect(harness.registry.byName('id:1'), 'one that has the name is found by it').toEqual(early);
+    expect(harness.registry.byName('id:2')?.name).toBe('base');
+    for (const level of [2, 3]) harness.do({ type: 'raiseLevel', level });
+    harness.refuse(creation('id:9'), 'invalid-argument', /kept for the volume with that id/);
+    harness.refuse({ type: 'rename', id: id(1), name: 'id:9' }, 'invalid-argument');
+    harness.refuse(
       { type: 'clone', snapshotId: id(2), name: 'id:9', sizeBytes: null, createdAt: NOON },
       'invalid-argument',
     );
-    const cut = { id: id(1), epoch: epoch(1), generation: story.reserve(id(1)), root: null, createdAt: NOON };
-    story.refuse({ type: 'snapshot', ...cut, name: 'id:9' }, 'invalid-argument');
-    expect(story.do({ type: 'rename', id: early.id, name: 'id:1' }).name, 'the name that it has').toBe('id:1');
-    for (const name of ['id:', 'id:x', 'id:07', 'ID:7']) expect(story.create(name).name).toBe(name);
+    const cut = { id: id(1), epoch: epoch(1), generation: harness.reserve(id(1)), root: null, createdAt: NOON };
+    harness.refuse({ type: 'snapshot', ...cut, name: 'id:9' }, 'invalid-argument');
+    expect(harness.do({ type: 'rename', id: early.id, name: 'id:1' }).name, 'the name that it has').toBe('id:1');
+    for (const name of ['id:', 'id:x', 'id:07', 'ID:7']) expect(harness.create(name).name).toBe(name);
   });
 
   const bad: [string, object][] = [
@@ -123,18 +123,18 @@ describe('create', () => {
   it.each(bad)('refuses %s', (_, fields) => new Story().refuse(creation('disk', fields), 'invalid-argument'));
 
   it('refuses an import whose node has restarted before the command commits', () => {
-    const story = ownedDisk();
+    const harness = ownedDisk();
     const late = creation('half', { importer: { node: 'a', livenessEpoch: life(1) } });
-    story.startNode('a');
-    story.refuse(late, 'stale-epoch', /restarted/);
-    story.refuse(creation('half', { importer: { node: 'nobody', livenessEpoch: life(1) } }), 'not-found');
+    harness.startNode('a');
+    harness.refuse(late, 'stale-epoch', /restarted/);
+    harness.refuse(creation('half', { importer: { node: 'nobody', livenessEpoch: life(1) } }), 'not-found');
   });
 });
 
 describe('clone', () => {
   it('starts at the map of its snapshot and keeps its block size', () => {
-    const story = ownedDisk();
-    story.do({
+    const harness = ownedDisk();
+    harness.do({
       type: 'snapshot',
       id: id(1),
       epoch: epoch(1),
@@ -143,7 +143,7 @@ describe('clone', () => {
       root: ROOT,
       createdAt: NOON,
     });
-    const clone = story.do({ type: 'clone', snapshotId: id(3), name: 'copy', sizeBytes: null, createdAt: NOON });
+    const clone = harness.do({ type: 'clone', snapshotId: id(3), name: 'copy', sizeBytes: null, createdAt: NOON });
     expect(clone).toMatchObject({
       id: 4,
       kind: 'volume',
@@ -155,16 +155,16 @@ describe('clone', () => {
       epoch: 0,
       clean: true,
     });
-    expect(story.registry.originName(clone)).toBe('full');
-    story.do({ type: 'remove', id: id(3), epoch: epoch(0) });
-    expect(story.registry.originName(clone)).toBeNull();
-    expect(story.volume(id(4)).root).toEqual(ROOT);
+    expect(harness.registry.originName(clone)).toBe('full');
+    harness.do({ type: 'remove', id: id(3), epoch: epoch(0) });
+    expect(harness.registry.originName(clone)).toBeNull();
+    expect(harness.volume(id(4)).root).toEqual(ROOT);
   });
 
   it('may be larger than its snapshot', () => {
-    const story = ownedDisk();
+    const harness = ownedDisk();
     expect(
-      story.do({ type: 'clone', snapshotId: id(2), name: 'copy', sizeBytes: 2 * GIB, createdAt: NOON }).sizeBytes,
+      harness.do({ type: 'clone', snapshotId: id(2), name: 'copy', sizeBytes: 2 * GIB, createdAt: NOON }).sizeBytes,
     ).toBe(2 * GIB);
   });
 
@@ -187,9 +187,9 @@ describe('clone', () => {
 
 describe('snapshot', () => {
   it('records the root under a new name and id, and leaves the volume unchanged', () => {
-    const story = ownedDisk();
-    const before = story.volume(id(1));
-    const snapshot = story.do({
+    const harness = ownedDisk();
+    const before = harness.volume(id(1));
+    const snapshot = harness.do({
       type: 'snapshot',
       id: id(1),
       epoch: epoch(1),
@@ -209,30 +209,30 @@ describe('snapshot', () => {
       epoch: 0,
       labels: {},
     });
-    expect(story.registry.originName(snapshot)).toBe('disk');
-    expect(story.volume(id(1))).toEqual({ ...before, openGenerations: [3], reservation: null });
+    expect(harness.registry.originName(snapshot)).toBe('disk');
+    expect(harness.volume(id(1))).toEqual({ ...before, openGenerations: [3], reservation: null });
   });
 
   it('accepts only the last reserved generation, once, and not after a cancellation', () => {
-    const story = ownedDisk();
+    const harness = ownedDisk();
     const cut = { type: 'snapshot', id: id(1), epoch: epoch(1), name: 'cut', root: null, createdAt: NOON } as const;
-    expect(story.reserve(id(1))).toBe(4);
-    story.refuse({ ...cut, generation: generation(3) }, 'conflict', /not reserved/);
-    story.do({ type: 'cancelReservation', id: id(1), epoch: epoch(1), generation: generation(3) });
-    story.do({ ...cut, generation: generation(4) });
-    story.refuse({ ...cut, name: 'twice', generation: generation(4) }, 'conflict');
-    expect(story.reserve(id(1))).toBe(5);
+    expect(harness.reserve(id(1))).toBe(4);
+    harness.refuse({ ...cut, generation: generation(3) }, 'conflict', /not reserved/);
+    harness.do({ type: 'cancelReservation', id: id(1), epoch: epoch(1), generation: generation(3) });
+    harness.do({ ...cut, generation: generation(4) });
+    harness.refuse({ ...cut, name: 'twice', generation: generation(4) }, 'conflict');
+    expect(harness.reserve(id(1))).toBe(5);
     expect(
-      story.do({ type: 'cancelReservation', id: id(1), epoch: epoch(1), generation: generation(5) }),
+      harness.do({ type: 'cancelReservation', id: id(1), epoch: epoch(1), generation: generation(5) }),
     ).toMatchObject({
       openGenerations: [4, 5],
       reservation: null,
     });
-    story.refuse({ ...cut, name: 'late', generation: generation(5) }, 'conflict');
+    harness.refuse({ ...cut, name: 'late', generation: generation(5) }, 'conflict');
   });
 
   it('refuses a used or invalid name, and a shrunk volume whose blocks are not dropped yet', () => {
-    const story = ownedDisk();
+    const harness = ownedDisk();
     const cut = {
       type: 'snapshot',
       id: id(1),
@@ -242,53 +242,53 @@ describe('snapshot', () => {
       root: null,
       createdAt: NOON,
     } as const;
-    story.refuse({ ...cut, name: 'base' }, 'exists');
-    story.refuse({ ...cut, name: 'disk' }, 'exists');
-    story.refuse({ ...cut, name: '' }, 'invalid-argument');
-    story.refuse({ ...cut, createdAt: '' }, 'invalid-argument');
-    story.resize(id(1), MIB, true);
-    story.refuse(cut, 'in-use', /being dropped/);
-    story.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB });
-    story.do(cut);
+    harness.refuse({ ...cut, name: 'base' }, 'exists');
+    harness.refuse({ ...cut, name: 'disk' }, 'exists');
+    harness.refuse({ ...cut, name: '' }, 'invalid-argument');
+    harness.refuse({ ...cut, createdAt: '' }, 'invalid-argument');
+    harness.resize(id(1), MIB, true);
+    harness.refuse(cut, 'in-use', /being dropped/);
+    harness.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB });
+    harness.do(cut);
   });
 });
 
 describe('resize', () => {
   it('grows, and shrinks only on request', () => {
-    const story = ownedDisk();
-    expect(story.resize(id(1), 2 * GIB)).toMatchObject({ sizeBytes: 2 * GIB, zeroFromBytes: null, epoch: 1 });
-    expect(story.resize(id(1), 2 * GIB)).toMatchObject({ sizeBytes: 2 * GIB, zeroFromBytes: null });
-    expect(story.resize(id(1), GIB, true)).toMatchObject({ sizeBytes: GIB, zeroFromBytes: GIB });
-    expect(story.resize(id(1), MIB, true)).toMatchObject({ sizeBytes: MIB, zeroFromBytes: MIB });
-    expect(story.resize(id(1), MIB)).toMatchObject({ sizeBytes: MIB, zeroFromBytes: MIB });
+    const harness = ownedDisk();
+    expect(harness.resize(id(1), 2 * GIB)).toMatchObject({ sizeBytes: 2 * GIB, zeroFromBytes: null, epoch: 1 });
+    expect(harness.resize(id(1), 2 * GIB)).toMatchObject({ sizeBytes: 2 * GIB, zeroFromBytes: null });
+    expect(harness.resize(id(1), GIB, true)).toMatchObject({ sizeBytes: GIB, zeroFromBytes: GIB });
+    expect(harness.resize(id(1), MIB, true)).toMatchObject({ sizeBytes: MIB, zeroFromBytes: MIB });
+    expect(harness.resize(id(1), MIB)).toMatchObject({ sizeBytes: MIB, zeroFromBytes: MIB });
   });
 
   it('does not grow until the truncated blocks are dropped, since their data would reappear', () => {
-    const story = ownedDisk();
-    story.resize(id(1), GIB / 2, true);
+    const harness = ownedDisk();
+    harness.resize(id(1), GIB / 2, true);
     const grow = { type: 'resize', id: id(1), epoch: epoch(1), sizeBytes: GIB, shrink: false } as const;
-    story.refuse(grow, 'in-use', /being dropped/);
+    harness.refuse(grow, 'in-use', /being dropped/);
     // The owner dropped blocks from that offset, but the volume was shrunk again meanwhile.
-    story.resize(id(1), MIB, true);
-    story.refuse(
+    harness.resize(id(1), MIB, true);
+    harness.refuse(
       { type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: GIB / 2 },
       'in-use',
       /shrunk|zeros/,
     );
     expect(
-      story.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB }).zeroFromBytes,
+      harness.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB }).zeroFromBytes,
     ).toBeNull();
     expect(
-      story.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB }).zeroFromBytes,
+      harness.do({ type: 'clearZeroFrom', id: id(1), epoch: epoch(1), zeroFromBytes: MIB }).zeroFromBytes,
     ).toBeNull();
-    expect(story.do(grow)).toMatchObject({ sizeBytes: GIB, zeroFromBytes: null });
+    expect(harness.do(grow)).toMatchObject({ sizeBytes: GIB, zeroFromBytes: null });
   });
 
   it('works without an owner, and records for the next one which blocks to drop', () => {
-    const story = ownedDisk();
-    story.release(id(1));
-    story.resize(id(1), MIB, true);
-    expect(story.acquire(id(1), 'b').record).toMatchObject({ sizeBytes: MIB, zeroFromBytes: MIB, epoch: 2 });
+    const harness = ownedDisk();
+    harness.release(id(1));
+    harness.resize(id(1), MIB, true);
+    expect(harness.acquire(id(1), 'b').record).toMatchObject({ sizeBytes: MIB, zeroFromBytes: MIB, epoch: 2 });
   });
 
   const bad: [string, ErrorCode, object][] = [
@@ -310,37 +310,38 @@ describe('resize', () => {
 
 describe('rename', () => {
   it('changes only the name and frees the old one', () => {
-    const story = ownedDisk();
-    expect(story.do({ type: 'rename', id: id(1), name: 'disc' })).toEqual({ ...story.volume(id(1)), name: 'disc' });
-    expect(story.registry.byName('disk')).toBeNull();
-    expect(story.registry.byName('disc')?.id).toBe(1);
-    expect(story.create('disk').id).toBe(3);
-    story.do({ type: 'rename', id: id(2), name: 'foundation' });
-    expect(story.registry.byName('foundation')?.kind).toBe('snapshot');
+    const harness = ownedDisk();
+    expect(harness.do({ type: 'rename', id: id(1), name: 'disc' })).toEqual({ ...harness.volume(id(1)), name: 'disc' });
+    expect(harness.registry.byName('disk')).toBeNull();
+    expect(harness.registry.byName('disc')?.id).toBe(1);
+    expect(harness.create('disk').id).toBe(3);
+    harness.do({ type: 'rename', id: id(2), name: 'foundation' });
+    expect(harness.registry.byName('foundation')?.kind).toBe('snapshot');
   });
 
   it('does nothing for the same name, and refuses a used or invalid one', () => {
-    const story = ownedDisk();
-    story.events.length = 0;
-    story.do({ type: 'rename', id: id(1), name: 'disk' });
-    expect(story.events).toEqual([]);
-    story.refuse({ type: 'rename', id: id(1), name: 'base' }, 'exists');
-    story.refuse({ type: 'rename', id: id(1), name: 'a/b' }, 'invalid-argument');
-    story.refuse({ type: 'rename', id: id(9), name: 'x' }, 'not-found');
+    const harness = ownedDisk();
+    harness.events.length = 0;
+    harness.do({ type: 'rename', id: id(1), name: 'disk' });
+    expect(harness.events).toEqual([]);
+    harness.refuse({ type: 'rename', id: id(1), name: 'base' }, 'exists');
+    harness.refuse({ type: 'rename', id: id(1), name: 'a/b' }, 'invalid-argument');
+    harness.refuse({ type: 'rename', id: id(9), name: 'x' }, 'not-found');
   });
 });
 
 describe('label', () => {
   it('sets, replaces and removes, on volumes and snapshots', () => {
-    const story = ownedDisk();
-    story.do({ type: 'label', id: id(1), labels: { zone: 'north', app: 'db' } });
+    const harness = ownedDisk();
+    harness.do({ type: 'label', id: id(1), labels: { zone: 'north', app: 'db' } });
     expect(
-      story.do({ type: 'label', id: id(1), labels: { zone: null, app: 'web', constructor: 'me', gone: null } }).labels,
+      harness.do({ type: 'label', id: id(1), labels: { zone: null, app: 'web', constructor: 'me', gone: null } })
+        .labels,
     ).toEqual({
       app: 'web',
       constructor: 'me',
     });
-    expect(story.do({ type: 'label', id: id(2), labels: { keep: '' } }).labels).toEqual({ keep: '' });
+    expect(harness.do({ type: 'label', id: id(2), labels: { keep: '' } }).labels).toEqual({ keep: '' });
   });
 
   it('stores equal labels as equal bytes, regardless of their order', () => {
@@ -356,35 +357,35 @@ describe('label', () => {
   });
 
   it('refuses invalid or too many labels, without applying any', () => {
-    const story = ownedDisk();
-    story.refuse({ type: 'label', id: id(1), labels: { ok: 'x', 'not ok': 'x' } }, 'invalid-argument');
-    story.refuse({ type: 'label', id: id(1), labels: { ok: 'line\nbreak' } }, 'invalid-argument');
-    story.refuse({ type: 'label', id: id(9), labels: {} }, 'not-found');
+    const harness = ownedDisk();
+    harness.refuse({ type: 'label', id: id(1), labels: { ok: 'x', 'not ok': 'x' } }, 'invalid-argument');
+    harness.refuse({ type: 'label', id: id(1), labels: { ok: 'line\nbreak' } }, 'invalid-argument');
+    harness.refuse({ type: 'label', id: id(9), labels: {} }, 'not-found');
     const many = Object.fromEntries(Array.from({ length: MAX_LABELS }, (_, i) => [`k${i}`, 'x']));
-    story.do({ type: 'label', id: id(1), labels: many });
-    story.refuse({ type: 'label', id: id(1), labels: { more: 'x' } }, 'invalid-argument', /too many/);
+    harness.do({ type: 'label', id: id(1), labels: many });
+    harness.refuse({ type: 'label', id: id(1), labels: { more: 'x' } }, 'invalid-argument', /too many/);
     // Labels removed by the same command do not count toward the limit.
-    story.do({ type: 'label', id: id(1), labels: { more: 'x', k0: null } });
+    harness.do({ type: 'label', id: id(1), labels: { more: 'x', k0: null } });
   });
 });
 
 describe('remove', () => {
   it('frees the name and never uses the id again', () => {
-    const story = ownedDisk();
-    expect(story.do({ type: 'remove', id: id(1), epoch: epoch(1) })).toMatchObject({ id: 1, name: 'disk' });
-    expect(story.registry.byId(id(1))).toBeNull();
-    expect(story.registry.byName('disk')).toBeNull();
-    expect(story.registry.volumesOf('a')).toEqual([]);
-    expect(story.create('disk')).toMatchObject({ id: 3, epoch: 0, root: null, clean: true });
-    story.refuse({ type: 'remove', id: id(1), epoch: epoch(1) }, 'not-found');
+    const harness = ownedDisk();
+    expect(harness.do({ type: 'remove', id: id(1), epoch: epoch(1) })).toMatchObject({ id: 1, name: 'disk' });
+    expect(harness.registry.byId(id(1))).toBeNull();
+    expect(harness.registry.byName('disk')).toBeNull();
+    expect(harness.registry.volumesOf('a')).toEqual([]);
+    expect(harness.create('disk')).toMatchObject({ id: 3, epoch: 0, root: null, clean: true });
+    harness.refuse({ type: 'remove', id: id(1), epoch: epoch(1) }, 'not-found');
   });
 
   it('does not wait for an owner, and accepts only the latest epoch', () => {
-    const story = ownedDisk();
-    story.release(id(1));
-    story.refuse({ type: 'remove', id: id(1), epoch: epoch(0) }, 'stale-epoch');
-    story.refuse({ type: 'remove', id: id(1), epoch: epoch(2) }, 'stale-epoch');
-    story.do({ type: 'remove', id: id(1), epoch: epoch(1) });
-    story.do({ type: 'remove', id: id(2), epoch: epoch(0) });
+    const harness = ownedDisk();
+    harness.release(id(1));
+    harness.refuse({ type: 'remove', id: id(1), epoch: epoch(0) }, 'stale-epoch');
+    harness.refuse({ type: 'remove', id: id(1), epoch: epoch(2) }, 'stale-epoch');
+    harness.do({ type: 'remove', id: id(1), epoch: epoch(1) });
+    harness.do({ type: 'remove', id: id(2), epoch: epoch(0) });
   });
 });

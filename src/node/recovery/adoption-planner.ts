@@ -10,13 +10,13 @@ import {
   DOUBT_LABEL,
   doubtOf,
   hadLog,
+  hiddenSnapshotEpoch,
+  hiddenSnapshotName,
   incarnationOf,
-  keptName,
-  keptUnder,
   LOG_IS_MISSING,
   logOf,
+  OBJECT_INDEX_NAME,
   type Registry,
-  TABLE_NAME,
   type VolumeRecord,
   wasOpenedSinceRecovery,
 } from '../../registry/index.ts';
@@ -175,7 +175,7 @@ export class AdoptionPlanner {
     if (content === 'table') {
       const table = {
         ...found,
-        name: TABLE_NAME,
+        name: OBJECT_INDEX_NAME,
         kind: 'table',
         sizeBytes: 0,
         blockSizeBytes: MIN_BLOCK_BYTES,
@@ -216,7 +216,7 @@ export class AdoptionPlanner {
     const createdAt = new Date(this.options.clock.wallMs()).toISOString();
     for (const snapshot of references?.unknown.filter(isEarlier) ?? []) {
       await this.draft.add(
-        { ...UNUSED, ...snapshot, kind: 'snapshot', name: keptName(UNUSED.epoch, snapshot.id), createdAt },
+        { ...UNUSED, ...snapshot, kind: 'snapshot', name: hiddenSnapshotName(UNUSED.epoch, snapshot.id), createdAt },
         'log',
       );
     }
@@ -249,7 +249,7 @@ export class AdoptionPlanner {
   }
 }
 
-const isKept = ({ name }: VolumeRecord) => keptUnder(name) !== null;
+const isKept = ({ name }: VolumeRecord) => hiddenSnapshotEpoch(name) !== null;
 
 const USER_CHANGES = { addUser: 'added', changeKey: 'key', removeUser: 'removed' } as const;
 

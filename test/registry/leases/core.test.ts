@@ -89,92 +89,92 @@ describe('the leader', () => {
   }
 
   it('grants leases, and expires an unresponsive node after the lease plus the drift allowance', () => {
-    const story = new Story();
-    expect(story.beat('a')).toEqual({ livenessEpoch: 1, leaseMs: 2000, appliedIndex: 5 });
-    story.pass(1000, ['a', 'b']);
-    expect(story.pass(2100, ['b'])).toEqual([]);
-    expect(story.pass(TICK_MS, ['b'])).toEqual(['a']);
+    const harness = new Story();
+    expect(harness.beat('a')).toEqual({ livenessEpoch: 1, leaseMs: 2000, appliedIndex: 5 });
+    harness.pass(1000, ['a', 'b']);
+    expect(harness.pass(2100, ['b'])).toEqual([]);
+    expect(harness.pass(TICK_MS, ['b'])).toEqual(['a']);
   });
 
   it('waits a full lease plus the drift allowance after it is elected', () => {
-    const story = new Story();
-    expect(story.pass(2100)).toEqual([]);
-    expect(story.pass(2 * TICK_MS)).toEqual(['a', 'b']);
+    const harness = new Story();
+    expect(harness.pass(2100)).toEqual([]);
+    expect(harness.pass(2 * TICK_MS)).toEqual(['a', 'b']);
   });
 
   it('does not count time during which it was stalled', () => {
-    const story = new Story();
-    story.pass(1000, ['a', 'b']);
-    story.now += 5000;
+    const harness = new Story();
+    harness.pass(1000, ['a', 'b']);
+    harness.now += 5000;
     // The stall counts as one drift allowance.
-    expect(story.pass(2050)).toEqual([]);
-    expect(story.pass(TICK_MS)).toEqual(['a', 'b']);
+    expect(harness.pass(2050)).toEqual([]);
+    expect(harness.pass(TICK_MS)).toEqual(['a', 'b']);
   });
 
   it('expires an unresponsive node despite repeated stalls of its own', () => {
-    const story = new Story();
-    story.pass(1000, ['a', 'b']);
-    const began = story.now;
-    while (story.pass(TICK_MS, ['b']).length === 0 && story.now < began + 10_000) story.now += 100;
-    expect(story.now - began).toBe(22 * 150 - 100);
+    const harness = new Story();
+    harness.pass(1000, ['a', 'b']);
+    const began = harness.now;
+    while (harness.pass(TICK_MS, ['b']).length === 0 && harness.now < began + 10_000) harness.now += 100;
+    expect(harness.now - began).toBe(22 * 150 - 100);
   });
 
   it('counts a heartbeat from its arrival, despite a stall before its confirmation', () => {
-    const story = new Story();
-    story.pass(1000, ['a', 'b']);
-    const came = story.now + 25;
-    story.now += 1000;
-    expect(story.pass(TICK_MS, ['b'])).toEqual([]);
-    story.beat('a', came);
-    expect(story.pass(1950, ['b'])).toEqual([]);
-    expect(story.pass(2 * TICK_MS, ['b'])).toEqual(['a']);
+    const harness = new Story();
+    harness.pass(1000, ['a', 'b']);
+    const came = harness.now + 25;
+    harness.now += 1000;
+    expect(harness.pass(TICK_MS, ['b'])).toEqual([]);
+    harness.beat('a', came);
+    expect(harness.pass(1950, ['b'])).toEqual([]);
+    expect(harness.pass(2 * TICK_MS, ['b'])).toEqual(['a']);
   });
 
   it('never renews a lease after proposing its expiry, and repeats the proposal until it applies', () => {
-    const story = new Story();
-    story.pass(2200, ['b']);
-    expect(story.beat('a')).toBeNull();
-    expect(story.pass(500, ['a', 'b'])).toEqual(['a']);
-    story.nodes = [node('a', 1, false), node('b')];
-    expect(story.pass(500, ['a', 'b'])).toEqual([]);
-    expect(story.beat('a')).toBeNull();
-    story.nodes = [node('a', 2), node('b')];
-    expect(story.beat('a')).toBeNull();
-    expect(story.beat('a', story.now, 2)?.livenessEpoch).toBe(2);
-    expect(story.pass(2000, ['b'])).toEqual([]);
-    expect(story.pass(300, ['b'])).toEqual(['a']);
+    const harness = new Story();
+    harness.pass(2200, ['b']);
+    expect(harness.beat('a')).toBeNull();
+    expect(harness.pass(500, ['a', 'b'])).toEqual(['a']);
+    harness.nodes = [node('a', 1, false), node('b')];
+    expect(harness.pass(500, ['a', 'b'])).toEqual([]);
+    expect(harness.beat('a')).toBeNull();
+    harness.nodes = [node('a', 2), node('b')];
+    expect(harness.beat('a')).toBeNull();
+    expect(harness.beat('a', harness.now, 2)?.livenessEpoch).toBe(2);
+    expect(harness.pass(2000, ['b'])).toEqual([]);
+    expect(harness.pass(300, ['b'])).toEqual(['a']);
   });
 
   it('counts a late-confirmed heartbeat from its arrival, and ignores it once expiry is proposed', () => {
-    const story = new Story();
-    story.pass(1000, ['a', 'b']);
-    const came = story.now;
-    story.pass(1500, ['b']);
-    expect(story.beat('a', came + 500)).not.toBeNull();
-    expect(story.pass(1100, ['b'])).toEqual([]);
-    expect(story.pass(TICK_MS, ['b'])).toEqual(['a']);
-    expect(story.beat('a', story.now - 1000)).toBeNull();
+    const harness = new Story();
+    harness.pass(1000, ['a', 'b']);
+    const came = harness.now;
+    harness.pass(1500, ['b']);
+    expect(harness.beat('a', came + 500)).not.toBeNull();
+    expect(harness.pass(1100, ['b'])).toEqual([]);
+    expect(harness.pass(TICK_MS, ['b'])).toEqual(['a']);
+    expect(harness.beat('a', harness.now - 1000)).toBeNull();
   });
 
   it('denies a lease unless the registry has the node alive in that liveness epoch', () => {
-    const story = new Story();
-    expect(story.beat('stranger')).toBeNull();
-    expect(story.beat('a', 0, 2)).toBeNull();
-    story.nodes = [node('a', 1, false)];
-    expect(story.beat('a')).toBeNull();
+    const harness = new Story();
+    expect(harness.beat('stranger')).toBeNull();
+    expect(harness.beat('a', 0, 2)).toBeNull();
+    harness.nodes = [node('a', 1, false)];
+    expect(harness.beat('a')).toBeNull();
   });
 
   it('ends a revoked ownership after one lease plus the drift allowance, despite heartbeats', () => {
-    const story = new Story();
-    story.pass(1000, ['a', 'b']);
+    const harness = new Story();
+    harness.pass(1000, ['a', 'b']);
     const volume = { id: 4, epoch: 9 } as RevokedVolume;
-    story.revoked = [volume];
-    story.pass(2150, ['a', 'b']);
-    expect(story.table.tick(story.now, story.nodes, story.revoked).volumes).toEqual([]);
-    story.pass(TICK_MS, ['a', 'b']);
-    expect(story.table.tick(story.now, story.nodes, story.revoked).volumes).toEqual([volume]);
+    harness.revoked = [volume];
+    harness.pass(2150, ['a', 'b']);
+    expect(harness.table.tick(harness.now, harness.nodes, harness.revoked).volumes).toEqual([]);
+    harness.pass(TICK_MS, ['a', 'b']);
+    expect(harness.table.tick(harness.now, harness.nodes, harness.revoked).volumes).toEqual([volume]);
     // A new ownership that is revoked again needs a new wait.
     const again = { ...volume, epoch: 10 } as RevokedVolume;
-    expect(story.table.tick(story.now, story.nodes, [again]).volumes).toEqual([]);
+    expect(harness.table.tick(harness.now, harness.nodes, [again]).volumes).toEqual([]);
   });
 });

@@ -5,7 +5,7 @@ import type { HeartbeatAnswer } from './types.ts';
 /** Maximum number of responses waiting for their index to be applied. The oldest is dropped first. */
 const MAX_WAITING = 8;
 
-interface Waiting {
+interface PendingResponse {
   readonly answer: HeartbeatAnswer;
   readonly sentMs: number;
 }
@@ -13,7 +13,7 @@ interface Waiting {
 export class LeaseHolder {
   private livenessEpoch: LivenessEpoch | null = null;
   private deadlineMs = Number.NEGATIVE_INFINITY;
-  private waiting: Waiting[] = [];
+  private waiting: PendingResponse[] = [];
 
   /** Switches to a new liveness epoch, or to none (null). There is no lease until a heartbeat gets a response. */
   begin(livenessEpoch: LivenessEpoch | null): void {

@@ -28,7 +28,7 @@ export interface RevokedVolume {
 }
 
 /** Expirations to propose now. They are valid only in log entries of this table's term. */
-export interface Ended {
+export interface Expirations {
   readonly nodes: readonly { readonly node: string; readonly livenessEpoch: LivenessEpoch }[];
   readonly volumes: readonly RevokedVolume[];
 }
@@ -59,21 +59,21 @@ export class LeaseTable {
   }
 
   /**
-   * Returns the response to a heartbeat that arrived at `cameMs`, or null to deny the lease. The caller must first
-   * confirm leadership for this term with a round that started after `cameMs`, and must read `node` from a registry
+   * Returns the response to a heartbeat that arrived at `arrivedMs`, or null to deny the lease. The caller must first
+   * confirm leadership for this term with a round that started after `arrivedMs`, and must read `node` from a registry
    * that has applied that round's index.
    */
   answer(
     node: RegisteredNode | null,
     livenessEpoch: LivenessEpoch,
-    cameMs: number,
+    arrivedMs: number,
     appliedIndex: number,
   ): HeartbeatAnswer | null {
     if (node === null || !node.alive || node.livenessEpoch !== livenessEpoch) return null;
     const lease = this.leaseOf(node);
     if (lease.ended) return null;
     // Count from arrival even if confirmation was slow. The node counts from an even earlier time.
-    lease.lastMs = Math.max(lease.lastMs, this.timeMs + cameMs - this.tickMs);
+    lease.lastMs = Math.max(lease.lastMs, this.timeMs + arrivedMs - this.tickMs);
     return { livenessEpoch, leaseMs: this.timing.leaseMs, appliedIndex };
   }
 
@@ -81,18 +81,18 @@ export class LeaseTable {
    * Returns the expired leases and revocations. Must be called with the current registry state, at least a few times
    * per drift allowance.
    */
-  tick(nowMs: number, nodes: readonly RegisteredNode[], revoked: readonly RevokedVolume[]): Ended {
+  tick(nowMs: number, nodes: readonly RegisteredNode[], revoked: readonly RevokedVolume[]): Expirations {
     this.timeMs += Math.min(nowMs - this.tickMs, this.timing.driftMs);
     this.tickMs = nowMs;
     return { nodes: this.endedNodes(nodes), volumes: this.endedVolumes(revoked) };
   }
 
-  private endedNodes(nodes: readonly RegisteredNode[]): Ended['nodes'] {
+  private endedNodes(nodes: readonly RegisteredNode[]): Expirations['nodes'] {
     const ended: { node: string; livenessEpoch: LivenessEpoch }[] = [];
     for (const node of nodes) {
       if (!node.alive) continue;
       const lease = this.leaseOf(node);
-      if (!lease.ended && !this.isOver(lease.lastMs)) continue;
+      if (!lease.ended && !this.hasExpired(lease.lastMs)) continue;
       // Repeat on every tick until the registry shows the expiry, because a proposal can be lost.
       lease.ended = true;
       ended.push({ node: node.name, livenessEpoch: node.livenessEpoch });
@@ -109,7 +109,7 @@ export class LeaseTable {
       // this volume.
       const sinceMs = this.revoked.get(key) ?? this.timeMs;
       this.revoked.set(key, sinceMs);
-      return this.isOver(sinceMs);
+      return this.hasExpired(sinceMs);
     });
   }
 
@@ -122,7 +122,7 @@ export class LeaseTable {
     return lease;
   }
 
-  private isOver(sinceMs: number): boolean {
+  private hasExpired(sinceMs: number): boolean {
     return this.timeMs - sinceMs > this.timing.leaseMs + this.timing.driftMs;
   }
 }

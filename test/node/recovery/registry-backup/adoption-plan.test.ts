@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import type { VolumeId } from '../../../../src/base/index.ts';
 import { planAdoption } from '../../../../src/node/recovery/registry-backup/adoption-plan.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
-import { NUMBERS } from '../../../../src/registry/recovery.ts';
+import { INCARNATION_RANGE } from '../../../../src/registry/recovery.ts';
 import { epoch, id, Story } from '../../../registry/story.ts';
 
 /** With volumes 1 to `count`. */
@@ -38,16 +38,16 @@ it('keeps what this registry alone knows, where it is newer than the copy', () =
 it('goes back over each incarnation that was lost before it had adopted, and no further', () => {
   const [first, second] = [cluster(9), cluster(2, 1)];
   second.create('of-1');
-  expect(planned(cluster(1, 2), [second, first], [1, 9, 10, NUMBERS, NUMBERS + 1])).toEqual({
-    copied: [1, 2, 3, 4, 5, 6, 7, 8, 9, NUMBERS],
+  expect(planned(cluster(1, 2), [second, first], [1, 9, 10, INCARNATION_RANGE, INCARNATION_RANGE + 1])).toEqual({
+    copied: [1, 2, 3, 4, 5, 6, 7, 8, 9, INCARNATION_RANGE],
     doubtful: [],
-    unknown: [10, NUMBERS + 1],
+    unknown: [10, INCARNATION_RANGE + 1],
   });
   second.do({ type: 'endAdoption' });
-  expect(planned(cluster(1, 2), [second, first], [1, 9, 10, NUMBERS, NUMBERS + 1])).toEqual({
-    copied: [1, 2, NUMBERS],
+  expect(planned(cluster(1, 2), [second, first], [1, 9, 10, INCARNATION_RANGE, INCARNATION_RANGE + 1])).toEqual({
+    copied: [1, 2, INCARNATION_RANGE],
     doubtful: [],
-    unknown: [NUMBERS + 1],
+    unknown: [INCARNATION_RANGE + 1],
   });
 });
 

@@ -15,7 +15,7 @@ interface TableInside {
   readonly timeMs: number;
   readonly timing: { readonly leaseMs: number };
   leaseOf(node: { readonly name: string }): Held;
-  isOver(sinceMs: number): boolean;
+  hasExpired(sinceMs: number): boolean;
 }
 
 interface HolderInside {
@@ -80,7 +80,7 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
     caughtBy: 'leases-end-first',
     control: (patient) =>
       onTables(patient, (table) => {
-        table.isOver = (sinceMs) => table.timeMs - sinceMs > table.timing.leaseMs;
+        table.hasExpired = (sinceMs) => table.timeMs - sinceMs > table.timing.leaseMs;
       }),
   },
   {
