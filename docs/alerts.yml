@@ -1,5 +1,5 @@
-# Rules for Prometheus, which takes this file under `rule_files`. docs/guides/operating.md says how to scrape the nodes, and what to do about each alert:
-# `runbook` names the section. A cluster is what one scrape job has.
+# Prometheus alerting rules; list this file under `rule_files`. Each scrape job must cover exactly one cluster.
+# docs/guides/monitoring.md describes the scrape setup. `runbook` names the section of the manual for each alert.
 groups:
   - name: archipelago
     rules:
@@ -9,8 +9,9 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: The cluster {{ $labels.job }} has no leader
-          description: Fewer than half of the voters reach one another. Clients wait, and no volume can be made, changed or moved.
-          runbook: docs/guides/operating.md#lost-majority
+          description: No majority of the voters can reach each other. Client I/O is stalled, and volumes cannot be
+            created, changed or moved.
+          runbook: docs/guides/disaster-recovery.md#lost-majority
 
       - alert: ArchipelagoOneFailureLeft
         expr: |
@@ -19,9 +20,9 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: One more failure stops the cluster {{ $labels.job }}
-          description: Only {{ $value }} voters are up, and all of them are needed.
-          runbook: docs/guides/operating.md#replacing-a-dead-node
+          summary: One more failure will stop the cluster {{ $labels.job }}
+          description: Only {{ $value }} voters are up, and the quorum needs all of them.
+          runbook: docs/guides/operating.md#replacing-a-failed-node
 
       - alert: ArchipelagoNodeDown
         expr: max by (job, peer) (archipelago_link_up{process="control"}) == 0
@@ -29,8 +30,8 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.peer }} is down
-          description: No other node of {{ $labels.job }} has had a connection to it for five minutes.
-          runbook: docs/guides/operating.md#replacing-a-dead-node
+          description: No other node of {{ $labels.job }} has been connected to it for five minutes.
+          runbook: docs/guides/operating.md#replacing-a-failed-node
 
       - alert: ArchipelagoLinkDown
         expr: archipelago_link_up == 0 and on (job, peer) (max by (job, peer) (archipelago_link_up) == 1)
@@ -38,84 +39,89 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot reach node {{ $labels.peer }}"
-          description: Others can. It is the link of the {{ $labels.process }} processes.
-          runbook: docs/guides/operating.md#slow-disks-and-links
+          description: The link between their {{ $labels.process }} processes is down, but the peer has other links that
+            are up.
+          runbook: docs/guides/troubleshooting.md#slow-disks-and-links
 
       - alert: ArchipelagoSlowLink
         expr: quantile_over_time(0.9, archipelago_link_rtt_seconds[10m]) > 0.15
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.peer }} answers {{ $labels.instance }} slowly
-          description: One answer in ten takes {{ $value | humanizeDuration }} or longer. From half a second on, leases and elections suffer.
-          runbook: docs/guides/operating.md#slow-disks-and-links
+          summary: High latency from {{ $labels.instance }} to node {{ $labels.peer }}
+          description: The p90 round-trip time is {{ $value | humanizeDuration }}. From 500 ms, it disrupts leases and
+            elections.
+          runbook: docs/guides/troubleshooting.md#slow-disks-and-links
 
       - alert: ArchipelagoSlowLog
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(archipelago_raft_log_sync_seconds_bucket[5m]))) > 0.5
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: The disk of {{ $labels.instance }} is too slow for Raft's log
-          description: One write in a hundred takes {{ $value | humanizeDuration }} or longer to be on the disk.
-          runbook: docs/guides/operating.md#slow-disks-and-links
+          summary: The Raft log disk of {{ $labels.instance }} is slow
+          description: The p99 sync latency of the Raft log is {{ $value | humanizeDuration }}.
+          runbook: docs/guides/troubleshooting.md#slow-disks-and-links
 
       - alert: ArchipelagoLeaderChanges
         expr: max by (job) (increase(archipelago_raft_leader_changes_total[15m])) >= 4
         labels: { severity: warning }
         annotations:
-          summary: The cluster {{ $labels.job }} keeps changing its leader
-          description: There were {{ $value | humanize }} elections in 15 minutes. Each one stops changes of volumes for about a second.
-          runbook: docs/guides/operating.md#slow-disks-and-links
+          summary: Frequent leader changes in the cluster {{ $labels.job }}
+          description: The leader changed {{ $value | humanize }} times in 15 minutes. Each election pauses registry
+            changes for about a second.
+          runbook: docs/guides/troubleshooting.md#slow-disks-and-links
 
       - alert: ArchipelagoNoLease
         expr: archipelago_lease_valid == 0
         for: 30s
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} serves no client"
-          description: It has no lease, because it does not reach the leader, or its data process or its store does not answer.
-          runbook: docs/guides/operating.md#a-node-that-serves-nobody
+          summary: "{{ $labels.instance }} has no lease and serves no clients"
+          description: The node cannot reach the leader, or its data process or the store is unresponsive.
+          runbook: docs/guides/troubleshooting.md#node-without-a-lease
 
       - alert: ArchipelagoLeaseLost
         expr: increase(archipelago_lease_lost_total[15m]) > 0
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has lost its lease while it ran"
-          description: It was paused, overloaded or cut off for longer than a lease, and its volumes were given to others.
-          runbook: docs/guides/operating.md#a-node-that-serves-nobody
+          summary: "{{ $labels.instance }} lost its lease while running"
+          description: The node was paused, overloaded or partitioned for longer than its lease, and other nodes took
+            over its volumes.
+          runbook: docs/guides/troubleshooting.md#node-without-a-lease
 
       - alert: ArchipelagoTakeovers
         expr: max by (job, node) (increase(archipelago_node_lives_total[10m])) > 3
         labels: { severity: warning }
         annotations:
-          summary: The volumes of node {{ $labels.node }} are taken over again and again
-          description: It has begun anew {{ $value | humanize }} times in ten minutes, each time without what it owned.
-          runbook: docs/guides/operating.md#a-node-that-serves-nobody
+          summary: Repeated takeovers of the volumes of node {{ $labels.node }}
+          description: The node restarted or lost its lease {{ $value | humanize }} times in ten minutes, and lost its
+            volumes each time.
+          runbook: docs/guides/troubleshooting.md#node-without-a-lease
 
       - alert: ArchipelagoDataProcessSilent
         expr: archipelago_data_process_up == 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The data process of {{ $labels.instance }} does not answer
-          description: Its clients wait, and what it counts is missing from the metrics.
-          runbook: docs/guides/operating.md#a-node-that-serves-nobody
+          summary: The data process of {{ $labels.instance }} is unresponsive
+          description: The I/O of its clients is stalled, and its metrics are missing.
+          runbook: docs/guides/troubleshooting.md#node-without-a-lease
 
       - alert: ArchipelagoErrors
         expr: sum by (job, instance, op, code) (increase(archipelago_io_errors_total[5m])) > 0
         labels: { severity: critical }
         annotations:
-          summary: "Clients of {{ $labels.instance }} get errors: {{ $labels.op }}, {{ $labels.code }}"
-          description: A guest may have turned its file systems read-only, or been paused by its hypervisor.
-          runbook: docs/guides/operating.md#clients-that-wait-or-get-errors
+          summary: "Clients of {{ $labels.instance }} get I/O errors: {{ $labels.op }}, {{ $labels.code }}"
+          description: A guest may have remounted its file systems read-only, or its hypervisor may have paused it.
+          runbook: docs/guides/troubleshooting.md#stalled-or-failing-io
 
       - alert: ArchipelagoWaiting
         expr: archipelago_io_oldest_seconds > 10
         labels: { severity: warning }
         annotations:
-          summary: Clients of {{ $labels.instance }} wait
+          summary: Client I/O on {{ $labels.instance }} is stalled
           description: The oldest request has waited for {{ $value | humanizeDuration }}.
-          runbook: docs/guides/operating.md#clients-that-wait-or-get-errors
+          runbook: docs/guides/troubleshooting.md#stalled-or-failing-io
 
       - alert: ArchipelagoStoreNearlyFull
         expr: |
@@ -125,7 +131,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The store of {{ $labels.job }} is nearly full
-          description: "{{ $value | humanizePercentage }} of it are free."
+          description: "{{ $value | humanizePercentage }} of the store is free."
           runbook: docs/guides/operating.md#full-store
 
       - alert: ArchipelagoStoreFull
@@ -135,8 +141,9 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The store of {{ $labels.job }} is about to be full
-          description: "{{ $value | humanizePercentage }} of it are free. When nothing is, writes of new data fail."
+          summary: The store of {{ $labels.job }} is about to run out of space
+          description: "{{ $value | humanizePercentage }} of the store is free. When it is full, writes of new data
+            fail."
           runbook: docs/guides/operating.md#full-store
 
       - alert: ArchipelagoStoreFillsUp
@@ -145,7 +152,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The store of {{ $labels.job }} will be full within four days
-          description: It would be if it went on as in the last six hours.
+          description: The prediction is based on the growth of the last six hours.
           runbook: docs/guides/operating.md#full-store
 
       - alert: ArchipelagoStoreSilent
@@ -153,35 +160,37 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The store does not answer {{ $labels.instance }}
-          description: Its clients wait. The node goes on voting, and could not be started now.
-          runbook: docs/guides/operating.md#clients-that-wait-or-get-errors
+          summary: The store does not respond to {{ $labels.instance }}
+          description: Client I/O on the node is stalled. The node still votes, but cannot start again until the store
+            responds.
+          runbook: docs/guides/troubleshooting.md#stalled-or-failing-io
 
       - alert: ArchipelagoOldCopy
         expr: max by (job) (archipelago_store_copy_behind_seconds) > 60
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: The store's copy of the registry of {{ $labels.job }} is old
-          description: It lacks the changes of the last {{ $value | humanizeDuration }}. If all nodes were lost now, volumes made since would have to be searched for.
-          runbook: docs/guides/operating.md#backup
+          summary: The registry backup in the store of {{ $labels.job }} is stale
+          description: The backup lacks the changes of the last {{ $value | humanizeDuration }}. If all nodes were lost
+            now, a recovery would have to search the store for newer volumes.
+          runbook: docs/guides/disaster-recovery.md#backup
 
       - alert: ArchipelagoLostWrites
         expr: time() - max by (job, volume) (archipelago_lost_writes_timestamp_seconds) < 86400
         labels: { severity: critical }
         annotations:
           summary: Volume {{ $labels.volume }} may have lost writes
-          description: The disk of the store did not take all that was written, {{ $value | humanizeDuration }} ago.
-          runbook: docs/guides/operating.md#lost-writes
+          description: The store's disk failed to persist writes {{ $value | humanizeDuration }} ago.
+          runbook: docs/guides/disaster-recovery.md#lost-writes
 
       - alert: ArchipelagoCollectionFails
         expr: max by (job) (archipelago_collection_last_failed) == 1
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: Collection does not come to its end in {{ $labels.job }}
-          description: Removed volumes keep their room in the store. A volume whose map is damaged is the usual reason.
-          runbook: docs/guides/operating.md#damaged-map
+          summary: Garbage collection is failing in {{ $labels.job }}
+          description: Removed volumes still use space in the store. The usual cause is a volume with a damaged map.
+          runbook: docs/guides/disaster-recovery.md#damaged-map
 
       - alert: ArchipelagoTwoVersions
         expr: count by (job) (count by (job, version) (archipelago_build_info)) > 1
@@ -189,5 +198,5 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The upgrade of {{ $labels.job }} is not finished
-          description: Its nodes have had {{ $value }} versions for more than a day.
-          runbook: docs/guides/operating.md#upgrading
+          description: The nodes have run {{ $value }} different versions for more than a day.
+          runbook: docs/guides/upgrading.md#rolling-upgrade

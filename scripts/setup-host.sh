@@ -20,7 +20,7 @@ packages=(
   etcd-server etcd-client         # the peer of the raft benchmark
   python3-swiftclient rclone      # clients of object storage
   procps iproute2 iptables        # ps, pgrep; ip, tc and iptables, for hosts that exist for one test
-  curl openssl                    # what docs/guides/operating.md types
+  curl openssl                    # used by the commands in docs/
   ceph-mon ceph-osd ceph-mgr ceph-common # a Ceph cluster for development (`npm run ceph`)
   librados-dev g++                # what the store `rados` is built with
   systemd udev systemd-container mmdebstrap apt-utils # hosts that tests boot in containers

@@ -7,7 +7,7 @@ const EXIT_STATUSES = ['success', 'failure', 'usage error', 'not found', 'confli
 const FILES = {
   '/srv/archipelago-data/NODE/node.toml':
     'The configuration of a node. Its directory also holds the Raft log and the keys.',
-  '/usr/share/doc/archipelago/docs': 'The manual. Start with installing.md and operating.md.',
+  '/usr/share/doc/archipelago/docs': 'The manual. Start with the pages in getting-started.',
   '/usr/share/archipelago': 'Prometheus alert rules and Kubernetes manifests.',
 };
 

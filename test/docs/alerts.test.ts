@@ -141,11 +141,11 @@ requireTools(['promtool'])('alerts', () => {
   });
 });
 
-it('the guide lists every alert, with where to go on', () => {
-  const rules = [...TEXT.matchAll(/- alert: (\w+)[\s\S]*?severity: (\w+)[\s\S]*?runbook: docs\/operating.md(#\S+)/g)];
+it('the monitoring guide lists every alert with its severity and runbook', () => {
+  const rules = [...TEXT.matchAll(/- alert: (\w+)[\s\S]*?severity: (\w+)[\s\S]*?runbook: docs\/guides\/(\S+)/g)];
   const rows = [
-    ...readFileSync('docs/guides/operating.md', 'utf8').matchAll(
-      /^\| `(Archipelago\w+)` \| (\w+) \| .{20,} \| \[.+\]\((#\S+)\) \|$/gm,
+    ...readFileSync('docs/guides/monitoring.md', 'utf8').matchAll(
+      /^\| `(Archipelago\w+)` \| (\w+) \| .{20,} \| \[.+\]\((\S+#\S+)\) \|$/gm,
     ),
   ];
   expect(rows.map(([, ...row]) => row)).toEqual(rules.map(([, ...rule]) => rule));

@@ -18,7 +18,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS])('a packaged host', () => {
       apt-get install --yes /tmp/archipelago.deb
       archipelago cluster init --listen ${host.address} --store-directory /srv/store`);
 
-    expect(await host.run(firstCommandsOf('First device'))).toContain('/srv/web');
+    expect(await host.run(firstCommandsOf('Mapping a volume'))).toContain('/srv/web');
     await host.run('systemctl enable --now archipelago-map@web; echo synced | dd of=/srv/web/file conv=fsync');
     await host.run(firstCommandsOf('Snapshots and read-only mounts'));
     expect(await host.run('cat /mnt/monday/file')).toBe('synced');

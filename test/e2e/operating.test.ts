@@ -1,6 +1,6 @@
 /**
- * Types every command of docs/guides/operating.md on clean hosts under real systemd. One cluster on real Ceph lives through
- * all sections that apply to it.
+ * Runs every command of the operator's pages (listed in support/guide.ts) on clean hosts under real systemd. One
+ * cluster on real Ceph goes through all sections that apply to it.
  */
 import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -121,13 +121,13 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     afterAll(() => ending.run(), SETUP_MS);
 
     it('gets from three hosts without a compiler to a first disk in at most 14 commands', async ({ annotate }) => {
-      const steps = stepsOf('Three hosts');
+      const steps = stepsOf('Three hosts on Ceph');
       expect(steps.length).toBeLessThanOrEqual(14);
       expect(
         steps.filter(({ command }) => /;|&&|\|\||\$\(|`/.test(command)),
         'steps that hide a second command',
       ).toEqual([]);
-      await follow(hosts, 'Three hosts');
+      await follow(hosts, 'Three hosts on Ceph');
       await on(3, `qemu-io -f raw -c 'write -P 7 9G 4k' -c flush "$(archipelago volume uri web)"`);
       // The next section formats the volume, which must be empty for that.
       await on(
@@ -154,7 +154,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
         expect(problems.filter(({ check }) => check !== 'log-disk')).toEqual([]);
         expect(status).toBe(problems.length === 0 ? 0 : 1);
       }
-      expect(await follow(hosts, 'Using a disk', { mayFail: ['archipelago doctor'] })).toContain(
+      expect(await follow(hosts, 'Using a volume', { mayFail: ['archipelago doctor'] })).toContain(
         'virtual size: 10 GiB',
       );
       expect(await on(1, 'findmnt --noheadings --output FSTYPE /srv/web')).toBe('ext4');
@@ -171,7 +171,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       const progress = () => Promise.all(workloads.map((workload) => workload.progress()));
       for (const host of hosts) await download(host, deb);
       await progress();
-      expect(await follow(hosts, 'Upgrading', { afterEach: progress })).not.toContain('archipelago: warning');
+      expect(await follow(hosts, 'Rolling upgrade', { afterEach: progress })).not.toContain('archipelago: warning');
       const { nodes } = JSON.parse(await on(1, 'archipelago cluster status --json')) as {
         nodes: { version: string }[];
       };
@@ -186,7 +186,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       const written: Written[] = [];
       for (const [place, host] of hosts.entries()) {
         await progress();
-        await (place === 0 ? follow(hosts, 'Rebooting') : host.reboot());
+        await (place === 0 ? follow(hosts, 'Rebooting a host') : host.reboot());
         await untilUp(place + 1, 'n1', 'n2', 'n3');
         await eventually(
           'the boot has mounted the volume',
@@ -209,7 +209,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
         `openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=objects -addext subjectAltName=IP:10.0.0.2 -keyout key.pem -out cert.pem
         scp cert.pem 10.0.0.3:`,
       );
-      const [credentials] = /export ST_AUTH=.*/.exec(await follow(hosts, 'Serving objects'))!;
+      const [credentials] = /export ST_AUTH=.*/.exec(await follow(hosts, 'Enabling the object gateway'))!;
       await eventually(
         'the gateway listens',
         async () => (await on(2, 'ss --no-header --listening --tcp sport = 8443')) !== '',
@@ -225,17 +225,17 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
 
     it('joins a fourth node, and removes it', async () => {
       await addHost();
-      await follow(hosts, 'Joining');
+      await follow(hosts, 'Adding and removing nodes');
       await untilUp(1, 'n1', 'n2', 'n3');
     });
 
     it('lets Prometheus scrape a node', async () => {
-      await follow(hosts, 'Monitoring');
+      await follow(hosts, 'Prometheus');
       await untilUp(2, 'n1', 'n2', 'n3');
       const scrape =
         'curl --silent --fail --header "authorization: Bearer $(ssh 10.0.0.1 cat /srv/archipelago-data/token)" http://10.0.0.1:7003/metrics';
       expect(await on(2, scrape)).toContain('archipelago_cluster_voters_up 3');
-      const [, config = ''] = /^```yaml\n([\s\S]*?)^```$/m.exec(SECTIONS.get('Monitoring')!)!;
+      const [, config = ''] = /^```yaml\n([\s\S]*?)^```$/m.exec(SECTIONS.get('Prometheus')!)!;
       await on(
         1,
         `install -D /srv/archipelago-data/token /etc/prometheus/archipelago-token; cat > prometheus.yml <<'YAML'\n${config}YAML`,
@@ -270,7 +270,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
         ),
       );
       await addHost();
-      await follow(hosts, 'Replacing a dead node');
+      await follow(hosts, 'Replacing a failed node');
       await untilUp(1, 'n1', 'n2', 'n5');
     });
 

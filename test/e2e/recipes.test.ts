@@ -1,5 +1,6 @@
 /**
- * The recipes of docs/guides/secrets.md and docs/getting-started/from-rbd.md, typed from those pages, with a guest that reports each write.
+ * Runs the recipes of docs/guides/security.md and docs/getting-started/from-rbd.md from those pages, with a guest that
+ * reports each write.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -78,7 +79,7 @@ requireTools(['qemu-system-x86_64', 'qemu-img', 'qemu-io', 'openssl', 'rbd', ...
   it('for LUKS leaves no plain text in the store, and a clone opens with the same key', async () => {
     const [cluster, directory] = [await startCluster({ nodes: 1 }), temporaryDirectory()];
     await writeImage(join(directory, 'image.qcow2'), 'qcow2', directory);
-    const [steps, options] = blocksOf('secrets.md', 'sh');
+    const [steps, options] = blocksOf('guides/security.md', 'sh');
     const typed = await type(cluster, directory, `{\n${steps}} >&2\nprintf '%s\\n' ${options}`);
     const key = join(directory, 'web.key');
     const disk = { options: typed.trim().replace('web.key', key).split('\n') };
@@ -112,9 +113,13 @@ requireTools(['qemu-system-x86_64', 'qemu-img', 'qemu-io', 'openssl', 'rbd', ...
     const machine = await Machine.start(atTestEnd, directory, 'guest', { options }, null);
     await writesMore(machine);
 
-    const typed = await type(cluster, directory, blocksOf('from-rbd.md', 'sh').join('').replace('rbd:vms/web', image));
+    const typed = await type(
+      cluster,
+      directory,
+      blocksOf('getting-started/from-rbd.md', 'sh').join('').replace('rbd:vms/web', image),
+    );
     const volume = typed.trim().split('\n').at(-1)!;
-    const [start, complete, close] = blocksOf('from-rbd.md', 'json');
+    const [start, complete, close] = blocksOf('getting-started/from-rbd.md', 'json');
     const send = async (block: string) => {
       for (const line of block.trim().split('\n')) {
         const command = JSON.parse(line.replace('VOLUME', volume));

@@ -1,13 +1,21 @@
-/** The commands of docs/guides/operating.md, as a reader types them. */
+/** Extracts the commands of the operator's pages in docs/, and runs them as a reader would type them. */
 import { readFileSync } from 'node:fs';
 import type { Host } from './host.ts';
 
-export const SECTIONS = new Map(
-  readFileSync('docs/guides/operating.md', 'utf8')
-    .split(/^## /m)
-    .slice(1)
-    .map((text) => [text.slice(0, text.indexOf('\n')), text]),
-);
+const PAGES = [
+  'docs/getting-started/production-cluster.md',
+  'docs/guides/operating.md',
+  'docs/guides/upgrading.md',
+  'docs/guides/monitoring.md',
+  'docs/guides/troubleshooting.md',
+  'docs/guides/disaster-recovery.md',
+];
+
+const sections = PAGES.flatMap((page) => readFileSync(page, 'utf8').split(/^## /m).slice(1));
+
+/** The text of each section, by its heading. */
+export const SECTIONS = new Map(sections.map((text) => [text.slice(0, text.indexOf('\n')), text]));
+if (SECTIONS.size !== sections.length) throw new Error('two sections have the same heading, which hides one of them');
 
 export interface Step {
   /** The last number of its host's address. */
