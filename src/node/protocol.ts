@@ -1,9 +1,7 @@
 /**
- * What nodes ask of each other over the links of their control processes, and the two processes of a node over their
- * `Channel`: a table of methods for each side that answers. All of it travels as JSON, so there are no bytes and no
- * undefined in it.
+ * The RPC methods between nodes, and between the control and data process of a node. Parameters and results travel as
+ * JSON, so they contain no bytes and no `undefined`.
  */
-
 import type { ClusterView, MembersView, NodeView } from '../api/admin.ts';
 import type { NodeMeasurements } from '../api/diagnostics.ts';
 import type { Epoch, ErrorBody, LivenessEpoch, PageRef, VolumeId } from '../base/index.ts';
@@ -19,6 +17,7 @@ import type {
   NodeRecord,
   VolumeRecord,
 } from '../registry/index.ts';
+import { method, type None } from '../rpc/index.ts';
 import type {
   CheckResult,
   DiffPage,
@@ -120,145 +119,153 @@ export interface FileRequest {
   readonly request: unknown;
 }
 
-/** What is asked of a data process, by its own control process or, through that, by another node's. */
-export interface DataRequests {
-  /** Refused with `stale-epoch` when the volume is not called `volumeName` any more. */
-  snapshot(request: { id: VolumeId; name: string; volumeName: string }): VolumeRecord;
-  handOver(request: { id: VolumeId; to: string }): HandOverResult;
-  /** Becomes the owner, if there is none. */
-  own(request: { id: VolumeId }): { epoch: Epoch };
-  resize(request: { id: VolumeId } & Resize): VolumeRecord;
-  remove(request: { id: VolumeId }): RemovedVolume;
-  /**
-   * The owner gives the volume up when all that it had admitted has ended; it goes on with it where it has clients.
-   * Between nodes from level 3 on.
-   */
-  release(request: { id: VolumeId }): void;
-  check(request: { id: VolumeId }): CheckResult;
-  /** Of what is open there. Nodes of an older version tell of all, whatever is asked. */
-  stats(request: { ids?: readonly VolumeId[] }): VolumeStats[];
-  /** Addresses of those that have a volume or snapshot attached here. From level 3 on. */
-  clients(request: { id: VolumeId; name: string }): string[];
-  storedBlocks(request: { ids: VolumeId[] }): VolumeStats[];
-  /** Where the map of this moment begins; answered by the owner. */
-  root(request: { id: VolumeId }): PageRef | null;
-  diff(request: DiffRequest): DiffPage;
-  /** Changes what the asking node looks at in the store's directory. From level 3 on. */
-  changeShared(request: { id: string }): void;
-  /** `record` is that of the object index. These three are sent between nodes from level 4 on. */
-  checkIndex(request: { record: VolumeRecord }): IndexReport;
-  repairIndex(request: { record: VolumeRecord }): IndexReport;
-  indexProgress(): IndexProgress | null;
-  /** How far the cycle of collection is that runs here; null when there is none. */
-  collection(): CollectionProgress | null;
-}
-
+/** A query that must not delay its caller for long. */
+const QUERY = { timeoutMs: 5000, idempotent: true };
+/** An operation that may wait for I/O in flight, or for a quorum. */
+const OPERATION = { timeoutMs: 120_000 };
+/** An operation that reads a whole volume or index. */
+const SCAN = { timeoutMs: 24 * 3_600_000, idempotent: true };
 /**
- * What a node can be asked, by its own admin API or by another node. Two versions in a row ask each other: a method
- * keeps its form.
+ * A call within a node whose caller must learn the outcome, or whose effect must not be overtaken by a retry. It ends
+ * only with its response or with the other process.
  */
-export interface NodeMethods extends DataRequests {
-  status(): NodeStatus;
-  /**
-   * A part of it, where there is much: it is asked again as long as something moves. Nodes of version 0.2 do not tell
-   * what is left.
-   */
-  drain(): { node: string; moved: number; left?: number };
-  drainState(): DrainState;
-  /** From level 4 on. */
-  measure(): NodeMeasurements & { wallMs: number };
-  /** Whether this node has a link to that one. */
-  reaches(request: { node: string }): boolean;
-  /** Asked by a node that removes itself. */
-  removeNode(request: { node: string; force: boolean }): MembersView;
-  collectNow(): void;
-  /** Answered when the data process has seen everything that was committed at the call. */
-  settle(): void;
-  /** Null where the node does not lead. */
-  heartbeat(heartbeat: Heartbeat): HeartbeatAnswer | null;
-}
+export const ESSENTIAL = { timeoutMs: Number.POSITIVE_INFINITY, essential: true };
 
-/** What a control process alone asks of its data process or, where there is no answer, tells it. */
-export interface DataMethods extends DataRequests {
-  /** First of all. */
-  start(request: StartData): DataStarted;
-  /** This node's, in the store. */
-  readNote(): Note | null;
-  writeNote(note: Note): void;
-  /** The cluster's, in the store. */
-  incarnation(): number;
-  /** Parts of copies of the registry, in the store. */
-  writeCopy(request: StoredPart): void;
-  hasCopy(name: PartName): boolean;
-  removeCopies(request: { sets: readonly number[] }): void;
-  readCopies(): StoredPart[];
-  /** Their sets, each once or more. */
-  listCopies(): number[];
-  /**
-   * All volumes that have a log in the store, whether the registry knows them or not; under which epoch one was
-   * written, and how many blocks it reaches.
-   */
-  listLogs(): VolumeId[];
-  epochOf(request: { id: VolumeId }): Epoch;
-  blocksOf(request: MapSource): MapReport;
-  keptSnapshots(request: KeptSnapshotQuery): SnapshotReferences | null;
-  activate(request: Activate): void;
-  table(notice: RegistryTable): void;
-  registry(notice: RegistryNotice): void;
-  lease(notice: LeaseNotice): void;
-  liveness(notice: LivenessNotice): void;
-  /** Answered behind everything that was told before. */
-  ping(): void;
-  collect(cycle: BegunCycle): Collected;
-  stopCollecting(): void;
-  /** Some node has ended a cycle of collection. */
-  collected(): void;
-  /** The node is being drained. From now on it acquires the object index only if no other node can. */
-  avoidIndex(): void;
-  owned(): { id: VolumeId; clients: number }[];
-  /**
-   * Looks at the store's directory before another node changes it, and again afterwards: answers what is still as it
-   * was.
-   */
-  lookAtShared(request: { id: string }): void;
-  judgeShared(request: { id: string }): string[];
-  figures(): DataFigures;
-  /** Answered when the store has answered. */
-  storeStatus(): StoreStatus;
-  /** With `keep`, clients that are attached go on at the next data process. */
-  stopClients(request: { keep: boolean }): void;
-  close(): void;
-}
+type ById = { id: VolumeId };
 
-/** What a data process asks of its control process. */
-export interface ControlMethods {
-  propose(command: Command): CommandValues[Command['type']];
-  /** Answered when the data process has been told of all that was committed at the call. */
-  barrier(request: { timeoutMs?: number }): void;
-  /** Answered when the copy of the registry in the store has all that was committed at the call. */
-  copied(): void;
-}
-
-/** What a method of a table takes: `{}` where it takes nothing. */
-export type Given<Table, Name extends keyof Table> = Table[Name] extends (...given: infer All) => unknown
-  ? All extends [infer Only]
-    ? Only
-    : Record<string, never>
-  : never;
-
-export type Answer<Table, Name extends keyof Table> = Table[Name] extends (...given: never) => infer Value
-  ? Value
-  : never;
-
-/** How the methods of a table are called from elsewhere. */
-export type Ask<Table> = <Name extends keyof Table>(
-  method: Name,
-  parameters: Given<Table, Name>,
-) => Promise<Answer<Table, Name>>;
-
-/** Who answers them. */
-export type Served<Table> = {
-  readonly [Name in keyof Table]: (
-    parameters: Given<Table, Name>,
-  ) => Answer<Table, Name> | Promise<Answer<Table, Name>>;
+/** Methods for one volume. They go to the data process that owns it or, if it has no owner, to any. */
+const VOLUME_METHODS = {
+  /** Fails with `stale-epoch` if the volume is no longer named `volumeName`. */
+  snapshot: method<ById & { name: string; volumeName: string }, VolumeRecord>(OPERATION),
+  handOver: method<ById & { to: string }, HandOverResult>(OPERATION),
+  /** Acquires the volume if it has no owner. */
+  own: method<ById, { epoch: Epoch }>({ ...OPERATION, idempotent: true }),
+  resize: method<ById & Resize, VolumeRecord>(OPERATION),
+  remove: method<ById, RemovedVolume>(OPERATION),
+  /** Releases the volume once all admitted I/O has ended. A node with attached clients acquires it again. */
+  release: method<ById>({ ...OPERATION, idempotent: true, level: 3 }),
+  check: method<ById, CheckResult>(SCAN),
+  /** Returns the root of the volume's current map. */
+  root: method<ById, PageRef | null>({ ...OPERATION, idempotent: true }),
+  diff: method<DiffRequest, DiffPage>({ ...OPERATION, idempotent: true }),
+  /** `record` is that of the object index. */
+  checkIndex: method<{ record: VolumeRecord }, IndexReport>({ ...SCAN, level: 4 }),
+  repairIndex: method<{ record: VolumeRecord }, IndexReport>({ ...SCAN, level: 4 }),
 };
+
+/** Methods for the store, which any data process can serve. */
+const STORE_METHODS = {
+  /** These two access this node's status record. */
+  readNote: method<None, Note | null>(ESSENTIAL),
+  writeNote: method<Note>(ESSENTIAL),
+  /** Returns the cluster's incarnation. */
+  incarnation: method<None, number>(ESSENTIAL),
+  /** These five access the parts of registry backups. `listCopies` returns the set of each part. */
+  writeCopy: method<StoredPart>(ESSENTIAL),
+  hasCopy: method<PartName, boolean>(ESSENTIAL),
+  removeCopies: method<{ sets: readonly number[] }>(ESSENTIAL),
+  readCopies: method<None, StoredPart[]>(ESSENTIAL),
+  listCopies: method<None, number[]>(ESSENTIAL),
+  /** Lists all volumes that have a log in the store, including those that the registry lacks. */
+  listLogs: method<None, VolumeId[]>(ESSENTIAL),
+  /** Returns the epoch under which a volume's log was written. */
+  epochOf: method<ById, Epoch>(ESSENTIAL),
+  blocksOf: method<MapSource, MapReport>(ESSENTIAL),
+  keptSnapshots: method<KeptSnapshotQuery, SnapshotReferences | null>(ESSENTIAL),
+  collect: method<BegunCycle, Collected>(ESSENTIAL),
+  stopCollecting: method<None>(ESSENTIAL),
+  /** Reads the store's directory before another node changes it. `judgeShared` then lists what is still stale. */
+  lookAtShared: method<{ id: string }>(ESSENTIAL),
+  judgeShared: method<{ id: string }, string[]>(ESSENTIAL),
+  storeStatus: method<None, StoreStatus>(ESSENTIAL),
+};
+
+/** Methods and notices that concern every data process of a node. */
+const PROCESS_METHODS = {
+  /** Must be the first call. */
+  start: method<StartData, DataStarted>(ESSENTIAL),
+  activate: method<Activate>(ESSENTIAL),
+  table: method<RegistryTable>(ESSENTIAL),
+  registry: method<RegistryNotice>(ESSENTIAL),
+  lease: method<LeaseNotice>(ESSENTIAL),
+  liveness: method<LivenessNotice>(ESSENTIAL),
+  /** Responds once all earlier notices have been applied. */
+  ping: method<None>(ESSENTIAL),
+  /** A GC cycle has ended on some node. */
+  collected: method<None>(ESSENTIAL),
+  /** The node is draining. From now on it acquires the object index only if no other node can. */
+  avoidIndex: method<None>(ESSENTIAL),
+  owned: method<None, { id: VolumeId; clients: number }[]>(ESSENTIAL),
+  figures: method<None, DataFigures>(QUERY),
+  /** With `keep`, attached clients continue at the next data process. */
+  stopClients: method<{ keep: boolean }>(ESSENTIAL),
+  close: method<None>(ESSENTIAL),
+};
+
+/** The methods that a control process forwards to its data process. */
+export const FORWARDED_METHODS = {
+  ...VOLUME_METHODS,
+  // For the store:
+  storedBlocks: method<{ ids: VolumeId[] }, VolumeStats[]>({ ...QUERY, timeoutMs: 10_000 }),
+  /** Changes the files in the store's directory that the caller has read with `lookAtShared`. */
+  changeShared: method<{ id: string }>({ timeoutMs: 5000, level: 3 }),
+  // For every data process:
+  /** Covers open volumes only. Older nodes ignore `ids`. */
+  stats: method<{ ids?: readonly VolumeId[] }, VolumeStats[]>(QUERY),
+  /** Returns the addresses of the clients that have a volume or snapshot attached on this node. */
+  clients: method<ById & { name: string }, string[]>({ ...QUERY, level: 3 }),
+  indexProgress: method<None, IndexProgress | null>({ ...QUERY, level: 4 }),
+  /** Returns the progress of the GC cycle on this node, or null if none runs. */
+  collection: method<None, CollectionProgress | null>(QUERY),
+};
+
+/** The methods of a node, for its admin API and other nodes. Adjacent versions call each other, so these are fixed. */
+export const NODE_METHODS = {
+  ...FORWARDED_METHODS,
+  status: method<None, NodeStatus>(QUERY),
+  /** Drains one batch. The caller repeats it while volumes move. Version 0.2 omits `left`. */
+  drain: method<None, { node: string; moved: number; left?: number }>({ ...OPERATION, idempotent: true }),
+  drainState: method<None, DrainState>({ ...QUERY, timeoutMs: 1000 }),
+  measure: method<None, NodeMeasurements & { wallMs: number }>({ ...QUERY, timeoutMs: 3000, level: 4 }),
+  /** Returns true if this node is connected to `node`. */
+  reaches: method<{ node: string }, boolean>({ ...QUERY, timeoutMs: 1500 }),
+  /** Called by a node that removes itself. The timeout covers its drain and the membership change. */
+  removeNode: method<{ node: string; force: boolean }, MembersView>({ timeoutMs: 75_000 }),
+  collectNow: method<None>(QUERY),
+  /** Responds once the data process has applied everything that was committed before the call. */
+  settle: method<None>(QUERY),
+  /** Returns null unless the node is the leader. The caller passes the lease duration as the timeout. */
+  heartbeat: method<Heartbeat, HeartbeatAnswer | null>({ ...QUERY, essential: true }),
+};
+
+export const DATA_PROCESS = {
+  name: 'the data process of this node',
+  methods: { ...FORWARDED_METHODS, ...STORE_METHODS, ...PROCESS_METHODS },
+};
+
+export const CONTROL_PROCESS = {
+  name: 'the control process of this node',
+  methods: {
+    propose: method<Command, CommandValues[Command['type']]>(ESSENTIAL),
+    /** Responds once the data process has been notified of everything that was committed before the call. */
+    barrier: method<{ timeoutMs?: number }>(ESSENTIAL),
+    /** Responds once the registry backup contains everything that was committed before the call. */
+    copied: method<None>(ESSENTIAL),
+  },
+};
+
+/** The object index, as a data process serves it on its Unix socket and to other nodes. */
+export const OBJECT_INDEX = {
+  name: DATA_PROCESS.name,
+  /** A forwarded request has a timeout. `IndexRequests` decides whether a request may be retried. */
+  methods: { files: method<FileRequest, unknown>({ timeoutMs: Number.POSITIVE_INFINITY }) },
+};
+
+export type VolumeMethods = typeof VOLUME_METHODS;
+export type NodeMethods = typeof NODE_METHODS;
+export type DataMethods = typeof DATA_PROCESS.methods;
+export type ControlMethods = typeof CONTROL_PROCESS.methods;
+export type IndexMethods = typeof OBJECT_INDEX.methods;
+
+export type DataRequests = VolumeMethods;
+export type { Caller as Ask, Handlers as Served, ParametersOf as Given, ResultOf as Answer } from '../rpc/index.ts';

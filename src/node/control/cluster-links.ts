@@ -12,13 +12,19 @@ import {
 } from '../../net/index.ts';
 import type { RaftTransport } from '../../raft/index.ts';
 import type { NodeRecord } from '../../registry/index.ts';
+import { type Handlers, LinkCalls, type LinkCodec, type ParametersOf, type ResultOf } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
-import type { Answer, Ask, Given, NodeMethods } from '../protocol.ts';
+import { NODE_METHODS, type NodeMethods } from '../protocol.ts';
 
-/** Frame types on control links. A request's payload is JSON: `{method, parameters}`, its reply's the value. */
+/** The frame type of Raft messages. */
 const RAFT = 1;
-const CALL = 2;
-const MAX_REPLY_BYTES = 16 << 20;
+export const NODE_CODEC: LinkCodec = {
+  frameType: 2,
+  replyBytes: [16 << 20],
+  tooLong: () => new ArchipelagoError('internal', 'the response exceeds 16 MiB'),
+  encode: (method, parameters) => ({ method, parameters }),
+  decode: (call) => call,
+};
 
 /** What is known of another member; the registry's record, or the first configuration before there is one. */
 export type Member = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;
@@ -29,8 +35,7 @@ export interface ClusterLinksOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly raftFrame: (from: string, frame: Uint8Array) => void;
-  /** Serves a request of another node. Its version may know a method that this one does not: that is refused. */
-  readonly serve: Ask<NodeMethods>;
+  readonly handlers: Handlers<NodeMethods>;
   readonly guests: GuestService;
   readonly agreement: HostAgreement;
 }
@@ -38,6 +43,7 @@ export interface ClusterLinksOptions {
 export class ClusterLinks implements Handler, RaftTransport {
   private readonly options: ClusterLinksOptions;
   private readonly net: NetHost;
+  private readonly calls: LinkCalls<NodeMethods>;
   private readonly links = new Map<string, Link>();
   private readonly namesByPeer = new Map<string, string>();
   private members: readonly Member[] = [];
@@ -45,6 +51,7 @@ export class ClusterLinks implements Handler, RaftTransport {
   private constructor(options: ClusterLinksOptions, net: NetHost) {
     this.options = options;
     this.net = net;
+    this.calls = new LinkCalls(NODE_CODEC, NODE_METHODS, options.handlers, options.clock);
   }
 
   static async start(options: ClusterLinksOptions): Promise<ClusterLinks> {
@@ -129,25 +136,22 @@ export class ClusterLinks implements Handler, RaftTransport {
     for (const link of this.links.values()) link.flush();
   }
 
-  /**
-   * Asks another node. Rejects with its error, with `unavailable` if it was not asked, or with `timeout` if nobody
-   * knows what it has done.
-   */
+  /** Calls a node, which may be this one. `unavailable` means that nothing was done, `timeout` an unknown outcome. */
   async call<Name extends keyof NodeMethods>(
     node: string,
     method: Name,
-    parameters: Given<NodeMethods, Name>,
-    timeoutMs: number,
-  ): Promise<Answer<NodeMethods, Name>> {
+    parameters: ParametersOf<NodeMethods, Name>,
+    timeoutMs?: number,
+    signal?: AbortSignal,
+  ): Promise<ResultOf<NodeMethods, Name>> {
+    if (node === this.options.config.name) return this.calls.local(method, parameters, timeoutMs, signal);
     const link = this.links.get(node);
     if (!link) throw unknownNode(node);
     if (!link.connected)
       throw new ArchipelagoError('unavailable', `node ${node} cannot be reached`, {
         hint: 'see `archipelago cluster status`',
       });
-    const payload = Buffer.from(JSON.stringify({ method, parameters }));
-    const reply = await link.call(CALL, EMPTY, payload, { timeoutMs, replyBytes: MAX_REPLY_BYTES });
-    return JSON.parse(Buffer.from(reply.payload).toString()) as Answer<NodeMethods, Name>;
+    return this.calls.over(link)(method, parameters, timeoutMs, signal);
   }
 
   message(link: Link, type: number, _metadata: Uint8Array, payload: Uint8Array): void {
@@ -156,18 +160,11 @@ export class ClusterLinks implements Handler, RaftTransport {
   }
 
   request(_link: Link, type: number, _metadata: Uint8Array, payload: Uint8Array, responder: Responder): void {
-    if (type !== CALL)
+    if (type !== NODE_CODEC.frameType)
       throw new ArchipelagoError('unsupported-version', `request type ${type} is not known here`, {
         hint: 'run the same version on all nodes',
       });
-    const { method, parameters } = JSON.parse(Buffer.from(payload).toString()) as {
-      method: keyof NodeMethods;
-      parameters: never;
-    };
-    this.options.serve(method, parameters).then(
-      (value) => responder.reply(0, EMPTY, Buffer.from(JSON.stringify(value ?? null))),
-      (error: unknown) => responder.fail(ArchipelagoError.from(error, method)),
-    );
+    this.calls.serve(payload, responder);
   }
 
   stop(): Promise<void> {

@@ -13,6 +13,7 @@ import { loadOrCreateIdentity } from '../../net/index.ts';
 import type { AskFiles } from '../../objects/index.ts';
 import { RaftNode } from '../../raft/index.ts';
 import { type Command, type CommandValues, Registry, type RegistryChange } from '../../registry/index.ts';
+import type { Handlers } from '../../rpc/index.ts';
 import { announced } from '../announced.ts';
 import { bootId } from '../boot-id.ts';
 import { systemClock } from '../clock.ts';
@@ -22,7 +23,7 @@ import { tokenReader } from '../http-access.ts';
 import { dieOnBugs, openLog } from '../log.ts';
 import { FileRequests } from '../objects/file-requests.ts';
 import { FILES_SOCKET } from '../objects/questions.ts';
-import type { Answer, Given, NodeMethods, NodeStatus, Served } from '../protocol.ts';
+import type { NodeMethods, NodeStatus } from '../protocol.ts';
 import { CopyWriter } from '../recovery/registry-backup/writer.ts';
 import { notifyWhenReady } from '../service-manager.ts';
 import { DATA_PID_FILE, markRemoved, refuseRemoved, refuseWithoutLog, warnOfClosedWays } from '../start-checks.ts';
@@ -47,10 +48,9 @@ import { endWhenRefused, StoreHosts } from './membership/store-hosts.ts';
 import { ControlCounts } from './metrics/counts.ts';
 import { NodeMetrics } from './metrics/metrics.ts';
 import { StoreRoom } from './metrics/store-room.ts';
+import { nodeHandlers } from './node-handlers.ts';
 import { ObjectChild } from './object-child.ts';
 import { proposeUntilKnown } from './proposing.ts';
-
-const DRAIN_STATE_TIMEOUT_MS = 1000;
 
 /** How long it may take to see what is committed. */
 const SETTLE_TIMEOUT_MS = 2000;
@@ -58,8 +58,6 @@ const SETTLE_TIMEOUT_MS = 2000;
 const CLIENTS_WITHIN_MS = 300;
 /** How long one step of a clean stop may take. */
 const STOP_STEP_TIMEOUT_MS = 5000;
-
-const MOUNT_TRIAL_TIMEOUT_MS = 5000;
 
 /** How long a collection waits for a quorum before it gives up. */
 const BARRIER_TIMEOUT_MS = 10_000;
@@ -155,7 +153,7 @@ class ControlProcess {
       log,
       config,
       front: () => this.front,
-      methods: {
+      handlers: {
         propose: (command) => this.raftPropose(command),
         barrier: ({ timeoutMs = BARRIER_TIMEOUT_MS }) => this.raft.readBarrier({ timeoutMs }),
         copied: () => this.copy.settle(),
@@ -171,12 +169,12 @@ class ControlProcess {
       log,
       leases: () => this.leases,
       propose: (command) => this.raftPropose(command),
-      restartData: () => this.child.restart(),
+      restartData: () => this.child.kill(),
     });
     this.draining = new Draining({
       child: this.child,
       others: () => this.otherNodes(),
-      stateOf: (name) => this.links.call(name, 'drainState', {}, DRAIN_STATE_TIMEOUT_MS),
+      stateOf: (name) => this.links.call(name, 'drainState', {}),
       clock: systemClock,
       log,
     });
@@ -201,7 +199,7 @@ class ControlProcess {
       config: config.gc,
       registry,
       livenessEpoch: () => this.life.livenessEpoch,
-      request: (method, parameters) => child.request(method, parameters),
+      request: child.request,
       propose: (command) => this.raftPropose(command),
       clock: systemClock,
       log,
@@ -230,7 +228,7 @@ class ControlProcess {
   private makeMountTrial(): MountTrial {
     return new MountTrial({
       reachable: () => this.links.memberNames().filter((name) => this.links.isConnected(name)),
-      change: (node, id) => this.links.call(node, 'changeShared', { id }, MOUNT_TRIAL_TIMEOUT_MS),
+      change: (node, id) => this.links.call(node, 'changeShared', { id }),
       clock: systemClock,
       end: (error) => this.endRefused(error),
     });
@@ -259,7 +257,7 @@ class ControlProcess {
       clock: systemClock,
       log,
       raftFrame: (from, frame) => node.raft?.receive(from, frame),
-      serve: (method, parameters) => node.serve(method, parameters),
+      handlers: node.makeHandlers(),
       guests: node.invitations,
       agreement: node.hosts,
     });
@@ -365,8 +363,8 @@ class ControlProcess {
       members: this.members,
       diagnostics: () => this.diagnostics.view(),
       livenessEpoch: () => this.life.livenessEpoch,
-      serve: (method, parameters) => this.serve(method, parameters),
-      request: (method, parameters) => this.child.request(method, parameters),
+      serve: (...call) => links.call(config.name, ...call),
+      request: this.child.request,
       files: this.askFiles,
       layOut: (request) => this.files.layOut(request),
     });
@@ -500,56 +498,21 @@ class ControlProcess {
 
   // ---- requests, of this node's admin API and of other nodes ----
 
-  private readonly methods: Served<NodeMethods> = {
-    status: () => this.status(),
-    drain: () => this.drain(),
-    drainState: () => this.draining.state,
-    measure: () => this.diagnostics.measure(),
-    reaches: ({ node }) => this.links.isConnected(node),
-    removeNode: ({ node, force }) => this.members.removeForItself(node, force),
-    collectNow: () => this.collecting.collectNow(),
-    settle: () => this.settle(),
-    heartbeat: (heartbeat) => this.leases?.answer(heartbeat) ?? null,
-    snapshot: (request) => this.child.request('snapshot', request),
-    handOver: (request) => this.child.request('handOver', request),
-    own: (request) => this.own(request),
-    resize: (request) => this.child.request('resize', request),
-    remove: (request) => this.child.request('remove', request),
-    release: (request) => this.child.request('release', request),
-    check: (request) => this.child.request('check', request),
-    stats: (request) => this.child.request('stats', request),
-    clients: (request) => this.child.request('clients', request),
-    storedBlocks: (request) => this.child.request('storedBlocks', request),
-    checkIndex: (request) => this.child.request('checkIndex', request),
-    repairIndex: (request) => this.child.request('repairIndex', request),
-    indexProgress: (request) => this.child.request('indexProgress', request),
-    root: (request) => this.child.request('root', request),
-    diff: (request) => this.child.request('diff', request),
-    collection: (request) => this.child.request('collection', request),
-    changeShared: (request) => this.child.request('changeShared', request),
-  };
-
-  private async serve<Name extends keyof NodeMethods>(
-    method: Name,
-    parameters: Given<NodeMethods, Name>,
-  ): Promise<Answer<NodeMethods, Name>> {
-    // Another node's version may know more methods than this one.
-    if (!Object.hasOwn(this.methods, method))
-      throw new ArchipelagoError('invalid-argument', `no node serves '${method}'`);
-    return this.methods[method](parameters);
-  }
-
-  /** Of what another node may have created a moment ago, and this one not heard of yet. */
-  private async own(request: Given<NodeMethods, 'own'>): Promise<Answer<NodeMethods, 'own'>> {
-    await this.settle();
-    return this.child.request('own', request);
-  }
-
-  /** Resolves when the data process has seen everything that is committed now. */
-  private async settle(): Promise<void> {
-    await this.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS });
-    // Behind the notices of what was applied: messages arrive in their order.
-    await this.child.request('ping', {});
+  private makeHandlers(): Handlers<NodeMethods> {
+    return nodeHandlers({
+      request: this.child.request,
+      barrier: () => this.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS }),
+      handlers: {
+        status: () => this.status(),
+        drain: () => this.drain(),
+        drainState: () => this.draining.state,
+        measure: () => this.diagnostics.measure(),
+        reaches: ({ node }) => this.links.isConnected(node),
+        removeNode: ({ node, force }) => this.members.removeForItself(node, force),
+        collectNow: () => this.collecting.collectNow(),
+        heartbeat: (heartbeat) => this.leases?.answer(heartbeat) ?? null,
+      },
+    });
   }
 
   /** Those that there is a link to. */
@@ -560,24 +523,17 @@ class ControlProcess {
 
   private async status(): Promise<NodeStatus> {
     const { pid } = this.child;
+    const store = await this.store();
+    const figures = await this.child.request('figures', {}, CLIENTS_WITHIN_MS).catch(() => null);
     return {
       lease: this.ready,
       version,
       control: process.pid,
       data: pid === null ? [] : [pid],
       nbdSocket: this.config.nbd.socket,
-      store: await this.store(),
-      ...(await this.clients()),
+      store,
+      ...(figures && { clients: { attached: figures.clients, limit: figures.clientLimit } }),
     };
-  }
-
-  private async clients(): Promise<Pick<NodeStatus, 'clients'>> {
-    let told: Pick<NodeStatus, 'clients'> = {};
-    const asked = this.child.request('figures', {}).then(({ clients: attached, clientLimit: limit }) => {
-      told = { clients: { attached, limit } };
-    });
-    await withTimeout(asked, CLIENTS_WITHIN_MS, systemClock).catch(() => undefined); // the others are shown without
-    return told;
   }
 
   private async store(): Promise<ClusterView['store']> {
@@ -591,7 +547,7 @@ class ControlProcess {
     };
   }
 
-  private async drain(): Promise<Answer<NodeMethods, 'drain'>> {
+  private async drain() {
     this.wasDrained = true;
     await this.child.request('avoidIndex', {});
     return { node: this.config.name, ...(await this.draining.drainPart()) };

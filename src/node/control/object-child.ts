@@ -1,21 +1,19 @@
-/**
- * The process that serves files, as its control process sees it. It is started with the first user, since nobody else
- * could sign in, and again whenever it ends. It owns nothing, so nothing has to be proved before another takes its
- * place.
- */
-import { type ChildProcess, fork } from 'node:child_process';
-import module from 'node:module';
-import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
+/** Supervises the object gateway. It starts with the first user, because no client can authenticate before that. */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
 import { ACCOUNT_LABEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
-import { Channel } from '../channel.ts';
+import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
-import type { LayoutRequest, ObjectOrders, ObjectQuestions, SnapshotRow } from '../objects/questions.ts';
-import type { Served } from '../protocol.ts';
-import { BYTES_ENVIRONMENT, OBJECT_NODE_FLAGS } from '../runtime.ts';
-import { exitIfUpgraded } from '../upgrade-guard.ts';
-
-const MIN_RESTART_MS = 100;
-const MAX_RESTART_MS = 10_000;
+import {
+  type LayoutRequest,
+  OBJECT_GATEWAY,
+  type ObjectOrders,
+  type ObjectQuestions,
+  type SnapshotRow,
+} from '../objects/questions.ts';
+import { OBJECT_NODE_FLAGS } from '../runtime.ts';
+import { Supervisor } from './supervisor.ts';
 
 export interface ObjectChildOptions {
   readonly config: NodeConfig;
@@ -26,33 +24,22 @@ export interface ObjectChildOptions {
   readonly log: Log;
 }
 
-export class ObjectChild {
+export class ObjectChild extends Supervisor<ObjectQuestions, ObjectOrders> {
+  protected readonly peer = OBJECT_GATEWAY;
   private readonly options: ObjectChildOptions;
-  private child: ChildProcess | null = null;
-  private channel: Channel<ObjectQuestions, ObjectOrders> | null = null;
-  private retry: Timer | null = null;
-  private restartMs = MIN_RESTART_MS;
-  private stopping = false;
+  private isLaunched = false;
 
   constructor(options: ObjectChildOptions) {
+    super(options);
     this.options = options;
   }
 
-  get pid(): number | null {
-    return this.child?.pid ?? null;
-  }
-
-  /** To be called when users may have come. */
+  /** Starts the gateway if it is needed. Must be called whenever a user may have been added. */
   update(): void {
     const { config, registry } = this.options;
-    if (
-      config.objects !== null &&
-      registry.tokenSecret !== null &&
-      this.child === null &&
-      this.retry === null &&
-      !this.stopping
-    )
-      this.launch();
+    if (config.objects === null || registry.tokenSecret === null || this.isLaunched || this.stopping) return;
+    this.isLaunched = true;
+    this.launch().catch(() => undefined); // logged, and the next attempt follows
   }
 
   /** Finds the disk that is in a file, and has the owner of the files keep it. */
@@ -62,46 +49,24 @@ export class ObjectChild {
         hint: "ask another one, or set 'objects.listen' in node.toml",
       });
     }
-    if (this.channel === null)
-      throw new ArchipelagoError('unavailable', 'the process that serves files is being started', {
-        hint: 'try again',
-      });
-    await this.channel.request('layOut', request);
+    await this.request('layOut', request);
   }
 
-  private launch(): void {
-    const { config, log } = this.options;
-    const cache = module.getCompileCacheDir?.();
-    const child = fork(new URL('../objects/main.ts', import.meta.url), {
-      execArgv: [...OBJECT_NODE_FLAGS],
-      env: { ...BYTES_ENVIRONMENT, ...process.env, ...(cache ? { NODE_COMPILE_CACHE: cache } : {}) },
-    });
-    this.child = child;
-    child.once('exit', () => this.exited());
-    // It has not begun, and there is no exit.
-    child.once('error', () => this.exited());
-    this.channel = new Channel(child, this.answers);
-    this.channel.request('start', config).then(
-      () => {
-        this.restartMs = MIN_RESTART_MS;
-      },
-      (error: ArchipelagoError) => {
-        log.error({ code: error.code, error: error.message, hint: error.hint }, 'files are not served: trying again');
-        child.kill('SIGKILL');
+  protected async spawn(env: NodeJS.ProcessEnv): Promise<{ pid: number; port: MessagePort }> {
+    const child = fork(new URL('../objects/main.ts', import.meta.url), { execArgv: [...OBJECT_NODE_FLAGS], env });
+    await once(child, 'spawn');
+    return { pid: child.pid!, port: child };
+  }
+
+  /** Does not wait for `start`: the gateway holds back requests until it has opened the store. */
+  protected async initialize(channel: Channel<ObjectQuestions, ObjectOrders>): Promise<void> {
+    channel.request('start', this.options.config).then(
+      () => this.resetBackoff(),
+      ({ code, message, hint }: ArchipelagoError) => {
+        this.log.error({ code, error: message, hint }, 'the object gateway could not be started: retrying');
+        this.kill();
       },
     );
-  }
-
-  private exited(): void {
-    if (this.child === null) return;
-    this.child = null;
-    if (this.stopping) return;
-    this.retry = this.options.clock.setTimer(this.restartMs, () => {
-      this.retry = null;
-      exitIfUpgraded(this.options.log);
-      this.update();
-    });
-    this.restartMs = Math.min(this.restartMs * 2, MAX_RESTART_MS);
   }
 
   /** Makes the object gateway reload its certificate. */
@@ -111,11 +76,10 @@ export class ObjectChild {
 
   stop(): void {
     this.stopping = true;
-    this.retry?.cancel();
-    this.child?.kill('SIGKILL');
+    this.kill();
   }
 
-  private readonly answers: Served<ObjectQuestions> = {
+  protected readonly handlers: Handlers<ObjectQuestions> = {
     user: async ({ account, name }) => {
       const { registry } = await this.current();
       const user = registry.user(account, name);

@@ -4,32 +4,29 @@
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { ArchipelagoError, type Clock, EMPTY } from '../../base/index.ts';
-import type { Handler, Link, Responder } from '../../net/index.ts';
+import { ArchipelagoError, type Clock } from '../../base/index.ts';
+import type { Handler, Link } from '../../net/index.ts';
 import { RECEIPTS_LEVEL, type TableOwner } from '../../objects/index.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
+import { Channel, LinePort, LinkCalls, type LinkCodec, type None } from '../../rpc/index.ts';
 import type { RegistryPort } from '../../volume/index.ts';
-import { Channel } from '../channel.ts';
 import type { NodeConfig } from '../config.ts';
-import { LinePort } from '../line-port.ts';
-import { FILES_SOCKET, type FileQuestions } from '../objects/questions.ts';
+import { FILES_SOCKET } from '../objects/questions.ts';
 import { listenForOwner } from '../own-socket.ts';
-import type { FileRequest } from '../protocol.ts';
+import { type FileRequest, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
 
-/**
- * The frame type of requests on bulk links; `src/volume/forwarding/wire.ts` has the others. The payload is a
- * `FileRequest` as JSON, that of the answer its value.
- */
-const FILES = 32;
-/** Statuses of answers. */
-const WHOLE = 0;
-/**
- * There is more than the request had room for. Only lists and the like grow so long, and they may be asked for again.
- */
-const TOO_LONG = 1;
-/** Room for an answer is set apart while it is waited for, beside that for guests' I/O. */
-const USUAL_ANSWER_BYTES = 256 << 10;
-const LONGEST_ANSWER_BYTES = 16 << 20;
+export const INDEX_CODEC: LinkCodec = {
+  // `src/volume/forwarding/wire.ts` has the other frame types of bulk links.
+  frameType: 32,
+  // The reservation competes with the I/O of VMs. Only listings exceed the first size, and they are safe to repeat.
+  replyBytes: [256 << 10, 16 << 20],
+  tooLong: () =>
+    new ArchipelagoError('conflict', 'the response of the object index exceeds 16 MiB', {
+      hint: 'list fewer names at a time',
+    }),
+  encode: (_method, request) => request,
+  decode: (request) => ({ method: 'files', parameters: request }),
+};
 /** An owner that cannot answer has lost its lease well before. */
 const TIMEOUT_MS = 10_000;
 
@@ -51,11 +48,14 @@ export interface FileRoutesOptions {
 
 export class FileRoutes {
   private readonly options: FileRoutesOptions;
+  private readonly calls: LinkCalls<IndexMethods>;
   private record: VolumeRecord | null = null;
   private placing: Promise<Link | null> | null = null;
 
   constructor(options: FileRoutesOptions) {
     this.options = options;
+    const files = (request: FileRequest) => this.answerHere(request);
+    this.calls = new LinkCalls(INDEX_CODEC, OBJECT_INDEX.methods, { files }, options.clock);
   }
 
   /** What the registry says of the table; null before there is one. */
@@ -66,11 +66,13 @@ export class FileRoutes {
 
   /** Listens to the process that has the clients, and to the control process. */
   async begin(): Promise<void> {
-    const { dataDirectory } = this.options.config;
-    const server = createServer((socket) => {
-      new Channel<FileQuestions, object>(new LinePort(socket), { files: (request) => this.answer(request) });
-    });
-    await listenForOwner(server, join(dataDirectory, FILES_SOCKET));
+    const { config, clock } = this.options;
+    const handlers = { files: (request: FileRequest) => this.answer(request) };
+    const client = { name: 'the client', methods: {} };
+    const server = createServer(
+      (socket) => new Channel<IndexMethods, None>(new LinePort(socket), handlers, client, clock),
+    );
+    await listenForOwner(server, join(config.dataDirectory, FILES_SOCKET));
   }
 
   /** Fails with `unavailable` or `stale-epoch` where nothing was done, and with `timeout` where nobody knows. */
@@ -133,13 +135,8 @@ export class FileRoutes {
     return this.options.owner.answer(name, request as never);
   }
 
-  private async forward(link: Link, request: FileRequest): Promise<unknown> {
-    const payload = Buffer.from(JSON.stringify(request));
-    for (const replyBytes of [USUAL_ANSWER_BYTES, LONGEST_ANSWER_BYTES]) {
-      const answer = await link.call(FILES, EMPTY, payload, { timeoutMs: TIMEOUT_MS, replyBytes });
-      if (answer.status === WHOLE) return parsed(answer.payload);
-    }
-    throw tooLong();
+  private forward(link: Link, request: FileRequest): Promise<unknown> {
+    return this.calls.over(link)('files', request, TIMEOUT_MS);
   }
 
   /** Takes what other nodes ask about files; the rest is for `others`. */
@@ -147,32 +144,9 @@ export class FileRoutes {
     return {
       message: (link, type, metadata, payload) => others.message(link, type, metadata, payload),
       request: (link, type, metadata, payload, responder) => {
-        if (type === FILES) this.serve(parsed(payload) as FileRequest, responder);
+        if (type === INDEX_CODEC.frameType) this.calls.serve(payload, responder);
         else others.request(link, type, metadata, payload, responder);
       },
     };
   }
-
-  private serve(request: FileRequest, responder: Responder): void {
-    this.answerHere(request).then(
-      (value) => {
-        const answer = Buffer.from(JSON.stringify(value));
-        // An error, because version 0.3.0 fails an assertion on a second `TOO_LONG`.
-        if (answer.byteLength > LONGEST_ANSWER_BYTES) responder.fail(tooLong());
-        else if (answer.byteLength > responder.replyBytes) responder.reply(TOO_LONG, EMPTY);
-        else responder.reply(WHOLE, EMPTY, answer);
-      },
-      (error: unknown) => responder.fail(ArchipelagoError.from(error, request.name)),
-    );
-  }
-}
-
-function tooLong(): ArchipelagoError {
-  return new ArchipelagoError('conflict', 'the response of the object index exceeds 16 MiB', {
-    hint: 'list fewer names at a time',
-  });
-}
-
-function parsed(bytes: Uint8Array): unknown {
-  return JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString());
 }

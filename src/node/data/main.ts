@@ -6,14 +6,20 @@ import { Socket } from 'node:net';
 import { type Log, Turns } from '../../base/index.ts';
 import { NbdServer } from '../../gateway/nbd/server.ts';
 import { type Link, loadOrCreateIdentity, NetHost } from '../../net/index.ts';
+import { Channel, type Handlers, LinePort } from '../../rpc/index.ts';
 import { type DeviceDirectory, IoMeter } from '../../volume/index.ts';
-import { Channel } from '../channel.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
-import { LinePort } from '../line-port.ts';
 import { dieOnBugs, openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
-import type { Activate, ControlMethods, DataMethods, DataStarted, StartData } from '../protocol.ts';
+import {
+  type Activate,
+  CONTROL_PROCESS,
+  type ControlMethods,
+  type DataMethods,
+  type DataStarted,
+  type StartData,
+} from '../protocol.ts';
 import { noteIn, type OwnNote } from '../recovery/status-records/note.ts';
 import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../runtime.ts';
 import { ControlNotices } from './control-notices.ts';
@@ -52,7 +58,7 @@ function data(): DataProcess {
 
 const front = new FrontPort();
 const control = new LinePort(new Socket({ fd: CONTROL_DESCRIPTOR }));
-const channel = new Channel<DataMethods, ControlMethods>(control, {
+const handlers: Handlers<DataMethods> = {
   ...serviceMethods(data),
   start,
   readNote: () => data().note.read(),
@@ -66,7 +72,8 @@ const channel = new Channel<DataMethods, ControlMethods>(control, {
   figures: () => dataFigures(data()),
   stopClients,
   close,
-});
+};
+const channel = new Channel<DataMethods, ControlMethods>(control, handlers, CONTROL_PROCESS, systemClock);
 
 // A control process that ends takes this one along, however it ended: nobody would renew leases or pass commands on.
 // Its clients may go on at the next one.
@@ -103,7 +110,7 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   const services = createDataServices({
     config,
     store,
-    request: (method, parameters) => channel.request(method, parameters),
+    request: channel.request,
     livenessEpoch: () => data().notices.livenessEpoch,
     level: () => data().notices.level,
     takeovers,

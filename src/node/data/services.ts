@@ -7,9 +7,10 @@ import { PageCache } from '../../mapper/index.ts';
 import type { Link } from '../../net/index.ts';
 import { IndexRepairs, TableOwner } from '../../objects/index.ts';
 import type { Command } from '../../registry/index.ts';
+import type { Caller, Handlers } from '../../rpc/index.ts';
 import { ClockedMergePace, NodeLease, type RegistryPort, type VolumeContext, Volumes } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
-import type { Ask, ControlMethods, DataMethods, Served } from '../protocol.ts';
+import type { ControlMethods, DataMethods } from '../protocol.ts';
 import { CollectionRuns } from './collection-runs.ts';
 import type { ControlNotices } from './control-notices.ts';
 import { readCopies, removeSets } from './copies.ts';
@@ -27,7 +28,7 @@ export interface DataServicesOptions
   /** The links to all other nodes. */
   readonly links: () => readonly Link[];
   /** Sends a request to the control process. */
-  readonly request: Ask<ControlMethods>;
+  readonly request: Caller<ControlMethods>;
 }
 
 export interface DataServices {
@@ -113,5 +114,5 @@ export function serviceMethods(
     owned: () => [...data().volumes.owned(), ...data().files.owned()],
     release: ({ id }) => (data().files.isTable(id) ? data().files.release() : data().volumes.release(id)),
     storeStatus: () => data().store.status(),
-  } satisfies Partial<Served<DataMethods>>;
+  } satisfies Partial<Handlers<DataMethods>>;
 }

@@ -12,7 +12,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { dirname } from 'node:path';
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../base/index.ts';
 import type { SocketHandle } from '../../gateway/nbd/adopt.ts';
-import { LinePort } from '../line-port.ts';
+import { LinePort } from '../../rpc/index.ts';
 import { wasRemoved } from '../local/layout.ts';
 import { identityOf, writePidFile } from '../local/processes.ts';
 import { listenForOwner } from '../own-socket.ts';

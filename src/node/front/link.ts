@@ -1,9 +1,9 @@
 /** The control process's way to the front of its node. */
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
-import { ArchipelagoError, type Clock, type Log, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Log, retryUntil } from '../../base/index.ts';
+import { LinePort } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
-import { LinePort } from '../line-port.ts';
 import { Front } from './front.ts';
 import { FRONT_SOCKET, type FrontAnswer, type FrontRequest, type Launch, type NbdPlaces } from './messages.ts';
 
@@ -32,13 +32,10 @@ export class FrontLink {
   /** To the front that runs, else to one in this process. */
   static async open({ config, expected, clock, log }: FrontLinkOptions): Promise<FrontLink> {
     const socketPath = join(config.dataDirectory, FRONT_SOCKET);
-    const deadlineMs = clock.nowMs() + FRONT_TIMEOUT_MS;
-    while (!(await answers(socketPath))) {
-      if (!expected) return new FrontLink(socketPath, await Front.start({ socketPath, clock, log, end: null }));
-      if (clock.nowMs() >= deadlineMs) throw noFront(socketPath);
-      await pause(clock, POLL_MS);
-    }
-    return new FrontLink(socketPath, null);
+    const retry = { clock, timeoutMs: expected ? FRONT_TIMEOUT_MS : 0, intervalMs: POLL_MS };
+    if (await retryUntil(retry, () => answers(socketPath))) return new FrontLink(socketPath, null);
+    if (expected) throw noFront(socketPath);
+    return new FrontLink(socketPath, await Front.start({ socketPath, clock, log, end: null }));
   }
 
   /** Whether connections can outlive this process. */

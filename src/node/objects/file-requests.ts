@@ -2,26 +2,26 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
-import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { type AskFiles, IndexRequests, type ListQuery, listInParts } from '../../objects/index.ts';
-import { Channel } from '../channel.ts';
-import { LinePort } from '../line-port.ts';
-import type { FileRequest } from '../protocol.ts';
-import type { FileQuestions } from './questions.ts';
+import { Channel, LinePort, type None } from '../../rpc/index.ts';
+import { type FileRequest, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
 
 /** An owner that has died is followed by another one well within this. */
 const TIMEOUT_MS = 30_000;
 const RETRY_MS = 50;
 
-type DataChannel = Channel<object, FileQuestions>;
+type DataChannel = Channel<None, IndexMethods>;
 
 export class FileRequests {
   readonly ask: AskFiles;
   private readonly socketPath: string;
+  private readonly clock: Clock;
   private channel: Promise<DataChannel> | null = null;
 
   constructor(socketPath: string, clock: Clock) {
     this.socketPath = socketPath;
+    this.clock = clock;
     this.ask = retrying((request) => this.send(request), clock);
   }
 
@@ -44,7 +44,7 @@ export class FileRequests {
         cause,
       });
     }
-    return new Channel(new LinePort(socket), {});
+    return new Channel(new LinePort(socket), {}, OBJECT_INDEX, this.clock);
   }
 }
 
@@ -56,18 +56,15 @@ export function retrying(
 ): AskFiles {
   const requests = new IndexRequests(((name, request) => send({ name, request })) as AskFiles, clock, sender);
   const pass = async ({ name, request }: FileRequest): Promise<unknown> => {
-    const deadlineMs = clock.nowMs() + TIMEOUT_MS;
     const attempts = requests.begin(name, request);
-    for (;;) {
-      try {
-        return await attempts.send();
-      } catch (error) {
-        const { code } = ArchipelagoError.from(error, 'files');
-        const passes = attempts.mayRetry && (code === 'stale-epoch' || code === 'unavailable' || code === 'timeout');
-        if (!passes) throw error;
-        if (clock.nowMs() + RETRY_MS >= deadlineMs) throw code === 'stale-epoch' ? noOwner(error) : error;
-        await pause(clock, RETRY_MS);
-      }
+    const retryOn = ({ code }: ArchipelagoError) =>
+      attempts.mayRetry && (code === 'stale-epoch' || code === 'unavailable' || code === 'timeout');
+    const retry = { clock, timeoutMs: TIMEOUT_MS - RETRY_MS, intervalMs: RETRY_MS, retryOn };
+    try {
+      // Wrapped, because a result of `false` would be retried.
+      return (await retryUntil(retry, async () => [await attempts.send()]))[0];
+    } catch (error) {
+      throw attempts.mayRetry && ArchipelagoError.from(error, name).code === 'stale-epoch' ? noOwner(error) : error;
     }
   };
   return ((name, request) => {

@@ -10,14 +10,14 @@ import { Authentication } from '../../gateway/swift/authentication.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
 import { GatewayNames, ObjectData, objectCalls } from '../../objects/index.ts';
-import { Channel } from '../channel.ts';
+import { Channel, type Handlers } from '../../rpc/index.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
 import { dieOnBugs, openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
 import { DiskLayouts } from './disk-layouts.ts';
 import { FileRequests } from './file-requests.ts';
-import { FILES_SOCKET, type ObjectOrders, type ObjectQuestions } from './questions.ts';
+import { FILES_SOCKET, GATEWAY_CONTROL, type ObjectOrders, type ObjectQuestions } from './questions.ts';
 import { SnapshotFiles } from './snapshot-files.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as {
@@ -31,11 +31,12 @@ const UPLOAD_BYTES = 128 << 20;
 const disks = Promise.withResolvers<DiskLayouts>();
 /** Does nothing until the server listens, which reads the certificate anyway. */
 let reload = () => {};
-const channel = new Channel<ObjectOrders, ObjectQuestions>(process, {
+const handlers: Handlers<ObjectOrders> = {
   start,
   reload: () => reload(),
   layOut: async (query) => (await disks.promise).layOut(query),
-});
+};
+const channel = new Channel<ObjectOrders, ObjectQuestions>(process, handlers, GATEWAY_CONTROL, systemClock);
 
 // Guests wait for the data process, and go before clients of files where processors are scarce. On Linux each thread
 // has a priority of its own.
@@ -53,7 +54,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const log = openLog(config, 'objects');
   dieOnBugs(log);
   const blockStore = await openStore(config, true, log);
-  const ask = channel.request.bind(channel);
+  const ask = channel.request;
   const users = {
     user: (account: string, name: string) => ask('user', { account, name }),
     hasUsers: (account: string) => ask('hasUsers', { account }),

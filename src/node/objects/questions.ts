@@ -1,44 +1,50 @@
 /** What the process that serves files asks of the others of its node, and what it is told. */
 import type { DiskQuery } from '../../objects/index.ts';
 import type { User, VolumeRecord } from '../../registry/index.ts';
+import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
-import type { FileRequest } from '../protocol.ts';
+import { ESSENTIAL } from '../protocol.ts';
 
 /** A snapshot in a list. */
 export type SnapshotRow = Pick<VolumeRecord, 'id' | 'name' | 'sizeBytes' | 'createdAt'>;
 
-/** Asked of the control process. All answers are as new as the question. */
-export interface ObjectQuestions {
-  /** Null where there is no such user. */
-  user(request: { account: string; name: string }): { user: User; tokenSecret: string } | null;
-  hasUsers(request: { account: string }): boolean;
-  /** Null while the cluster has no user. */
-  tokenSecret(): string | null;
-  /** Those of an account; with null all of the cluster. */
-  snapshots(request: { account: string | null }): SnapshotRow[];
-  /** Null where there is none of that name, or it is another account's. */
-  snapshot(request: { account: string | null; name: string }): VolumeRecord | null;
-}
+/** The control process's own timeout for a quorum ends these calls. */
+const LOOKUP = { timeoutMs: Number.POSITIVE_INFINITY, idempotent: true };
+
+/** The control process, as the object gateway calls it. Each result includes all changes committed before the call. */
+export const GATEWAY_CONTROL = {
+  name: 'the control process of this node',
+  methods: {
+    user: method<{ account: string; name: string }, { user: User; tokenSecret: string } | null>(LOOKUP),
+    hasUsers: method<{ account: string }, boolean>(LOOKUP),
+    /** Returns null while the cluster has no user. */
+    tokenSecret: method<None, string | null>(LOOKUP),
+    /** Lists the snapshots of an account or, with null, of the cluster. */
+    snapshots: method<{ account: string | null }, SnapshotRow[]>(LOOKUP),
+    /** Returns null if the snapshot does not exist or belongs to another account. */
+    snapshot: method<{ account: string | null; name: string }, VolumeRecord | null>(LOOKUP),
+  },
+};
 
 /**
  * Where the data process answers, in the node's directory. No longer than `admin.sock`, as paths of sockets are short.
  */
 export const FILES_SOCKET = 'files.sock';
 
-/** Asked of the data process, some of it for each request of a client: so that goes through nobody else's hands. */
-export interface FileQuestions {
-  /** Answered by the owner of the table of files, wherever that is. */
-  files(request: FileRequest): unknown;
-}
+export const OBJECT_GATEWAY = {
+  name: 'the object gateway of this node',
+  methods: {
+    /** Must be the first call. */
+    start: method<NodeConfig, { port: number }>(ESSENTIAL),
+    /** Reloads the TLS certificate. */
+    reload: method<None>(ESSENTIAL),
+    /** Records the layout of a disk image in the object index. Unpacking an image takes time in proportion to it. */
+    layOut: method<LayoutRequest, null>({ timeoutMs: Number.POSITIVE_INFINITY }),
+  },
+};
 
-export interface ObjectOrders {
-  /** First of all. */
-  start(config: NodeConfig): { port: number };
-  /** Reloads the TLS certificate. */
-  reload(): void;
-  /** Has the owner of the files keep the disk that is in one. */
-  layOut(request: LayoutRequest): null;
-}
+export type ObjectQuestions = typeof GATEWAY_CONTROL.methods;
+export type ObjectOrders = typeof OBJECT_GATEWAY.methods;
 
 export interface LayoutRequest extends DiskQuery {
   /** The requested size of the volume, which the disk must not exceed. Null if the request names none. */

@@ -16,7 +16,7 @@ it('serves no doubtful snapshot as an object until it is accepted, and hides it 
     clock,
     log: silentLog,
   });
-  const lookUp = (account: string | null) => child['answers'].snapshot({ account, name: 'monday' });
+  const lookUp = (account: string | null) => child['handlers'].snapshot({ account, name: 'monday' });
   await admin.createVolume({ name: 'disk', size: 8 * MIB });
   await snapshot('disk', 'monday');
   await admin.labelVolume('monday', { [ACCOUNT_LABEL]: 'demo', ...doubtLabel('a page is missing') });
@@ -39,5 +39,5 @@ it('returns the token signing secret only when it has caught up with a rotation'
   await leader.finish(leader.admin.users.rotateSecret());
   expect(registry.tokenSecret).not.toBe(leader.registry.tokenSecret);
   const child = new ObjectChild({ config: {} as NodeConfig, registry, barrier: catchUp, clock, log: silentLog });
-  expect(await child['answers'].tokenSecret({})).toBe(leader.registry.tokenSecret);
+  expect(await child['handlers'].tokenSecret({})).toBe(leader.registry.tokenSecret);
 });

@@ -5,12 +5,10 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { Channel } from '../../../src/node/channel.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { LinePort } from '../../../src/node/line-port.ts';
 import { FileRequests, retrying } from '../../../src/node/objects/file-requests.ts';
-import type { FileQuestions } from '../../../src/node/objects/questions.ts';
-import type { FileRequest } from '../../../src/node/protocol.ts';
+import type { FileRequest, IndexMethods } from '../../../src/node/protocol.ts';
+import { Channel, LinePort, type None } from '../../../src/rpc/index.ts';
 import { temporaryDirectory } from '../../e2e/support/clients.ts';
 
 it.each([
@@ -32,7 +30,12 @@ it.each([
     const path = join(temporaryDirectory(), 'files.sock');
     const sockets: Socket[] = [];
     const server = createServer((socket) => {
-      new Channel<FileQuestions, object>(new LinePort(socket), { files });
+      new Channel<IndexMethods, None>(
+        new LinePort(socket),
+        { files },
+        { name: 'the client', methods: {} },
+        systemClock,
+      );
       sockets.push(socket);
     }).listen(path);
     onTestFinished(() => {

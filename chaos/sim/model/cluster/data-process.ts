@@ -5,14 +5,14 @@
 import { EventEmitter } from 'node:events';
 import { type Clock, silentLog, Turns } from '../../../../src/base/index.ts';
 import type { NodeStore } from '../../../../src/blocker/index.ts';
-import { Channel, type MessagePort } from '../../../../src/node/channel.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { ControlNotices } from '../../../../src/node/data/control-notices.ts';
 import { Disconnects } from '../../../../src/node/data/disconnects.ts';
 import { createDataServices, type DataServices, serviceMethods } from '../../../../src/node/data/services.ts';
-import type { ControlMethods, DataMethods, Served } from '../../../../src/node/protocol.ts';
+import { CONTROL_PROCESS, type ControlMethods, DATA_PROCESS, type DataMethods } from '../../../../src/node/protocol.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
+import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
 import { SimLink } from '../../ownership/link.ts';
 
 export interface DataProcessOptions {
@@ -20,7 +20,7 @@ export interface DataProcessOptions {
   readonly store: NodeStore;
   readonly clock: Clock;
   readonly registry: Registry;
-  readonly control: Served<ControlMethods>;
+  readonly control: Handlers<ControlMethods>;
 }
 
 export class DataProcess {
@@ -61,7 +61,7 @@ export class DataProcess {
       new Disconnects(config.name, () => []),
       [],
     );
-    const methods: Partial<Served<DataMethods>> = {
+    const methods: Partial<Handlers<DataMethods>> = {
       ...serviceMethods(() => ({ ...this.services, notices, peers })),
       activate: ({ livenessEpoch, ...table }) => {
         notices.liveness({ livenessEpoch });
@@ -70,8 +70,13 @@ export class DataProcess {
       clients: () => [],
     };
     const [dataEnd, controlEnd] = this.connectedPorts();
-    const channel: Channel<DataMethods, ControlMethods> = new Channel(dataEnd, methods as Served<DataMethods>);
-    this.channel = new Channel(controlEnd, control);
+    const channel: Channel<DataMethods, ControlMethods> = new Channel(
+      dataEnd,
+      methods as Handlers<DataMethods>,
+      CONTROL_PROCESS,
+      clock,
+    );
+    this.channel = new Channel(controlEnd, control, DATA_PROCESS, clock);
   }
 
   linkTo(node: string): SimLink {

@@ -76,7 +76,7 @@ export class Gateway {
     this.options = options;
     this.ask = retrying((request) => this.send(request), clock, options.sender);
     const answers = new ObjectChild({ config, registry, barrier: async () => undefined, clock, log: silentLog })[
-      'answers'
+      'handlers'
     ];
     const ask = (async (method, parameters) => answers[method](parameters as never)) as Ask<ObjectQuestions>;
     const pageCache = new PageCache();

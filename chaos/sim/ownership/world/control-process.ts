@@ -1,6 +1,5 @@
 /** The control process of a simulated node, put together as `src/node/control/main.ts` does it. */
 import { ArchipelagoError, type ErrorBody, type Prng, silentLog, type VolumeId } from '../../../../src/base/index.ts';
-import { Channel, type MessagePort } from '../../../../src/node/channel.ts';
 import { VolumeLocks } from '../../../../src/node/control/admin/locks.ts';
 import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
@@ -8,7 +7,12 @@ import { type Drained, drain } from '../../../../src/node/control/jobs/drain.ts'
 import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
 import { NodeLife } from '../../../../src/node/control/leases/life.ts';
 import { proposeUntilKnown } from '../../../../src/node/control/proposing.ts';
-import type { Answer, ControlMethods, DataMethods, Given, NodeMethods, Served } from '../../../../src/node/protocol.ts';
+import {
+  type ControlMethods,
+  DATA_PROCESS,
+  type DataMethods,
+  type NodeMethods,
+} from '../../../../src/node/protocol.ts';
 import { RaftNode, type RaftStorage } from '../../../../src/raft/index.ts';
 import {
   type Command,
@@ -17,6 +21,13 @@ import {
   Registry,
   type VolumeRecord,
 } from '../../../../src/registry/index.ts';
+import {
+  Channel,
+  type Handlers,
+  type MessagePort,
+  type ParametersOf,
+  type ResultOf,
+} from '../../../../src/rpc/index.ts';
 import type { Host } from '../../host.ts';
 import { onTransmit } from '../../raft/inside.ts';
 import type { Setting } from './setting.ts';
@@ -160,9 +171,14 @@ export class ControlProcess implements ControlPatient {
   async startData(): Promise<void> {
     const { name } = this.options;
     const port = this.options.startData();
-    const channel = new Channel<Pick<ControlMethods, 'propose'>, DataMethods>(port, {
-      propose: (command) => this.propose(command),
-    });
+    const channel = new Channel<Pick<ControlMethods, 'propose'>, DataMethods>(
+      port,
+      {
+        propose: (command) => this.propose(command),
+      },
+      DATA_PROCESS,
+      this.host.clock,
+    );
     this.channel = null;
     this.life.end();
     await channel.request('ping', {});
@@ -275,7 +291,7 @@ export class ControlProcess implements ControlPatient {
     this.send(from, ANSWER_FRAME, new TextEncoder().encode(JSON.stringify(answer)), `${method} answer`);
   }
 
-  private readonly methods: Served<Methods> = {
+  private readonly methods: Handlers<Methods> = {
     heartbeat: (heartbeat) => this.leases.answer(heartbeat),
     settle: async () => {
       await this.raft.readBarrier({ timeoutMs: BARRIER_MS });
@@ -290,15 +306,15 @@ export class ControlProcess implements ControlPatient {
 
   private async serve<Name extends keyof Methods>(
     method: Name,
-    parameters: Given<Methods, Name>,
-  ): Promise<Answer<Methods, Name>> {
+    parameters: ParametersOf<Methods, Name>,
+  ): Promise<ResultOf<Methods, Name>> {
     return this.methods[method](parameters);
   }
 
   private toData<Name extends keyof DataMethods>(
     method: Name,
-    parameters: Given<DataMethods, Name>,
-  ): Promise<Answer<DataMethods, Name>> {
+    parameters: ParametersOf<DataMethods, Name>,
+  ): Promise<ResultOf<DataMethods, Name>> {
     if (this.channel !== null) return this.channel.request(method, parameters);
     return Promise.reject(new ArchipelagoError('unavailable', 'the data process is being started'));
   }
@@ -306,18 +322,18 @@ export class ControlProcess implements ControlPatient {
   private atNode<Name extends keyof Methods>(
     node: string,
     method: Name,
-    parameters: Given<Methods, Name>,
+    parameters: ParametersOf<Methods, Name>,
     timeoutMs = OPERATION_TIMEOUT_MS,
-  ): Promise<Answer<Methods, Name>> {
+  ): Promise<ResultOf<Methods, Name>> {
     return node === this.name ? this.serve(method, parameters) : this.call(node, method, parameters, timeoutMs);
   }
 
   private call<Name extends keyof Methods>(
     to: string,
     method: Name,
-    parameters: Given<Methods, Name>,
+    parameters: ParametersOf<Methods, Name>,
     timeoutMs: number,
-  ): Promise<Answer<Methods, Name>> {
+  ): Promise<ResultOf<Methods, Name>> {
     const id = this.nextCall++;
     return new Promise((resolve, reject) => {
       const timer = this.host.clock.setTimer(timeoutMs, () => {
@@ -328,7 +344,7 @@ export class ControlProcess implements ControlPatient {
         timer.cancel();
         this.calls.delete(id);
         if (error) reject(ArchipelagoError.fromBody(error));
-        else resolve(value as Answer<Methods, Name>);
+        else resolve(value as ResultOf<Methods, Name>);
       });
       this.send(to, CALL_FRAME, new TextEncoder().encode(JSON.stringify({ id, method, parameters })), method);
     });

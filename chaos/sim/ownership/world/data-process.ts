@@ -1,11 +1,11 @@
 /** The data process of a simulated node, put together as `src/node/data/main.ts` does it. */
 import { ArchipelagoError, type LivenessEpoch, type Log, pause, silentLog, Turns } from '../../../../src/base/index.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
-import { Channel, type MessagePort } from '../../../../src/node/channel.ts';
 import { ControlNotices } from '../../../../src/node/data/control-notices.ts';
 import { Disconnects } from '../../../../src/node/data/disconnects.ts';
-import type { ControlMethods, DataMethods, Served } from '../../../../src/node/protocol.ts';
+import { CONTROL_PROCESS, type ControlMethods, type DataMethods } from '../../../../src/node/protocol.ts';
 import type { Command, NodeRecord } from '../../../../src/registry/index.ts';
+import { Channel, type Handlers, type MessagePort } from '../../../../src/rpc/index.ts';
 import type { RegistryPort } from '../../../../src/volume/context.ts';
 import { NodeLease } from '../../../../src/volume/lease.ts';
 import type { MergePace } from '../../../../src/volume/serving/merge.ts';
@@ -109,7 +109,7 @@ export class DataProcess {
       new Disconnects(name, () => []),
       [],
     );
-    this.channel = new Channel(options.port, this.methods());
+    this.channel = new Channel(options.port, this.methods(), CONTROL_PROCESS, clock);
     options.started({ name, store, volumes: this.volumes, registry, clock, lease: this.lease, takeovers });
   }
 
@@ -118,7 +118,7 @@ export class DataProcess {
     return this.notices.livenessEpoch === livenessEpoch && this.lease.current.valid;
   }
 
-  private methods(): Served<Methods> {
+  private methods(): Handlers<Methods> {
     const { volumes, notices } = this;
     return {
       activate: ({ livenessEpoch, ...table }) => {

@@ -3,7 +3,7 @@
  * process that runs.
  */
 import type { Prng } from '../../../../src/base/index.ts';
-import type { MessagePort } from '../../../../src/node/channel.ts';
+import type { MessagePort } from '../../../../src/rpc/index.ts';
 import type { Host } from '../../host.ts';
 
 const USUAL_MS = 0.1;

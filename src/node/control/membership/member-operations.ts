@@ -6,7 +6,7 @@ import {
   type Clock,
   frontUnitOf,
   hostPaths,
-  pause,
+  retryUntil,
   serviceNodes,
   unitOf,
 } from '../../../base/index.ts';
@@ -54,9 +54,8 @@ export class MemberOperations {
     // A node that leaves may not hear that it has left: somebody else sees it through.
     if (name === this.options.self) return this.byAnother(name, force);
     await this.removeOther(name, force);
-    const { membership, clock } = this.options;
-    const deadlineMs = clock.nowMs() + SETTLE_TIMEOUT_MS;
-    while (!membership.hasLeft(name) && clock.nowMs() < deadlineMs) await pause(clock, POLL_MS);
+    const { membership } = this.options;
+    await this.poll(SETTLE_TIMEOUT_MS, () => membership.hasLeft(name));
     // So that whoever asks this node next does not see it any more.
     membership.refreshLinks();
     return this.view(name);
@@ -106,7 +105,7 @@ export class MemberOperations {
       });
     }
     try {
-      return await links.call(other, 'removeNode', { node: name, force }, DRAIN_TIMEOUT_MS + SETTLE_TIMEOUT_MS);
+      return await links.call(other, 'removeNode', { node: name, force });
     } catch (error) {
       // The link may have been quicker to go than the answer.
       if (registry.removedNodes().some((removed) => removed.name === name)) return this.view(name);
@@ -165,14 +164,9 @@ export class MemberOperations {
    * is over, and the leader has had it expired.
    */
   private async untilHarmless(name: string): Promise<void> {
-    const { registry, clock } = this.options;
-    const deadlineMs = clock.nowMs() + EXPIRY_TIMEOUT_MS;
-    while (registry.node(name)?.alive) {
-      if (clock.nowMs() >= deadlineMs) {
-        const hint = 'its heartbeats still reach the leader: remove it without `--force`, or stop it';
-        throw new ArchipelagoError('in-use', `node ${name} has not lost its lease`, { hint });
-      }
-      await pause(clock, POLL_MS);
+    if (!(await this.poll(EXPIRY_TIMEOUT_MS, () => !this.options.registry.node(name)?.alive))) {
+      const hint = 'its heartbeats still reach the leader: remove it without `--force`, or stop it';
+      throw new ArchipelagoError('in-use', `node ${name} has not lost its lease`, { hint });
     }
     if (await this.answers(name))
       throw new ArchipelagoError('in-use', `node ${name} answers again`, { hint: 'remove it without `--force`' });
@@ -186,7 +180,7 @@ export class MemberOperations {
     const seen = await Promise.all(
       others.map(async (other) => {
         try {
-          return await links.call(other, 'reaches', { node: name }, ANSWER_TIMEOUT_MS);
+          return await links.call(other, 'reaches', { node: name });
         } catch {
           // Whoever does not answer does not help.
           return false;
@@ -222,22 +216,23 @@ export class MemberOperations {
         hint: 'see `archipelago cluster status`',
       });
     }
-    const deadlineMs = clock.nowMs() + TRANSFER_TIMEOUT_MS;
-    let askedAtMs = Number.NEGATIVE_INFINITY;
-    for (;;) {
+    let requestedAtMs = Number.NEGATIVE_INFINITY;
+    const transfer = await this.poll(TRANSFER_TIMEOUT_MS, (remainingMs) => {
       const { leader, term } = raft.status();
       if (leader === to) return { from: before.leader, to, term };
-      const now = clock.nowMs();
-      if (now >= deadlineMs)
-        throw new ArchipelagoError('timeout', `node ${to} has not become the leader`, {
-          hint: 'see `archipelago cluster status`',
-        });
-      if (leader !== null && now - askedAtMs >= TRANSFER_RETRY_MS) {
-        askedAtMs = now;
+      if (leader !== null && remainingMs > 0 && clock.nowMs() - requestedAtMs >= TRANSFER_RETRY_MS) {
+        requestedAtMs = clock.nowMs();
         raft.transferLeadership(to);
       }
-      await pause(clock, POLL_MS);
-    }
+      return false;
+    });
+    if (transfer) return transfer;
+    const hint = 'see `archipelago cluster status`';
+    throw new ArchipelagoError('timeout', `node ${to} has not become the leader`, { hint });
+  }
+
+  private poll<Result>(timeoutMs: number, attempt: (remainingMs: number) => Result): Promise<Result> {
+    return retryUntil({ clock: this.options.clock, timeoutMs, intervalMs: POLL_MS }, attempt);
   }
 
   /** Resolves to the level that the cluster is at then. */

@@ -13,7 +13,7 @@ import { Story } from '../../../registry/story.ts';
 const AT = (second: number) => `2026-01-31T12:00:0${second}.000Z`;
 
 /** As a link to a node that does not answer. */
-async function silence(_node: string, _method: string, _parameters: object, timeoutMs: number): Promise<never> {
+async function silence(_node: string, _method: string, _parameters: unknown, timeoutMs = 0): Promise<never> {
   await pause(systemClock, timeoutMs);
   throw new ArchipelagoError('timeout', 'no answer');
 }
