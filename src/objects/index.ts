@@ -1,4 +1,7 @@
 export { ACCOUNT_USAGE_LEVEL } from './account-usage.ts';
+export { Authentication, type Identity, REVOCATION_MS } from './auth/authentication.ts';
+export { accessList, isReadableByOthers, mayDo, type Pass } from './auth/authorize.ts';
+export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
 export {
   type AskFiles,
   type Commit,

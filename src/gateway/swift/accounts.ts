@@ -10,8 +10,8 @@ import {
   type Subdirectory,
 } from '../../objects/index.ts';
 import { ACCOUNT_PREFIX, type Answer, notAllowed, nothing, refused, text } from '../object-http/exchange.ts';
-import { keptHeaders, withoutSecrets } from './kept-headers.ts';
 import { FORMS, formatContainers, formOf, listQueryOf, MAX_LISTED } from './listing.ts';
+import { keptHeaders, withoutSecrets } from './metadata.ts';
 import type { Visit } from './swift.ts';
 
 const METHODS = ['GET', 'HEAD', 'POST'];

@@ -2,8 +2,8 @@
 import { type ContainerRecord, type ObjectCalls, objectsIn } from '../../objects/index.ts';
 import { type Answer, notAllowed, nothing, one, refused, text } from '../object-http/exchange.ts';
 import { inPages, listAnswer } from './accounts.ts';
-import { keptHeaders, withoutSecrets } from './kept-headers.ts';
 import { formatObjects, formOf, listQueryOf, MAX_LISTED } from './listing.ts';
+import { keptHeaders, withoutSecrets } from './metadata.ts';
 import type { Visit } from './swift.ts';
 
 const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];

@@ -26,8 +26,8 @@ import {
   refused,
   text,
 } from '../object-http/exchange.ts';
-import { type ByteRange, rangesOf, type StoredObject } from './contents.ts';
-import { deletionOf, keptHeaders } from './kept-headers.ts';
+import { type ByteRange, rangesOf, type StoredObject } from './downloads.ts';
+import { deletionOf, keptHeaders } from './metadata.ts';
 import type { Visit } from './swift.ts';
 import { committedHeaders, type ObjectStore, refusalOf } from './uploads.ts';
 

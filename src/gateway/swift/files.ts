@@ -1,4 +1,6 @@
 /** Files that can be read as objects and were never stored as such. */
+
+import type { Identity } from '../../objects/index.ts';
 import { type ListedContainer, type ListedObject, listed, type Place } from '../../objects/index.ts';
 import {
   ACCOUNT_PREFIX,
@@ -11,9 +13,8 @@ import {
   unauthorized,
 } from '../object-http/exchange.ts';
 import { listAnswer } from './accounts.ts';
-import type { Identity } from './authentication.ts';
-import { contentsOf, type StoredObject } from './contents.ts';
 import type { Source } from './copies.ts';
+import { contentsOf, type StoredObject } from './downloads.ts';
 import { formatObjects, formOf, listQueryOf, MAX_LISTED } from './listing.ts';
 import { refuseUnsupported } from './unsupported.ts';
 

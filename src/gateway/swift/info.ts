@@ -2,9 +2,9 @@
 import { HEADER_LIMITS } from '../../objects/index.ts';
 import { MAX_REMOVED } from './bulk.ts';
 import { MAX_CONTAINER_BYTES, POLICY } from './containers.ts';
-import { MAX_HEADER_BYTES } from './kept-headers.ts';
 import { MAX_LISTED } from './listing.ts';
-import { DIGESTS, SIGNED_METHODS } from './signed-address.ts';
+import { MAX_HEADER_BYTES } from './metadata.ts';
+import { DIGESTS, SIGNED_METHODS } from './temporary-urls.ts';
 import { MAX_NAME_BYTES, MAX_OBJECT_BYTES } from './uploads.ts';
 
 export function infoOf(version: string): object {

@@ -1,9 +1,9 @@
 /** Requests for an object. */
 import type { ObjectData, ObjectRecord, Place } from '../../objects/index.ts';
 import { type Answer, conditionsOf, notAllowed, nothing, one, refused, text } from '../object-http/exchange.ts';
-import { contentsOf, type StoredObject } from './contents.ts';
 import { answerCopy, type Elsewhere } from './copies.ts';
-import { deletionOf, keptHeaders } from './kept-headers.ts';
+import { contentsOf, type StoredObject } from './downloads.ts';
+import { deletionOf, keptHeaders } from './metadata.ts';
 import type { Visit } from './swift.ts';
 import { answerUpload, type ObjectStore } from './uploads.ts';
 

@@ -5,6 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { Found, Place } from '../../objects/index.ts';
+import { type Authentication, type Identity, mayDo, type Pass, REVOCATION_MS } from '../../objects/index.ts';
 import {
   ACCOUNT_PREFIX,
   type Address,
@@ -22,16 +23,14 @@ import {
   text,
   unauthorized,
 } from '../object-http/exchange.ts';
-import { mayDo, type Pass } from './access.ts';
 import { answerAccount } from './accounts.ts';
-import { type Authentication, type Identity, REVOCATION_MS } from './authentication.ts';
 import { answerBulkDelete } from './bulk.ts';
 import { answerContainer } from './containers.ts';
 import type { Elsewhere, Source } from './copies.ts';
 import { answerFiles, fileAt, type ObjectReader } from './files.ts';
 import { infoOf } from './info.ts';
 import { answerObject, storedObject } from './objects.ts';
-import { isSigned, passOf, signedAnswer } from './signed-address.ts';
+import { isSigned, passOf, signedAnswer } from './temporary-urls.ts';
 import { refuseUnsupported } from './unsupported.ts';
 import { isShortUpload, type ObjectStore, UNSEEN } from './uploads.ts';
 

@@ -20,7 +20,7 @@ import {
   type SwiftRequest,
   text,
 } from '../object-http/exchange.ts';
-import { deletionOf, keptHeaders } from './kept-headers.ts';
+import { deletionOf, keptHeaders } from './metadata.ts';
 import type { Visit } from './swift.ts';
 
 export const MAX_OBJECT_BYTES = 5 * 2 ** 40;

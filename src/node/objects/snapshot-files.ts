@@ -4,10 +4,10 @@
  */
 
 import type { BlockStore } from '../../blocker/index.ts';
-import type { Identity } from '../../gateway/swift/authentication.ts';
-import type { StoredObject } from '../../gateway/swift/contents.ts';
+import type { StoredObject } from '../../gateway/swift/downloads.ts';
 import type { ObjectReader } from '../../gateway/swift/files.ts';
 import type { PageCache } from '../../mapper/index.ts';
+import type { Identity } from '../../objects/index.ts';
 import { type ListedContainer, type ListedObject, snapshotTag } from '../../objects/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
 import type { Ask } from '../protocol.ts';

@@ -2,9 +2,9 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import { hashKey, isKey, NOBODY, newKey } from '../../../src/gateway/swift/keys.ts';
 import type { Swift } from '../../../src/gateway/swift/swift.ts';
-import { signToken } from '../../../src/gateway/swift/tokens.ts';
+import { hashKey, isKey, NOBODY, newKey } from '../../../src/objects/auth/keys.ts';
+import { signToken } from '../../../src/objects/auth/tokens.ts';
 import type { RequestHeaders } from './client.ts';
 import { TOKEN_SECRET, Users } from './users.ts';
 import { newWorld } from './world.ts';

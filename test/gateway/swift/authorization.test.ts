@@ -4,7 +4,7 @@
  * URLs have their own file.
  */
 import { describe, expect, it } from 'vitest';
-import { signToken } from '../../../src/gateway/swift/tokens.ts';
+import { signToken } from '../../../src/objects/auth/tokens.ts';
 import type { Request, RequestHeaders } from './client.ts';
 import {
   type Acl,

@@ -2,12 +2,12 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { Answer } from '../../../src/gateway/object-http/exchange.ts';
-import { Authentication, type KnownUser } from '../../../src/gateway/swift/authentication.ts';
-import type { StoredObject } from '../../../src/gateway/swift/contents.ts';
-import { hashKey, isKey, newKey } from '../../../src/gateway/swift/keys.ts';
+import type { StoredObject } from '../../../src/gateway/swift/downloads.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
-import { readToken, signToken } from '../../../src/gateway/swift/tokens.ts';
 import { systemClock } from '../../../src/node/clock.ts';
+import { Authentication, type KnownUser } from '../../../src/objects/auth/authentication.ts';
+import { hashKey, isKey, newKey } from '../../../src/objects/auth/keys.ts';
+import { readToken, signToken } from '../../../src/objects/auth/tokens.ts';
 
 const SECRET = 'ab'.repeat(32);
 const CONTENT = Buffer.from('0123456789abcdefghij');

@@ -1,7 +1,7 @@
 /** The cluster's users in memory, behind the real `Authentication`. */
 import { scryptSync } from 'node:crypto';
 import type { Clock } from '../../../src/base/index.ts';
-import { Authentication, type KnownUser, type UserDirectory } from '../../../src/gateway/swift/authentication.ts';
+import { Authentication, type KnownUser, type UserDirectory } from '../../../src/objects/auth/authentication.ts';
 import type { RequestHeaders } from './client.ts';
 
 export const TOKEN_SECRET = 'ab'.repeat(32);

@@ -5,12 +5,12 @@
 
 import type { Clock, Generation } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
-import { Authentication, type KnownUser } from '../../../src/gateway/swift/authentication.ts';
 import type { ObjectReader } from '../../../src/gateway/swift/files.ts';
-import { hashKey } from '../../../src/gateway/swift/keys.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
+import { Authentication, type KnownUser } from '../../../src/objects/auth/authentication.ts';
+import { hashKey } from '../../../src/objects/auth/keys.ts';
 import { type BlockNames, ObjectData, ObjectService, type ObjectServiceOptions } from '../../../src/objects/index.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';

@@ -3,9 +3,7 @@
  */
 import { ArchipelagoError, type Clock, silentLog } from '../../../../src/base/index.ts';
 import type { BlockStore } from '../../../../src/blocker/index.ts';
-import { Authentication } from '../../../../src/gateway/swift/authentication.ts';
 import { Swift } from '../../../../src/gateway/swift/swift.ts';
-import { signToken } from '../../../../src/gateway/swift/tokens.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
 import { ObjectChild } from '../../../../src/node/control/object-child.ts';
@@ -14,6 +12,8 @@ import { retrying } from '../../../../src/node/objects/file-requests.ts';
 import type { ObjectQuestions } from '../../../../src/node/objects/questions.ts';
 import { SnapshotFiles } from '../../../../src/node/objects/snapshot-files.ts';
 import type { Ask, FileRequest } from '../../../../src/node/protocol.ts';
+import { Authentication } from '../../../../src/objects/auth/authentication.ts';
+import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
 import { type AskFiles, GatewayNames, ObjectData, objectCalls } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';

@@ -5,7 +5,6 @@
 
 import type { PurgeView } from '../../../api/admin.ts';
 import { ArchipelagoError, type Clock, pause } from '../../../base/index.ts';
-import { REVOCATION_MS } from '../../../gateway/swift/authentication.ts';
 import {
   type AccountRecord,
   type AskFiles,
@@ -15,6 +14,7 @@ import {
   type ListedContainer,
   objectsIn,
   REMOVED_AT_ONCE,
+  REVOCATION_MS,
 } from '../../../objects/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { ACCOUNT_LABEL, propose, type Registry, type VolumeRecord } from '../../../registry/index.ts';

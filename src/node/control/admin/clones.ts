@@ -5,9 +5,9 @@
 import { posix } from 'node:path';
 import type { CloneFileRequest, CloneRequest } from '../../../api/admin.ts';
 import { ArchipelagoError, SECTOR_BYTES, type VolumeId } from '../../../base/index.ts';
-import { isReadableByOthers } from '../../../gateway/swift/access.ts';
 import { formatByName } from '../../../images/formats.ts';
 import type { AskFiles, DiskMap, DiskQuery, Place } from '../../../objects/index.ts';
+import { isReadableByOthers } from '../../../objects/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { ACCOUNT_LABEL, propose, type Registry, type VolumeRecord } from '../../../registry/index.ts';
 import type { LayoutRequest } from '../../objects/questions.ts';

@@ -5,11 +5,11 @@
 
 import type { NewUser } from '../../../../src/api/admin.ts';
 import { ArchipelagoError, type Generation } from '../../../../src/base/index.ts';
-import { Authentication } from '../../../../src/gateway/swift/authentication.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import { type AdminServiceOptions, NodeAdminService } from '../../../../src/node/control/admin/admin-service.ts';
 import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { accountUsage } from '../../../../src/objects/account-usage.ts';
+import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { type AskFiles, type DiskQuery, ObjectData } from '../../../../src/objects/index.ts';
 import { decodeCommand } from '../../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../../src/registry/index.ts';

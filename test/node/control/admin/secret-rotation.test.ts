@@ -1,6 +1,6 @@
 /** `cluster rotate-secret`, through the admin service and the object gateway. */
 import { expect, it } from 'vitest';
-import { signToken } from '../../../../src/gateway/swift/tokens.ts';
+import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { newAccountCluster } from './account-cluster.ts';
 
 it('refuses cached tokens, and tokens that are made with the old secret, as soon as it returns', async () => {

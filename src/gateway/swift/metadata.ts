@@ -1,8 +1,7 @@
 /** Which headers of a request are kept with an account, a container or an object, and given back with it. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { type Headers, headersProblem } from '../../objects/index.ts';
+import { accessList, type Headers, headersProblem } from '../../objects/index.ts';
 import { one, type SwiftRequest } from '../object-http/exchange.ts';
-import { accessList } from './access.ts';
 
 /** A header with more is refused; the parser has a limit for all together. */
 export const MAX_HEADER_BYTES = 8192;

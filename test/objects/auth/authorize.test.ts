@@ -1,6 +1,6 @@
 /** Who may do what: a table of cases. */
 import { describe, expect, it } from 'vitest';
-import { type Asked, accessList, mayDo, type Verdict } from '../../../src/gateway/swift/access.ts';
+import { type Asked, accessList, mayDo, type Verdict } from '../../../src/objects/auth/authorize.ts';
 
 const user = (account: string, name: string, rest: object = {}) => ({
   account,

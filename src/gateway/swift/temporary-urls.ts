@@ -4,9 +4,8 @@
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { BlockList } from 'node:net';
-import type { Found, Headers } from '../../objects/index.ts';
+import type { Found, Headers, Pass } from '../../objects/index.ts';
 import { ACCOUNT_PREFIX, type Address, type Answer, type SwiftRequest } from '../object-http/exchange.ts';
-import type { Pass } from './access.ts';
 
 export const DIGESTS = ['sha256', 'sha512'] as const;
 export const SIGNED_METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];

@@ -1,8 +1,8 @@
 /** The order of scrypt runs during a sign-in storm. */
 import { beforeEach, expect, it, vi } from 'vitest';
-import { Authentication, type KnownUser } from '../../../src/gateway/swift/authentication.ts';
-import { KeyChecks } from '../../../src/gateway/swift/key-checks.ts';
-import { hashGeneratedKey, hashKey } from '../../../src/gateway/swift/keys.ts';
+import { Authentication, type KnownUser } from '../../../src/objects/auth/authentication.ts';
+import { KeyChecks } from '../../../src/objects/auth/key-checks.ts';
+import { hashGeneratedKey, hashKey } from '../../../src/objects/auth/keys.ts';
 import { settle, stateOf, TestClock } from '../../objects/support.ts';
 
 let checks: KeyChecks;

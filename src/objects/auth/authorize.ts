@@ -2,8 +2,7 @@
  * Who may do what. A container says by `X-Container-Read` and `X-Container-Write` who may use it beside the users of
  * its account.
  */
-import type { Headers } from '../../objects/index.ts';
-import type { Address } from '../object-http/exchange.ts';
+import type { Headers } from '../core/records.ts';
 import type { Identity, KnownUser } from './authentication.ts';
 
 /** What a signed address allows: one object, and others in its scope as the source of a copy. */
@@ -13,7 +12,10 @@ export interface Pass {
   readonly container: string | null;
 }
 
-export interface Asked extends Address {
+export interface Asked {
+  readonly account: string;
+  readonly container: string | null;
+  readonly object: string | null;
   readonly method: string;
   /** Null for a stranger. */
   readonly identity: Identity | null;
