@@ -12,7 +12,13 @@ const CHANGES = 150;
 async function startSoak() {
   const token = (await signedIn())['anna']!;
   const world = newWorld();
-  const server = await startObjectServer({ host: '127.0.0.1', port: 0, tls: null, swift: world.swift, log: silentLog });
+  const server = await startObjectServer({
+    host: '127.0.0.1',
+    port: 0,
+    tls: null,
+    handler: world.swift,
+    log: silentLog,
+  });
   onTestFinished(() => server.close());
   await world.objects.changeContainer({ account: 'demo', container: CONTAINER, headers: {}, mayCreate: true });
   const stop = new AbortController();

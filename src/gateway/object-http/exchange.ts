@@ -1,11 +1,16 @@
-/** Requests and answers without sockets: `server.ts` has those. */
+/** HTTP requests and responses without sockets: the interface between the shared server and a protocol. */
 import { isUtf8 } from 'node:buffer';
-import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
-import type { Conditions, Refusal } from '../../objects/index.ts';
+import type { ArchipelagoError } from '../../base/index.ts';
+import type { Conditions } from '../../objects/index.ts';
 
-export const ACCOUNT_PREFIX = 'AUTH_';
+export interface ProtocolHandler {
+  /** Returns the account whose share of the connections a request uses. Null: the protocol limits it by itself. */
+  accountOf(url: string): string | null;
+  /** Never rejects. */
+  handle(request: HttpRequest): Promise<HttpResponse>;
+}
 
-export interface SwiftRequest {
+export interface HttpRequest {
   readonly method: string;
   /** As it came, so that each part is decoded once. */
   readonly url: string;
@@ -19,80 +24,31 @@ export interface SwiftRequest {
   readonly body?: AsyncIterable<Uint8Array>;
 }
 
-export interface Answer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | number>>;
   /** Each piece is good until the next one is asked for. */
   readonly body?: string | AsyncIterable<Uint8Array>;
   /** The cause of a server error. It is logged, and never sent. */
   readonly error?: ArchipelagoError;
+  readonly requestId?: string;
 }
 
-/** Where a request goes, each part decoded. The account has no prefix any more. */
-export interface Address {
-  readonly account: string;
-  readonly container: string | null;
-  readonly object: string | null;
+/** A plain text response. Status 503 asks the client to retry after a second. */
+export function text(status: number, body: string, more: HttpResponse['headers'] = {}): HttpResponse {
+  const headers = { 'content-type': 'text/plain; charset=utf-8', ...(status === 503 && { 'retry-after': 1 }), ...more };
+  return { status, headers, body: `${body}\n` };
 }
 
-const TEXT = 'text/plain; charset=utf-8';
-
-export function text(status: number, body: string): Answer {
-  return { status, headers: { 'content-type': TEXT }, body: `${body}\n` };
-}
-
-export function json(value: object): Answer {
+export function json(value: object): HttpResponse {
   return { status: 200, headers: { 'content-type': 'application/json; charset=utf-8' }, body: JSON.stringify(value) };
-}
-
-/** Without a text. Swift gives such answers a type all the same, and clients are tested for it. */
-export function nothing(status: number, headers: Answer['headers'] = {}): Answer {
-  return { status, headers: { 'content-type': 'text/html; charset=UTF-8', ...headers }, body: '' };
-}
-
-const REFUSALS: Readonly<Record<Refusal, readonly [status: number, why: string]>> = {
-  'no-container': [404, 'There is no such container.'],
-  'no-object': [404, 'There is no such object.'],
-  unmet: [412, 'A condition of the request does not hold.'],
-  'not-empty': [409, 'There are objects in this container.'],
-  'too-many-headers': [400, 'There would be too much metadata. /info has the limits.'],
-  closed: [503, 'The upload took too long to be known any more. Send it again.'],
-};
-
-export function refused(refusal: Refusal): Answer {
-  return retried(text(...REFUSALS[refusal]));
-}
-
-type Failure = readonly [status: number, why: string];
-
-const DAMAGED: Failure = [500, 'Stored data is missing or damaged. The log of the node has the cause.'];
-const INTERNAL: Failure = [500, 'The request failed on the server. The log of the node has the cause.'];
-
-/**
- * An absent object or container is a `Refusal`. A thrown `not-found` is about a page or block that should exist, so it
- * must never become 404.
- */
-const FAILURES: Partial<Record<ErrorCode, Failure>> = {
-  unavailable: [503, 'The cluster is unavailable. Send the request again.'],
-  timeout: [503, 'The cluster did not respond in time. Send the request again.'],
-  'no-space': [507, 'The store has no free space.'],
-  'not-found': DAMAGED,
-  corrupt: DAMAGED,
-};
-
-/** The message of a server error may name paths and hosts, so the client gets a fixed text. */
-export function failed(thrown: unknown): Answer {
-  const error = ArchipelagoError.from(thrown, 'answering');
-  // Clients of Swift know some of these by their whole text.
-  if (error.code === 'invalid-argument') return { ...text(400, ''), body: error.message };
-  return { ...retried(text(...(FAILURES[error.code] ?? INTERNAL))), error };
 }
 
 /**
  * Reads the first piece of a streamed body, so that a failure there can still change the status. The caller must
  * iterate over the returned body.
  */
-export async function prefetched(answer: Answer): Promise<Answer> {
+export async function prefetch(answer: HttpResponse): Promise<HttpResponse> {
   if (typeof answer.body !== 'object') return answer;
   const pieces = answer.body[Symbol.asyncIterator]();
   let first: IteratorResult<Uint8Array> | null = await pieces.next();
@@ -107,24 +63,7 @@ export async function prefetched(answer: Answer): Promise<Answer> {
   return { ...answer, body: { [Symbol.asyncIterator]: () => rest } };
 }
 
-function retried(answer: Answer): Answer {
-  return answer.status === 503 ? { ...answer, headers: { ...answer.headers, 'retry-after': 1 } } : answer;
-}
-
-export function notAllowed(methods: readonly string[], why = 'This can be read, and not changed.'): Answer {
-  const answer = text(405, why);
-  return { ...answer, headers: { ...answer.headers, allow: methods.join(', ') } };
-}
-
-export function unauthorized(realm: string, why: string): Answer {
-  const answer = text(401, why);
-  return {
-    ...answer,
-    headers: { ...answer.headers, 'www-authenticate': `Swift realm="${encodeURIComponent(realm)}"` },
-  };
-}
-
-export function one(headers: SwiftRequest['headers'], name: string): string | undefined {
+export function one(headers: HttpRequest['headers'], name: string): string | undefined {
   const value = headers[name];
   return Array.isArray(value) ? value[0] : value;
 }
@@ -143,11 +82,6 @@ export function split(whole: string, separator: string): [string, string?] {
   return at === -1 ? [whole] : [whole.slice(0, at), whole.slice(at + 1)];
 }
 
-/** As Swift reads a flag. */
-export function isTrue(value: string | null | undefined): boolean {
-  return /^(true|1|yes|on|t|y)$/i.test(value ?? '');
-}
-
 /**
  * Null for what is no text, or has a zero byte. In headers some clients send the bytes of a name as they are, each of
  * which is a character here.
@@ -163,23 +97,9 @@ export function decoded(part: string): string | null {
   }
 }
 
-/** Decodes a path as Swift does: a `%` that starts no escape is a literal character. */
-export function decodePath(path: string): string | null {
-  return decoded(path.replace(/%(?![0-9a-f]{2})/gi, '%25'));
-}
-
-/**
- * `CONTAINER/OBJECT`, with or without a slash before it, as it stands in headers. An encoded slash separates the two as
- * well.
- */
-export function pathOf(value: string): { readonly container: string; readonly name: string } | null {
-  const [container = '', name = ''] = split(decodePath(value)?.replace(/^\//, '') ?? '', '/');
-  return container && name ? { container, name } : null;
-}
-
 const CONDITIONS = ['if-match', 'if-none-match', 'if-modified-since', 'if-unmodified-since'];
 
-export function conditionsOf(headers: SwiftRequest['headers']): Conditions {
+export function conditionsOf(headers: HttpRequest['headers']): Conditions {
   if (!CONDITIONS.some((name) => headers[name] !== undefined)) return {};
   const tags = (name: string) =>
     one(headers, name)

@@ -1,7 +1,7 @@
 /** The client's view of a request that may have passed through reverse proxies. */
 import { BlockList, isIP } from 'node:net';
 import { isLoopback } from '../../base/index.ts';
-import { one, type SwiftRequest } from './exchange.ts';
+import { type HttpRequest, one } from './exchange.ts';
 
 export interface ProxyOptions {
   /** The URL that clients use, without a trailing slash. It takes precedence over all headers. */
@@ -23,7 +23,7 @@ interface Connection {
 
 export type ClientResolver = (
   connection: Connection,
-  headers: SwiftRequest['headers'],
+  headers: HttpRequest['headers'],
 ) => { origin: string; address: string };
 
 const HOST = /^([\w.-]+|\[[0-9a-f:.]+\])(:\d{1,5})?$/i;
@@ -48,7 +48,7 @@ export function createClientResolver({ publicUrl = null, trustedProxies = null }
 }
 
 /** In a chain of proxies, the first value comes from the one that the client connected to. */
-function forwardedOrigin(scheme: string, host: string, headers: SwiftRequest['headers']): string {
+function forwardedOrigin(scheme: string, host: string, headers: HttpRequest['headers']): string {
   const forwardedScheme = valuesOf(headers, 'x-forwarded-proto')[0]?.toLowerCase();
   const forwardedHost = valuesOf(headers, 'x-forwarded-host')[0] ?? '';
   return `${forwardedScheme === 'https' || forwardedScheme === 'http' ? forwardedScheme : scheme}://${HOST.test(forwardedHost) ? forwardedHost : host}`;
@@ -60,14 +60,14 @@ function forwardedOrigin(scheme: string, host: string, headers: SwiftRequest['he
  */
 function forwardedAddress(
   peer: string,
-  headers: SwiftRequest['headers'],
+  headers: HttpRequest['headers'],
   isListed: (address: string) => boolean,
 ): string {
   const chain = valuesOf(headers, 'x-forwarded-for');
   return chain.findLast((address) => !isListed(address)) ?? chain[0] ?? peer;
 }
 
-function valuesOf(headers: SwiftRequest['headers'], name: string): string[] {
+function valuesOf(headers: HttpRequest['headers'], name: string): string[] {
   const values = one(headers, name)?.split(',') ?? [];
   return values.map((value) => value.trim());
 }

@@ -8,9 +8,8 @@ import type { Log } from '../../base/index.ts';
 import { type TlsFiles, tlsServer } from '../sockets/certificates.ts';
 import { limitConnections } from '../sockets/connection-limit.ts';
 import { listenAt } from '../sockets/listeners.ts';
-import type { Swift } from '../swift/swift.ts';
 import { Connections } from './connections.ts';
-import { type Answer, decodePath, split, text } from './exchange.ts';
+import { type HttpResponse, type ProtocolHandler, split, text } from './exchange.ts';
 import { createClientResolver, type ProxyOptions } from './proxies.ts';
 
 const MAX_CONNECTIONS = 1024;
@@ -32,14 +31,13 @@ const LIMITS = {
 const MAX_DISCARDED_BYTES = 64 << 20;
 
 const ACCOUNT_BUSY = text(503, 'This account has too many requests in flight. Send the request again.');
-const TOO_MANY_REQUESTS: Answer = { ...ACCOUNT_BUSY, headers: { ...ACCOUNT_BUSY.headers, 'retry-after': 1 } };
 
 export interface ObjectServerOptions extends ProxyOptions {
   readonly host: string;
   readonly port: number;
   /** Null: in the clear. */
   readonly tls: TlsFiles | null;
-  readonly swift: Swift;
+  readonly handler: ProtocolHandler;
   readonly log: Log;
   /** 1024 by default. */
   readonly maxConnections?: number;
@@ -54,7 +52,7 @@ export interface ObjectServer {
 }
 
 export async function startObjectServer(options: ObjectServerOptions): Promise<ObjectServer> {
-  const { host, port, tls, swift, log, maxConnections = MAX_CONNECTIONS } = options;
+  const { host, port, tls, handler, log, maxConnections = MAX_CONNECTIONS } = options;
   const scheme = tls === null ? 'http' : 'https';
   const resolveClient = createClientResolver(options);
   const unanswered = new WeakMap<Duplex, IncomingMessage>();
@@ -70,15 +68,15 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     );
     unanswered.set(socket, request);
     connections.asked(socket);
-    const account = accountOf(url);
+    const account = handler.accountOf(url);
     const release = account === null ? () => undefined : connections.admit(account);
     // Otherwise the connection would stay busy with a body that is discarded.
     if (release === null) response.shouldKeepAlive = false;
     const body = bodyOf(request, response, waits, paused);
     const answered =
       release === null
-        ? Promise.resolve(TOO_MANY_REQUESTS)
-        : swift.answer({ method, url, origin, headers, address, body });
+        ? Promise.resolve(ACCOUNT_BUSY)
+        : handler.handle({ method, url, origin, headers, address, body });
     answered
       .then((answer) => {
         // An upload that the client aborted is not a failure of the server.
@@ -88,7 +86,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
             {
               method,
               path: split(url, '?')[0],
-              transaction: answer.headers['x-trans-id'],
+              transaction: answer.requestId,
               code,
               error: message,
               ...(hint !== null && { hint }),
@@ -133,12 +131,6 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   return { port: await listenAt(server, { host, port }, 'objects.listen'), reload, close: () => close(server) };
 }
 
-/** The account of a storage URL, with its prefix. Null for other URLs: authentication has its own limits. */
-function accountOf(url: string): string | null {
-  const segment = /^\/v1\/([^/?]+)/.exec(url)?.[1];
-  return segment === undefined ? null : (decodePath(segment)?.split('/')[0] ?? null);
-}
-
 /** With `waits` the client sends nothing before it is asked to. */
 async function* bodyOf(
   request: IncomingMessage,
@@ -160,7 +152,7 @@ async function* bodyOf(
 }
 
 async function send(
-  { status, headers, body = '' }: Answer,
+  { status, headers, body = '' }: HttpResponse,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {

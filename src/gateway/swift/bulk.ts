@@ -1,9 +1,10 @@
 /** Many objects and containers removed by one request, whose body names one a line. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { type Doomed, type ObjectCalls, REMOVED_AT_ONCE } from '../../objects/index.ts';
-import { type Answer, decoded, refused, type SwiftRequest, split, text } from '../object-http/exchange.ts';
+import * as core from '../../objects/index.ts';
+import { decoded, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { element } from '../object-http/xml.ts';
-import { FORMS, formOf, type ListForm } from './listing.ts';
+import { FORMS, formOf, type ListForm, NOT_ACCEPTABLE } from './listing.ts';
+import type { SwiftRequest } from './parsing.ts';
 
 export const MAX_REMOVED = 10_000;
 /** Names of 256 and 1024 bytes, each byte as three characters, and two slashes. */
@@ -17,61 +18,51 @@ interface Outcome {
   readonly errors: [line: string, status: string][];
 }
 
-export async function answerBulkDelete(
-  request: SwiftRequest,
-  query: URLSearchParams,
-  account: string,
-  objects: ObjectCalls,
-): Promise<Answer> {
-  const form = formOf(query, request.headers);
-  if (form === null) return text(406, 'Answers are text/plain, application/json or application/xml.');
+export async function handleBulkDelete(request: SwiftRequest, context: core.RequestContext): Promise<HttpResponse> {
+  core.enforce(context, 'administer');
+  const form = formOf(request);
+  if (form === null) return NOT_ACCEPTABLE;
   const outcome: Outcome = { removed: 0, missing: 0, errors: [] };
   let count = 0;
   let batch: string[] = [];
-  for await (const line of linesOf(request.body)) {
+  for await (const line of linesOf(core.whileAuthorized(context, request.body))) {
     if (++count > MAX_REMOVED)
       return text(413, `One request removes up to ${MAX_REMOVED} objects; the first of these are gone.`);
     batch.push(line);
-    if (batch.length < REMOVED_AT_ONCE) continue;
-    await remove(batch, account, objects, outcome);
+    if (batch.length < core.REMOVED_AT_ONCE) continue;
+    await remove(batch, context, outcome);
     batch = [];
   }
-  await remove(batch, account, objects, outcome);
+  await remove(batch, context, outcome);
   return { status: 200, headers: { 'content-type': FORMS[form] }, body: formatted(outcome, form) };
 }
 
-async function remove(
-  lines: readonly string[],
-  account: string,
-  objects: ObjectCalls,
-  outcome: Outcome,
-): Promise<void> {
-  const named: { readonly line: string; readonly doomed: Doomed }[] = [];
+async function remove(lines: readonly string[], context: core.RequestContext, outcome: Outcome): Promise<void> {
+  const named: { readonly line: string; readonly doomed: core.Doomed }[] = [];
   for (const line of lines) {
     const doomed = parseTarget(line);
     const shown = Buffer.from(line, 'latin1').toString();
     if (doomed === null) outcome.errors.push([shown, '412 Precondition Failed']);
     else named.push({ line: shown, doomed });
   }
-  const answers = await objects.removeAll({ account, doomed: named.map(({ doomed }) => doomed) });
-  for (const [place, answer] of answers.entries()) {
-    const { status } = answer === null ? { status: 204 } : refused(answer.refused);
-    if (status === 204) outcome.removed++;
-    else if (status === 404) outcome.missing++;
-    else outcome.errors.push([named[place]!.line, `${status} Conflict`]);
+  const targets = named.map(({ doomed }) => doomed);
+  for (const [index, result] of (await core.deleteMany(context, targets)).entries()) {
+    if (result === null) outcome.removed++;
+    else if (result.refused === 'not-empty') outcome.errors.push([named[index]!.line, '409 Conflict']);
+    else outcome.missing++;
   }
 }
 
 /** Returns null for a line that cannot be decoded. Only a line without an object name refers to the container. */
-function parseTarget(line: string): Doomed | null {
+function parseTarget(line: string): core.Doomed | null {
   const [container, name = ''] = split(line.replace(/^\//, ''), '/').map((part) => decoded(part ?? ''));
   return container && name !== null ? { container, name: name || null } : null;
 }
 
 /** Each character of a line is one byte, as `decoded` expects. */
-async function* linesOf(body: SwiftRequest['body']): AsyncGenerator<string> {
+async function* linesOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
   let rest = '';
-  for await (const piece of body ?? []) {
+  for await (const piece of body) {
     const lines = (rest + Buffer.from(piece).toString('latin1')).split('\n');
     rest = lines.pop() ?? '';
     if (rest.length > MAX_LINE_BYTES)

@@ -3,50 +3,27 @@
  */
 import { createHash, randomBytes } from 'node:crypto';
 import parseRanges from 'range-parser';
-import type { VolumeId } from '../../base/index.ts';
-import { type Headers, judge, type ListedObject } from '../../objects/index.ts';
-import { conditionsOf, one, type SwiftRequest } from '../object-http/exchange.ts';
+import { judge, type StoredObject } from '../../objects/index.ts';
+import { conditionsOf, type HttpRequest, type HttpResponse, one } from '../object-http/exchange.ts';
+import { timestamp } from './responses.ts';
 
 /** More are refused: each costs a header of its own, however few bytes it asks for. */
 const MAX_RANGES = 50;
 
-export interface StoredObject extends ListedObject {
-  /**
-   * Its ETag is the MD5 of its bytes. Clients compare that, unless they are told that the object is a large one, made
-   * of segments.
-   */
-  readonly hasSum: boolean;
-  /** Of a snapshot, which a copy need not read. */
-  readonly snapshotId?: VolumeId;
-  /** Given back as they are. */
-  readonly headers?: Headers;
-  /**
-   * The bytes from `start` up to `end`, which is not among them, in pieces. One is good until the next is asked for.
-   * Rejects where some cannot be had.
-   */
-  read(start: number, end: number): AsyncIterable<Uint8Array>;
-}
-
-export interface Contents {
-  readonly status: number;
-  readonly headers: Readonly<Record<string, string | number>>;
-  /** Missing where the status says it all. */
-  readonly body?: AsyncIterable<Uint8Array>;
-}
-
 const NO_SEGMENTS = Buffer.from('[]');
 
-export function contentsOf(stored: StoredObject, asked: SwiftRequest['headers'], query: URLSearchParams): Contents {
+export function downloadResponse(stored: StoredObject, asked: HttpRequest['headers'], query: URLSearchParams) {
   const object = !stored.hasSum && query.get('multipart-manifest') === 'get' ? manifestOf(stored) : stored;
-  const { bytes, contentType, etag, hasSum, modifiedAtMs } = object;
+  const { bytes, contentType, etag, hasSum, modifiedAtMs, metadata } = object;
   const headers = {
-    ...object.headers,
+    ...(metadata && { ...metadata.headers, 'x-timestamp': timestamp(modifiedAtMs) }),
+    ...(metadata?.deleteAt && { 'x-delete-at': String(metadata.deleteAt) }),
     'accept-ranges': 'bytes',
     'content-type': contentType,
     // Clients of Swift compare a sum as it stands, and expect quotes around anything else.
     etag: hasSum ? etag : `"${etag}"`,
     'last-modified': new Date(modifiedAtMs).toUTCString(),
-    ...(!hasSum && { 'x-static-large-object': 'True' }),
+    ...(!stored.hasSum && { 'x-static-large-object': 'True' }),
   };
   const verdict = judge(conditionsOf(asked), object);
   if (verdict !== 'met') return { status: verdict === 'unmet' ? 412 : 304, headers };
@@ -69,8 +46,8 @@ export function contentsOf(stored: StoredObject, asked: SwiftRequest['headers'],
  * that they must delete with it. It has none. The manifest must carry `X-Static-Large-Object` too, or `swift download
  * --skip-identical` saves it as the object's content.
  */
-function manifestOf({ name, modifiedAtMs, headers }: StoredObject): StoredObject {
-  const { 'content-encoding': _, ...metadata } = headers ?? {};
+function manifestOf({ name, modifiedAtMs, metadata }: StoredObject): StoredObject {
+  const { 'content-encoding': _, ...headers } = metadata?.headers ?? {};
   return {
     name,
     modifiedAtMs,
@@ -78,7 +55,7 @@ function manifestOf({ name, modifiedAtMs, headers }: StoredObject): StoredObject
     contentType: 'application/json; charset=utf-8',
     etag: createHash('md5').update(NO_SEGMENTS).digest('hex'),
     hasSum: true,
-    headers: { ...metadata, 'x-static-large-object': 'True' },
+    ...(metadata && { metadata: { ...metadata, headers } }),
     async *read(start, end) {
       yield NO_SEGMENTS.subarray(start, end);
     },
@@ -98,7 +75,7 @@ function isUnchanged({ etag, modifiedAtMs }: StoredObject, validator: string | u
   );
 }
 
-export interface ByteRange {
+interface ByteRange {
   readonly start: number;
   /** Not among them. */
   readonly end: number;
@@ -127,8 +104,8 @@ function contentRange({ start, end }: ByteRange, bytes: number): string {
 function inParts(
   object: StoredObject,
   ranges: readonly ByteRange[],
-  headers: Contents['headers'],
-): Omit<Contents, 'status'> {
+  headers: HttpResponse['headers'],
+): Omit<HttpResponse, 'status'> {
   const boundary = randomBytes(16).toString('hex');
   const heads = ranges.map((range) =>
     Buffer.from(

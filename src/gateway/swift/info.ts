@@ -1,11 +1,10 @@
 /** What `/info` tells: clients and tests of Swift go by it. */
-import { HEADER_LIMITS } from '../../objects/index.ts';
+import { HEADER_LIMITS, MAX_CONTAINER_BYTES, MAX_NAME_BYTES, MAX_OBJECT_BYTES } from '../../objects/index.ts';
 import { MAX_REMOVED } from './bulk.ts';
-import { MAX_CONTAINER_BYTES, POLICY } from './containers.ts';
+import { POLICY } from './containers.ts';
 import { MAX_LISTED } from './listing.ts';
 import { MAX_HEADER_BYTES } from './metadata.ts';
 import { DIGESTS, SIGNED_METHODS } from './temporary-urls.ts';
-import { MAX_NAME_BYTES, MAX_OBJECT_BYTES } from './uploads.ts';
 
 export function infoOf(version: string): object {
   return {

@@ -1,8 +1,8 @@
 /** Lists of containers and objects, as clients ask for them and in the three forms that Swift has. */
-import { toText } from '../../mapper/index.ts';
 import type { ListedContainer, ListedObject, ListQuery, Subdirectory } from '../../objects/index.ts';
-import { isTrue, one, type SwiftRequest, split } from '../object-http/exchange.ts';
+import { type HttpResponse, one, split, text } from '../object-http/exchange.ts';
 import { element, escaped, type Fields } from '../object-http/xml.ts';
+import { isTrue, type SwiftRequest } from './parsing.ts';
 
 export type ListForm = 'json' | 'xml' | 'plain';
 
@@ -22,8 +22,25 @@ const MEDIA_TYPES: readonly (readonly [type: string, form: ListForm])[] = [
   ['text/xml', 'xml'],
 ];
 
+export const NOT_ACCEPTABLE = text(406, 'Accept must allow text/plain, application/json or application/xml.');
+
+export async function listResponse<Row>(
+  request: SwiftRequest,
+  headers: HttpResponse['headers'],
+  list: (query: ListQuery) => Promise<Row[]>,
+  format: (rows: readonly Row[], form: ListForm) => string,
+): Promise<HttpResponse> {
+  const [form, query] = [formOf(request), listQueryOf(request.query)];
+  if (form === null) return NOT_ACCEPTABLE;
+  if (query.limit > MAX_LISTED) return text(412, `The limit must not exceed ${MAX_LISTED}.`);
+  const rows = await list(query);
+  // An empty listing has no content as plain text, but is still a document in JSON and XML.
+  const status = rows.length === 0 && form === 'plain' ? 204 : 200;
+  return { status, headers: { ...headers, 'content-type': FORMS[form] }, body: format(rows, form) };
+}
+
 /** Null where the client takes none of them. */
-export function formOf(query: URLSearchParams, headers: SwiftRequest['headers']): ListForm | null {
+export function formOf({ query, headers }: SwiftRequest): ListForm | null {
   const [format, accept] = [query.get('format')?.toLowerCase(), one(headers, 'accept')];
   if (format) return format === 'json' || format === 'xml' ? format : 'plain';
   return accept ? negotiate(accept) : 'plain';
@@ -52,10 +69,10 @@ function negotiate(accept: string): ListForm | null {
   );
 }
 
-/** Null for a limit that is too high. What is no number means none, as with Swift. */
-export function listQueryOf(query: URLSearchParams): ListQuery | null {
+/** As in Swift, a limit that is not a number is ignored. */
+function listQueryOf(query: URLSearchParams): ListQuery {
   const limit = query.get('limit') ?? '';
-  const asked = {
+  return {
     limit: /^\d+$/.test(limit) ? Number(limit) : MAX_LISTED,
     prefix: query.get('prefix') ?? '',
     delimiter: query.get('delimiter') ?? '',
@@ -63,8 +80,10 @@ export function listQueryOf(query: URLSearchParams): ListQuery | null {
     endMarker: query.get('end_marker') ?? '',
     reverse: isTrue(query.get('reverse')),
   };
-  return asked.limit > MAX_LISTED ? null : asked;
 }
+
+/** Each character of a stored header is one byte. Listings decode those bytes as UTF-8. */
+const toText = (bytes: string) => (/[\x80-\xff]/.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes);
 
 export function formatContainers(
   account: string,

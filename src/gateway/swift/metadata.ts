@@ -1,7 +1,7 @@
 /** Which headers of a request are kept with an account, a container or an object, and given back with it. */
 import { ArchipelagoError } from '../../base/index.ts';
-import { accessList, type Headers, headersProblem } from '../../objects/index.ts';
-import { one, type SwiftRequest } from '../object-http/exchange.ts';
+import { type Headers, headersProblem, normalizeAcl } from '../../objects/index.ts';
+import { type HttpRequest, one } from '../object-http/exchange.ts';
 
 /** A header with more is refused; the parser has a limit for all together. */
 export const MAX_HEADER_BYTES = 8192;
@@ -15,13 +15,11 @@ const OF_OBJECTS = [
   'x-robots-tag',
 ];
 const OF_CONTAINERS = ['x-container-read', 'x-container-write'];
-/** Whoever has them may do what the owner does. */
-const SECRET = /^x-container-(read|write)$|-meta-temp-url-key(-2)?$/;
 
-export type Level = 'account' | 'container' | 'object';
+type Level = 'account' | 'container' | 'object';
 
 /** What a request sets; an empty value takes a header away. */
-export function keptHeaders(level: Level, headers: SwiftRequest['headers']): Headers {
+export function parseMetadata(level: Level, headers: HttpRequest['headers']): Headers {
   const kept: Record<string, string> = {};
   for (const name of Object.keys(headers)) {
     const value = one(headers, name) ?? '';
@@ -41,21 +39,17 @@ function isKept(level: Level, name: string): boolean {
 }
 
 function access(name: string, value: string): string {
-  const list = accessList(value, name === 'x-container-read');
+  const list = normalizeAcl(value, name === 'x-container-read');
   if (list === null)
     throw wrong(`${name} is a list of ACCOUNT or ACCOUNT:USER; for reading also .r:HOST, .r:* and .rlistings.`);
   return list;
-}
-
-export function withoutSecrets(headers: Headers): Headers {
-  return Object.fromEntries(Object.entries(headers).filter(([name]) => !SECRET.test(name)));
 }
 
 /** The largest that ten digits say, in the year 2286. */
 const LAST_SECOND = 9_999_999_999;
 
 /** When an object is to delete itself, in seconds; null: never. */
-export function deletionOf(headers: SwiftRequest['headers'], wallMs: number): number | null {
+export function parseExpiry(headers: HttpRequest['headers'], wallMs: number): number | null {
   const now = wallMs / 1000;
   const [after, at] = [one(headers, 'x-delete-after'), one(headers, 'x-delete-at')];
   if (after !== undefined && !/^\d+$/.test(after)) throw wrong('Non-integer X-Delete-After');

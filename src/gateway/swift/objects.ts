@@ -1,66 +1,94 @@
 /** Requests for an object. */
-import type { ObjectData, ObjectRecord, Place } from '../../objects/index.ts';
-import { type Answer, conditionsOf, notAllowed, nothing, one, refused, text } from '../object-http/exchange.ts';
-import { answerCopy, type Elsewhere } from './copies.ts';
-import { contentsOf, type StoredObject } from './downloads.ts';
-import { deletionOf, keptHeaders } from './metadata.ts';
-import type { Visit } from './swift.ts';
-import { answerUpload, type ObjectStore } from './uploads.ts';
+import { extname } from 'node:path/posix';
+import mime from 'mime';
+import * as core from '../../objects/index.ts';
+import { conditionsOf, decoded, type HttpResponse, one, text } from '../object-http/exchange.ts';
+import { downloadResponse, rangesOf } from './downloads.ts';
+import { parseExpiry, parseMetadata } from './metadata.ts';
+import { ACCOUNT_PREFIX, isReading, isTrue, parseObjectPath, type SwiftRequest } from './parsing.ts';
+import { empty, notAllowed } from './responses.ts';
 
-const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY'];
-export async function answerObject(
-  visit: Visit,
-  place: Place,
-  store: ObjectStore,
-  elsewhere: Elsewhere,
-): Promise<Answer> {
-  const { request, query, found, wallMs } = visit;
-  const { method, headers } = request;
-  if (method === 'COPY' || (method === 'PUT' && one(headers, 'x-copy-from') !== undefined))
-    return answerCopy(visit, place, store, elsewhere);
-  if (method === 'PUT') return answerUpload(visit, place, store);
-  if (!METHODS.includes(method)) return notAllowed(METHODS, 'An object does not know this method.');
-  const deleteAt = method === 'DELETE' ? one(headers, 'x-if-delete-at') : undefined;
-  if (deleteAt !== undefined && !/^\d+$/.test(deleteAt)) return text(400, 'X-If-Delete-At is a number of seconds.');
-  if (found.object === null) return refused(found.container === null ? 'no-container' : 'no-object');
-  if (method === 'GET' || method === 'HEAD')
-    return contentsOf(storedObject(found.object, place.name, store.data), headers, query);
-  const { upload } = found.object;
+/** A body of this size is in flight before the server could refuse it. */
+const SMALL_UPLOAD_BYTES = 64 << 10;
+
+export async function handleObject(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+  const { method, headers, query } = request;
+  if (isReading(method)) return downloadResponse(await core.getObject(context), headers, query);
+  if (method === 'COPY' || (method === 'PUT' && headers['x-copy-from'] !== undefined)) return copy(request, context);
+  if (method === 'PUT') return upload(request, context);
   if (method === 'POST') {
-    const changes = {
-      headers: keptHeaders('object', headers),
-      contentType: one(headers, 'content-type') || null,
-      deleteAt: deletionOf(headers, wallMs),
-    };
-    const changed = await store.objects.changeObject({
-      ...place,
-      upload,
-      ...changes,
+    await core.updateObject(context, () => ({
+      ...changeOf(headers, context.wallMs),
       conditions: conditionsOf(headers),
-    });
-    return 'refused' in changed ? refused(changed.refused) : nothing(202);
+    }));
+    return empty(202);
   }
-  const conditions = { ...conditionsOf(headers), ...(deleteAt !== undefined && { deleteAt: Number(deleteAt) }) };
-  const problem = await store.objects.remove({ ...place, upload, conditions });
-  return problem === null ? nothing(204) : refused(problem.refused);
+  if (method !== 'DELETE') return notAllowed(['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY']);
+  const deleteAt = one(headers, 'x-if-delete-at');
+  if (deleteAt !== undefined && !/^\d+$/.test(deleteAt))
+    return text(400, 'X-If-Delete-At must be a number of seconds.');
+  await core.deleteObject(context, { ...conditionsOf(headers), ...(deleteAt && { deleteAt: Number(deleteAt) }) });
+  return empty(204);
 }
 
-export function storedObject(record: ObjectRecord, name: string, data: ObjectData): StoredObject {
-  const { size, etag, contentType, modifiedAtMs, deleteAt, snapshot } = record;
-  const headers = {
-    ...record.headers,
-    'x-timestamp': (modifiedAtMs / 1000).toFixed(5),
-    ...(deleteAt !== null && { 'x-delete-at': String(deleteAt) }),
-  };
-  return {
-    name,
-    bytes: size,
-    etag,
-    contentType,
-    modifiedAtMs,
-    hasSum: snapshot === null,
-    ...(snapshot !== null && { snapshotId: snapshot.id }),
-    headers,
-    read: (start, end) => data.read(record, start, end),
-  };
+/** An upload with an `ETag` does not count, because a missing container must be reported before a mismatch. */
+export function isSmallUpload({ method, headers }: SwiftRequest): boolean {
+  if (method !== 'PUT' || ['expect', 'etag', 'x-copy-from'].some((name) => headers[name] !== undefined)) return false;
+  return Number(one(headers, 'content-length') ?? Number.NaN) <= SMALL_UPLOAD_BYTES;
+}
+
+async function upload({ headers, body }: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+  const change = changeOf(headers, context.wallMs);
+  const declaredType = isTrue(one(headers, 'x-detect-content-type')) ? null : change.contentType;
+  const [encoding, length] = [one(headers, 'transfer-encoding')?.toLowerCase(), one(headers, 'content-length')];
+  if (encoding !== undefined && encoding !== 'chunked')
+    return text(501, 'Only chunked transfer encoding is supported.');
+  if ((encoding ?? length) === undefined) return text(411, 'Content-Length or chunked transfer encoding is required.');
+  const committed = await core.putObject(context, {
+    ...change,
+    contentType: declaredType ?? mime.getType(extname(context.resource.name)) ?? 'application/octet-stream',
+    conditions: conditionsOf(headers),
+    body,
+    length: encoding === undefined ? Number(length) : null,
+    md5: one(headers, 'etag')?.replaceAll('"', '').toLowerCase(),
+  });
+  return created(committed);
+}
+
+/** `COPY` with `Destination` and `PUT` with `X-Copy-From` describe the same copy from either end. */
+async function copy({ method, headers }: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
+  if (Number(one(headers, 'content-length') ?? 0) > 0) return text(400, 'A copy request must not have a body.');
+  const header = method === 'COPY' ? 'destination' : 'x-copy-from';
+  const [path, prefixed] = [parseObjectPath(one(headers, header) ?? ''), one(headers, `${header}-account`)];
+  const account = prefixed === undefined ? context.resource.account : decoded(prefixed)?.replace(ACCOUNT_PREFIX, '');
+  if (path === null || !account) return text(412, `The header ${header} must have the form CONTAINER/OBJECT.`);
+  const other = { account, ...path };
+  const [from, to] = method === 'COPY' ? [context.resource, other] : [other, context.resource];
+  const { source, ...committed } = await core.copyObject(context, { from, to }, ({ bytes }, wallMs) => {
+    // `If-None-Match: *` applies to the target, and all other conditions to the source.
+    const { noneMatch, ...others } = conditionsOf(headers);
+    const isCreateOnly = noneMatch?.includes('*') === true;
+    const ranges = rangesOf(bytes, one(headers, 'range')) ?? [{ start: 0, end: bytes }];
+    return {
+      conditions: isCreateOnly ? { noneMatch: ['*'] } : {},
+      fromConditions: noneMatch === undefined || isCreateOnly ? others : { ...others, noneMatch },
+      ...changeOf(headers, wallMs),
+      isFresh: isTrue(one(headers, 'x-fresh-metadata')),
+      range: ranges.length === 1 ? ranges[0]! : null,
+    };
+  });
+  return created(committed, {
+    'x-copied-from': encodeURI(`${from.container}/${from.name}`),
+    'x-copied-from-account': encodeURI(`${ACCOUNT_PREFIX}${from.account}`),
+    'x-copied-from-last-modified': new Date(source.modifiedAtMs).toUTCString(),
+  });
+}
+
+function changeOf(headers: SwiftRequest['headers'], wallMs: number) {
+  const contentType = one(headers, 'content-type') || null;
+  return { headers: parseMetadata('object', headers), contentType, deleteAt: parseExpiry(headers, wallMs) };
+}
+
+function created({ etag, modifiedAtMs }: core.Committed, headers: HttpResponse['headers'] = {}): HttpResponse {
+  return empty(201, { etag, 'last-modified': new Date(modifiedAtMs).toUTCString(), ...headers });
 }

@@ -4,50 +4,31 @@
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { BlockList } from 'node:net';
-import type { Found, Headers, Pass } from '../../objects/index.ts';
-import { ACCOUNT_PREFIX, type Address, type Answer, type SwiftRequest } from '../object-http/exchange.ts';
+import type { Resource } from '../../objects/index.ts';
+import type { HttpResponse } from '../object-http/exchange.ts';
+import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
 
 export const DIGESTS = ['sha256', 'sha512'] as const;
 export const SIGNED_METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
 /** Whoever may do one of these may look too. */
 const LOOKING = ['HEAD', 'GET', 'POST', 'PUT'];
 
-export function isSigned(query: URLSearchParams): boolean {
-  return query.has('temp_url_sig') || query.has('temp_url_expires');
-}
-
-/** Null for one that is over, or was signed for something else. */
-export function passOf(
-  request: SwiftRequest,
-  address: Address,
-  query: URLSearchParams,
-  found: Found,
-  wallMs: number,
-): Pass | null {
-  const { account, container, object } = address;
-  const [signed, prefix, range] = ['temp_url_sig', 'temp_url_prefix', 'temp_url_ip_range'].map((name) =>
-    query.get(name),
-  );
+/** Returns the test that the core applies to each stored key, or null if the request has no temporary URL. */
+export function signatureTest(request: SwiftRequest, { account, container, name }: Resource) {
+  const { query } = request;
+  if (!query.has('temp_url_sig') && !query.has('temp_url_expires')) return null;
+  const [signed, prefix, range] = ['sig', 'prefix', 'ip_range'].map((parameter) => query.get(`temp_url_${parameter}`));
   const expires = expiryOf(query);
-  if (
-    container === null ||
-    object === null ||
-    !signed ||
-    expires * 1000 < wallMs ||
-    !SIGNED_METHODS.includes(request.method)
-  )
-    return null;
-  if (prefix != null && !object.startsWith(prefix)) return null;
-  if (range != null && !isWithin(request.address, range)) return null;
-  const path = `/v1/${ACCOUNT_PREFIX}${account}/${container}/${prefix ?? object}`;
+  if (container === null || name === null || !signed || !SIGNED_METHODS.includes(request.method)) return () => false;
+  if (!name.startsWith(prefix ?? '') || (range != null && !isWithin(request.address, range))) return () => false;
+  const path = `/v1/${ACCOUNT_PREFIX}${account}/${container}/${prefix ?? name}`;
   const methods = request.method === 'HEAD' ? LOOKING : [request.method];
   const texts = methods.map(
     (method) =>
       `${range == null ? '' : `ip=${range}\n`}${method}\n${expires}\n${prefix == null ? '' : 'prefix:'}${path}`,
   );
-  const isRight = (key: string) => texts.some((text) => isSignature(signed, key, text));
-  if (keysOf(found.account?.headers, 'account').some(isRight)) return { account, container: null };
-  return keysOf(found.container?.headers, 'container').some(isRight) ? { account, container } : null;
+  return (key: string, wallMs: number) =>
+    expires * 1000 >= wallMs && texts.some((text) => isSignature(signed, key, text));
 }
 
 /** In seconds, as a number or a date; 0 for what is neither. */
@@ -55,12 +36,6 @@ function expiryOf(query: URLSearchParams): number {
   const given = query.get('temp_url_expires') ?? '';
   if (/^\d{1,12}$/.test(given)) return Number(given);
   return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(given) ? Date.parse(given) / 1000 || 0 : 0;
-}
-
-function keysOf(headers: Headers | undefined, level: string): string[] {
-  return ['', '-2']
-    .map((suffix) => headers?.[`x-${level}-meta-temp-url-key${suffix}`] ?? '')
-    .filter((key) => key !== '');
 }
 
 /** In hex, whose length says which digest it is, or as `DIGEST:BASE64`. */
@@ -95,12 +70,16 @@ function isWithin(address: string | undefined, range: string): boolean {
  * Who has no more than an address sees nothing of the object's own metadata, and keeps what he gets as a file unless
  * the address says otherwise.
  */
-export function signedAnswer(answer: Answer, method: string, query: URLSearchParams, object: string): Answer {
+export function temporaryUrlResponse(
+  answer: HttpResponse,
+  { method, query }: SwiftRequest,
+  object: string,
+): HttpResponse {
   const shown = Object.entries(answer.headers).filter(
     ([name]) => !name.startsWith('x-object-meta-') || name.startsWith('x-object-meta-public-'),
   );
   const headers = Object.fromEntries(shown);
-  if (!['GET', 'HEAD'].includes(method) || answer.status >= 300) return { ...answer, headers };
+  if (!isReading(method) || answer.status >= 300) return { ...answer, headers };
   const disposition = dispositionOf(query, object, headers['content-disposition']);
   return {
     ...answer,

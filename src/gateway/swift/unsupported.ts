@@ -3,7 +3,9 @@
  * each is an ordinary request with another effect: a hashmap would replace the object that it describes. They are
  * therefore refused, never ignored.
  */
-import { type Address, type Answer, isTrue, one, type SwiftRequest, text } from '../object-http/exchange.ts';
+import type { Resource } from '../../objects/index.ts';
+import { type HttpResponse, one, text } from '../object-http/exchange.ts';
+import { isReading, isTrue, type SwiftRequest } from './parsing.ts';
 
 const WRITING = ['PUT', 'POST', 'COPY'];
 
@@ -33,25 +35,25 @@ const HEADERS = new Map([
 type Unsupported = readonly [cause: string, feature: string];
 
 /** Returns null for a request that the server implements. */
-export function refuseUnsupported(request: SwiftRequest, query: URLSearchParams, address: Address): Answer | null {
-  const found = inQuery(request, query, address) ?? inHeaders(request) ?? inBody(request, query, address);
+export function refuseUnsupported(request: SwiftRequest, resource: Resource): HttpResponse | null {
+  const found = inQuery(request, resource) ?? inHeaders(request) ?? inBody(request, resource);
   return found === null ? null : text(400, `${found[0]}: this server does not support ${found[1]}.`);
 }
 
-function inQuery({ method, headers }: SwiftRequest, query: URLSearchParams, { object }: Address): Unsupported | null {
+function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): Unsupported | null {
   if (query.size === 0) return null;
   if (query.has('extract-archive')) return ['?extract-archive', 'unpacking archives'];
   if (query.has('until')) return ['?until', VERSIONS];
-  const isReading = method === 'GET' || method === 'HEAD';
-  if (query.get('delimiter') && !isReading) return ['?delimiter', 'recursive copies and deletions'];
-  if (object === null) return null;
+  if (query.get('delimiter') && !isReading(method)) return ['?delimiter', 'recursive copies and deletions'];
+  if (name === null) return null;
   if (query.has('hashmap')) return ['?hashmap', 'hashmaps'];
-  if (query.has('update') && !isReading) return ['?update', 'merging object metadata (send all of it)'];
+  if (query.has('update') && !isReading(method)) return ['?update', 'merging object metadata (send all of it)'];
   if (query.get('multipart-manifest') === 'put') return ['?multipart-manifest=put', SEGMENTS];
   // In Swift, `null` is the version of an object in a container without versioning.
   if ((query.get('version-id') || 'null') !== 'null') return ['?version-id', VERSIONS];
   // Web pages add `?version` to the URLs of public objects to bypass caches. A Pithos client sends a token.
-  if (query.has('version') && (!isReading || headers['x-auth-token'] !== undefined)) return ['?version', VERSIONS];
+  if (query.has('version') && (!isReading(method) || headers['x-auth-token'] !== undefined))
+    return ['?version', VERSIONS];
   return null;
 }
 
@@ -70,7 +72,7 @@ function featureOf(header: string): string | undefined {
 }
 
 /** A POST changes only metadata here, so it would acknowledge uploaded data and discard it. */
-function inBody({ method, headers }: SwiftRequest, query: URLSearchParams, { container }: Address): Unsupported | null {
+function inBody({ method, headers, query }: SwiftRequest, { container }: Resource): Unsupported | null {
   if (method !== 'POST' || container === null || query.has('bulk-delete')) return null;
   const hasBody = Number(one(headers, 'content-length')) > 0 || headers['transfer-encoding'] !== undefined;
   const isData = /^(application\/octet-stream|multipart\/form-data)\b/i.test(one(headers, 'content-type') ?? '');

@@ -60,7 +60,7 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     tokenSecret: () => ask('tokenSecret', {}),
   };
   const pageCache = new PageCache();
-  const reader = new SnapshotFiles({ blockStore, pageCache, ask });
+  const virtual = new SnapshotFiles({ blockStore, pageCache, ask });
   const files = new FileRequests(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
   const data = new ObjectData({
     blockStore,
@@ -70,16 +70,10 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     uploadBytes: UPLOAD_BYTES,
   });
   disks.resolve(new DiskLayouts({ blockStore, data, files, clock: systemClock }));
-  const store = { objects: objectCalls(files), data };
-  const swift = new Swift({
-    authentication: new Authentication(users, systemClock),
-    reader,
-    store,
-    clock: systemClock,
-    version,
-  });
+  const authentication = new Authentication(users, systemClock);
+  const handler = new Swift({ authentication, index: objectCalls(files), data, virtual, clock: systemClock }, version);
   const objects = config.objects!;
-  const server = await startObjectServer({ ...objects, swift, log });
+  const server = await startObjectServer({ ...objects, handler, log });
   reload = server.reload;
   log.info({ host: objects.host, port: server.port }, 'serving files');
   return { port: server.port };

@@ -4,10 +4,8 @@
  */
 
 import type { BlockStore } from '../../blocker/index.ts';
-import type { StoredObject } from '../../gateway/swift/downloads.ts';
-import type { ObjectReader } from '../../gateway/swift/files.ts';
 import type { PageCache } from '../../mapper/index.ts';
-import type { Identity } from '../../objects/index.ts';
+import type { Identity, StoredObject, VirtualContainers } from '../../objects/index.ts';
 import { type ListedContainer, type ListedObject, snapshotTag } from '../../objects/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
 import type { Ask } from '../protocol.ts';
@@ -23,7 +21,7 @@ export interface SnapshotFilesOptions {
   readonly ask: Ask<ObjectQuestions>;
 }
 
-export class SnapshotFiles implements ObjectReader {
+export class SnapshotFiles implements VirtualContainers {
   private readonly options: SnapshotFilesOptions;
 
   constructor(options: SnapshotFilesOptions) {

@@ -6,7 +6,7 @@ export interface Conditions {
   readonly match?: readonly string[];
   readonly noneMatch?: readonly string[];
   readonly modifiedSinceMs?: number;
-  /** An HTTP date is a whole second, and includes all of that second. Any other time is compared exactly. */
+  /** An HTTP date is a whole second, and includes all of that second. See also `exactTime`. */
   readonly unmodifiedSinceMs?: number;
   /** When it is to delete itself. */
   readonly deleteAt?: number;
@@ -31,6 +31,9 @@ export function judge(
   if (noneMatch !== undefined) return isNamed(noneMatch) ? 'known' : 'met';
   return modifiedSinceMs !== undefined && modifiedAtMs !== null && modifiedAtMs <= modifiedSinceMs ? 'known' : 'met';
 }
+
+/** Encodes a time for `unmodifiedSinceMs` so that it is compared exactly: with a fraction, it is never an HTTP date. */
+export const exactTime = (ms: number): number => ms + 0.5;
 
 function isModifiedAfter(modifiedAtMs: number, sinceMs: number): boolean {
   return sinceMs % 1000 === 0 ? modifiedAtMs >= sinceMs + 1000 : modifiedAtMs > sinceMs;

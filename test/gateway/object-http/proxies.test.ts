@@ -87,7 +87,7 @@ describe('the server', () => {
       token,
     );
     await send(swift, { method: 'PUT', path: 'demo/box/a', body: '' }, token);
-    const server = await startObjectServer({ ...configOf(keys), swift, log: silentLog });
+    const server = await startObjectServer({ ...configOf(keys), handler: swift, log: silentLog });
     onTestFinished(() => server.close());
     return (path: string, headers: RequestHeaders) =>
       fetch(`http://127.0.0.1:${server.port}${path}`, { method: 'HEAD', headers });

@@ -63,7 +63,7 @@ describe('a failure of the object index', () => {
       host: '127.0.0.1',
       port: 0,
       tls: null,
-      swift: world.swift,
+      handler: world.swift,
       log: { ...silentLog, warn },
     });
     onTestFinished(() => server.close());

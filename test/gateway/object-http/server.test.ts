@@ -17,7 +17,7 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   world = newWorld();
-  server = await startObjectServer({ host: '127.0.0.1', port: 0, tls: null, swift: world.swift, log: silentLog });
+  server = await startObjectServer({ host: '127.0.0.1', port: 0, tls: null, handler: world.swift, log: silentLog });
   await send('PUT /v1/AUTH_demo/box', 'Content-Length: 0').answer(/ 201 /);
 });
 
@@ -74,7 +74,7 @@ describe('where there are too many connections', () => {
       host: '127.0.0.1',
       port: 0,
       tls: null,
-      swift: world.swift,
+      handler: world.swift,
       log: silentLog,
       maxConnections: 3,
     });

@@ -38,7 +38,7 @@ async function stallUploads(target: string): Promise<() => Promise<unknown>> {
   }
   const headers = { ...tokens.demo, 'transfer-encoding': 'chunked' };
   const uploads = [1, 2, 3, 4].map((name) =>
-    world.swift.answer({ method: 'PUT', url: `/v1/AUTH_${target}/box/${name}`, origin: '', headers, body: body() }),
+    world.swift.handle({ method: 'PUT', url: `/v1/AUTH_${target}/box/${name}`, origin: '', headers, body: body() }),
   );
   await settle();
   return () => {
@@ -52,7 +52,7 @@ async function listen(options: Partial<ObjectServerOptions>): Promise<void> {
     host: '127.0.0.1',
     port: 0,
     tls: null,
-    swift: world.swift,
+    handler: world.swift,
     log: silentLog,
     ...options,
   });
@@ -92,7 +92,7 @@ it.each(['demo', 'other'])(
 
 it('one account cannot take all connections', async () => {
   await listen({ maxConnections: 16 });
-  const answer = vi.spyOn(world.swift, 'answer');
+  const answer = vi.spyOn(world.swift, 'handle');
   const slow = Array.from({ length: 14 }, () => beginUpload('demo'));
   await vi.waitUntil(() => answer.mock.calls.length === 14, { timeout: 60_000 });
   expect(await beginUpload('demo').outcome).toBe(503);

@@ -70,7 +70,7 @@ it('the object gateway closes connections without a TLS handshake in favour of o
     host,
     port: 0,
     tls: files,
-    swift: newWorld().swift,
+    handler: newWorld().swift,
     log: silentLog,
     maxConnections: 3,
   });

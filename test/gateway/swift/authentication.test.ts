@@ -27,7 +27,7 @@ beforeEach(async () => {
 });
 
 const request = (method: string, url: string, headers: RequestHeaders) =>
-  swift.answer({ method, url, origin: 'http://files.example', headers });
+  swift.handle({ method, url, origin: 'http://files.example', headers });
 const authenticate = (user: string, key: string) =>
   request('GET', '/auth/v1.0', { 'x-auth-user': user, 'x-auth-key': key });
 const statusWith = async (headers: RequestHeaders, url = '/v1/AUTH_demo') =>

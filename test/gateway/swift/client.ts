@@ -1,5 +1,5 @@
 /** Sends one request to the Swift handler without a socket, and reads the whole response. */
-import type { Answer } from '../../../src/gateway/object-http/exchange.ts';
+import type { HttpResponse } from '../../../src/gateway/object-http/exchange.ts';
 import type { Swift } from '../../../src/gateway/swift/swift.ts';
 
 export type RequestHeaders = Readonly<Record<string, string>>;
@@ -15,7 +15,7 @@ export interface Request {
   readonly address?: string;
 }
 
-export interface Response extends Pick<Answer, 'status' | 'headers'> {
+export interface Response extends Pick<HttpResponse, 'status' | 'headers'> {
   readonly body: Buffer;
   /** Whether the handler began to read the request body. */
   readonly wasBodyRead: boolean;
@@ -37,7 +37,7 @@ export async function send(
     for (let at = 0; bytes !== undefined && at < bytes.byteLength; at += PIECE_BYTES)
       yield bytes.subarray(at, at + PIECE_BYTES);
   }
-  const answer = await swift.answer({
+  const answer = await swift.handle({
     ...request,
     url: `/v1/AUTH_${path}`,
     origin: 'http://files.example',

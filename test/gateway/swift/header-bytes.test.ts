@@ -29,7 +29,7 @@ async function request(method: string, path: string, headers: RequestHeaders = {
 beforeAll(async () => {
   token = await users.add('demo:anna', 'operator');
   const { swift } = newWorld(systemClock, { authentication: users.authentication });
-  server = await startObjectServer({ host: '127.0.0.1', port: 0, tls: null, swift, log: silentLog });
+  server = await startObjectServer({ host: '127.0.0.1', port: 0, tls: null, handler: swift, log: silentLog });
   await request('PUT', '/v1/AUTH_demo/box');
   await request('PUT', '/v1/AUTH_demo/box/%C3%A4', {}, 'content');
 });

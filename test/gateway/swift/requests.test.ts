@@ -35,7 +35,7 @@ describe('a URL', () => {
     ['/v1//box', 412],
     ['/v2/AUTH_demo', 404],
   ])('%s needs no token for its status %i', async (url, status) => {
-    expect((await newWorld().swift.answer({ method: 'GET', url, origin: '', headers: {} })).status).toBe(status);
+    expect((await newWorld().swift.handle({ method: 'GET', url, origin: '', headers: {} })).status).toBe(status);
   });
 });
 

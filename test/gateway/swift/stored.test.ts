@@ -1,7 +1,7 @@
 /** Storing over the Object Storage API, without sockets: each rule that a client can see. */
 import { createHmac } from 'node:crypto';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import type { Answer } from '../../../src/gateway/object-http/exchange.ts';
+import type { HttpResponse } from '../../../src/gateway/object-http/exchange.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { newWorld, signedIn } from './world.ts';
 
@@ -32,14 +32,14 @@ async function ask(
   method: string,
   path: string,
   { user = 'anna', account = 'demo', headers = {}, body }: Asked = {},
-): Promise<Answer> {
+): Promise<HttpResponse> {
   const token = user === null ? {} : { 'x-auth-token': tokens[user]! };
   const content = body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) };
   async function* pieces() {
     for (const character of body ?? '') yield Buffer.from(character);
   }
   const url = path === '' ? `/v1/AUTH_${account}` : `/v1/AUTH_${account}/${path}`;
-  return swift.answer({
+  return swift.handle({
     method,
     url,
     origin: 'http://files.example',
@@ -52,14 +52,14 @@ async function ask(
 const put = (path: string, body: string, headers: Record<string, string> = {}, rest: Asked = {}) =>
   ask('PUT', path, { ...rest, body, headers });
 
-async function textOf({ body = '' }: Answer): Promise<string> {
+async function textOf({ body = '' }: HttpResponse): Promise<string> {
   if (typeof body === 'string') return body;
   const pieces: Uint8Array[] = [];
   for await (const piece of body) pieces.push(Buffer.from(piece));
   return Buffer.concat(pieces).toString();
 }
 const read = async (path: string, asked: Asked = {}) => textOf(await ask('GET', path, asked));
-const status = async (answer: Promise<Answer>) => (await answer).status;
+const status = async (answer: Promise<HttpResponse>) => (await answer).status;
 
 describe('an upload', () => {
   it('comes back as it was, with what the client set', async () => {

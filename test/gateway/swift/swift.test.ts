@@ -1,13 +1,14 @@
 /** The Object Storage API without sockets: who may read what, and in which part. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
-import type { Answer } from '../../../src/gateway/object-http/exchange.ts';
-import type { StoredObject } from '../../../src/gateway/swift/downloads.ts';
-import { Swift } from '../../../src/gateway/swift/swift.ts';
+import type { HttpResponse } from '../../../src/gateway/object-http/exchange.ts';
+import type { Swift } from '../../../src/gateway/swift/swift.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { Authentication, type KnownUser } from '../../../src/objects/auth/authentication.ts';
 import { hashKey, isKey, newKey } from '../../../src/objects/auth/keys.ts';
 import { readToken, signToken } from '../../../src/objects/auth/tokens.ts';
+import type { StoredObject } from '../../../src/objects/index.ts';
+import { newWorld } from './world.ts';
 
 const SECRET = 'ab'.repeat(32);
 const CONTENT = Buffer.from('0123456789abcdefghij');
@@ -51,17 +52,11 @@ beforeAll(async () => {
     object: async (_account: string, container: string, name: string) =>
       (container === 'box' && files.find((file) => file.name === name)) || null,
   };
-  swift = new Swift({
-    authentication: new Authentication(directory, systemClock),
-    reader,
-    store: null,
-    clock: systemClock,
-    version: '1.2.3',
-  });
+  ({ swift } = newWorld(systemClock, { authentication: new Authentication(directory, systemClock), reader }));
 });
 
 const ask = (method: string, url: string, headers: Record<string, string> = {}) =>
-  swift.answer({ method, url, origin: 'http://files.example:8080', headers });
+  swift.handle({ method, url, origin: 'http://files.example:8080', headers });
 
 async function signedIn(user: string): Promise<Record<string, string>> {
   const { status, headers } = await ask('GET', '/auth/v1.0', {
@@ -72,7 +67,7 @@ async function signedIn(user: string): Promise<Record<string, string>> {
   return { 'x-auth-token': String(headers['x-auth-token']) };
 }
 
-async function textOf({ body = '' }: Answer): Promise<string> {
+async function textOf({ body = '' }: HttpResponse): Promise<string> {
   if (typeof body === 'string') return body;
   const pieces: Uint8Array[] = [];
   for await (const piece of body) pieces.push(piece);

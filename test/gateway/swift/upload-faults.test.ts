@@ -128,7 +128,7 @@ async function newGateway() {
     }
     const headers = { ...token, 'transfer-encoding': 'chunked' };
     const probes = Array.from({ length: BUDGET_BLOCKS + 1 }, () =>
-      swift.answer({ method: 'PUT', url: '/v1/AUTH_demo/box/probe', origin: '', headers, body: stalled() }),
+      swift.handle({ method: 'PUT', url: '/v1/AUTH_demo/box/probe', origin: '', headers, body: stalled() }),
     );
     do await nextTurn();
     while (injector.inFlight > 0);

@@ -5,12 +5,12 @@
 
 import type { Clock, Generation } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
-import type { ObjectReader } from '../../../src/gateway/swift/files.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { Authentication, type KnownUser } from '../../../src/objects/auth/authentication.ts';
 import { hashKey } from '../../../src/objects/auth/keys.ts';
+import type { ObjectCore, VirtualContainers } from '../../../src/objects/index.ts';
 import { type BlockNames, ObjectData, ObjectService, type ObjectServiceOptions } from '../../../src/objects/index.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';
@@ -61,6 +61,7 @@ const reader = {
 };
 
 export interface World {
+  readonly core: ObjectCore;
   readonly swift: Swift;
   readonly table: SortedTable;
   readonly objects: ObjectService;
@@ -70,7 +71,7 @@ export interface World {
 /** The components that a test may replace, to share them between worlds or to inject faults. */
 export interface WorldParts {
   readonly authentication: Authentication;
-  readonly reader: ObjectReader;
+  readonly reader: VirtualContainers;
   readonly table: SortedTable;
   readonly blockStore: NodeStore;
   readonly snapshots: ObjectServiceOptions['snapshots'];
@@ -99,12 +100,12 @@ export function newWorld(clock: Clock = systemClock, parts: Partial<WorldParts> 
     uploadBytes: parts.uploadBytes ?? 64 << 20,
     pageCache: new PageCache(),
   });
-  const swift = new Swift({
+  const core = {
     authentication: parts.authentication ?? authentication,
-    reader: parts.reader ?? reader,
-    store: { objects, data },
+    index: objects,
+    data,
+    virtual: parts.reader ?? reader,
     clock,
-    version: '1.2.3',
-  });
-  return { swift, table, objects, blockStore };
+  };
+  return { core, swift: new Swift(core, '1.2.3'), table, objects, blockStore };
 }

@@ -1,6 +1,7 @@
 /** Who may do what: a table of cases. */
 import { describe, expect, it } from 'vitest';
-import { type Asked, accessList, mayDo, type Verdict } from '../../../src/objects/auth/authorize.ts';
+import { normalizeAcl } from '../../../src/objects/auth/acl.ts';
+import { type Action, authorize, type Verdict } from '../../../src/objects/auth/authorize.ts';
 
 const user = (account: string, name: string, rest: object = {}) => ({
   account,
@@ -14,7 +15,7 @@ const WHO = {
   carl: user('demo', 'carl', { isMember: true }),
   bob: user('other', 'bob'),
   root: user('ops', 'root', { isOperator: true }),
-  stranger: null,
+  anonymous: null,
 } as const;
 
 /** What is asked for: nothing but the account, `box/`, or an object in it. */
@@ -22,7 +23,7 @@ const WHERE = { account: [null, null], container: ['box', null], object: ['box',
 
 type Row = readonly [
   who: keyof typeof WHO,
-  method: string,
+  action: Action,
   where: keyof typeof WHERE,
   read: string,
   write: string,
@@ -32,82 +33,90 @@ type Row = readonly [
 const ALL = '.r:*,.rlistings';
 const CASES: readonly Row[] = [
   // Users of the account, and of the cluster, whatever a container says.
-  ['anna', 'GET', 'account', '', '', 'owner'],
-  ['anna', 'POST', 'account', '', '', 'owner'],
-  ['anna', 'PUT', 'container', '', '', 'owner'],
-  ['anna', 'DELETE', 'object', 'other', 'other', 'owner'],
-  ['root', 'PUT', 'object', '', '', 'owner'],
-  ['root', 'GET', 'account', '', '', 'owner'],
+  ['anna', 'read', 'account', '', '', 'owner'],
+  ['anna', 'write', 'account', '', '', 'owner'],
+  ['anna', 'write', 'container', '', '', 'owner'],
+  ['anna', 'write', 'object', 'other', 'other', 'owner'],
+  ['root', 'write', 'object', '', '', 'owner'],
+  ['root', 'read', 'account', '', '', 'owner'],
   // All others have nothing but what a container gives.
-  ['bob', 'GET', 'account', ALL, 'other', 'no'],
-  ['bob', 'GET', 'container', '', '', 'no'],
-  ['bob', 'GET', 'object', '', 'other', 'no'],
-  ['bob', 'PUT', 'object', 'other', '', 'no'],
-  ['bob', 'PUT', 'object', ALL, '', 'no'],
-  ['carl', 'GET', 'account', '', '', 'no'],
-  ['carl', 'GET', 'object', '', '', 'no'],
-  ['carl', 'POST', 'container', 'demo', 'demo', 'no'],
-  ['stranger', 'GET', 'account', ALL, '', 'sign in'],
-  ['stranger', 'GET', 'object', '', '', 'sign in'],
-  ['stranger', 'GET', 'object', 'other', '', 'sign in'],
-  ['stranger', 'PUT', 'object', ALL, '*:*', 'sign in'],
+  ['bob', 'read', 'account', ALL, 'other', 'forbidden'],
+  ['bob', 'read', 'container', '', '', 'forbidden'],
+  ['bob', 'read', 'object', '', 'other', 'forbidden'],
+  ['bob', 'write', 'object', 'other', '', 'forbidden'],
+  ['bob', 'write', 'object', ALL, '', 'forbidden'],
+  ['carl', 'read', 'account', '', '', 'forbidden'],
+  ['carl', 'read', 'object', '', '', 'forbidden'],
+  ['carl', 'write', 'container', 'demo', 'demo', 'forbidden'],
+  ['anonymous', 'read', 'account', ALL, '', 'unauthenticated'],
+  ['anonymous', 'read', 'object', '', '', 'unauthenticated'],
+  ['anonymous', 'read', 'object', 'other', '', 'unauthenticated'],
+  ['anonymous', 'write', 'object', ALL, '*:*', 'unauthenticated'],
+  ['anna', 'administer', 'account', '', '', 'owner'],
+  ['bob', 'administer', 'object', 'other', 'other', 'forbidden'],
   // By account, and by user.
-  ['bob', 'GET', 'object', 'other', '', 'yes'],
-  ['bob', 'HEAD', 'container', 'x,other:bob', '', 'yes'],
-  ['bob', 'GET', 'object', 'other:carl', '', 'no'],
-  ['bob', 'GET', 'object', 'othe', '', 'no'],
-  ['bob', 'GET', 'object', '*:bob', '', 'yes'],
-  ['bob', 'GET', 'object', 'other:*', '', 'yes'],
-  ['bob', 'GET', 'object', '*', '', 'no'],
-  ['bob', 'PUT', 'object', '', 'other:bob', 'yes'],
-  ['bob', 'DELETE', 'object', '', '*:*', 'yes'],
-  ['bob', 'PUT', 'container', '', 'other:bob', 'no'],
-  ['bob', 'DELETE', 'container', '', 'other:bob', 'no'],
-  ['carl', 'GET', 'object', 'demo:carl', '', 'yes'],
-  ['carl', 'POST', 'object', '', 'demo', 'yes'],
+  ['bob', 'read', 'object', 'other', '', 'granted'],
+  ['bob', 'read', 'container', 'x,other:bob', '', 'granted'],
+  ['bob', 'read', 'object', 'other:carl', '', 'forbidden'],
+  ['bob', 'read', 'object', 'othe', '', 'forbidden'],
+  ['bob', 'read', 'object', '*:bob', '', 'granted'],
+  ['bob', 'read', 'object', 'other:*', '', 'granted'],
+  ['bob', 'read', 'object', '*', '', 'forbidden'],
+  ['bob', 'write', 'object', '', 'other:bob', 'granted'],
+  ['bob', 'write', 'object', '', '*:*', 'granted'],
+  ['bob', 'write', 'container', '', 'other:bob', 'forbidden'],
+  ['bob', 'write', 'container', '', 'other:bob', 'forbidden'],
+  ['carl', 'read', 'object', 'demo:carl', '', 'granted'],
+  ['carl', 'write', 'object', '', 'demo', 'granted'],
   // Everybody, by the page that the request comes from.
-  ['stranger', 'GET', 'object', '.r:*', '', 'yes'],
-  ['stranger', 'GET', 'container', '.r:*', '', 'sign in'],
-  ['stranger', 'GET', 'container', ALL, '', 'yes'],
-  ['stranger', 'HEAD', 'container', '.rlistings', '', 'sign in'],
-  ['bob', 'GET', 'container', ALL, '', 'yes'],
-  ['stranger', 'GET', 'object', '.r:www.example.org', '', 'yes'],
-  ['stranger', 'GET', 'object', '.r:.example.org', '', 'yes'],
-  ['stranger', 'GET', 'object', '.r:example.org', '', 'sign in'],
-  ['stranger', 'GET', 'object', '.r:*,.r:-www.example.org', '', 'sign in'],
-  ['stranger', 'GET', 'object', '.r:-.example.org,.r:*', '', 'yes'],
+  ['anonymous', 'read', 'object', '.r:*', '', 'granted'],
+  ['anonymous', 'read', 'container', '.r:*', '', 'unauthenticated'],
+  ['anonymous', 'read', 'container', ALL, '', 'granted'],
+  ['anonymous', 'read', 'container', '.rlistings', '', 'unauthenticated'],
+  ['bob', 'read', 'container', ALL, '', 'granted'],
+  ['anonymous', 'read', 'object', '.r:www.example.org', '', 'granted'],
+  ['anonymous', 'read', 'object', '.r:.example.org', '', 'granted'],
+  ['anonymous', 'read', 'object', '.r:example.org', '', 'unauthenticated'],
+  ['anonymous', 'read', 'object', '.r:*,.r:-www.example.org', '', 'unauthenticated'],
+  ['anonymous', 'read', 'object', '.r:-.example.org,.r:*', '', 'granted'],
 ];
 
-const asked = (
-  who: keyof typeof WHO,
-  method: string,
-  where: keyof typeof WHERE,
-  read: string,
-  write: string,
-): Asked => ({
-  method,
+const principal = (who: keyof typeof WHO) => ({
   identity: WHO[who],
-  pass: null,
-  account: 'demo',
-  container: WHERE[where][0],
-  object: WHERE[where][1],
-  headers: { 'x-container-read': read, 'x-container-write': write },
+  temporaryUrl: null,
   referer: 'https://www.example.org/page',
 });
 
-describe('rights', () => {
-  it.each(CASES)('%s %s %s with read=%s write=%s: %s', (who, method, where, read, write, verdict) => {
-    expect(mayDo(asked(who, method, where, read, write))).toBe(verdict);
+const resource = (where: keyof typeof WHERE, read = '', write = '') => ({
+  account: 'demo',
+  container: WHERE[where][0],
+  name: WHERE[where][1],
+  headers: { 'x-container-read': read, 'x-container-write': write },
+  isVirtual: false,
+});
+
+describe('authorize', () => {
+  it.each(CASES)('%s %s %s with read=%s write=%s: %s', (who, action, where, read, write, verdict) => {
+    expect(authorize(principal(who), action, resource(where, read, write))).toBe(verdict);
   });
 
-  it('of a signed address end with its scope', () => {
-    const by = (account: string, container: string | null, where: keyof typeof WHERE) =>
-      mayDo({ ...asked('stranger', 'PUT', where, '', ''), pass: { account, container } });
-    expect(by('demo', null, 'object')).toBe('yes');
-    expect(by('demo', 'box', 'object')).toBe('yes');
-    expect(by('demo', 'other', 'object')).toBe('sign in');
-    expect(by('other', null, 'object')).toBe('sign in');
-    expect(by('demo', null, 'container')).toBe('sign in');
+  it('limits a temporary URL to the objects in its scope', () => {
+    const by = (account: string, container: string | null, where: keyof typeof WHERE, action: Action = 'write') =>
+      authorize({ ...principal('anonymous'), temporaryUrl: { account, container } }, action, resource(where));
+    expect(by('demo', null, 'object')).toBe('granted');
+    expect(by('demo', 'box', 'object')).toBe('granted');
+    expect(by('demo', 'other', 'object')).toBe('unauthenticated');
+    expect(by('other', null, 'object')).toBe('unauthenticated');
+    expect(by('demo', null, 'container')).toBe('unauthenticated');
+    expect(by('demo', null, 'object', 'administer')).toBe('forbidden');
+  });
+
+  it('ignores ACLs and temporary URLs in a virtual container', () => {
+    const virtual = { ...resource('object', `${ALL},other`), isVirtual: true };
+    const temporaryUrl = { account: 'demo', container: null };
+    expect(authorize(principal('bob'), 'read', virtual)).toBe('forbidden');
+    expect(authorize({ ...principal('anonymous'), temporaryUrl }, 'read', virtual)).toBe('unauthenticated');
+    expect(authorize({ ...principal('anna'), temporaryUrl }, 'read', virtual)).toBe('owner');
   });
 });
 
@@ -124,12 +133,12 @@ describe('an access list', () => {
     ['.x:*', null],
     ['.rlisting', null],
   ])('%j is kept as %j', (given, kept) => {
-    expect(accessList(given, true)).toBe(kept);
+    expect(normalizeAcl(given, true)).toBe(kept);
   });
 
   it('lets nobody write by the page that he comes from', () => {
-    expect(accessList('.r:*', false)).toBeNull();
-    expect(accessList('.rlistings', false)).toBeNull();
-    expect(accessList('other:bob', false)).toBe('other:bob');
+    expect(normalizeAcl('.r:*', false)).toBeNull();
+    expect(normalizeAcl('.rlistings', false)).toBeNull();
+    expect(normalizeAcl('other:bob', false)).toBe('other:bob');
   });
 });

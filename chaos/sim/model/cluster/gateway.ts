@@ -88,13 +88,9 @@ export class Gateway {
       uploadBytes: 128 << 20,
     });
     this.disks = new DiskLayouts({ blockStore, data, files: this.ask, clock });
-    this.swift = new Swift({
-      authentication: new Authentication(USERS, clock),
-      reader: new SnapshotFiles({ blockStore, pageCache, ask }),
-      store: { objects: objectCalls(this.ask), data },
-      clock,
-      version: VERSION,
-    });
+    const authentication = new Authentication(USERS, clock);
+    const virtual = new SnapshotFiles({ blockStore, pageCache, ask });
+    this.swift = new Swift({ authentication, index: objectCalls(this.ask), data, virtual, clock }, VERSION);
   }
 
   /** `path` is below the account. A status from 500 on is thrown as the error that caused it. */
@@ -104,7 +100,7 @@ export class Gateway {
     headers: Record<string, string> = {},
     content = new Uint8Array(0),
   ): Promise<SwiftResponse> {
-    const answer = await this.swift.answer({
+    const answer = await this.swift.handle({
       method,
       url: `/v1/AUTH_${ACCOUNT}${path}`,
       origin: 'http://gateway',

@@ -151,7 +151,7 @@ describe('an account whose last user is removed', () => {
         yield Buffer.from('te');
       }
       const [path, credentials] = kind === 'token' ? [REPORT, anna] : [temporaryUrl('PUT', 'account key').path, {}];
-      const upload = cluster.swift.answer({
+      const upload = cluster.swift.handle({
         method: 'PUT',
         url: `/v1/AUTH_${path}`,
         origin: '',

@@ -1,0 +1,23 @@
+/** Swift's syntax for paths and flags. */
+import { decoded, type HttpRequest, split } from '../object-http/exchange.ts';
+
+export const ACCOUNT_PREFIX = 'AUTH_';
+
+export interface SwiftRequest extends HttpRequest {
+  readonly query: URLSearchParams;
+}
+
+export const isReading = (method: string): boolean => method === 'GET' || method === 'HEAD';
+
+export const isTrue = (value: string | null | undefined): boolean => /^(true|1|yes|on|t|y)$/i.test(value ?? '');
+
+/** Decodes a path as Swift does: a `%` that starts no escape is a literal character. */
+export function decodePath(path: string): string | null {
+  return decoded(path.replace(/%(?![0-9a-f]{2})/gi, '%25'));
+}
+
+/** Parses `[/]CONTAINER/OBJECT` from a header. An encoded slash also separates the two. */
+export function parseObjectPath(value: string): { readonly container: string; readonly name: string } | null {
+  const [container = '', name = ''] = split(decodePath(value)?.replace(/^\//, '') ?? '', '/');
+  return container && name ? { container, name } : null;
+}

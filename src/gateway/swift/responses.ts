@@ -1,0 +1,66 @@
+/** Swift's statuses and texts for the results and errors of the object core. */
+import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
+import { MAX_CONTAINER_BYTES, MAX_NAME_BYTES, ObjectError, type ObjectErrorReason } from '../../objects/index.ts';
+import { type HttpResponse, text } from '../object-http/exchange.ts';
+import { ACCOUNT_PREFIX } from './parsing.ts';
+
+type Failure = readonly [status: number, message: string];
+
+const REFUSALS: Readonly<Record<ObjectErrorReason, Failure>> = {
+  'container-name': [400, `A container name must not exceed ${MAX_CONTAINER_BYTES} bytes.`],
+  'object-name': [400, `An object name must not exceed ${MAX_NAME_BYTES} bytes.`],
+  'bad-condition': [400, 'If-None-Match must be * on a write.'],
+  'too-many-headers': [400, 'The metadata would exceed the limits listed at /info.'],
+  unauthenticated: [401, 'Authenticate at /auth/v1.0 and send the token in X-Auth-Token.'],
+  'bad-signature': [401, 'The temporary URL has expired or its signature does not match.'],
+  revoked: [401, 'Access was revoked during the request.'],
+  forbidden: [403, 'Access to this resource is denied.'],
+  'no-container': [404, 'The container does not exist.'],
+  'no-object': [404, 'The object does not exist.'],
+  'read-only': [405, 'This resource is read-only.'],
+  'not-empty': [409, 'The container is not empty.'],
+  unmet: [412, 'A precondition of the request failed.'],
+  'too-large': [413, 'An object must not exceed 5 TiB.'],
+  'bad-range': [416, 'A copy takes a single range, which must be within the source.'],
+  'md5-mismatch': [422, 'The ETag of the request does not match the MD5 of its body.'],
+  closed: [503, 'The upload expired before it was committed. Send it again.'],
+};
+
+const DAMAGED: Failure = [500, 'Stored data is missing or damaged. The log of the node has the cause.'];
+const INTERNAL: Failure = [500, 'The request failed on the server. The log of the node has the cause.'];
+/** An absent object is an `ObjectError`. `not-found` is about a page or block that should exist, and is never 404. */
+const FAILURES: Partial<Record<ErrorCode, Failure>> = {
+  unavailable: [503, 'The cluster is unavailable. Send the request again.'],
+  timeout: [503, 'The cluster did not respond in time. Send the request again.'],
+  'no-space': [507, 'The store has no free space.'],
+  'not-found': DAMAGED,
+  corrupt: DAMAGED,
+};
+
+/** The message of a server error may name paths and hosts, so the client gets a fixed text. */
+export function errorResponse(thrown: unknown): HttpResponse {
+  if (thrown instanceof ObjectError) {
+    const [status, message] = REFUSALS[thrown.reason];
+    if (status === 401) return unauthorized(`${ACCOUNT_PREFIX}${thrown.account}`, message);
+    return status === 405 ? notAllowed(['GET', 'HEAD'], message) : text(status, message);
+  }
+  const error = ArchipelagoError.from(thrown, 'handling the request');
+  // Swift clients match some of these messages exactly.
+  if (error.code === 'invalid-argument') return { ...text(400, ''), body: error.message };
+  return { ...text(...(FAILURES[error.code] ?? INTERNAL)), error };
+}
+
+/** Swift sends a content type even without a body, and clients are tested against that. */
+export function empty(status: number, headers: HttpResponse['headers'] = {}): HttpResponse {
+  return { status, headers: { 'content-type': 'text/html; charset=UTF-8', ...headers }, body: '' };
+}
+
+export function notAllowed(methods: readonly string[], message = 'The method is not allowed here.'): HttpResponse {
+  return text(405, message, { allow: methods.join(', ') });
+}
+
+export function unauthorized(realm: string, message: string): HttpResponse {
+  return text(401, message, { 'www-authenticate': `Swift realm="${encodeURIComponent(realm)}"` });
+}
+
+export const timestamp = (ms: number): string => (ms / 1000).toFixed(5);

@@ -1,0 +1,75 @@
+/** Container ACLs and temporary URL keys. They are stored as metadata, with the names and syntax of Swift's headers. */
+import type { Headers } from '../core/records.ts';
+import type { Identity, KnownUser } from './authentication.ts';
+
+/** The metadata that only owners may read. */
+const SECRET = /^x-container-(read|write)$|-meta-temp-url-key(-2)?$/;
+
+export function withoutSecrets(headers: Headers): Headers {
+  return Object.fromEntries(Object.entries(headers).filter(([name]) => !SECRET.test(name)));
+}
+
+export function temporaryUrlKeys(headers: Headers | undefined, level: 'account' | 'container'): string[] {
+  return ['', '-2'].flatMap((suffix) => headers?.[`x-${level}-meta-temp-url-key${suffix}`] || []);
+}
+
+export const aclOf = (headers: Headers, action: 'read' | 'write') =>
+  (headers[`x-container-${action}`] ?? '').split(',');
+
+/**
+ * Whether a container's read ACL admits a client outside `account`, now or after an account is created. Operators may
+ * read everything, and do not count.
+ */
+export function isReadableByOthers(
+  headers: Headers,
+  account: string,
+  users: readonly Pick<KnownUser, 'account' | 'name' | 'role'>[],
+): boolean {
+  const entries = aclOf(headers, 'read');
+  // Any client can send any referrer. `.r:-*` cancels the referrer rules before it.
+  if (entries.slice(entries.lastIndexOf('.r:-*') + 1).some((entry) => /^\.r:[^-]/.test(entry))) return true;
+  return entries.some((entry) => {
+    const [named = '', name = '*'] = entry.split(':');
+    if (named === '' || named.startsWith('.') || named === account) return false;
+    const matching = users.filter((user) => user.account === named && (name === '*' || user.name === name));
+    return matching.length === 0 || matching.some(({ role }) => role !== 'operator');
+  });
+}
+
+/** An entry is `ACCOUNT`, or `ACCOUNT:USER` where either part may be `*`. */
+export function namesUser(entries: readonly string[], { account, user }: Identity): boolean {
+  return entries.some((entry) => {
+    const [accounts, users = null] = entry.split(':');
+    if (users === null) return accounts === account;
+    return (accounts === '*' || accounts === account) && (users === '*' || users === user);
+  });
+}
+
+/** The last entry that speaks of the page's host decides. */
+export function allowsReferrer(entries: readonly string[], referer: string | undefined): boolean {
+  const host = URL.canParse(referer ?? '') ? new URL(referer ?? '').hostname : '';
+  let allowed = false;
+  for (const entry of entries) {
+    const [, not, pattern = ''] = /^\.r:(-?)(.+)$/.exec(entry) ?? [];
+    if (pattern === '*' || (host !== '' && (pattern === host || (pattern.startsWith('.') && host.endsWith(pattern)))))
+      allowed = not === '';
+  }
+  return allowed;
+}
+
+const REFERRER = /^\.(?:r|ref|referer|referrer)\s*:\s*(-?)\s*\*?(.*)$/;
+
+/** The value as it is kept, without blanks and long forms; null where something in it means nothing. */
+export function normalizeAcl(value: string, isForReading: boolean): string | null {
+  const entries: string[] = [];
+  for (const entry of value.split(',').map((each) => each.trim())) {
+    if (entry === '') continue;
+    const [, not, host] = REFERRER.exec(entry) ?? [];
+    if (host !== undefined) {
+      if (!isForReading || host === '.' || (host === '' && !entry.endsWith('*'))) return null;
+      entries.push(`.r:${not}${host || '*'}`);
+    } else if (entry.startsWith('.') && !(isForReading && entry === '.rlistings')) return null;
+    else entries.push(entry);
+  }
+  return entries.join(',');
+}

@@ -1,0 +1,109 @@
+/** Operations on accounts and containers. In a change of metadata, an empty value removes the entry. */
+import { withoutSecrets } from '../auth/acl.ts';
+import type { Resource } from '../auth/authorize.ts';
+import { type Doomed, LISTED_AT_ONCE, type ListedContainer, type Refused } from '../calls.ts';
+import { type ListQuery, listed, type Subdirectory } from '../core/listing.ts';
+import type { AccountRecord, Headers } from '../core/records.ts';
+import { containersIn, objectsIn } from '../packed-list.ts';
+import { enforce, isVirtual, type ObjectCore, type RequestContext, verdictOf } from './context.ts';
+import { ObjectError, unlessRefused } from './types.ts';
+
+export const MAX_CONTAINER_BYTES = 256;
+const EMPTY_ACCOUNT: AccountRecord = { containers: 0, objects: 0, bytes: 0, headers: {}, createdAtMs: 0 };
+
+export type ContainerContext = RequestContext<Resource & { readonly container: string }>;
+
+/** Returns the account's record and a function that lists its containers. Both include the virtual ones. */
+export async function getAccount(context: RequestContext) {
+  enforce(context, 'read');
+  const { core, principal, resource, found } = context;
+  const { account } = resource;
+  // Empty virtual containers are hidden, because a client could not delete them.
+  const virtual = (await core.virtual.containers(account, principal.identity!)).filter(({ objects }) => objects > 0);
+  const { containers, objects, bytes, headers, createdAtMs } = found.account ?? EMPTY_ACCOUNT;
+  return {
+    containers: containers + virtual.length,
+    objects: virtual.reduce((total, each) => total + each.objects, objects),
+    bytes: virtual.reduce((total, each) => total + each.bytes, bytes),
+    headers: visibleHeaders(context, headers),
+    createdAtMs,
+    async list(query: ListQuery): Promise<(ListedContainer | Subdirectory)[]> {
+      const stored = await inPages(query, (page) => core.index.containers({ account, query: page }).then(containersIn));
+      const more = listed(virtual, query).filter((row) => !stored.some((each) => nameOf(each) === nameOf(row)));
+      const sign = query.reverse ? -1 : 1;
+      return [...stored, ...more]
+        .sort((a, b) => sign * Buffer.compare(Buffer.from(nameOf(a)), Buffer.from(nameOf(b))))
+        .slice(0, query.limit);
+    },
+  };
+}
+
+export async function updateAccount(context: RequestContext, headers: Headers): Promise<void> {
+  enforce(context, 'administer');
+  unlessRefused(await context.core.index.changeAccount({ account: context.resource.account, headers }));
+}
+
+/** Returns the container's counts and a function that lists its objects. A virtual container has no `record`. */
+export async function getContainer(context: ContainerContext) {
+  enforce(context, 'read');
+  const { core, principal, resource, found } = context;
+  const { account, container } = resource;
+  const rows = isVirtual(core, resource) ? await core.virtual.objects(account, container, principal.identity!) : null;
+  if (rows !== null) {
+    const bytes = rows.reduce((total, each) => total + each.bytes, 0);
+    return { objects: rows.length, bytes, record: null, list: async (query: ListQuery) => listed(rows, query) };
+  }
+  if (found.container === null) throw new ObjectError('no-container');
+  const { objects, bytes, headers, ...times } = found.container;
+  const list = (query: ListQuery) =>
+    inPages(query, (page) => core.index.objects({ account, container, query: page }).then(objectsIn));
+  return { objects, bytes, record: { ...times, headers: visibleHeaders(context, headers) }, list };
+}
+
+/** For parsing a path, before the resource is known and can be authorized. The result must not reach the client. */
+export async function hasContainer({ index }: ObjectCore, account: string, container: string): Promise<boolean> {
+  return (await index.look({ account, container, name: null })).container !== null;
+}
+
+export function checkContainerName(container: string): void {
+  if (Buffer.byteLength(container) > MAX_CONTAINER_BYTES) throw new ObjectError('container-name');
+}
+
+export async function putContainer(context: ContainerContext, headers: Headers, mayCreate: boolean) {
+  enforce(context, 'administer');
+  const { account, container } = context.resource;
+  checkContainerName(container);
+  return unlessRefused(await context.core.index.changeContainer({ account, container, headers, mayCreate }));
+}
+
+export async function deleteContainer(context: ContainerContext): Promise<void> {
+  enforce(context, 'administer');
+  const { account, container } = context.resource;
+  unlessRefused(await context.core.index.removeContainer({ account, container }));
+}
+
+/** Deletes up to `REMOVED_AT_ONCE` objects and containers of the account. Returns a result for each, in order. */
+export function deleteMany(context: RequestContext, doomed: readonly Doomed[]): Promise<(Refused | null)[]> {
+  enforce(context, 'administer');
+  return context.core.index.removeAll({ account: context.resource.account, doomed });
+}
+
+function visibleHeaders(context: RequestContext, headers: Headers): Headers {
+  return verdictOf(context, 'administer') === 'owner' ? headers : withoutSecrets(headers);
+}
+
+const nameOf = (row: { readonly name: string } | Subdirectory) => ('subdir' in row ? row.subdir : row.name);
+
+async function inPages<Row extends { readonly name: string } | Subdirectory>(
+  query: ListQuery,
+  list: (page: ListQuery) => Promise<Row[]>,
+): Promise<Row[]> {
+  const all: Row[] = [];
+  for (let { marker } = query; ; ) {
+    const limit = Math.min(LISTED_AT_ONCE, query.limit - all.length);
+    const page = limit === 0 ? [] : await list({ ...query, limit, marker });
+    all.push(...page);
+    if (page.length === 0 || page.length < limit) return all;
+    marker = nameOf(page.at(-1)!);
+  }
+}

@@ -1,0 +1,130 @@
+/**
+ * The entry to the object core. A protocol opens a `RequestContext` with the client's credentials, and passes it to one
+ * operation. Each operation authorizes its own action again, which needs no further lookup.
+ */
+import type { Clock } from '../../base/index.ts';
+import { temporaryUrlKeys } from '../auth/acl.ts';
+import { type Authentication, type Identity, REVOCATION_MS } from '../auth/authentication.ts';
+import { type Action, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
+import type { Found, ObjectCalls } from '../calls.ts';
+import type { ObjectData } from '../data/object-data.ts';
+import { ObjectError, type VirtualContainers } from './types.ts';
+
+export interface ObjectCore {
+  readonly authentication: Authentication;
+  /** The owner of the object index, which has the records. The bytes go straight to the store through `data`. */
+  readonly index: ObjectCalls;
+  readonly data: ObjectData;
+  readonly virtual: VirtualContainers;
+  readonly clock: Clock;
+}
+
+export interface Credentials {
+  readonly token: string | undefined;
+  /** For a temporary URL: tests whether `key` signed this request, and the URL is valid at `wallMs`. */
+  readonly isSignedWith: ((key: string, wallMs: number) => boolean) | null;
+  readonly referer: string | undefined;
+}
+
+export interface RequestContext<Target extends Resource = Resource> {
+  readonly core: ObjectCore;
+  readonly credentials: Credentials;
+  readonly principal: Principal;
+  readonly action: Action;
+  readonly resource: Target;
+  /** The records of the resource when the context was opened. */
+  readonly found: Found;
+  readonly wallMs: number;
+  /** The same moment on the monotonic clock. */
+  readonly openedMs: number;
+}
+
+/** Replaces the lookup for a small upload by an owner. The commit makes the same checks. */
+export const NOT_LOOKED_UP: Found = { account: null, container: null, object: null };
+
+/** Authorizes `action`. `mayDefer` marks an upload that costs less to store and then refuse than to check first. */
+export async function openRequest(
+  core: ObjectCore,
+  credentials: Credentials,
+  identity: Identity | null,
+  { action, resource, mayDefer }: { action: Action; resource: Resource; mayDefer: boolean },
+): Promise<RequestContext> {
+  const { isSignedWith, referer } = credentials;
+  const unsigned = { identity, temporaryUrl: null, referer };
+  const request = { core, credentials, principal: unsigned, action, resource, found: NOT_LOOKED_UP };
+  const isDeferred = mayDefer && isSignedWith === null && verdictOf(request, action) === 'owner';
+  const found = isDeferred ? NOT_LOOKED_UP : await lookUp(core, resource);
+  const principal = principalOf({ ...request, found }, identity, core.clock.wallMs());
+  if (isSignedWith !== null && principal.temporaryUrl === null)
+    throw new ObjectError('bad-signature', resource.account);
+  return admit({ ...request, principal, found });
+}
+
+/** Opens another resource for the same principal, such as the other end of a copy. */
+export async function openOther<Target extends Resource>(context: RequestContext, action: Action, resource: Target) {
+  return admit({ ...context, action, resource, found: await lookUp(context.core, resource) });
+}
+
+export const isVirtual = ({ virtual }: ObjectCore, { container }: Resource): boolean =>
+  container !== null && virtual.has(container);
+
+async function lookUp(core: ObjectCore, { account, container, name }: Resource): Promise<Found> {
+  return isVirtual(core, { account, container, name }) ? NOT_LOOKED_UP : core.index.look({ account, container, name });
+}
+
+type Request<Target extends Resource = Resource> = Omit<RequestContext<Target>, 'wallMs' | 'openedMs'>;
+
+function principalOf({ credentials, resource, found }: Request, identity: Identity | null, wallMs: number): Principal {
+  const { isSignedWith, referer } = credentials;
+  const signs = (level: 'account' | 'container') =>
+    isSignedWith !== null && temporaryUrlKeys(found[level]?.headers, level).some((key) => isSignedWith(key, wallMs));
+  const { account, container } = resource;
+  const temporaryUrl = signs('account')
+    ? { account, container: null }
+    : signs('container')
+      ? { account, container }
+      : null;
+  return { identity, temporaryUrl, referer };
+}
+
+async function admit<Target extends Resource>(request: Request<Target>): Promise<RequestContext<Target>> {
+  const { core, principal, action, resource } = request;
+  // An account without users serves only operators: its ACLs and temporary URLs have no effect.
+  if (enforce(request, action) === 'granted' && !(await core.authentication.isOpen(resource.account))) {
+    const isAnonymous = principal.identity === null || principal.temporaryUrl !== null;
+    throw new ObjectError(isAnonymous ? 'unauthenticated' : 'forbidden', resource.account);
+  }
+  return { ...request, wallMs: core.clock.wallMs(), openedMs: core.clock.nowMs() };
+}
+
+export function verdictOf({ core, principal, resource, found }: Request, action: Action): Verdict {
+  const headers = found.container?.headers ?? {};
+  return authorize(principal, action, { ...resource, headers, isVirtual: isVirtual(core, resource) });
+}
+
+/** Throws unless the action is allowed. A denial does not disclose whether the resource exists. */
+export function enforce(request: Request, action: Action): Verdict {
+  const verdict = verdictOf(request, action);
+  if (verdict !== 'owner' && verdict !== 'granted') throw new ObjectError(verdict, request.resource.account);
+  if (action !== 'read' && isVirtual(request.core, request.resource)) throw new ObjectError('read-only');
+  return verdict;
+}
+
+/**
+ * Passes a request body through, and authorizes the request again at its end. A body may take hours to arrive. If the
+ * account is removed meanwhile, the request must not change the objects of the next account with that name. Credentials
+ * that have merely expired since the start of the request still count.
+ */
+export async function* whileAuthorized(context: RequestContext, body: AsyncIterable<Uint8Array> | undefined) {
+  const { core, credentials, resource } = context;
+  yield* body ?? [];
+  if (core.clock.nowMs() - context.openedMs <= REVOCATION_MS) return;
+  const wallMs = context.wallMs - REVOCATION_MS;
+  const [identity, found] = await Promise.all([
+    core.authentication.identifyAt(credentials.token, wallMs),
+    lookUp(core, resource),
+  ]);
+  await admit({ ...context, found, principal: principalOf({ ...context, found }, identity, wallMs) }).catch((error) => {
+    throw error instanceof ObjectError ? new ObjectError('revoked', resource.account) : error;
+  });
+}

@@ -1,0 +1,50 @@
+/** The results and errors that the operations of the object core share. */
+import type { VolumeId } from '../../base/index.ts';
+import type { Identity } from '../auth/authentication.ts';
+import type { ListedContainer, ListedObject, Refusal, Refused } from '../calls.ts';
+import type { Metadata } from '../core/copies.ts';
+
+export type ObjectErrorReason =
+  | Refusal
+  | ('unauthenticated' | 'forbidden' | 'bad-signature' | 'revoked' | 'read-only')
+  | ('container-name' | 'object-name' | 'too-large' | 'md5-mismatch' | 'bad-condition' | 'bad-range');
+
+/** A request that the core refuses. Failures of the cluster or the store are `ArchipelagoError`s instead. */
+export class ObjectError extends Error {
+  readonly reason: ObjectErrorReason;
+  /** The account to which access was denied. */
+  readonly account: string | undefined;
+
+  constructor(reason: ObjectErrorReason, account?: string) {
+    super(reason);
+    this.reason = reason;
+    this.account = account;
+  }
+}
+
+/** Returns the result of a call to the object index, or throws its refusal. */
+export function unlessRefused<Result extends object | null>(result: Result | Refused): Result {
+  if (result !== null && 'refused' in result) throw new ObjectError(result.refused);
+  return result;
+}
+
+export interface StoredObject extends ListedObject {
+  /** Whether the ETag is the MD5 of the content. */
+  readonly hasSum: boolean;
+  /** The snapshot that has the content, which a copy need not read. */
+  readonly snapshotId?: VolumeId;
+  /** Absent in a virtual container. */
+  readonly metadata?: Metadata;
+  /** Yields the bytes from `start` to `end`, exclusive. A chunk is valid until the next one is requested. */
+  read(start: number, end: number): AsyncIterable<Uint8Array>;
+}
+
+/** Read-only containers that are not in the object index, such as `snapshots`. Lists are in byte order. */
+export interface VirtualContainers {
+  /** Whether the name is reserved for a virtual container, in every account. */
+  has(container: string): boolean;
+  containers(account: string, reader: Identity): Promise<ListedContainer[]>;
+  /** Returns null if the container does not exist. */
+  objects(account: string, container: string, reader: Identity): Promise<ListedObject[] | null>;
+  object(account: string, container: string, name: string, reader: Identity): Promise<StoredObject | null>;
+}
