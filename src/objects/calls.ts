@@ -179,22 +179,23 @@ export interface ObjectCalls {
 /** The first feature level with request ids, receipts and the index clock. */
 export const RECEIPTS_LEVEL = 4;
 
-const CHANGES = [
-  'changeAccount',
-  'changeContainer',
-  'removeContainer',
-  'commit',
-  'copy',
-  'copySnapshot',
-  'changeObject',
-  'remove',
-  'removeAll',
-] as const satisfies readonly (keyof ObjectCalls)[];
+/** The calls that change what clients see. Below feature level 4, only the idempotent ones may be retried. */
+export const CHANGES = {
+  changeAccount: { idempotent: true },
+  changeContainer: { idempotent: true },
+  removeContainer: { idempotent: true },
+  commit: { idempotent: true },
+  copy: { idempotent: true },
+  copySnapshot: { idempotent: true },
+  changeObject: { idempotent: true },
+  remove: { idempotent: true },
+  // A second bulk delete could remove a newer object with the same name.
+  removeAll: { idempotent: false },
+} satisfies Partial<Record<keyof ObjectCalls, unknown>>;
 
-/** A call that changes what clients see. */
-export type Change = (typeof CHANGES)[number];
+export type Change = keyof typeof CHANGES;
 
-export const isChange = (name: string): name is Change => (CHANGES as readonly string[]).includes(name);
+export const isChange = (name: string): name is Change => Object.hasOwn(CHANGES, name);
 
 export interface Attempt {
   /** A stamp, followed by text that is unique to the request. All attempts at a request have the same id. */
@@ -289,24 +290,13 @@ export interface DiskCalls {
 
 export type FileCalls = ObjectCalls & ReceiptCalls & GenerationCalls & DiskCalls & UsageCalls;
 
-type Request<Name extends keyof FileCalls> = Parameters<FileCalls[Name]>[0];
+export type Request<Name extends keyof FileCalls> = Parameters<FileCalls[Name]>[0];
 type Reply<Name extends keyof FileCalls> = ReturnType<FileCalls[Name]>;
 export type AskFiles = <Name extends keyof FileCalls>(name: Name, request: Request<Name>) => Reply<Name>;
 
 /** All calls about objects, each answered by `ask`. */
 export function objectCalls(ask: AskFiles): ObjectCalls {
-  return {
-    look: (request) => ask('look', request),
-    containers: (request) => ask('containers', request),
-    objects: (request) => ask('objects', request),
-    changeAccount: (request) => ask('changeAccount', request),
-    changeContainer: (request) => ask('changeContainer', request),
-    removeContainer: (request) => ask('removeContainer', request),
-    commit: (request) => ask('commit', request),
-    copy: (request) => ask('copy', request),
-    copySnapshot: (request) => ask('copySnapshot', request),
-    changeObject: (request) => ask('changeObject', request),
-    remove: (request) => ask('remove', request),
-    removeAll: (request) => ask('removeAll', request),
-  };
+  const names = ['look', 'containers', 'objects', ...Object.keys(CHANGES)] as (keyof ObjectCalls)[];
+  const calls = names.map((name) => [name, (request: never) => ask(name, request)]);
+  return Object.fromEntries(calls) as ObjectCalls;
 }

@@ -2,13 +2,12 @@
  * Maps of disks that begin as files. The blocks are in the store already: a map names them, and a volume begins there.
  */
 import { newMap, type OpenTable } from '../mapper/index.ts';
-import type { DiskMap, DiskQuery } from './calls.ts';
-import type { ObjectService } from './object-service.ts';
+import type { DiskLayout, DiskMap, DiskQuery, SnapshotDisk } from './calls.ts';
 import type { UploadGenerations } from './upload-generations.ts';
 
 export interface DiskMapsOptions {
   readonly table: Pick<OpenTable, 'store' | 'flush'>;
-  readonly service: Pick<ObjectService, 'disk'>;
+  readonly findDisk: (query: DiskQuery) => Promise<DiskLayout | SnapshotDisk | null>;
   readonly generations: Pick<UploadGenerations, 'takeForMap'>;
 }
 
@@ -20,10 +19,10 @@ export class DiskMaps {
   }
 
   async map(query: DiskQuery): Promise<DiskMap | null> {
-    const { service, generations } = this.options;
+    const { findDisk, generations } = this.options;
     // Before the look: a grave that comes later is left until this generation is closed.
     const generation = await generations.takeForMap();
-    const disk = await service.disk(query);
+    const disk = await findDisk(query);
     if (disk === null) return null;
     const { size, blockBytes } = disk;
     return {

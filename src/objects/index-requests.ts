@@ -5,6 +5,7 @@
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import {
   type AskFiles,
+  CHANGES,
   type Change,
   type Commit,
   type FileCalls,
@@ -94,8 +95,7 @@ class ChangeRequest implements IndexRequest {
     } catch (error) {
       const { code } = ArchipelagoError.from(error, name);
       if (code !== 'unavailable' && code !== 'stale-epoch') this.isRetry = true;
-      // A bulk delete removes whatever has the name, so a second one could remove a newer object.
-      if (this.isRetry && name === 'removeAll') this.mayRetry = false;
+      if (this.isRetry && !CHANGES[name].idempotent) this.mayRetry = false;
       throw error;
     }
   }

@@ -2,9 +2,11 @@
  * An object that was copied from a snapshot keeps its data through a hidden snapshot in the registry. A recovery finds
  * those in the object index.
  */
-import type { VolumeId } from '../base/index.ts';
-import type { StoredTable } from '../mapper/index.ts';
+import type { Clock, Epoch, VolumeId } from '../base/index.ts';
+import type { StoredTable, Table } from '../mapper/index.ts';
 import type { VolumeRecord } from '../registry/index.ts';
+import type { VolumeContext } from '../volume/index.ts';
+import { LISTED_AT_ONCE } from './calls.ts';
 import { objectOf } from './codec.ts';
 import { behind, SNAPSHOTS, snapshotAt } from './core/keys.ts';
 
@@ -35,4 +37,48 @@ export async function snapshotReferences(
     found.unknown.push({ ...object.snapshot, sizeBytes: object.size, blockSizeBytes: object.blockBytes });
   }
   return found;
+}
+
+/** Snapshots that the registry has for objects. */
+export interface KeptSnapshots {
+  /** Makes one that has what another has. */
+  keep(snapshotId: VolumeId): Promise<KeptSnapshot>;
+  drop(snapshots: readonly VolumeId[]): Promise<unknown>;
+  /**
+   * Drops those that owners before have made, with ids from `from` up to `to`, which is not among them or null for no
+   * end, except `named`.
+   */
+  dropUnnamed(from: VolumeId, to: VolumeId | null, named: readonly VolumeId[]): Promise<unknown>;
+}
+
+export function keptSnapshots(
+  { propose }: VolumeContext['registry'],
+  clock: Clock,
+  table: { id: VolumeId; epoch: Epoch },
+): KeptSnapshots {
+  return {
+    keep: (snapshotId) =>
+      propose<'keepSnapshot'>({
+        type: 'keepSnapshot',
+        ...table,
+        snapshotId,
+        createdAt: new Date(clock.wallMs()).toISOString(),
+      }),
+    drop: (snapshots) => propose<'dropSnapshots'>({ type: 'dropSnapshots', ...table, snapshots: [...snapshots] }),
+    dropUnnamed: (from, to, named) =>
+      propose<'dropUnnamed'>({ type: 'dropUnnamed', ...table, from, to, named: [...named] }),
+  };
+}
+
+/** Must be called once, early in an ownership: a previous owner may have crashed during a copy. */
+export async function dropUnnamedSnapshots({ table, snapshots }: { table: Table; snapshots: KeptSnapshots }) {
+  let first = 0 as VolumeId;
+  for (let from: Uint8Array | null = SNAPSHOTS; from !== null; ) {
+    const { entries, next } = await table.scan({ from, to: behind(SNAPSHOTS), limit: LISTED_AT_ONCE });
+    const named = entries.map(({ key }) => snapshotAt(key));
+    const end = next === null ? null : (((named.at(-1) ?? first - 1) + 1) as VolumeId);
+    await snapshots.dropUnnamed(first, end, named);
+    first = end ?? first;
+    from = next;
+  }
 }

@@ -2,42 +2,16 @@
  * The rules of accounts, containers and objects. The owner of a table runs them, one step after the other: whatever a
  * step decides by, conditions and counters too, it reads in that step.
  */
-import { ArchipelagoError, assert, type Clock, type Generation, type VolumeId } from '../base/index.ts';
+import { ArchipelagoError, assert, type Clock, type Generation } from '../base/index.ts';
 import { type Decision, type Table, type TableEntry, toText } from '../mapper/index.ts';
-import type { VolumeRecord } from '../registry/index.ts';
-import {
-  type Attempt,
-  type Commit,
-  type Committed,
-  type ContainerChange,
-  type CopyCommit,
-  type DiskLayout,
-  type DiskQuery,
-  type Doomed,
-  type Found,
-  type LayOut,
-  LISTED_AT_ONCE,
-  type ObjectCalls,
-  type ObjectChange,
-  type ObjectRemoval,
-  type OnceRequest,
-  type PackedList,
-  REMOVED_AT_ONCE,
-  type Refusal,
-  type Refused,
-  type SnapshotCopy,
-  type SnapshotDisk,
-  type UploadCommit,
-} from './calls.ts';
+import type { Commit, ObjectCalls, PackedList, Refusal } from './calls.ts';
+import { type Attempt, type Committed, LISTED_AT_ONCE, REMOVED_AT_ONCE, type Refused, type Request } from './calls.ts';
 import {
   accountEntry,
   accountOf,
   bareEntry,
   containerEntry,
   containerOf,
-  diskEntry,
-  diskOf,
-  graveEntry,
   graveOf,
   objectEntry,
   objectOf,
@@ -50,13 +24,8 @@ import { headersProblem, merged } from './core/headers.ts';
 import {
   accountKey,
   behind,
-  buriedAt,
   containerKey,
   containersOf,
-  diskKey,
-  EXPIRIES,
-  expiriesFrom,
-  expiryKey,
   expiryOf,
   GRAVES,
   graveKey,
@@ -64,23 +33,19 @@ import {
   objectsOf,
   type Place,
   RECEIPTS,
-  SNAPSHOTS,
-  snapshotAt,
   snapshotKey,
   stampOf,
 } from './core/keys.ts';
 import { Listing, type ListQuery } from './core/listing.ts';
 import type { AccountRecord, ContainerRecord, Grave, Headers, ObjectRecord } from './core/records.ts';
-import { IndexClock, isAfter } from './index-clock.ts';
+import { dueExpiries, unexpired, updateExpiryKeys } from './expiry.ts';
+import { IndexClock } from './index-clock.ts';
+import type { KeptSnapshots } from './kept-snapshots.ts';
 import { packList, type StoredRow } from './packed-list.ts';
 import { Receipts } from './receipts.ts';
+import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
 import { KEPT_OPEN_MS } from './upload-generations.ts';
 
-/** As long as a download may take, and longer than anybody repeats an upload. */
-const GRAVE_MS = 2 * 3_600_000;
-const READINGS = ['auto', 'raw'] as const;
-/** Graves are in no order of time, so all of them are looked at. */
-const WALK_EVERY_MS = 10 * 60_000;
 /**
  * An owner records its tenure only after this time, when it has closed the generations of all disk maps that previous
  * owners made.
@@ -101,20 +66,10 @@ export interface ObjectServiceOptions {
   readonly admit?: (dataBytes: number) => void;
 }
 
-/** Snapshots that the registry has for objects. */
-export interface KeptSnapshots {
-  /** Makes one that has what another has. */
-  keep(snapshotId: VolumeId): Promise<Pick<VolumeRecord, 'id' | 'root' | 'sizeBytes' | 'blockSizeBytes'>>;
-  drop(snapshots: readonly VolumeId[]): Promise<unknown>;
-  /**
-   * Drops those that owners before have made, with ids from `from` up to `to`, which is not among them or null for no
-   * end, except `named`.
-   */
-  dropUnnamed(from: VolumeId, to: VolumeId | null, named: readonly VolumeId[]): Promise<unknown>;
-}
-
 /** What a step on an object finds. */
-interface Surroundings extends Omit<Found, 'account'> {
+interface Surroundings {
+  readonly container: ContainerRecord | null;
+  readonly object: ObjectRecord | null;
   /** The same as `object`, also when its time has come. */
   readonly before: ObjectRecord | null;
 }
@@ -126,18 +81,17 @@ interface Step<Result> {
 }
 
 export class ObjectService implements ObjectCalls {
-  private readonly options: ObjectServiceOptions;
+  readonly tombstones: Tombstones;
+  readonly options: ObjectServiceOptions;
   private readonly indexClock: IndexClock;
   private readonly receipts: Receipts;
   private recordedMs: number;
-  /** Where the walk over the graves goes on. */
-  private nextGrave: Uint8Array = GRAVES;
-  private nextWalkMs = 0;
 
   constructor(options: ObjectServiceOptions) {
     this.options = options;
     this.indexClock = new IndexClock(options);
     this.receipts = new Receipts(options.table, this.indexClock);
+    this.tombstones = new Tombstones(options, this.indexClock);
     this.recordedMs = this.indexClock.beganMs;
   }
 
@@ -145,20 +99,12 @@ export class ObjectService implements ObjectCalls {
     return stampOf(this.indexClock.now());
   }
 
-  async once({ attempt, name, request }: OnceRequest): Promise<{ result: unknown } | null> {
+  async once({ attempt, name, request }: Request<'once'>): Promise<{ result: unknown } | null> {
     if (await this.receipts.hasExpired(attempt)) return null;
     return { result: await this[name](request as never, attempt) };
   }
 
-  async look({
-    account,
-    container,
-    name,
-  }: {
-    account: string;
-    container: string | null;
-    name: string | null;
-  }): Promise<Found> {
+  async look({ account, container, name }: Request<'look'>): ReturnType<ObjectCalls['look']> {
     const { table } = this.options;
     const [accountFound, containerFound, objectFound] = await Promise.all([
       table.get(accountKey(account)),
@@ -172,19 +118,11 @@ export class ObjectService implements ObjectCalls {
     };
   }
 
-  containers({ account, query }: { account: string; query: ListQuery }): Promise<PackedList> {
+  containers({ account, query }: Request<'containers'>): Promise<PackedList> {
     return this.list(containersOf(account), query);
   }
 
-  objects({
-    account,
-    container,
-    query,
-  }: {
-    account: string;
-    container: string;
-    query: ListQuery;
-  }): Promise<PackedList> {
+  objects({ account, container, query }: Request<'objects'>): Promise<PackedList> {
     return this.list(objectsOf(account, container), query);
   }
 
@@ -201,7 +139,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   changeAccount(
-    { account, headers }: { account: string; headers: Headers },
+    { account, headers }: Request<'changeAccount'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | null> {
     const key = accountKey(account);
@@ -215,7 +153,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   changeContainer(
-    { account, container, headers, mayCreate }: ContainerChange,
+    { account, container, headers, mayCreate }: Request<'changeContainer'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | { isNew: boolean }> {
     const [accountAt, containerAt] = [accountKey(account), containerKey(account, container)];
@@ -243,7 +181,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   removeContainer(
-    { account, container }: { account: string; container: string },
+    { account, container }: Request<'removeContainer'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | null> {
     const [accountAt, containerAt] = [accountKey(account), containerKey(account, container)];
@@ -258,7 +196,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   commit(
-    { size, blockBytes, blocks, etag, contentType, headers, deleteAt, ...request }: UploadCommit,
+    { size, blockBytes, blocks, etag, contentType, headers, deleteAt, ...request }: Request<'commit'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
     const { upload, generation } = request;
@@ -282,7 +220,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   copy(
-    { from, fromConditions, isFresh, contentType, headers, deleteAt, ...request }: CopyCommit,
+    { from, fromConditions, isFresh, contentType, headers, deleteAt, ...request }: Request<'copy'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
     const { upload } = request;
@@ -300,7 +238,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   async copySnapshot(
-    { snapshotId, headers, contentType, deleteAt, ...request }: SnapshotCopy,
+    { snapshotId, headers, contentType, deleteAt, ...request }: Request<'copySnapshot'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
     const { snapshots } = this.options;
@@ -325,20 +263,6 @@ export class ObjectService implements ObjectCalls {
     // After another failure the outcome is unknown, and the next owner cleans up.
     if (kept !== null && !isNamed) await snapshots.drop([kept.id]);
     return answer;
-  }
-
-  /** To be called once, early in an ownership: owners before may have died over a copy. */
-  async dropUnnamedSnapshots(): Promise<void> {
-    const { table, snapshots } = this.options;
-    let first = 0 as VolumeId;
-    for (let from: Uint8Array | null = SNAPSHOTS; from !== null; ) {
-      const { entries, next } = await table.scan({ from, to: behind(SNAPSHOTS), limit: LISTED_AT_ONCE });
-      const named = entries.map(({ key }) => snapshotAt(key));
-      const end = next === null ? null : (((named.at(-1) ?? first - 1) + 1) as VolumeId);
-      await snapshots.dropUnnamed(first, end, named);
-      first = end ?? first;
-      from = next;
-    }
   }
 
   private make(
@@ -366,7 +290,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   changeObject(
-    { upload, headers, contentType, deleteAt, conditions, ...place }: ObjectChange,
+    { upload, headers, contentType, deleteAt, conditions, ...place }: Request<'changeObject'>,
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
     return this.step<Refused | Committed>(
@@ -389,7 +313,7 @@ export class ObjectService implements ObjectCalls {
     );
   }
 
-  remove({ upload, conditions, ...place }: ObjectRemoval, attempt: Attempt | null = null): Promise<Refused | null> {
+  remove({ upload, conditions, ...place }: Request<'remove'>, attempt: Attempt | null = null): Promise<Refused | null> {
     return this.step<Refused | null>(
       place,
       attempt,
@@ -401,7 +325,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   async removeAll(
-    { account, doomed }: { account: string; doomed: readonly Doomed[] },
+    { account, doomed }: Request<'removeAll'>,
     attempt: Attempt | null = null,
   ): Promise<(Refused | null)[]> {
     assert(doomed.length <= REMOVED_AT_ONCE, 'a request has an end');
@@ -421,51 +345,15 @@ export class ObjectService implements ObjectCalls {
     return answers;
   }
 
-  /** The disk that is in an object; null where nobody has wanted one yet. */
-  async disk({ reading, ...place }: DiskQuery): Promise<DiskLayout | SnapshotDisk | null> {
-    const { object } = await this.look(place);
-    if (object === null)
-      throw new ArchipelagoError('not-found', `there is no file /${place.account}/${place.container}/${place.name}`);
-    const { size, blockBytes, snapshot, upload } = object;
-    if (snapshot !== null) return { size, blockBytes, root: snapshot.root };
-    return diskOf(await this.options.table.get(diskKey(place, upload, reading)));
-  }
-
-  layOut({ upload, reading, disk, ...place }: LayOut): Promise<Refused | null> {
-    const [objectAt, diskAt] = [objectKey(place), diskKey(place, upload, reading)];
-    return this.options.table.change([objectAt, diskAt], ([there = null, before = null]) => {
-      const object = this.living(objectOf(there));
-      if (object?.upload !== upload) return done(refusal('no-object'));
-      // Volumes may have begun there.
-      if (before !== null) return done(null);
-      if (disk === null) return done(null, [diskEntry(diskAt, object)]);
-      return this.options.isOpen(disk.generation) ? done(null, [diskEntry(diskAt, disk)]) : done(refusal('closed'));
-    });
-  }
-
   /**
    * Removes objects whose time has come, and graves that were old enough at `atMs`; looks at up to `limit` of each.
    * True while there is more to look at now: then it is to be called again, when others have had their turn.
    */
   async sweep(limit: number, atMs: number): Promise<boolean> {
     const { table, clock } = this.options;
-    const over = await table.scan({ from: EXPIRIES, to: expiriesFrom(Math.floor(clock.wallMs() / 1000) + 1), limit });
+    const over = await dueExpiries(table, clock.wallMs(), limit);
     await Promise.all(over.entries.map(({ key }) => this.expire(key)));
-    return (await this.walkGraves(limit, atMs)) || over.next !== null;
-  }
-
-  private async walkGraves(limit: number, atMs: number): Promise<boolean> {
-    const { table, clock } = this.options;
-    if (clock.nowMs() < this.nextWalkMs) return false;
-    const { entries, next } = await table.scan({ from: this.nextGrave, to: behind(GRAVES), limit });
-    const newestExpired = await this.indexClock.before(GRAVE_MS, atMs);
-    await this.dig(
-      entries.filter((entry) => !isAfter(graveOf(entry)!, newestExpired)),
-      () => null,
-    );
-    this.nextGrave = next ?? GRAVES;
-    if (next === null) this.nextWalkMs = clock.nowMs() + WALK_EVERY_MS;
-    return next !== null;
+    return (await this.tombstones.purgeExpired(limit, atMs)) || over.next !== null;
   }
 
   /**
@@ -478,48 +366,9 @@ export class ObjectService implements ObjectCalls {
       [GRAVES, RECEIPTS].map((from) => this.options.table.scanValues({ from, to: behind(from), limit: 1 })),
     );
     if (scans.every(({ entries, next }) => entries.length === 0 && next === null)) return;
-    await this.indexClock.record(atMs, GRAVE_MS);
+    await this.indexClock.record(atMs, TOMBSTONE_MS);
     this.recordedMs = atMs;
     await this.receipts.removeExpired(atMs);
-  }
-
-  /** Gives up what is in graves from before `atMs`. What tells a repeated upload from a new one stays. */
-  async emptyGraves(atMs: number): Promise<void> {
-    for (let from: Uint8Array | null = GRAVES; from !== null; ) {
-      const { entries, next } = await this.options.table.scan({ from, to: behind(GRAVES), limit: LISTED_AT_ONCE });
-      const full = entries.filter((entry) => {
-        const grave = graveOf(entry)!;
-        return (
-          (entry.blocks.length > 0 || grave.snapshot !== null) && isAfter({ epoch: this.options.epoch, atMs }, grave)
-        );
-      });
-      await this.dig(full, (entry) => graveEntry(entry.key, { ...graveOf(entry)!, snapshot: null }, []));
-      from = next;
-    }
-  }
-
-  /** `left` says what becomes of each; the disks that were in them go. */
-  private async dig(graves: readonly TableEntry[], left: (grave: TableEntry) => TableEntry | null): Promise<void> {
-    if (graves.length === 0) return;
-    const disks = graves.flatMap(({ key }) => {
-      const { place, upload } = buriedAt(key);
-      return READINGS.map((reading) => diskKey(place, upload, reading));
-    });
-    const snapshots = graves.flatMap((entry) => graveOf(entry)?.snapshot ?? []);
-    const keys = [...graves.map(({ key }) => key), ...disks, ...snapshots.map(snapshotKey)];
-    await this.options.table.change(keys, (found) => {
-      const there = found.filter((entry) => entry !== null);
-      const isGrave = ({ key }: TableEntry) => key[0] === GRAVES[0];
-      const put = there.filter(isGrave).flatMap((grave) => left(grave) ?? []);
-      const kept = new Set(put.map(({ key }) => key));
-      return done(
-        null,
-        put,
-        there.map(({ key }) => key).filter((key) => !kept.has(key)),
-      );
-    });
-    // Named no more, so nobody needs them. Where that fails, the next owner sees to it.
-    if (snapshots.length > 0) await this.options.snapshots.drop(snapshots);
   }
 
   private expire(key: Uint8Array): Promise<null> {
@@ -553,22 +402,12 @@ export class ObjectService implements ObjectCalls {
         const counted = recounted({ account: this.accountIn(account), container }, before, after);
         put.push(accountEntry(accountAt, counted.account), containerEntry(containerAt, counted.container));
       }
-      if (before !== null && before.upload !== after?.upload) put.push(this.graveOf(place, before));
+      if (before !== null && before.upload !== after?.upload) put.push(this.tombstones.entryFor(place, before));
       if (after !== null && after.snapshot !== null && after.snapshot.id !== before?.snapshot?.id)
         put.push(bareEntry(snapshotKey(after.snapshot.id)));
-      const [was, is] = [before?.deleteAt ?? null, after?.deleteAt ?? null];
-      if (was !== null && was !== is) remove.push(expiryKey(was, place));
-      if (is !== null && is !== was) put.push(bareEntry(expiryKey(is, place)));
+      updateExpiryKeys(place, [before, after], { put, remove });
       return done(result, put, remove);
     });
-  }
-
-  private graveOf(place: Place, { upload, etag, modifiedAtMs, blocks, snapshot }: ObjectRecord): TableEntry {
-    return graveEntry(
-      graveKey(place, upload),
-      { ...this.indexClock.now(), snapshot: snapshot?.id ?? null, etag, modifiedAtMs },
-      blocks,
-    );
   }
 
   /** An account has a record from the first that is to be kept of it. */
@@ -578,14 +417,8 @@ export class ObjectService implements ObjectCalls {
     );
   }
 
-  /**
-   * Null for an object whose time has come, which `sweep` has not seen yet. That is a time of wall clocks, as clients
-   * give it.
-   */
   private living(object: ObjectRecord | null): ObjectRecord | null {
-    return object === null || object.deleteAt === null || object.deleteAt * 1000 > this.options.clock.wallMs()
-      ? object
-      : null;
+    return unexpired(object, this.options.clock.wallMs());
   }
 }
 

@@ -3,66 +3,33 @@
  * long as it may. Ownership is that of a volume, by the same commands, leases and fences; there is nothing to hand
  * over, since the next owner reads the log.
  */
-import {
-  ArchipelagoError,
-  assert,
-  type Clock,
-  type Epoch,
-  type Log,
-  nextTurn,
-  type Timer,
-  type VolumeId,
-} from '../base/index.ts';
+import { ArchipelagoError, assert, type Epoch, type Log, type VolumeId } from '../base/index.ts';
 import { OpenTable } from '../mapper/index.ts';
 import type { CommandValues, VolumeRecord } from '../registry/index.ts';
 import { OwnershipLease, openOwnedLog, type VolumeContext } from '../volume/index.ts';
-import { accountUsage } from './account-usage.ts';
-import { type FileCalls, type ObjectCalls, objectCalls, RECEIPTS_LEVEL } from './calls.ts';
-import { DiskMaps } from './disk-maps.ts';
-import { IndexSpace } from './index-space.ts';
-import { type KeptSnapshots, ObjectService } from './object-service.ts';
+import { type FileCalls, RECEIPTS_LEVEL } from './calls.ts';
+import { OwnedIndex } from './owned-index.ts';
 import type { ClosedIndex } from './repair/rewrite.ts';
-import { UploadGenerations } from './upload-generations.ts';
-
-/** Between looks at what is over: graves, objects that delete themselves, generations that nobody needs. */
-const TIDY_MS = 10_000;
-/** What the journal speaks of is not collected, so it is folded now and then, however little it has. */
-const FOLD_MS = 10 * 60_000;
-/** Of each kind, before others have their turn. */
-const TIDIED_AT_ONCE = 100;
 
 export type TableContext = Pick<
   VolumeContext,
   'node' | 'livenessEpoch' | 'registry' | 'blockStore' | 'pageCache' | 'lease' | 'level' | 'bootId' | 'clock' | 'log'
 >;
 
-/** The table under one ownership. */
-interface Owned {
-  readonly epoch: Epoch;
-  readonly table: OpenTable;
+interface Owned extends OwnedIndex {
   readonly lease: OwnershipLease;
-  readonly generations: UploadGenerations;
-  readonly service: ObjectService;
-  readonly calls: FileCalls;
-  foldedAtMs: number;
-  /** What owners before have left undone is done. */
-  isTidied: boolean;
-  /** Answers that are under way. */
-  readonly underWay: Set<Promise<unknown>>;
-  /** Somebody else may own it by now. */
+  /** Another node may be the owner by now. */
   isLost: boolean;
 }
 
 export class TableOwner {
   private readonly context: TableContext;
-  private readonly clock: Clock;
   private readonly log: Log;
   private record: VolumeRecord | null = null;
   private present: Owned | null = null;
   private opening: Promise<Owned> | null = null;
   /** Of what was owned before. */
   private closed: Promise<void> = Promise.resolve();
-  private timer: Timer | null = null;
   /** The node was drained: only `own` acquires the index. */
   private isDrained = false;
   private isRepairing = false;
@@ -71,7 +38,6 @@ export class TableOwner {
 
   constructor(context: TableContext) {
     this.context = context;
-    this.clock = context.clock;
     this.log = context.log.child({ table: 'files' });
   }
 
@@ -128,7 +94,7 @@ export class TableOwner {
     const call = owned.calls[name] as (request: unknown) => ReturnType<FileCalls[Name]>;
     const answered = call(request);
     const ended = Promise.allSettled([answered]);
-    owned.underWay.add(ended);
+    owned.inFlight.add(ended);
     try {
       await ended;
       // Another node may have become the owner since, so this counts for refusals as well.
@@ -146,7 +112,7 @@ export class TableOwner {
         },
       );
     } finally {
-      owned.underWay.delete(ended);
+      owned.inFlight.delete(ended);
     }
   }
 
@@ -220,7 +186,7 @@ export class TableOwner {
 
   /** Completes the requests in flight, and closes the index. */
   private async suspend(owned: Owned): Promise<void> {
-    await Promise.all(owned.underWay);
+    await Promise.all(owned.inFlight);
     // Either may fail because of the damage. A change that is not durable was never acknowledged.
     await Promise.allSettled([owned.table.settled().finally(() => owned.table.noteEnd())]);
     if (this.present === owned) this.leave(owned);
@@ -253,7 +219,7 @@ export class TableOwner {
       livenessEpoch,
       epoch: before,
     });
-    return { acquired, lease: new OwnershipLease(nodeLease, this.clock, acquired.record.revoked) };
+    return { acquired, lease: new OwnershipLease(nodeLease, context.clock, acquired.record.revoked) };
   }
 
   private async open(evenIfDrained: boolean): Promise<Owned> {
@@ -263,7 +229,7 @@ export class TableOwner {
     if (this.declines && !evenIfDrained)
       throw new ArchipelagoError('unavailable', `node ${context.node} is drained`, { hint: 'try again' });
     const { acquired, lease } = await this.acquire();
-    const { id, epoch, openGenerations, uploads = [] } = acquired.record;
+    const { id, epoch } = acquired.record;
     const takeover = await context.blockStore.takeOver(id, epoch, acquired.clean);
     const { blockStore, pageCache: cache, bootId } = context;
     const naming = { generation: acquired.generation };
@@ -278,96 +244,13 @@ export class TableOwner {
       bootId,
       log: this.log,
     });
-    const generations = new UploadGenerations(
-      {
-        clock: this.clock,
-        open: (count) => context.registry.propose<'openUploads'>({ type: 'openUploads', id, epoch, count }),
-        close: (closed) =>
-          context.registry.propose<'closeGenerations'>({ type: 'closeGenerations', id, epoch, generations: closed }),
-        // Garbage collection must notice if the records that name these generations' blocks get lost.
-        settled: () => table.settled().then(() => table.noteEnd()),
-      },
-      uploads,
-      openGenerations.filter((each) => each !== acquired.generation),
-    );
-    const requestCollection = () => context.registry.propose<'requestCollection'>({ type: 'requestCollection' });
-    const space = new IndexSpace({
-      table,
-      store: blockStore,
-      generations,
-      requestCollection,
-      clock: this.clock,
-      log: this.log,
-    });
-    const service = new ObjectService({
-      table: space.table,
-      admit: space.admit,
-      clock: this.clock,
-      epoch,
-      isOpen: (generation) => generations.isOpen(generation),
-      snapshots: keptSnapshots(context.registry, this.clock, { id, epoch }),
-    });
-    const owned: Owned = {
-      epoch,
-      table,
-      lease,
-      generations,
-      service,
-      calls: callsOf(table, service, generations, new DiskMaps({ table, service, generations }), () =>
-        this.giveUpGraves(space, service, generations),
-      ),
-      foldedAtMs: this.clock.nowMs(),
-      isTidied: false,
-      underWay: new Set(),
-      isLost: false,
-    };
+    const index = new OwnedIndex({ ...context, log: this.log }, table, acquired);
+    const owned: Owned = Object.assign(index, { lease, isLost: false });
     this.log.info({ epoch, clean: acquired.clean }, 'answering for files');
     this.present = owned;
-    this.tidyLater(owned);
     // It may have got another owner while it was opened.
     if (!this.owns(epoch)) this.leave(owned);
     return owned;
-  }
-
-  private tidyLater(owned: Owned): void {
-    this.timer = this.clock.setTimer(TIDY_MS, () => {
-      this.tidy(owned)
-        .catch((error: unknown) => this.log.info({ error: String(error) }, 'not tidied'))
-        .finally(() => {
-          if (this.present === owned) this.tidyLater(owned);
-        });
-    });
-  }
-
-  private async tidy(owned: Owned): Promise<void> {
-    if (!owned.isTidied) await owned.service.dropUnnamedSnapshots();
-    owned.isTidied = true;
-    await owned.table.noteEnd();
-    const beganMs = this.clock.nowMs();
-    // First, since a volume can still be made of what is in a grave, with a map whose generation is open. One that is
-    // older than the grave is closed then.
-    await owned.generations.closeUnneeded();
-    while (this.present === owned && (await owned.service.sweep(TIDIED_AT_ONCE, beganMs))) await nextTurn();
-    if (this.clock.nowMs() - owned.foldedAtMs >= FOLD_MS) {
-      owned.foldedAtMs = this.clock.nowMs();
-      if (owned.table.hasChanges) await owned.table.fold();
-    }
-    if (this.present !== owned || this.context.level() < RECEIPTS_LEVEL) return;
-    const recorded = owned.service.recordTime(beganMs);
-    // A release must not mark the index clean before these changes are durable.
-    const ended = Promise.allSettled([recorded]);
-    owned.underWay.add(ended);
-    await recorded.finally(() => owned.underWay.delete(ended));
-  }
-
-  private async giveUpGraves(space: IndexSpace, service: ObjectService, generations: UploadGenerations): Promise<null> {
-    await space.endIdleGenerations();
-    const beganMs = this.clock.nowMs();
-    await generations.closeMaps();
-    await service.emptyGraves(beganMs);
-    // What the journal speaks of is not collected.
-    await space.checkpoint();
-    return null;
   }
 
   /** Nothing is answered under it from here on. */
@@ -375,7 +258,7 @@ export class TableOwner {
     assert(this.present === owned, 'only what is owned is left');
     this.present = null;
     owned.isLost = true;
-    this.timer?.cancel();
+    owned.stopMaintenance();
     this.closed = owned.table.close().catch((error: unknown) => {
       // It is never used again, and the store has ended it as far as it could.
       this.log.warn({ epoch: owned.epoch, error: String(error) }, 'closing the table of files failed');
@@ -400,16 +283,16 @@ export class TableOwner {
     await owned.table.prepareHandOver();
     if (this.present !== owned) return this.closed;
     this.present = null;
-    this.timer?.cancel();
+    owned.stopMaintenance();
     const released = this.end(owned);
     // Whoever opens it again waits for the end, however that is.
     this.closed = Promise.allSettled([released]).then(() => undefined);
     await released;
   }
 
-  private async end({ table, epoch, underWay }: Owned): Promise<void> {
+  private async end({ table, epoch, inFlight }: Owned): Promise<void> {
     try {
-      await Promise.all(underWay);
+      await Promise.all(inFlight);
       await table.settled();
       await table.drain();
       await table.noteEnd();
@@ -418,51 +301,4 @@ export class TableOwner {
       await table.close();
     }
   }
-}
-
-function keptSnapshots(
-  { propose }: TableContext['registry'],
-  clock: Clock,
-  table: { id: VolumeId; epoch: Epoch },
-): KeptSnapshots {
-  return {
-    keep: (snapshotId) =>
-      propose<'keepSnapshot'>({
-        type: 'keepSnapshot',
-        ...table,
-        snapshotId,
-        createdAt: new Date(clock.wallMs()).toISOString(),
-      }),
-    drop: (snapshots) => propose<'dropSnapshots'>({ type: 'dropSnapshots', ...table, snapshots: [...snapshots] }),
-    dropUnnamed: (from, to, named) =>
-      propose<'dropUnnamed'>({ type: 'dropUnnamed', ...table, from, to, named: [...named] }),
-  };
-}
-
-function callsOf(
-  table: OpenTable,
-  service: ObjectService,
-  generations: UploadGenerations,
-  disks: DiskMaps,
-  giveUpGraves: FileCalls['giveUpGraves'],
-): FileCalls {
-  return {
-    ...objectCalls((name, request) =>
-      (service[name as keyof ObjectCalls] as (request: unknown) => ReturnType<FileCalls[typeof name]>).call(
-        service,
-        request,
-      ),
-    ),
-    accountUsage: (request) => accountUsage(table, request),
-    stamp: async () => service.stamp(),
-    once: (request) => service.once(request),
-    mapDisk: (request) => disks.map(request),
-    layOut: (request) => service.layOut(request),
-    openGeneration: () => generations.take(),
-    giveUpGraves,
-    keepGenerations: async ({ generations: needed, released }) => {
-      generations.keep(needed, released);
-      return null;
-    },
-  };
 }

@@ -15,11 +15,9 @@ test('a generation is open before anybody looks at the file, so that what it has
         return 5 as Generation;
       },
     },
-    service: {
-      disk: async () => {
-        order.push('the file');
-        return null;
-      },
+    findDisk: async () => {
+      order.push('the file');
+      return null;
     },
   });
   expect(await maps.map({ account: 'a', container: 'c', name: 'x', reading: 'raw' })).toBeNull();

@@ -1,9 +1,12 @@
 /** The rules of the object service one by one: metadata, conditions, copies, expiry and tombstones. */
+
 import { beforeEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError, AssertionFailure, type Generation, type VolumeId } from '../../src/base/index.ts';
 import type { CopyCommit, ObjectChange, SnapshotCopy, UploadCommit } from '../../src/objects/calls.ts';
-import { type KeptSnapshots, ObjectService } from '../../src/objects/object-service.ts';
+import { dropUnnamedSnapshots, type KeptSnapshots } from '../../src/objects/kept-snapshots.ts';
+import { ObjectService } from '../../src/objects/object-service.ts';
 import { containersIn, objectsIn } from '../../src/objects/packed-list.ts';
+import { storeDisk } from '../../src/objects/stored-disks.ts';
 import { SnapshotsInMemory } from './kept-snapshots.ts';
 import { SortedTable } from './sorted-table.ts';
 import { Interceptor, settle, stateOf, TestClock } from './support.ts';
@@ -315,7 +318,7 @@ describe('a copy', () => {
 describe('a metadata update', () => {
   it('replaces metadata and expiry time, and keeps the data and its disk layout', async () => {
     const { upload, etag } = await put('x', { headers: { a: '1' } });
-    await service.layOut({ ...box, name: 'x', upload, reading: 'raw', disk: null });
+    await storeDisk(service, { ...box, name: 'x', upload, reading: 'raw', disk: null });
     const before = await stat('x');
     clock.advance(1_000);
     expect(await change('x', { headers: { b: '2', c: '' }, deleteAt: inSeconds(5) })).toEqual({
@@ -385,7 +388,9 @@ describe('an expired object', () => {
     const target = { ...box, name: 'x', upload, conditions: {} };
     expect(await service.remove(target)).toEqual({ refused: 'no-object' });
     expect(await change('x', target)).toEqual({ refused: 'no-object' });
-    expect(await service.layOut({ ...target, reading: 'raw', disk: null })).toEqual({ refused: 'no-object' });
+    expect(await storeDisk(service, { ...target, reading: 'raw', disk: null })).toEqual({
+      refused: 'no-object',
+    });
     const next = await put('x', { size: 7, conditions: { noneMatch: ['*'] } });
     expect((await statBox()).container).toMatchObject({ objects: 1, bytes: 7 });
     expect([kinds(), referenced()]).toEqual(['acgo', [generation, next.generation]]);
@@ -476,12 +481,12 @@ describe('a tombstone', () => {
 
   it.each([
     ['a sweep', sweep, 'acddo'],
-    ['an immediate purge', () => service.emptyGraves(clock.nowMs()), 'acddggo'],
+    ['an immediate purge', () => service.tombstones.releaseData(clock.nowMs()), 'acddggo'],
   ])('loses its blocks, disk layouts and snapshot in %s, and the live object keeps its own', async (_, purge, left) => {
     const putImage = async () => {
       const { upload, generation } = await put('x');
       for (const reading of ['auto', 'raw'] as const)
-        await service.layOut({ ...box, name: 'x', upload, reading, disk: null });
+        await storeDisk(service, { ...box, name: 'x', upload, reading, disk: null });
       return generation;
     };
     await putImage();
@@ -498,10 +503,12 @@ describe('a tombstone', () => {
     await remove('z');
     clock.advance(1);
     table.sliceEntries = 1;
-    await service.emptyGraves(clock.nowMs());
+    await service.tombstones.releaseData(clock.nowMs());
     expect([referenced(), keptSnapshots(), registry.count('drop')]).toEqual([[], [], 1]);
     table.fault = () => 'fails';
-    expect(await stateOf(service.emptyGraves(clock.nowMs())), 'a second purge writes nothing').toBe('resolved');
+    expect(await stateOf(service.tombstones.releaseData(clock.nowMs())), 'a second purge writes nothing').toBe(
+      'resolved',
+    );
   });
 
   it('is not brought back by an immediate purge that races with a sweep', async () => {
@@ -512,7 +519,7 @@ describe('a tombstone', () => {
     table.delay = () => disk.run('sync', () => undefined);
     const swept = sweep();
     await settle();
-    const purged = service.emptyGraves(clock.nowMs());
+    const purged = service.tombstones.releaseData(clock.nowMs());
     await settle();
     resume();
     await Promise.all([swept, purged]);
@@ -528,7 +535,7 @@ describe('the snapshot of an object', () => {
     await change('x');
     clock.advance(TOMBSTONE_MS);
     await sweep();
-    await serviceOf(2).dropUnnamedSnapshots();
+    await dropUnnamedSnapshots(serviceOf(2).options);
     expect(keptSnapshots()).toEqual([snapshot?.id]);
   });
 
@@ -541,8 +548,8 @@ describe('the snapshot of an object', () => {
     registry.fail('drop');
     await expect(copySnapshot('x', { container: 'missing' })).rejects.toMatchObject({ code: 'io-error' });
     registry.fail('dropUnnamed');
-    await expect(serviceOf(2).dropUnnamedSnapshots()).rejects.toMatchObject({ code: 'io-error' });
-    await serviceOf(2).dropUnnamedSnapshots();
+    await expect(dropUnnamedSnapshots(serviceOf(2).options)).rejects.toMatchObject({ code: 'io-error' });
+    await dropUnnamedSnapshots(serviceOf(2).options);
     expect(keptSnapshots()).toEqual([]);
   });
 
@@ -562,7 +569,7 @@ describe('the snapshot of an object', () => {
     table.fault = () => 'none';
     registry.fail('drop');
     await expect(sweep()).rejects.toMatchObject({ code: 'io-error' });
-    await serviceOf(2).dropUnnamedSnapshots();
+    await dropUnnamedSnapshots(serviceOf(2).options);
     expect(keptSnapshots(), 'the next owner drops it').toEqual([]);
   });
 
@@ -583,7 +590,7 @@ describe('the snapshot of an object', () => {
       let scans = 0;
       const scan = table.scan.bind(table);
       table.scan = (range) => scan({ ...range, limit: pages[scans++ % pages.length]! });
-      await serviceOf(2).dropUnnamedSnapshots();
+      await dropUnnamedSnapshots(serviceOf(2).options);
       expect(keptSnapshots()).toEqual(named);
     },
   );

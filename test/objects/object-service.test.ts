@@ -6,8 +6,10 @@ import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import type { Generation, VolumeId } from '../../src/base/index.ts';
 import type { UploadCommit } from '../../src/objects/calls.ts';
 import { EXPIRIES, GRAVES } from '../../src/objects/core/keys.ts';
+import { dropUnnamedSnapshots } from '../../src/objects/kept-snapshots.ts';
 import { ObjectService } from '../../src/objects/object-service.ts';
 import { containersIn, objectsIn } from '../../src/objects/packed-list.ts';
+import { findDisk, storeDisk } from '../../src/objects/stored-disks.ts';
 import { SnapshotsInMemory } from './kept-snapshots.ts';
 import { SortedTable } from './sorted-table.ts';
 
@@ -202,7 +204,11 @@ describe('the copy of a snapshot', () => {
     expect(await service.copySnapshot(first), 'asked again when the snapshot is gone').toEqual(answer);
     expect(await service.copySnapshot(copy(monday))).toEqual({ refused: 'no-object' });
     expect([...snapshots.present.keys()]).toEqual([3]);
-    expect(await service.disk({ ...place, reading: 'auto' })).toEqual({ size: 9000, blockBytes: 4 << 20, root: null });
+    expect(await findDisk(service, { ...place, reading: 'auto' })).toEqual({
+      size: 9000,
+      blockBytes: 4 << 20,
+      root: null,
+    });
 
     await remove();
     await service.sweep(10, clock.nowMs());
@@ -219,9 +225,9 @@ describe('the copy of a snapshot', () => {
     table.fault = () => 'fails';
     await expect(service.copySnapshot({ ...copy(monday), name: 'y' })).rejects.toMatchObject({ code: 'unavailable' });
     table.fault = () => 'none';
-    await service.dropUnnamedSnapshots();
+    await dropUnnamedSnapshots(service.options);
     expect(snapshots.present.size).toBe(3);
-    await owner(2).dropUnnamedSnapshots();
+    await dropUnnamedSnapshots(owner(2).options);
     expect([...snapshots.present.keys()]).toEqual([monday, monday + 1]);
   });
 });
@@ -235,11 +241,11 @@ describe('graves that are given up', () => {
     clock.advance(1);
     const beganMs = clock.nowMs();
     await remove();
-    await service.emptyGraves(beganMs);
+    await service.tombstones.releaseData(beganMs);
     expect(graves().flatMap(({ blocks }) => blocks)).toEqual(second.blocks);
     expect(await service.commit(first)).toMatchObject({ etag: first.etag });
     clock.advance(1);
-    await service.emptyGraves(clock.nowMs());
+    await service.tombstones.releaseData(clock.nowMs());
     expect(graves().map(({ blocks }) => blocks)).toEqual([[], []]);
   });
 });
@@ -255,24 +261,24 @@ describe('the disk in an object', () => {
 
   it('is laid out once, and stays while somebody may make a volume of it', async () => {
     await makeBox();
-    await expect(service.disk(query)).rejects.toMatchObject({
+    await expect(findDisk(service, query)).rejects.toMatchObject({
       code: 'not-found',
       message: 'there is no file /demo/box/x',
     });
     const first = upload();
     await service.commit(first);
-    expect(await service.disk(query)).toBeNull();
-    expect(await service.layOut({ ...query, upload: first.upload, disk: written(3) })).toBeNull();
+    expect(await findDisk(service, query)).toBeNull();
+    expect(await storeDisk(service, { ...query, upload: first.upload, disk: written(3) })).toBeNull();
     expect(
-      await service.layOut({ ...query, upload: first.upload, disk: written(5) }),
+      await storeDisk(service, { ...query, upload: first.upload, disk: written(5) }),
       'of another who did the same work',
     ).toBeNull();
-    expect(await service.disk(query)).toEqual({ size: 9, blockBytes: 4 << 20, blocks: written(3).blocks });
-    expect(await service.disk({ ...query, reading: 'raw' })).toBeNull();
+    expect(await findDisk(service, query)).toEqual({ size: 9, blockBytes: 4 << 20, blocks: written(3).blocks });
+    expect(await findDisk(service, { ...query, reading: 'raw' })).toBeNull();
 
     await service.commit(upload());
-    expect(await service.disk(query), 'of what is there now').toBeNull();
-    expect(await service.layOut({ ...query, upload: first.upload, disk: written(5) })).toEqual({
+    expect(await findDisk(service, query), 'of what is there now').toBeNull();
+    expect(await storeDisk(service, { ...query, upload: first.upload, disk: written(5) })).toEqual({
       refused: 'no-object',
     });
     const isKept = () => table.entries.some(({ blocks }) => blocks.some(({ generation }) => generation === 77));
@@ -288,9 +294,15 @@ describe('the disk in an object', () => {
     const image = upload();
     await service.commit(image);
     closed.add(77);
-    expect(await service.layOut({ ...query, upload: image.upload, disk: written(0) })).toEqual({ refused: 'closed' });
-    await service.layOut({ ...query, upload: image.upload, disk: null });
-    expect(await service.disk(query)).toEqual({ size: image.size, blockBytes: image.blockBytes, blocks: image.blocks });
+    expect(await storeDisk(service, { ...query, upload: image.upload, disk: written(0) })).toEqual({
+      refused: 'closed',
+    });
+    await storeDisk(service, { ...query, upload: image.upload, disk: null });
+    expect(await findDisk(service, query)).toEqual({
+      size: image.size,
+      blockBytes: image.blockBytes,
+      blocks: image.blocks,
+    });
   });
 });
 

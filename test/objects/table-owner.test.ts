@@ -314,10 +314,10 @@ describe('a response', () => {
   });
 
   it('leaves no record of its request behind, whether that has succeeded or failed', async () => {
-    const { underWay } = (a.owner as unknown as { present: { underWay: Set<unknown> } }).present;
+    const { inFlight } = (a.owner as unknown as { present: { inFlight: Set<unknown> } }).present;
     a.calls.fail('appendJournal');
     await expect(a.put('y')).rejects.toMatchObject({ code: 'io-error' });
-    expect(underWay.size).toBe(0);
+    expect(inFlight.size).toBe(0);
   });
 
   it('does not reveal a change that is not durable yet', async () => {

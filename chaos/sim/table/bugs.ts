@@ -7,6 +7,7 @@ import { DiskMaps } from '../../../src/objects/disk-maps.ts';
 import type { IndexClock } from '../../../src/objects/index-clock.ts';
 import type { ObjectService, ObjectServiceOptions } from '../../../src/objects/object-service.ts';
 import { Receipts } from '../../../src/objects/receipts.ts';
+import { findDisk } from '../../../src/objects/stored-disks.ts';
 import type { TableOwner } from '../../../src/objects/table-owner.ts';
 import type { UploadGenerations } from '../../../src/objects/upload-generations.ts';
 import type { PlantedBug } from '../scenario.ts';
@@ -27,12 +28,13 @@ interface Owned {
   readonly table: OpenTable;
   readonly service: ObjectService;
   readonly generations: UploadGenerations;
+  hasDroppedUnnamed: boolean;
+  maintain(): Promise<void>;
   readonly calls: { mapDisk: FileCalls['mapDisk'] };
 }
 
 interface InsideOwner {
   open(evenIfDrained: boolean): Promise<Owned>;
-  tidy(owned: Owned): Promise<void>;
   expectLease(): Promise<void>;
 }
 
@@ -43,8 +45,6 @@ interface InsideTable {
 }
 
 const insideOwner = (owner: TableOwner): InsideOwner => owner as unknown as InsideOwner;
-const optionsOf = (service: ObjectService): ObjectServiceOptions =>
-  (service as unknown as { options: ObjectServiceOptions }).options;
 const insideTable = ({ table }: Owned): InsideTable => table as unknown as InsideTable;
 
 /** Changes what was opened before anybody is answered by it. */
@@ -109,10 +109,9 @@ export const BUGS: readonly Bug[] = [
     mistake: 'what was replaced or removed is collected under those who still read it',
     seed: 3,
     caughtBy: 'no-live-object-freed',
-    hooks: whenOpen(({ service }) => {
-      const inside = service as unknown as { graveOf(...of: unknown[]): object };
-      const graveOf = inside.graveOf.bind(service);
-      inside.graveOf = (...of) => ({ ...graveOf(...of), blocks: [] });
+    hooks: whenOpen(({ service: { tombstones } }) => {
+      const entryFor = tombstones.entryFor.bind(tombstones);
+      tombstones.entryFor = (...of) => ({ ...entryFor(...of), blocks: [] });
     }),
   },
   {
@@ -195,7 +194,7 @@ export const BUGS: readonly Bug[] = [
     seed: 3,
     caughtBy: 'no-live-object-freed',
     hooks: whenOpen(({ service }) => {
-      const { snapshots } = optionsOf(service);
+      const { snapshots } = service.options;
       const { keep } = snapshots;
       snapshots.keep = async (id) => {
         const kept = await keep(id);
@@ -209,8 +208,8 @@ export const BUGS: readonly Bug[] = [
     mistake: 'what an owner had made for a copy when it died stays for ever',
     seed: 16,
     caughtBy: 'files-are-whole',
-    hooks: whenOpen(({ service }) => {
-      service.dropUnnamedSnapshots = () => Promise.resolve();
+    hooks: whenOpen((owned) => {
+      owned.hasDroppedUnnamed = true;
     }),
   },
   {
@@ -220,7 +219,12 @@ export const BUGS: readonly Bug[] = [
     caughtBy: 'corrupt',
     hooks: whenOpen((owned) => {
       const { table, service, generations, calls } = owned;
-      const maps = new DiskMaps({ table: { store: table.store, flush: async () => undefined }, service, generations });
+      const unsynced = { store: table.store, flush: async () => undefined };
+      const maps = new DiskMaps({
+        table: unsynced,
+        generations,
+        findDisk: (query) => findDisk(service, query),
+      });
       calls.mapDisk = (query) => maps.map(query);
     }),
   },
@@ -229,14 +233,12 @@ export const BUGS: readonly Bug[] = [
     mistake: 'a journal that does not grow is never folded, and keeps what was removed long ago',
     seed: 2,
     caughtBy: 'all-dead-objects-freed',
-    hooks: {
-      owner(owner) {
-        insideOwner(owner).tidy = async ({ service, generations }) => {
-          await generations.closeUnneeded();
-          await service.sweep(100, optionsOf(service).clock.nowMs());
-        };
-      },
-    },
+    hooks: whenOpen((owned) => {
+      owned.maintain = async () => {
+        await owned.generations.closeUnneeded();
+        await owned.service.sweep(100, owned.service.options.clock.nowMs());
+      };
+    }),
   },
   {
     name: 'files-tombstone-is-a-receipt',
@@ -255,7 +257,7 @@ export const BUGS: readonly Bug[] = [
     caughtBy: 'files-are-whole',
     hooks: whenOpen(({ service }) => {
       const { receipts, indexClock } = service as unknown as { receipts: Receipts; indexClock: IndexClock };
-      const cleaner = new Receipts(optionsOf(service).table, indexClock);
+      const cleaner = new Receipts(service.options.table, indexClock);
       receipts.removeExpired = (recordedMs) => cleaner.removeExpired(recordedMs);
       Object.defineProperty(receipts, 'horizon', { get: () => '', set: () => undefined });
     }),

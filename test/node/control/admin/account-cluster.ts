@@ -11,6 +11,7 @@ import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { accountUsage } from '../../../../src/objects/account-usage.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { type AskFiles, type DiskQuery, ObjectData } from '../../../../src/objects/index.ts';
+import { findDisk, storeDisk } from '../../../../src/objects/stored-disks.ts';
 import { decodeCommand } from '../../../../src/registry/codec.ts';
 import { type Command, LATEST_LEVEL, propose, Registry } from '../../../../src/registry/index.ts';
 import { versionOf } from '../../../../src/registry/levels.ts';
@@ -83,8 +84,9 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   const indexCalls = Object.assign(Object.create(objects), {
     accountUsage: (request: { after: string }) => accountUsage(table, request),
     keepGenerations: async () => null,
+    layOut: (request: Parameters<typeof storeDisk>[1]) => storeDisk(objects, request),
     async mapDisk(query: DiskQuery) {
-      const disk = await objects.disk(query);
+      const disk = await findDisk(objects, query);
       return disk && { ...disk, root: null, generation: await openGeneration() };
     },
   });

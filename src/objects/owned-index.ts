@@ -1,0 +1,122 @@
+/** The open object index during one ownership: the calls that it serves, and its periodic maintenance. */
+import { type Epoch, nextTurn, type Timer } from '../base/index.ts';
+import type { OpenTable } from '../mapper/index.ts';
+import type { CommandValues } from '../registry/index.ts';
+import { accountUsage } from './account-usage.ts';
+import { type AskFiles, type FileCalls, type ObjectCalls, objectCalls, RECEIPTS_LEVEL } from './calls.ts';
+import { DiskMaps } from './disk-maps.ts';
+import { IndexSpace } from './index-space.ts';
+import { dropUnnamedSnapshots, keptSnapshots } from './kept-snapshots.ts';
+import { ObjectService } from './object-service.ts';
+import { findDisk, storeDisk } from './stored-disks.ts';
+import type { TableContext } from './table-owner.ts';
+import { UploadGenerations } from './upload-generations.ts';
+
+/** The interval at which expired tombstones and objects are removed, and unneeded generations closed. */
+const MAINTENANCE_MS = 10_000;
+/** GC keeps all blocks that the journal refers to, so even a short journal is checkpointed at this interval. */
+const CHECKPOINT_MS = 10 * 60_000;
+/** The records of each kind that maintenance handles before it yields to requests. */
+const SWEEP_BATCH = 100;
+
+export class OwnedIndex {
+  readonly epoch: Epoch;
+  readonly table: OpenTable;
+  readonly generations: UploadGenerations;
+  readonly calls: FileCalls;
+  /** The requests in flight. These promises never reject. */
+  readonly inFlight = new Set<Promise<unknown>>();
+  private readonly context: TableContext;
+  private readonly space: IndexSpace;
+  private readonly service: ObjectService;
+  private checkpointedAtMs: number;
+  private hasDroppedUnnamed = false;
+  private timer: Timer | null = null;
+  private isStopped = false;
+
+  constructor(context: TableContext, table: OpenTable, { record, generation }: CommandValues['acquire']) {
+    const { clock, log, registry, blockStore: store } = context;
+    const { id, epoch, openGenerations, uploads = [] } = record;
+    const generations = new UploadGenerations(
+      {
+        clock,
+        open: (count) => registry.propose<'openUploads'>({ type: 'openUploads', id, epoch, count }),
+        close: (generations) =>
+          registry.propose<'closeGenerations'>({ type: 'closeGenerations', id, epoch, generations }),
+        // Garbage collection must notice if the records that name these generations' blocks get lost.
+        settled: () => table.settled().then(() => table.noteEnd()),
+      },
+      uploads,
+      openGenerations.filter((each) => each !== generation),
+    );
+    const requestCollection = () => registry.propose<'requestCollection'>({ type: 'requestCollection' });
+    const space = new IndexSpace({ table, store, generations, requestCollection, clock, log });
+    const isOpen = generations.isOpen.bind(generations);
+    const snapshots = keptSnapshots(registry, clock, { id, epoch });
+    const service = new ObjectService({ table: space.table, admit: space.admit, clock, epoch, isOpen, snapshots });
+    const maps = new DiskMaps({ table, generations, findDisk: (query) => findDisk(service, query) });
+    [this.context, this.epoch, this.table] = [context, epoch, table];
+    [this.generations, this.space, this.service] = [generations, space, service];
+    this.checkpointedAtMs = clock.nowMs();
+    this.calls = {
+      ...objectCalls(((name: keyof ObjectCalls, request: never) => service[name](request)) as AskFiles),
+      accountUsage: (request) => accountUsage(table, request),
+      stamp: async () => service.stamp(),
+      once: (request) => service.once(request),
+      mapDisk: (request) => maps.map(request),
+      layOut: (request) => storeDisk(service, request),
+      openGeneration: () => generations.take(),
+      giveUpGraves: () => this.releaseTombstones(),
+      keepGenerations: async ({ generations: needed, released }) => {
+        generations.keep(needed, released);
+        return null;
+      },
+    };
+    this.scheduleMaintenance();
+  }
+
+  stopMaintenance(): void {
+    this.isStopped = true;
+    this.timer?.cancel();
+  }
+
+  private scheduleMaintenance(): void {
+    this.timer = this.context.clock.setTimer(MAINTENANCE_MS, () => {
+      this.maintain()
+        .catch((error: unknown) => this.context.log.info({ error: String(error) }, 'index maintenance failed'))
+        .finally(() => this.isStopped || this.scheduleMaintenance());
+    });
+  }
+
+  private async maintain(): Promise<void> {
+    const { table, service, context } = this;
+    if (!this.hasDroppedUnnamed) await dropUnnamedSnapshots(service.options);
+    this.hasDroppedUnnamed = true;
+    await table.noteEnd();
+    const startedMs = context.clock.nowMs();
+    // This must precede the sweep: while the generation of a disk map is open, a volume can still be cloned from the
+    // data of a tombstone. Afterwards, every map that is older than an expired tombstone is closed.
+    await this.generations.closeUnneeded();
+    while (!this.isStopped && (await service.sweep(SWEEP_BATCH, startedMs))) await nextTurn();
+    if (context.clock.nowMs() - this.checkpointedAtMs >= CHECKPOINT_MS) {
+      this.checkpointedAtMs = context.clock.nowMs();
+      if (table.hasChanges) await table.fold();
+    }
+    if (this.isStopped || context.level() < RECEIPTS_LEVEL) return;
+    const recorded = service.recordTime(startedMs);
+    // A release must not mark the index clean before these changes are durable.
+    const ended = Promise.allSettled([recorded]);
+    this.inFlight.add(ended);
+    await recorded.finally(() => this.inFlight.delete(ended));
+  }
+
+  private async releaseTombstones(): Promise<null> {
+    await this.space.endIdleGenerations();
+    const startedMs = this.context.clock.nowMs();
+    await this.generations.closeMaps();
+    await this.service.tombstones.releaseData(startedMs);
+    // GC keeps all blocks that the journal refers to.
+    await this.space.checkpoint();
+    return null;
+  }
+}

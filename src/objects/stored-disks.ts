@@ -1,0 +1,34 @@
+/** The disk layouts of objects, which the object index keeps for clones. */
+import { ArchipelagoError } from '../base/index.ts';
+import type { DiskLayout, DiskQuery, LayOut, Refused, SnapshotDisk } from './calls.ts';
+import { diskEntry, diskOf, objectOf } from './codec.ts';
+import { diskKey, objectKey } from './core/keys.ts';
+import { unexpired } from './expiry.ts';
+import type { ObjectService } from './object-service.ts';
+
+/** Returns null if the disk in the object has not been laid out yet. */
+export async function findDisk(
+  service: ObjectService,
+  { reading, ...place }: DiskQuery,
+): Promise<DiskLayout | SnapshotDisk | null> {
+  const { object } = await service.look(place);
+  if (object === null)
+    throw new ArchipelagoError('not-found', `there is no file /${place.account}/${place.container}/${place.name}`);
+  const { size, blockBytes, snapshot, upload } = object;
+  if (snapshot !== null) return { size, blockBytes, root: snapshot.root };
+  return diskOf(await service.options.table.get(diskKey(place, upload, reading)));
+}
+
+export function storeDisk(service: ObjectService, { upload, reading, disk, ...place }: LayOut) {
+  const { table, clock, isOpen } = service.options;
+  const key = diskKey(place, upload, reading);
+  return table.change<Refused | null>([objectKey(place), key], ([entry = null, before = null]) => {
+    const object = unexpired(objectOf(entry), clock.wallMs());
+    const unchanged = (result: Refused | null) => ({ result, put: [], remove: [] });
+    if (object?.upload !== upload) return unchanged({ refused: 'no-object' });
+    // The first layout stays, because volumes may have been cloned from it.
+    if (before !== null) return unchanged(null);
+    if (disk !== null && !isOpen(disk.generation)) return unchanged({ refused: 'closed' });
+    return { result: null, put: [diskEntry(key, disk ?? object)], remove: [] };
+  });
+}
