@@ -1,4 +1,4 @@
-/** The native binding to librados (`native/addon.cc`): its functions as JavaScript sees them, and how it is found. */
+/** The TypeScript interface and the loader of the native librados binding (`native/addon.cc`). */
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
@@ -6,21 +6,21 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { ArchipelagoError, type Installation, installation } from '../../base/index.ts';
 
-/** An open cluster as the binding knows it. */
+/** An opaque cluster handle of the binding. */
 export type NativeCluster = { readonly brand: 'NativeCluster' };
 
-/** What a mutation consists of, in the order in which it is done. The numbers are those of the binding. */
+/** The steps of a mutation, in execution order. The values must match those in the binding. */
 export const CREATE_EXCLUSIVE = 1;
-/** The stored epoch must be the one that is given as the length. */
+/** Requires the stored epoch to equal the value passed as the length. */
 export const SUCCEED = 2;
 /**
- * The stored epoch must not be above the given one. A missing object fails with ENOENT, whatever else the mutation
- * would do.
+ * Requires the stored epoch not to exceed the given one. A missing object fails with ENOENT, regardless of the other
+ * steps.
  */
 export const GUARD = 4;
 /** Stores the epoch. */
 export const STAMP = 8;
-/** Says how large the object will get. */
+/** Sets an allocation hint with the expected object size. */
 export const HINT = 16;
 /** Truncates to the offset before anything is written. */
 export const CUT = 32;
@@ -30,20 +30,20 @@ export const ZERO = 256;
 export const REMOVE = 512;
 /** Stores the data as the attribute `segments`. */
 export const SET_SEGMENTS = 1024;
-/** Is done in a full pool too, though it takes room. */
+/** Runs the mutation even in a full pool, although it consumes space. */
 export const EVEN_WHEN_FULL = 2048;
 
-/** Kinds of objects; two numbers name one. */
+/** Object kinds. A kind and two numbers name an object. */
 export const BLOCK = 0;
 export const PAGE = 1;
 export const HEADER = 2;
 export const JOURNAL = 3;
-/** The first number says of which pool. */
+/** The first number selects the pool. */
 export const SUPERBLOCK = 4;
 export const NOTE = 5;
 export const COPY = 6;
 
-/** Attributes of a header. */
+/** The extended attributes of a header object. */
 export const EPOCH_ATTRIBUTE = 0;
 export const SEGMENTS_ATTRIBUTE = 1;
 
@@ -51,7 +51,7 @@ export const MAPS_POOL = 0;
 export const BLOCKS_POOL = 1;
 
 export interface NativeBinding {
-  /** `completed` is called on the main thread after pairs of slot and result were put into `results`. */
+  /** `completed` is called on the main thread after (slot, result) pairs have been written to `results`. */
   open(results: Int32Array, completed: (count: number) => void): NativeCluster;
   /** The slot's text names the step that failed: `configuration`, `connection` or a pool. */
   connect(
@@ -76,7 +76,7 @@ export interface NativeBinding {
     data: Uint8Array | null,
     expectedBytes: number,
   ): void;
-  /** Completes with the number of bytes that are in `into`. */
+  /** Completes with the number of bytes read into `into`. */
   read(
     cluster: NativeCluster,
     slot: number,
@@ -86,21 +86,21 @@ export interface NativeBinding {
     offset: number,
     into: Uint8Array,
   ): void;
-  /** Completes with the length of an attribute of the volume's header, which is in `into`. */
+  /** Reads an attribute of the volume's header into `into`, and completes with its length. */
   readAttribute(cluster: NativeCluster, slot: number, volume: number, attribute: number, into: Uint8Array): void;
   /** Completes with the size in bytes. */
   stat(cluster: NativeCluster, slot: number, kind: number, first: number, second: number): void;
   /**
-   * Completes with the number of names in the slot's text, one a line. A listing is a number of the caller's choice; it
-   * begins with its first call, and ends with a batch that is not full, or when `limit` is 0.
+   * Completes with the number of names in the slot's text, one per line. `listing` is an id that the caller chooses. A
+   * listing starts with its first call, and ends with a short batch or when `limit` is 0.
    */
   list(cluster: NativeCluster, slot: number, pool: number, listing: number, limit: number): void;
-  /** Sends a command in JSON to the monitors. The slot's text is the reply. */
+  /** Sends a JSON command to the monitors. The slot's text is the reply. */
   monitorCommand(cluster: NativeCluster, slot: number, command: string): void;
   takeText(cluster: NativeCluster, slot: number): string;
-  /** After every other operation has completed. */
+  /** Must be called only after all other operations have completed. */
   close(cluster: NativeCluster, slot: number): void;
-  /** After `close` has completed. */
+  /** Must be called only after `close` has completed. */
   dispose(cluster: NativeCluster): void;
 }
 
@@ -147,7 +147,7 @@ function sourceStamp(directory: string): string {
   return `sources-${hash.digest('hex')}`;
 }
 
-/** The code stops the node: another data process would fail in the same way. */
+/** This error code stops the node, because a restarted data process would fail in the same way. */
 function unusable(cause: unknown, hint: string): ArchipelagoError {
   const [reason] = (cause as Error).message.split('\n');
   return new ArchipelagoError(

@@ -1,37 +1,36 @@
 /**
- * Operations on a Ceph cluster: numbered slots, and a bounded number of operations in librados' hands.
+ * The client for a Ceph cluster. Numbered slots bound the operations that are in flight in librados.
  *
- * An operation is an object that goes back to a pool when it has completed, so that one costs no promise and no
- * closure. It holds what it reads into and writes from until then: librados fills that memory on threads of its own,
- * and no time-out takes it back before. What comes while all slots are taken waits its turn; how much that may be is
- * bounded by who submits.
+ * Operation objects are pooled, so an operation allocates no promise and no closure. An operation references its buffer
+ * until it completes: librados accesses that memory from its own threads, so no timeout releases it earlier. Operations
+ * queue while all slots are in use, and callers must bound that queue.
  */
 import { assert, type Clock, type Log, type Timer } from '../../base/index.ts';
 import { loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
 import { connectError, SHUT_OUT } from './errors.ts';
 
-/** Operations in librados' hands at a time, and the bytes that they read or write, of which it has copies. */
+/** The limits on operations in flight in librados and on their bytes, of which librados keeps copies. */
 const SLOTS = 1024;
 const MAX_BYTES = 64 << 20;
-/** Slots of their own for what is not on the data path, so that a full house does not keep it out. */
+/** Separate slots for calls off the data path, so that a saturated data path cannot starve them. */
 const MAINTENANCE_SLOTS = 16;
-/** An operation that takes longer is reported. It is not given up: only its completion says what became of it. */
+/** A slower operation is logged but not abandoned: only its completion determines its outcome. */
 const SLOW_MS = 10_000;
 const SLOW_CHECK_MS = 2000;
 
-/** Whom an operation belongs to: is told of its end. */
+/** The receiver of an operation's completion. */
 export interface OperationTarget {
-  /** `result` is negative for an error. The operation is reused after this has returned. */
+  /** `result` is negative for an error. The operation is reused after this call returns. */
   completed(operation: Operation, result: number): void;
 }
 
 export class Operation {
   target: OperationTarget | null = null;
-  /** For the target's use. */
+  /** An opaque value for the target. */
   tag = 0;
   waiter: unknown = null;
   begunMs = 0;
-  /** `mutate` has steps; anything else is a read. */
+  /** The steps of a mutation; 0 for a read. */
   steps = 0;
   kind = 0;
   first = 0;
@@ -40,22 +39,22 @@ export class Operation {
   offset = 0;
   length = 0;
   expectedBytes = 0;
-  /** Written from, or read into. */
+  /** The buffer to write from or to read into. */
   bytes: Uint8Array | null = null;
-  /** In the queue of those that wait. */
+  /** The next operation in the wait queue. */
   next: Operation | null = null;
 }
 
 export interface RadosConnection {
-  /** As in `client.USER`, without the `client.`. */
+  /** The Ceph user name, without the `client.` prefix. */
   readonly user: string;
   readonly confFile: string;
   readonly mapsPool: string;
   readonly blocksPool: string;
   readonly namespace: string;
   /**
-   * Called when the cluster has shut this client out, before anyone hears of it: it can do nothing any more, and what
-   * it had under way may have been done or not. To be answered by ending the process.
+   * Called when the cluster has blocklisted this client, before any operation reports the error. The client is unusable
+   * from then on, and the outcome of its operations in flight is unknown. The callback must end the process.
    */
   readonly shutOut: () => void;
 }
@@ -72,7 +71,7 @@ export class RadosClient {
   );
   private readonly waitingCalls: ((slot: number) => void)[] = [];
   private readonly idle: Operation[] = [];
-  /** In the order in which they came, which is kept: nothing overtakes what waits. */
+  /** The wait queue, in strict FIFO order. */
   private firstWaiting: Operation | null = null;
   private lastWaiting: Operation | null = null;
   private waiting = 0;
@@ -105,7 +104,7 @@ export class RadosClient {
     return client;
   }
 
-  /** An operation to fill and to `submit`. */
+  /** Returns a pooled operation for the caller to fill in and `submit`. */
   take(target: OperationTarget): Operation {
     const operation = this.idle.pop() ?? new Operation();
     operation.target = target;
@@ -124,7 +123,7 @@ export class RadosClient {
   private startWaiting(): void {
     for (let next = this.firstWaiting; next !== null; next = this.firstWaiting) {
       const size = next.bytes?.byteLength ?? 0;
-      // One that is larger than the limit goes alone.
+      // An operation larger than the limit runs alone.
       if (this.free.length === 0 || (this.bytesUnderWay > 0 && this.bytesUnderWay + size > MAX_BYTES)) return;
       this.firstWaiting = next.next;
       if (next.next === null) this.lastWaiting = null;
@@ -139,7 +138,7 @@ export class RadosClient {
     const { kind, first, second, offset, bytes } = operation;
     this.bytesUnderWay += bytes?.byteLength ?? 0;
     if (operation.steps === 0) {
-      assert(bytes !== null, 'a read has memory to read into');
+      assert(bytes !== null, 'a read has a buffer');
       this.binding.read(this.cluster, slot, kind, first, second, offset, bytes);
       return;
     }
@@ -154,7 +153,7 @@ export class RadosClient {
       const result = results[2 * at + 1] as number;
       if (result === SHUT_OUT) this.shutOut();
       const operation = slots[slot];
-      assert(operation != null, 'what completes was submitted');
+      assert(operation != null, 'a completed operation was submitted');
       slots[slot] = null;
       if (slot < SLOTS) this.free.push(slot);
       this.bytesUnderWay -= operation.bytes?.byteLength ?? 0;
@@ -184,7 +183,7 @@ export class RadosClient {
     this.idle.push(operation);
   }
 
-  /** For what is not on the data path: resolves to librados' result and the text that the call has left. */
+  /** Makes a call off the data path. Resolves to the librados result and the call's text output. */
   async call(
     start: (cluster: NativeCluster, slot: number, binding: NativeBinding) => void,
   ): Promise<{ result: number; text: string }> {
@@ -200,7 +199,7 @@ export class RadosClient {
     });
   }
 
-  /** One operation as a promise of its result. `fill` sets what it consists of. */
+  /** Runs one operation and resolves to its result. `fill` sets the operation's fields. */
   run(fill: (operation: Operation) => void): Promise<number> {
     return new Promise((resolve) => {
       const operation = this.take({ completed: (_, result) => resolve(result) });
@@ -217,14 +216,14 @@ export class RadosClient {
         0,
       );
       if (slow > 0 && !this.slowReported)
-        this.log.warn({ slow, waiting: this.waiting }, 'Ceph has not answered for some time; I/O waits');
-      if (slow === 0 && this.slowReported) this.log.info({}, 'Ceph answers again');
+        this.log.warn({ slow, waiting: this.waiting }, 'Ceph has not responded for some time; I/O is waiting');
+      if (slow === 0 && this.slowReported) this.log.info({}, 'Ceph is responding again');
       this.slowReported = slow > 0;
       this.watch();
     });
   }
 
-  /** After everything has completed. */
+  /** Must be called only after all operations have completed. */
   async close(): Promise<void> {
     this.timer?.cancel();
     await this.call((cluster, slot, binding) => binding.close(cluster, slot));

@@ -1,4 +1,4 @@
-/** Parts of copies of the registry: an object `copy.<set>.<part>` each, in the pool of maps. */
+/** The registry backup: one object `copy.<set>.<part>` per part, in the maps pool. */
 import type { CopyParts, PartName } from '../copy-parts.ts';
 import { COPY, EVEN_WHEN_FULL, MAPS_POOL, WRITE_FULL } from './binding.ts';
 import type { RadosClient } from './client.ts';
@@ -16,11 +16,11 @@ export function copyPartsIn(client: RadosClient): CopyParts {
         operation.kind = COPY;
         operation.first = set;
         operation.second = part;
-        // A cluster that is full is the worst one to be without its copy.
+        // A full cluster needs its registry backup more than any other.
         operation.steps = WRITE_FULL | EVEN_WHEN_FULL;
         operation.bytes = bytes;
       });
-      if (result < 0) throw radosError(result, `part ${part} of a copy of the registry`);
+      if (result < 0) throw radosError(result, `part ${part} of the registry backup`);
     },
     removePart: ({ set, part }) => removeObject(client, COPY, set, part),
     async listParts() {

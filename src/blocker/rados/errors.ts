@@ -1,4 +1,4 @@
-/** What librados' error numbers mean to the layers above. */
+/** Translates librados error numbers for the layers above. */
 import { constants } from 'node:os';
 import { ArchipelagoError, type Epoch, type ErrorCode, type VolumeId } from '../../base/index.ts';
 import { volumeText } from '../answers.ts';
@@ -7,22 +7,22 @@ const { errno } = constants;
 
 export const MISSING = -errno.ENOENT;
 export const EXISTS = -errno.EEXIST;
-/** There is no such attribute. */
+/** The attribute does not exist. */
 export const NO_DATA = -errno.ENODATA;
-/** The client is on the blocklist of the cluster. Linux's ESHUTDOWN, which Node does not name. */
+/** The client is on the cluster's blocklist. This is Linux's ESHUTDOWN, for which Node has no constant. */
 export const SHUT_OUT = -108;
-/** A guard did not hold. */
+/** An epoch guard failed. */
 export const STALE = -errno.ECANCELED;
 
 const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>([
   [errno.ENOENT, { code: 'not-found', what: 'does not exist' }],
-  [errno.EEXIST, { code: 'exists', what: 'exists already' }],
-  [errno.ECANCELED, { code: 'stale-epoch', what: 'belongs to an owner of a higher epoch' }],
+  [errno.EEXIST, { code: 'exists', what: 'already exists' }],
+  [errno.ECANCELED, { code: 'stale-epoch', what: 'belongs to an owner with a higher epoch' }],
   [
     errno.ENXIO,
     {
       code: 'io-error',
-      what: 'lies in a pool that is gone',
+      what: 'is in a pool that no longer exists',
       hint: 'no copy of the data is left in Ceph; see docs/guides/rados.md',
     },
   ],
@@ -30,7 +30,10 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     -SHUT_OUT,
     { code: 'io-error', what: 'failed, because this client is on the blocklist', hint: 'see `ceph osd blocklist ls`' },
   ],
-  [errno.ENOSPC, { code: 'no-space', what: 'found no room', hint: 'add OSDs or free space in the Ceph cluster' }],
+  [
+    errno.ENOSPC,
+    { code: 'no-space', what: 'failed for lack of free space', hint: 'add OSDs or free space in the Ceph cluster' },
+  ],
   [
     errno.EDQUOT,
     {
@@ -41,7 +44,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
   ],
   [
     errno.ETIMEDOUT,
-    { code: 'unavailable', what: 'had no answer', hint: 'see whether the monitors and OSDs run: ceph -s' },
+    { code: 'unavailable', what: 'timed out', hint: 'check that the monitors and OSDs are running: ceph -s' },
   ],
   [
     errno.EACCES,
@@ -61,12 +64,12 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
   ],
 ]);
 
-/** `result` is negative; `what` names the object or the work. */
+/** `result` is negative; `what` names the object or the operation. */
 export function radosError(result: number, what: string): ArchipelagoError {
   const known = CODES.get(-result);
   if (known === undefined) {
     const name = Object.entries(errno).find(([, number]) => number === -result)?.[0] ?? String(result);
-    return new ArchipelagoError('io-error', `${what}: Ceph answers ${name}`, {
+    return new ArchipelagoError('io-error', `${what}: Ceph returned ${name}`, {
       hint: 'see `ceph -s` and the logs of the OSDs',
     });
   }
@@ -74,17 +77,16 @@ export function radosError(result: number, what: string): ArchipelagoError {
   return new ArchipelagoError(code, `${what} ${known.what}`, hint === undefined ? {} : { hint });
 }
 
-/** `step` is what the binding says. */
+/** `step` is the failed step as the binding reports it. */
 export function connectError(result: number, step: string, user: string, confFile: string): ArchipelagoError {
   if (step === 'configuration') return radosError(result, `Ceph's configuration file ${confFile}`);
-  if (step !== 'connection')
-    return radosError(result, `Ceph's ${step}, which client.${user} is to use with ${confFile},`);
+  if (step !== 'connection') return radosError(result, `Ceph's ${step}, accessed as client.${user} with ${confFile},`);
   if (result !== MISSING) return radosError(result, `connecting to Ceph as client.${user} with ${confFile}`);
   return new ArchipelagoError(
     'not-found',
-    `there is no keyring for client.${user} where ${confFile} or Ceph's defaults say`,
+    `there is no keyring for client.${user} at the path set in ${confFile} or at Ceph's default paths`,
     {
-      hint: 'copy the keyring to this host; docs/guides/rados.md says how to make one',
+      hint: 'copy the keyring to this host; docs/guides/rados.md explains how to create one',
     },
   );
 }

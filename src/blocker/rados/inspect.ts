@@ -12,7 +12,7 @@ const UNUSED_GENERATION = Number.MAX_SAFE_INTEGER;
 
 export interface PoolReport {
   readonly name: string;
-  /** Replicas, or the chunks of an erasure-coded pool. */
+  /** The number of replicas, or of chunks in an erasure-coded pool. */
   readonly size: number;
   readonly isErasureCoded: boolean;
   readonly lacksOverwrites: boolean;
@@ -33,7 +33,7 @@ export class RadosInspector {
     this.place = place;
   }
 
-  /** Rejects as the opening of a store does. */
+  /** Rejects with the same errors as opening the store. */
   static async connect(options: RadosConnection & RadosPlace, clock: Clock): Promise<RadosInspector> {
     return new RadosInspector(await RadosClient.connect(options, clock, silentLog), options);
   }
@@ -64,7 +64,7 @@ export class RadosInspector {
     );
   }
 
-  /** Empty without a manager, and then Ceph enforces no quota. */
+  /** The result is empty if no Ceph manager runs, in which case Ceph enforces no quota. */
   private async quotaUsage(pool: string): Promise<{ current_num_bytes?: number; current_num_objects?: number }> {
     try {
       return await monitorCommand(this.client, { prefix: 'osd pool get-quota', pool });
@@ -75,8 +75,8 @@ export class RadosInspector {
   }
 
   /**
-   * Rejects unless the user may read and write both pools, and they hold this cluster's store. Waits as long as the
-   * OSDs take.
+   * Rejects unless the user can read and write both pools and they hold this cluster's store. It has no timeout: it
+   * waits for the OSDs.
    */
   async checkAccess(): Promise<void> {
     const { mapsPool, blocksPool, namespace } = this.place;

@@ -1,10 +1,12 @@
-/** Which keyring file librados uses for a user. */
+/** Finds the keyring file that librados uses for a user. */
 import { readFileSync, statSync } from 'node:fs';
 
 const DEFAULT_KEYRINGS =
   '/etc/ceph/$cluster.$name.keyring,/etc/ceph/$cluster.keyring,/etc/ceph/keyring,/etc/ceph/keyring.bin';
 
-/** The first candidate that exists, or null. `user` is without `client.`. Throws if `confFile` is unreadable. */
+/**
+ * Returns the first existing candidate, or null. `user` has no `client.` prefix. Throws if `confFile` is unreadable.
+ */
 export function findKeyring(confFile: string, user: string): string | null {
   const bySection = keyringSettings(readFileSync(confFile, 'utf8'));
   const setting =

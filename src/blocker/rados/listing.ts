@@ -1,7 +1,4 @@
-/**
- * Names in the pools, for collection. librados lists a pool in the order of its hashes, so names come in no order of
- * ours.
- */
+/** Lists and removes objects in the pools, for GC. librados lists a pool in hash order, so names are unordered. */
 import type { Generation, VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
 import type { CollectedKind, ObjectName, Removed } from '../store.ts';
@@ -10,7 +7,7 @@ import type { RadosClient } from './client.ts';
 import { MISSING, radosError } from './errors.ts';
 import { removeObject } from './volume-log.ts';
 
-/** Removals under way at a time. */
+/** The number of concurrent removals. */
 const PARALLEL = 16;
 
 let lastListing = 0;
@@ -36,7 +33,7 @@ export async function* listNames(
   }
 }
 
-/** A volume comes once for each object of its log in a batch. */
+/** A volume appears once in each batch that contains an object of its log. */
 export async function* listLogs(client: RadosClient): AsyncGenerator<readonly VolumeId[]> {
   for await (const lines of batchesOf(client, MAPS_POOL)) {
     const volumes = new Set<VolumeId>();
@@ -65,7 +62,7 @@ export async function* batchesOf(client: RadosClient, pool: number): AsyncGenera
   }
 }
 
-/** The room that an object took up is told by its size: RADOS does not say how much of it is there. */
+/** Reports the logical size of each object as the freed space, because RADOS does not report the allocated size. */
 export async function removeNames(
   client: RadosClient,
   kind: CollectedKind,
@@ -79,7 +76,7 @@ export async function removeNames(
       binding.stat(cluster, slot, type, generation, index),
     );
     if (result === MISSING) return;
-    if (result < 0) throw radosError(result, `looking for ${kind} ${generation}/${index}`);
+    if (result < 0) throw radosError(result, `looking up ${kind} ${generation}/${index}`);
     if (!(await removeObject(client, type, generation, index))) return;
     count++;
     bytes += result;

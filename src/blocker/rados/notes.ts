@@ -1,11 +1,11 @@
-/** The notes of nodes: an object `note.<digest>` each, in the pool of maps. */
+/** Node status records: one object `note.<digest>` per node, in the maps pool. */
 import { createHash } from 'node:crypto';
 import { EVEN_WHEN_FULL, NOTE, WRITE_FULL } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { radosError } from './errors.ts';
 import { readObject } from './volume-log.ts';
 
-/** The binding names objects by two numbers, whole ones below 2^53: 12 bytes of the digest of the node's name. */
+/** The binding names objects by two integers below 2^53. These are 12 bytes of the hash of the node's name. */
 function numbersOf(node: string): [number, number] {
   const digest = createHash('sha256').update(node).digest();
   return [digest.readUIntBE(0, 6), digest.readUIntBE(6, 6)];
@@ -15,7 +15,7 @@ export function readNote(client: RadosClient, node: string): Promise<Uint8Array 
   return readObject(client, NOTE, ...numbersOf(node));
 }
 
-/** In a full cluster too: no node starts without its note. */
+/** Writes even in a full cluster, because a node cannot start without writing its status record. */
 export async function writeNote(client: RadosClient, node: string, note: Uint8Array): Promise<void> {
   const result = await client.run((operation) => {
     operation.kind = NOTE;
@@ -23,5 +23,5 @@ export async function writeNote(client: RadosClient, node: string, note: Uint8Ar
     operation.steps = WRITE_FULL | EVEN_WHEN_FULL;
     operation.bytes = note;
   });
-  if (result < 0) throw radosError(result, `the note of node ${node}`);
+  if (result < 0) throw radosError(result, `the status record of node ${node}`);
 }

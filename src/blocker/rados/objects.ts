@@ -1,4 +1,4 @@
-/** Block objects in RADOS. A handle is no more than the object's name; librados keeps nothing open. */
+/** Block objects in RADOS. A handle holds only the object's name, because librados has no open objects. */
 import { type ArchipelagoError, assert, EMPTY, type Generation } from '../../base/index.ts';
 import { objectExists, objectMissing, refuse } from '../answers.ts';
 import type { BlockObject, StoreWaiter, WritableBlockObject } from '../store.ts';
@@ -7,10 +7,10 @@ import type { Operation, OperationTarget, RadosClient } from './client.ts';
 import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
 import type { RadosVolumeStore } from './volume-store.ts';
 
-/** A hint for the OSD's allocator: blocks are this long by default, and objects do not grow beyond them. */
+/** An allocation hint for the OSD: this is the default block size, and an object never exceeds its block. */
 const EXPECTED_OBJECT_BYTES = 4 << 20;
 
-/** What an operation has to do when it is answered. */
+/** Tags that select how an operation's completion is handled. */
 const READING = 0;
 const CHANGING = 1;
 const REMOVING = 2;
@@ -19,7 +19,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
   readonly generation: Generation;
   readonly index: number;
   private readonly client: RadosClient;
-  /** Null for an object that this node only reads. */
+  /** Null for a read-only handle. */
   private readonly volume: RadosVolumeStore | null;
 
   constructor(client: RadosClient, volume: RadosVolumeStore | null, generation: Generation, index: number) {
@@ -30,14 +30,14 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
   }
 
   release(): void {
-    // Nothing is held for it.
+    // The handle holds no resources.
   }
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
     if (this.volume?.failure != null) return refuse(waiter, this.volume.failure);
     const operation = this.begin(READING, waiter);
     operation.offset = offset;
-    // To RADOS a read of nothing is one of the whole object; what is asked here is whether it exists.
+    // RADOS treats a zero-length read as a read of the whole object. Here it only checks that the object exists.
     operation.bytes = into.byteLength === 0 ? new Uint8Array(1) : into;
     this.client.submit(operation);
     return false;
@@ -52,8 +52,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
   }
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
-    // An OSD that is asked to zero nothing stops answering anyone (Ceph 16). Writing nothing asks the same questions of
-    // the object.
+    // A zero-length zero operation hangs the OSD for all clients (Ceph 16). An empty write makes the same checks.
     if (length === 0) return this.write(offset, EMPTY, waiter);
     return this.change(CHANGING, GUARD | ZERO, offset, length, null, waiter);
   }
@@ -75,7 +74,7 @@ export class RadosObject implements WritableBlockObject, OperationTarget {
     waiter: StoreWaiter,
   ): false {
     const { volume } = this;
-    assert(volume !== null, 'an object is changed through its owner');
+    assert(volume !== null, 'only the owner modifies an object');
     if (volume.failure !== null) return refuse(waiter, volume.failure);
     const operation = this.begin(tag, waiter);
     operation.steps = steps;
@@ -122,7 +121,7 @@ export function immutableObject(client: RadosClient, generation: Generation, ind
   return new RadosObject(client, null, generation, index);
 }
 
-/** Without an epoch: no owner changes it. */
+/** Creates an immutable block object. It carries no epoch, because no owner modifies it. */
 export async function writeBlock(
   client: RadosClient,
   generation: Generation,

@@ -28,7 +28,7 @@ interface Usage {
   }[];
 }
 
-/** The space is that of the pool of blocks, unless the pool of maps has run out. */
+/** Returns the space of the blocks pool, unless the maps pool has run out. */
 export async function poolSpace(client: RadosClient, mapsPool: string, blocksPool: string): Promise<PoolSpace> {
   const details = await poolDetails(client);
   const usage = await monitorCommand<Usage>(client, { prefix: 'df' });

@@ -11,7 +11,7 @@ export interface PoolDetail {
   readonly type: number;
   readonly size: number;
   readonly flags_names: string;
-  /** The cache tier that takes its writes, or -1. */
+  /** The cache tier that receives the pool's writes, or -1. */
   readonly write_tier: number;
   readonly quota_max_bytes: number;
   readonly quota_max_objects: number;

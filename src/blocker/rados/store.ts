@@ -1,7 +1,7 @@
 /**
- * The store on a Ceph cluster: block objects in one pool, maps and logs in another, both within a namespace so that
- * clusters can share pools. Every object that may change carries the epoch of its owner as an attribute, and every
- * change asks, in the same operation, that the stored epoch is not above its own.
+ * The RADOS driver. Block objects are in one pool, and map pages and logs in another. Both use a namespace, so that
+ * clusters can share pools. Every mutable object carries its owner's epoch as an attribute, and every mutation checks
+ * atomically that the stored epoch does not exceed its own.
  */
 import type { Clock, Epoch, Generation, Log, VolumeId } from '../../base/index.ts';
 import { pageMissing } from '../answers.ts';
@@ -34,9 +34,9 @@ import { RadosVolumeStore } from './volume-store.ts';
 export interface RadosStoreOptions extends RadosConnection {
   /** Pools and a namespace that hold the store of another cluster are refused. */
   readonly clusterId: string;
-  /** The store was made before: pools without it are not those that it is in. */
+  /** True if the store was created earlier. Pools that do not contain it are then refused as the wrong ones. */
   readonly mustExist: boolean;
-  /** Of the parts of immutable objects that are kept in memory; 0 for none. */
+  /** The size of the cache for immutable objects; 0 disables it. */
   readonly cacheBytes: number;
   readonly clock: Clock;
   readonly log: Log;
@@ -66,7 +66,7 @@ class RadosStore implements NodeStore {
   private readonly location: string;
   private readonly cache: ObjectCache | null;
   private readonly volumes = new Set<RadosVolumeStore>();
-  /** The epoch under which this store owned a volume last and has no operation under way any more. */
+  /** The last epoch under which this store owned each volume and closed it, leaving no operation in flight. */
   private readonly lastClosed = new Map<VolumeId, Epoch>();
 
   constructor(
@@ -166,7 +166,7 @@ class RadosStore implements NodeStore {
     const { result } = await this.client.call((cluster, slot, binding) =>
       binding.stat(cluster, slot, BLOCK, generation, index),
     );
-    if (result < 0 && result !== MISSING) throw radosError(result, `looking for object ${generation}/${index}`);
+    if (result < 0 && result !== MISSING) throw radosError(result, `looking up object ${generation}/${index}`);
     return result >= 0;
   }
 

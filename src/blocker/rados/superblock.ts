@@ -1,4 +1,4 @@
-/** The object `superblock` in each pool: a pool that was made anew is not taken for the one that held the data. */
+/** Each pool has an object `superblock`, so that a recreated pool is not mistaken for the one that held the data. */
 import { ArchipelagoError } from '../../base/index.ts';
 import { decodeSuperblock, encodeSuperblock, type Superblock } from '../superblock.ts';
 import { BLOCKS_POOL, CREATE_EXCLUSIVE, EVEN_WHEN_FULL, MAPS_POOL, SUPERBLOCK, WRITE_FULL } from './binding.ts';
@@ -24,7 +24,7 @@ export class Superblocks {
     this.place = place;
   }
 
-  /** Where none exists yet, whoever makes it first wins; with `mustExist` nothing is made. */
+  /** Validates both superblocks. Missing ones are created unless `mustExist` is set; the first creator wins. */
   async check(mustExist: boolean): Promise<void> {
     const fresh = { clusterId: this.place.clusterId, incarnation: 0 };
     for (const pool of [MAPS_POOL, BLOCKS_POOL]) {
@@ -48,7 +48,7 @@ export class Superblocks {
     const where = this.nameOf(pool);
     if (bytes === null) {
       throw new ArchipelagoError('not-found', `there is no store in ${where}`, {
-        hint: 'name the pools and the namespace where it is, as in docs/guides/rados.md',
+        hint: 'configure the pools and the namespace that hold the store; see docs/guides/rados.md',
       });
     }
     return decodeSuperblock(bytes, FORMAT, `the object 'superblock' in ${where}`, this.place.clusterId);

@@ -1,12 +1,12 @@
 /**
- * A volume's log in the pool of maps: the object `header.<volume>` with the header as its content, and an object
- * `journal.<volume>.<segment>` for each segment. The attribute `epoch` of each is the epoch of the owner that sealed or
- * made it. The attribute `segments` of the header lists the segments that may exist, each as a big-endian u32: a
- * segment is put on the list before its object is made, and its object is removed before it is taken off.
+ * A volume's log in the maps pool. The object `header.<volume>` contains the header, and each segment is an object
+ * `journal.<volume>.<segment>`. The attribute `epoch` of each object is the epoch of the owner that sealed or created
+ * it. The header's attribute `segments` lists the segments that may exist, each as a big-endian u32. A segment is added
+ * to the list before its object is created, and its object is removed before it leaves the list.
  *
- * So a new owner that has sealed the header knows every segment that the owner before can still write: that one cannot
- * put another on the list. A listed segment whose object is missing is made empty, which keeps a creation that is still
- * under way from succeeding.
+ * Once a new owner has sealed the header, the previous owner cannot extend the list, so the list contains every segment
+ * that the previous owner can still write. If a listed segment has no object, the new owner creates an empty one, so
+ * that a creation still in flight fails.
  */
 import { ArchipelagoError, type Epoch, type VolumeId, viewOf } from '../../base/index.ts';
 import { volumeText } from '../answers.ts';
@@ -26,21 +26,21 @@ import {
 import type { RadosClient } from './client.ts';
 import { EXISTS, MISSING, NO_DATA, radosError, STALE, staleEpoch } from './errors.ts';
 
-/** Headers and segments are read in pieces of this size. */
+/** Headers and segments are read in chunks of this size. */
 const PIECE_BYTES = 256 * 1024;
 const MAX_SEGMENTS = 4096;
 const READ_ATTEMPTS = 8;
 
 export interface StoredLog {
-  /** Of the owner that made or sealed it last; null when there was none. */
+  /** The epoch of the owner that last created or sealed the log; null if there was no log. */
   readonly epoch: Epoch | null;
   readonly header: Uint8Array | null;
   readonly segments: readonly JournalSegment[];
-  /** All that are listed, ascending. */
+  /** All listed segments, ascending. */
   readonly listed: readonly number[];
 }
 
-/** Makes `epoch` the one that may change the log, and only then reads it. */
+/** Seals the log, so that no epoch below `epoch` can modify it, and only then reads it. */
 export async function sealAndReadLog(client: RadosClient, volume: VolumeId, epoch: Epoch): Promise<StoredLog> {
   const before = await sealHeader(client, volume, epoch);
   const listed = await readList(client, volume);
@@ -49,7 +49,7 @@ export async function sealAndReadLog(client: RadosClient, volume: VolumeId, epoc
   return { epoch: before, header: contentOf(header), segments: await readSegments(client, volume, listed), listed };
 }
 
-/** A header that was made by a takeover and never written has no content. */
+/** A header object is empty if a takeover created it and no owner has written it. */
 function contentOf(header: Uint8Array | null): Uint8Array | null {
   return header === null || header.byteLength === 0 ? null : header;
 }
@@ -58,7 +58,10 @@ export async function readHeader(client: RadosClient, volume: VolumeId): Promise
   return contentOf(await readObject(client, HEADER, volume, 0));
 }
 
-/** The log as it is, without becoming its owner: the header is the same before and after. Null when there is none. */
+/**
+ * Reads the log without becoming its owner, or returns null if there is none. The read is consistent because the header
+ * must be the same before and after it.
+ */
 export async function readLog(client: RadosClient, volume: VolumeId): Promise<StoredLog | null> {
   let header = await readObject(client, HEADER, volume, 0);
   for (let attempt = 0; attempt < READ_ATTEMPTS; attempt++) {
@@ -73,11 +76,11 @@ export async function readLog(client: RadosClient, volume: VolumeId): Promise<St
   }
   throw new ArchipelagoError(
     'unavailable',
-    `the log of ${volumeText(volume)} does not come to rest: its owner replaces the header all the time`,
+    `cannot get a consistent read of the log of ${volumeText(volume)}: its owner keeps replacing the header`,
   );
 }
 
-/** Removes header and segments, whoever owns them. */
+/** Removes the header and the segments, regardless of their epoch. */
 export async function removeLog(client: RadosClient, volume: VolumeId): Promise<void> {
   for (const segment of await readList(client, volume)) await removeObject(client, JOURNAL, volume, segment);
   await removeObject(client, HEADER, volume, 0);
@@ -95,9 +98,9 @@ export async function removeObject(client: RadosClient, kind: number, first: num
 }
 
 /**
- * Resolves to the epoch of the owner before, null when there was none. That has to be exact: an owner which sealed the
- * header after we had looked, and went on to write, would not be known to anyone. So the seal holds only if nothing has
- * changed since.
+ * Seals the header and resolves to the previous owner's epoch, or null if there was none. The result must be exact: an
+ * owner that sealed the header after our read and then wrote would otherwise go unnoticed. The seal is therefore a
+ * compare-and-swap on the stored epoch.
  */
 async function sealHeader(client: RadosClient, volume: VolumeId, epoch: Epoch): Promise<Epoch | null> {
   for (;;) {
@@ -126,13 +129,14 @@ async function sealSegment(client: RadosClient, volume: VolumeId, segment: numbe
     if (sealed !== MISSING) throw radosError(sealed, `sealing the journal of ${volumeText(volume)}`);
     const made = await mutateLog(client, JOURNAL, volume, segment, epoch, CREATE_EXCLUSIVE | STAMP);
     if (made >= 0) return;
-    // Another owner was faster: it is sealed like any other.
-    if (made !== EXISTS) throw radosError(made, `making a journal segment of ${volumeText(volume)}`);
+    // If another owner created the segment first, the next iteration seals it like any other.
+    if (made !== EXISTS) throw radosError(made, `creating a journal segment of ${volumeText(volume)}`);
   }
 }
 
 /**
- * Also in a full cluster: a takeover makes a few empty objects at most, and nobody could read the volume without it.
+ * Runs even in a full cluster: a takeover creates at most a few empty objects, and the volume cannot be read without
+ * it.
  */
 function mutateLog(
   client: RadosClient,
@@ -153,7 +157,7 @@ function mutateLog(
   });
 }
 
-/** The segments on the list of a volume's header; none where there is no header or no list. */
+/** Returns the segments listed in a volume's header. The result is empty if there is no header or no list. */
 async function readList(client: RadosClient, volume: VolumeId): Promise<number[]> {
   const bytes = new Uint8Array(4 * MAX_SEGMENTS);
   const length = (await readAttribute(client, volume, SEGMENTS_ATTRIBUTE, bytes)) ?? 0;
@@ -161,7 +165,7 @@ async function readList(client: RadosClient, volume: VolumeId): Promise<number[]
   return Array.from({ length: length / 4 }, (_, place) => view.getUint32(4 * place));
 }
 
-/** Null when there is no header. */
+/** Returns null if there is no header. */
 async function readEpoch(client: RadosClient, volume: VolumeId): Promise<Epoch | null> {
   const bytes = new Uint8Array(8);
   const length = await readAttribute(client, volume, EPOCH_ATTRIBUTE, bytes);
@@ -171,14 +175,14 @@ async function readEpoch(client: RadosClient, volume: VolumeId): Promise<Epoch |
       'corrupt',
       `the header of ${volumeText(volume)} has lost the attribute of its owner's epoch`,
       {
-        hint: 'somebody has changed the objects of this pool behind our back; restore the volume from a copy',
+        hint: 'another program has modified objects in this pool; restore the volume from a backup',
       },
     );
   }
   return Number(viewOf(bytes).getBigUint64(0)) as Epoch;
 }
 
-/** Resolves to its length, which is 0 when the header has no such attribute; null when there is no header. */
+/** Resolves to the attribute's length, to 0 if the header lacks the attribute, or to null if there is no header. */
 async function readAttribute(
   client: RadosClient,
   volume: VolumeId,
@@ -197,7 +201,7 @@ async function readAttribute(
 export function encodeList(segments: readonly number[]): Uint8Array {
   if (segments.length > MAX_SEGMENTS) {
     throw new ArchipelagoError('unavailable', `a journal has ${segments.length} segments`, {
-      hint: 'it is folded as soon as the store takes writes',
+      hint: 'it is checkpointed as soon as the store accepts writes',
     });
   }
   const bytes = new Uint8Array(4 * segments.length);
@@ -209,8 +213,8 @@ export function encodeList(segments: readonly number[]): Uint8Array {
 }
 
 /**
- * From the last to the first, one after the other: an owner that goes on meanwhile ends a segment before it begins the
- * next. So what is read is the journal as it was at one moment, never one with a gap.
+ * Reads the segments sequentially, from last to first. A running owner finishes a segment before it starts the next, so
+ * the result is the journal at one point in time and never has a gap.
  */
 async function readSegments(
   client: RadosClient,
@@ -225,7 +229,7 @@ async function readSegments(
   return segments.reverse();
 }
 
-/** The whole of an object, or null when it does not exist. */
+/** Reads a whole object. Returns null if it does not exist. */
 export async function readObject(
   client: RadosClient,
   kind: number,

@@ -1,9 +1,9 @@
 /**
- * What the owner of a volume may do in RADOS. Whatever has been answered is durable, on every OSD that keeps it.
+ * The `VolumeStore` of the RADOS driver. Every acknowledged operation is durable on all OSDs that store the object.
  *
- * In a full cluster Ceph refuses what takes more room, unless it is told that an operation has to go on all the same.
- * So are headers, lists of segments, pages, and records that need no room: they follow from what was let in before, or
- * give room back. New data is not.
+ * In a full cluster Ceph refuses operations that need more space, unless they are flagged to run anyway. Headers,
+ * segment lists, pages and journal records that add no data have that flag: they result from data that was already
+ * admitted, or they free space. New data does not have it.
  */
 import { type ArchipelagoError, assert, type Epoch, type Generation, type VolumeId } from '../../base/index.ts';
 import { refuse, storeClosed, volumeText } from '../answers.ts';
@@ -28,21 +28,21 @@ import { EXISTS, MISSING, radosError, STALE, staleEpoch } from './errors.ts';
 import { RadosObject } from './objects.ts';
 import { encodeList, removeObject, type StoredLog } from './volume-log.ts';
 
-/** No volume is so large that it has a block, or a page, of this number. */
+/** No volume is large enough to have a block or a page with this number. */
 const UNUSED_NUMBER = 2 ** 42 - 1;
 
 export class RadosVolumeStore implements VolumeStore, OperationTarget {
   readonly isExact = true;
   readonly volume: VolumeId;
   readonly epoch: Epoch;
-  /** Set once this owner may not go on; every later call is answered with it. */
+  /** Set once this owner must stop. Every later call fails with it. */
   failure: ArchipelagoError | null = null;
   private readonly client: RadosClient;
-  /** Segments on the list, ascending. */
+  /** The listed segments, ascending. */
   private listed: readonly number[];
-  /** The change of the list that was begun last. */
+  /** The most recently started update of the segment list. */
   private listing: Promise<void> = Promise.resolve();
-  /** Those whose objects are known to exist. */
+  /** The segments whose objects are known to exist. */
   private readonly made: Set<number>;
   private underWay = 0;
   private whenIdle: (() => void) | null = null;
@@ -107,27 +107,27 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     this.client.submit(operation);
   }
 
-  /** An append has ended. */
+  /** Handles the completion of an append. */
   completed(operation: Operation, result: number): void {
     const waiter = operation.waiter as StoreWaiter;
     this.operationEnded();
     waiter.storeDone(result < 0 ? this.errorOf(result, 'appending to the journal') : null);
   }
 
-  /** First the list, then the object. */
+  /** Adds the segment to the list first, then creates its object. */
   private makeSegment(segment: number): Promise<void> {
     return this.during(async () => {
       await this.changeList((listed) =>
         listed.includes(segment) ? listed : [...listed, segment].sort((a, b) => a - b),
       );
-      await this.mutate(JOURNAL, segment, CREATE_EXCLUSIVE | STAMP, null, 'making a journal segment', EXISTS);
+      await this.mutate(JOURNAL, segment, CREATE_EXCLUSIVE | STAMP, null, 'creating a journal segment', EXISTS);
       this.made.add(segment);
     });
   }
 
   /**
-   * One after the other: a segment is made while others are dropped, and a list that was thought of before the new one
-   * was on it would take it off again. The next owner would not read that segment, and what is in it was answered.
+   * Updates are serialized. A segment can be created while others are dropped, and an update computed from the older
+   * list would remove the new segment again. The next owner would then skip that segment and lose acknowledged writes.
    */
   private changeList(change: (listed: readonly number[]) => readonly number[]): Promise<void> {
     const next = async (): Promise<void> => {
@@ -170,7 +170,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     });
   }
 
-  /** Only an object that needs room tells. One that is left when this process dies is found by collection. */
+  /** Only a write that needs space reveals a full pool. If this process dies, GC removes the leftover probe object. */
   expectRoom(generation: Generation): Promise<void> {
     return this.during(async () => {
       for (const kind of [BLOCK, PAGE]) {
@@ -181,13 +181,13 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
           operation.steps = WRITE_FULL;
           operation.bytes = new Uint8Array(1);
         });
-        if (made < 0) throw radosError(made, `new data in the pool of ${kind === BLOCK ? 'blocks' : 'maps'}`);
+        if (made < 0) throw radosError(made, `new data in the ${kind === BLOCK ? 'blocks' : 'maps'} pool`);
         await removeObject(this.client, kind, generation, UNUSED_NUMBER);
       }
     });
   }
 
-  /** What was answered is durable. */
+  /** Acknowledged operations are already durable. */
   async sync(): Promise<void> {
     if (this.failure !== null) throw this.failure;
   }
@@ -205,7 +205,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   }
 
   adoptUnsynced(): void {
-    // Nothing is ever left unsynced.
+    // This driver never has unsynced objects.
   }
 
   close(): Promise<void> {
@@ -225,7 +225,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
 
   operationEnded(): void {
     this.underWay--;
-    assert(this.underWay >= 0, 'an operation that ends had begun');
+    assert(this.underWay >= 0, 'a completed operation was started');
     if (this.underWay === 0) this.whenIdle?.();
   }
 
@@ -239,7 +239,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     }
   }
 
-  /** `tolerated` is an error that leaves things as they should be. */
+  /** `tolerated` is an error result which means that the desired state already holds. */
   private async mutate(
     kind: number,
     segment: number,
@@ -260,7 +260,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   }
 
   private errorOf(result: number, what: string): ArchipelagoError {
-    // A log that is gone was removed with its volume.
+    // A missing log was removed together with its volume.
     if (result === STALE || result === MISSING) return staleEpoch(this.volume, this.epoch);
     return radosError(result, `${volumeText(this.volume)}: ${what}`);
   }
