@@ -1,4 +1,4 @@
-/** How drivers answer what was not done at once, and what their errors say. */
+/** Errors that all drivers share, and their deferred delivery. */
 import { ArchipelagoError, hex16, type VolumeId } from '../base/index.ts';
 import type { StoreWaiter } from './store.ts';
 
@@ -7,8 +7,8 @@ function deliver(waiter: StoreWaiter, error: ArchipelagoError): void {
 }
 
 /**
- * Refuses a call: the answer comes after the call has returned, as `StoreWaiter` promises. Returns what the call
- * returns.
+ * Fails a call. The error is delivered after the call has returned, as `StoreWaiter` requires. Returns false, for the
+ * caller to return.
  */
 export function refuse(waiter: StoreWaiter, error: ArchipelagoError): false {
   process.nextTick(deliver, waiter, error);
@@ -19,7 +19,7 @@ export function hex8(value: number): string {
   return value.toString(16).padStart(8, '0');
 }
 
-/** An object or page as messages name it, and as the file driver names its files. */
+/** Formats an object name for messages, in the form that the file driver uses for its paths. */
 function objectText(generation: number, index: number): string {
   return `object ${hex16(generation)}/${hex8(index)}`;
 }
@@ -33,7 +33,7 @@ export function objectMissing(generation: number, index: number): ArchipelagoErr
 }
 
 export function objectExists(generation: number, index: number): ArchipelagoError {
-  return new ArchipelagoError('exists', `${objectText(generation, index)} exists already`);
+  return new ArchipelagoError('exists', `${objectText(generation, index)} already exists`);
 }
 
 export function pageMissing(generation: number, sequence: number): ArchipelagoError {

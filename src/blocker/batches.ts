@@ -1,4 +1,4 @@
-/** Listings are handed out in pieces, so that they need the same memory however long they are. */
+/** Listings are returned in batches, so that their memory use does not depend on their length. */
 
 export const LIST_BATCH = 256;
 

@@ -1,21 +1,21 @@
-/** What a store keeps for nobody's volume: the parts of copies of the registry. */
+/** Storage for the registry backup, which consists of parts and belongs to no volume. */
 
-/** A set is one copy; who writes one is alone with it. Both are whole numbers, a set's below 2^53. */
+/** A set is one backup and has a single writer. Both numbers are integers, and `set` is below 2^53. */
 export interface PartName {
   readonly set: number;
   readonly part: number;
 }
 
 export interface CopyParts {
-  /** Null where there is no such part. */
+  /** Returns null if the part does not exist. */
   readPart(name: PartName): Promise<Uint8Array | null>;
   /**
-   * Replaces a part as a whole, durably; after an error it is the old one or the new. In a store that is full it fails
-   * with `no-space`, where it fails.
+   * Replaces a part atomically and durably; after an error it is either the old or the new one. If a full store refuses
+   * it, the error is `no-space`.
    */
   writePart(name: PartName, bytes: Uint8Array): Promise<void>;
-  /** Resolves to whether it was there. */
+  /** Resolves to true if the part existed. */
   removePart(name: PartName): Promise<boolean>;
-  /** All of all sets, in no order. May take as long as listing the store does. */
+  /** Lists the parts of all sets, unordered. This may take as long as listing the whole store. */
   listParts(): Promise<readonly PartName[]>;
 }

@@ -1,4 +1,4 @@
-/** Parts of copies of the registry, for the store in memory: gone with it, as the volumes are. */
+/** Creates the registry backup storage of the memory driver. Like the volumes, it is lost with the store. */
 import type { CopyParts, PartName } from './copy-parts.ts';
 
 export function copyPartsInMemory(): CopyParts {

@@ -1,11 +1,11 @@
-/** The bytes of one block object in memory: chunks that exist only where something was written. */
+/** The content of one block object in memory. Chunks are allocated only where data was written. */
 
 const CHUNK_BYTES = 65_536;
 
 export class SparseBytes {
   private readonly chunks: (Uint8Array | undefined)[] = [];
 
-  /** What the chunks take up. */
+  /** The memory that the chunks occupy. */
   get allocatedBytes(): number {
     let count = 0;
     for (const chunk of this.chunks) if (chunk !== undefined) count++;
@@ -24,7 +24,7 @@ export class SparseBytes {
     }
   }
 
-  /** Returns by how much `allocatedBytes` has grown. */
+  /** Returns the increase in `allocatedBytes`. */
   write(offset: number, data: Uint8Array): number {
     let at = 0;
     let grown = 0;
@@ -35,7 +35,7 @@ export class SparseBytes {
       let chunk = this.chunks[index];
       if (chunk === undefined) {
         chunk = new Uint8Array(CHUNK_BYTES);
-        // No holes in the array itself: it would turn into a slow one.
+        // Keep the array dense: V8 switches sparse arrays to a slow representation.
         while (this.chunks.length < index) this.chunks.push(undefined);
         this.chunks[index] = chunk;
         grown += CHUNK_BYTES;
@@ -46,7 +46,7 @@ export class SparseBytes {
     return grown;
   }
 
-  /** Returns by how much `allocatedBytes` has shrunk. */
+  /** Returns the decrease in `allocatedBytes`. */
   zero(offset: number, length: number): number {
     let at = offset;
     let freed = 0;

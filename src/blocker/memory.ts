@@ -1,7 +1,7 @@
 /**
- * The store in memory: for tests, benchmarks and the simulator, within one process. It guards as RADOS does: each
- * object carries the epoch of the last owner that made or claimed it, and a mutation under a lower one is refused. So a
- * paused owner can be simulated.
+ * The memory driver, for tests, benchmarks and the simulator within one process. It fences as the RADOS driver does:
+ * each object carries the epoch of the last owner that created or fenced it, and a mutation under a lower epoch is
+ * refused. This allows simulating a paused owner.
  */
 import { type ArchipelagoError, assert, EMPTY, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
 import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './answers.ts';
@@ -26,9 +26,9 @@ import type {
 
 export interface MemoryStoreOptions {
   /**
-   * Given, nothing is done at once: each operation takes effect, and is answered, when its `run` is called. The
-   * simulator decides when and in which order; that may be after the epoch was superseded. `run` must not be called
-   * from within `defer`.
+   * If set, no operation completes synchronously: each one takes effect and completes when its `run` is called. The
+   * simulator chooses the time and the order, possibly after the epoch was superseded. `run` must not be called from
+   * within `defer`.
    */
   readonly defer?: (run: () => void) => void;
 }
@@ -37,17 +37,17 @@ export function openMemoryStore(options: MemoryStoreOptions = {}): NodeStore {
   return new MemoryStore(options.defer ?? null);
 }
 
-/** Counters are safe integers, so doubles name generations and indexes exactly; two levels of maps need no strings. */
+/** Generations and indexes are safe integers, so doubles represent them exactly. Nested maps avoid string keys. */
 type ByGeneration<Value> = Map<number, Map<number, Value>>;
 
 interface StoredObject extends ObjectName {
   readonly bytes: SparseBytes;
-  /** Of the last owner that made or claimed it; only grows. */
+  /** The epoch of the last owner that created or fenced the object. It never decreases. */
   epoch: number;
   removed: boolean;
 }
 
-/** The epoch of what no owner has made. */
+/** The epoch of an object that was not created by an owner. */
 const NOBODY = 0;
 
 interface StoredSegment {
@@ -59,7 +59,7 @@ interface StoredLog {
   epoch: Epoch;
   header: Uint8Array | null;
   readonly segments: Map<number, StoredSegment>;
-  /** Under whose epochs something may still be under way. */
+  /** The volume stores that may still have operations in flight. */
   readonly open: Set<MemoryVolumeStore>;
 }
 
@@ -78,7 +78,7 @@ class MemoryStore implements NodeStore {
     this.defer = defer;
   }
 
-  /** Runs a promised operation at once or when the simulator says so. */
+  /** Runs an operation immediately, or when the simulator schedules it. */
   promise<Result>(operation: () => Result): Promise<Result> {
     return new Promise((resolve, reject) => {
       const run = () => {
@@ -161,7 +161,7 @@ class MemoryStore implements NodeStore {
   }
 
   async *list(kind: CollectedKind, wanted: (generation: Generation) => boolean): AsyncIterable<readonly ObjectName[]> {
-    // A map that is changed while it is iterated shows all that stays.
+    // Iterating a Map during changes still visits every entry that remains in it.
     for (const [generation, names] of this.named(kind)) {
       if (!wanted(generation as Generation)) continue;
       for (const indexes of batches(names.keys())) {
@@ -227,7 +227,7 @@ class MemoryStore implements NodeStore {
     return this.objects.get(generation)?.get(index);
   }
 
-  /** An empty one; null where there is one. */
+  /** Creates an empty object. Returns null if the object already exists. */
   make(generation: Generation, index: number, epoch: number): StoredObject | null {
     let siblings = this.objects.get(generation);
     if (siblings === undefined) {
@@ -259,7 +259,7 @@ class MemoryVolumeStore implements VolumeStore {
     this.log = log;
   }
 
-  /** True when operations are done at once, without a closure for each. */
+  /** True if operations run synchronously, without allocating a closure. */
   get isImmediate(): boolean {
     return this.store.defer === null && this.failure === null;
   }
@@ -321,7 +321,7 @@ class MemoryVolumeStore implements VolumeStore {
 
   syncJournal(): Promise<void> {
     return this.promise(() => {
-      // What is appended is there.
+      // Appends need no sync in memory.
     });
   }
 
@@ -340,7 +340,7 @@ class MemoryVolumeStore implements VolumeStore {
     }
   }
 
-  /** Both the volume's user and the store may call it, even at a time. */
+  /** Both the volume's user and the store may call this, even concurrently. */
   close(): Promise<void> {
     this.closing ??= this.closeOnce();
     return this.closing;
@@ -352,7 +352,7 @@ class MemoryVolumeStore implements VolumeStore {
     this.log.open.delete(this);
   }
 
-  /** Does a data-path operation at once, or leaves it to the simulator. */
+  /** Runs a data-path operation immediately, or defers it to the simulator. */
   submit(waiter: StoreWaiter, operation: () => ArchipelagoError | null): boolean {
     if (this.failure !== null) return refuse(waiter, this.failure);
     if (this.store.defer === null) return settle(waiter, operation());
@@ -385,8 +385,8 @@ class MemoryVolumeStore implements VolumeStore {
   }
 
   /**
-   * Says whether this owner may change an object: 'at least', because after a clean handover it bears the epoch of the
-   * owner before.
+   * Returns an error if this owner must not modify the object. A lower stored epoch is accepted, because after a clean
+   * handover the object still carries the previous owner's epoch.
    */
   refusal(object: StoredObject): ArchipelagoError | null {
     return object.epoch > this.epoch ? superseded(this.volume, this.epoch, object.epoch) : null;
@@ -401,13 +401,13 @@ class MemoryVolumeStore implements VolumeStore {
   }
 }
 
-/** A handle; `volume` is null for one that may only read. */
+/** An object handle. `volume` is null for a read-only handle. */
 class MemoryHandle implements WritableBlockObject {
   readonly generation: Generation;
   readonly index: number;
   private readonly store: MemoryStore;
   private readonly volume: MemoryVolumeStore | null;
-  /** What `find` found last. */
+  /** The cached result of `find`. */
   private known: StoredObject | undefined;
 
   constructor(store: MemoryStore, volume: MemoryVolumeStore | null, generation: Generation, index: number) {
@@ -459,7 +459,7 @@ class MemoryHandle implements WritableBlockObject {
   private readNow(offset: number, into: Uint8Array): ArchipelagoError | null {
     const object = this.find();
     if (object === undefined) return objectMissing(this.generation, this.index);
-    // A stale owner may read: it may not answer.
+    // A stale owner may read; it must not return the data to a client.
     object.bytes.read(offset, into);
     return null;
   }
@@ -523,7 +523,7 @@ class MemoryHandle implements WritableBlockObject {
   }
 
   private writer(): MemoryVolumeStore {
-    assert(this.volume !== null, 'an object is changed through its owner');
+    assert(this.volume !== null, 'only the owner modifies an object');
     return this.volume;
   }
 }
@@ -538,7 +538,7 @@ function settle(waiter: StoreWaiter, error: ArchipelagoError | null): boolean {
   return error === null || refuse(waiter, error);
 }
 
-/** Doubles, so that appending to a segment costs what is appended. */
+/** Doubles the capacity, so that the amortized cost of an append is proportional to its length. */
 function grown(bytes: Uint8Array, length: number): Uint8Array {
   if (length <= bytes.byteLength) return bytes;
   const larger = new Uint8Array(Math.max(length, 2 * bytes.byteLength, 4096));

@@ -1,17 +1,17 @@
 /**
- * Parts of immutable block objects in memory, least recently used first to go. All volumes of a process share it, so
- * the clones of one image read it once; a part that several ask for while it is on its way is read once, too. It is for
- * drivers whose store is behind a network: a local one has the system's page cache.
+ * An LRU cache of parts of immutable block objects. All volumes of a process share it, so the clones of one base image
+ * read it once. Concurrent reads of a missing part share one fetch. The cache is for drivers of network stores; a local
+ * store has the kernel's page cache.
  */
 import type { ArchipelagoError, Generation } from '../base/index.ts';
 import type { BlockObject, StoreWaiter } from './store.ts';
 
-/** A sub-block of a block of the default size: what a layered block reads of its base begins and ends there. */
+/** The sub-block size at the default block size. A partial block reads its base in these units. */
 const PART_BYTES = 64 * 1024;
-/** Neighbours that are missing are read together, up to this many. */
+/** The maximum number of adjacent missing parts that are fetched in one read. */
 const MAX_RUN = 16;
 
-/** Where a part is kept, in the order of its last use. Without bytes it is on its way, and nobody finds it to drop. */
+/** A node of the LRU list. While `bytes` is null the part is being fetched, and is not in the list to be evicted. */
 interface Part {
   readonly object: CachedObject;
   readonly number: number;
@@ -29,7 +29,7 @@ export class ObjectCache {
   private newest: Part | null = null;
   private usedBytes = 0;
 
-  /** @param limitBytes of the parts that are kept; what is on its way comes on top. */
+  /** @param limitBytes the limit for cached parts. Fetches in flight do not count towards it. */
   constructor(limitBytes: number, open: (generation: Generation, index: number) => BlockObject) {
     this.limitBytes = limitBytes;
     this.open = open;
@@ -39,7 +39,7 @@ export class ObjectCache {
     return this.usedBytes;
   }
 
-  /** A handle as `BlockStore.immutableObject` promises it. */
+  /** Returns a handle with the semantics of `BlockStore.immutableObject`. */
   object(generation: Generation, index: number): BlockObject {
     const key = `${generation}/${index}`;
     let object = this.objects.get(key);
@@ -51,12 +51,12 @@ export class ObjectCache {
     return object;
   }
 
-  /** Drops what is kept of an object that was removed. */
+  /** Evicts the cached parts of a removed object. */
   forget(generation: Generation, index: number): void {
     for (const part of this.objects.get(`${generation}/${index}`)?.kept() ?? []) this.drop(part);
   }
 
-  /** Notes a use. */
+  /** Marks a part as the most recently used. */
   touch(part: Part): void {
     if (part === this.newest) return;
     this.unlink(part);
@@ -92,7 +92,7 @@ export class ObjectCache {
   }
 }
 
-/** One object, for all who have a handle to it. It lives as long as it has holders or parts. */
+/** The state of one object, shared by all its handles. It lives as long as it has holders or cached parts. */
 class CachedObject implements BlockObject {
   readonly generation: Generation;
   readonly index: number;
@@ -131,7 +131,7 @@ class CachedObject implements BlockObject {
   }
 
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean {
-    // Asks whether the object is there, which only the store knows.
+    // An empty read checks that the object exists, which requires the store.
     if (into.byteLength === 0) return this.stored.read(offset, into, waiter);
     const first = Math.floor(offset / PART_BYTES);
     const last = Math.floor((offset + into.byteLength - 1) / PART_BYTES);
@@ -173,7 +173,7 @@ class CachedObject implements BlockObject {
   private fetch(run: readonly Part[]): void {
     const bytes = Buffer.allocUnsafeSlow(run.length * PART_BYTES);
     const ended = (error: ArchipelagoError | null) => this.fetched(run, bytes, error);
-    // Whoever waits is told after its call has returned, as the store's own answers are.
+    // Like the store, complete the read only after its call has returned.
     if (this.stored.read((run[0] as Part).number * PART_BYTES, bytes, { storeDone: ended }))
       process.nextTick(ended, null);
   }
@@ -184,7 +184,7 @@ class CachedObject implements BlockObject {
         this.parts.delete(part.number);
       } else {
         const piece = bytes.subarray(at * PART_BYTES, (at + 1) * PART_BYTES);
-        // A copy, since a piece that stays would keep its whole run.
+        // Copy the part: a view would keep the buffer of the whole run alive.
         part.bytes = run.length === 1 ? piece : Uint8Array.from(piece);
         this.cache.keep(part);
       }
@@ -194,7 +194,7 @@ class CachedObject implements BlockObject {
   }
 }
 
-/** A read some of whose parts are on their way. */
+/** A read that is waiting for some of its parts to be fetched. */
 class PendingRead {
   readonly offset: number;
   readonly into: Uint8Array;
@@ -220,7 +220,7 @@ class PendingRead {
   }
 }
 
-/** Copies what a part has of the object's bytes from `offset` on. */
+/** Copies the overlap between a part and the read that starts at object offset `offset`. */
 function copyPart(bytes: Uint8Array, number: number, offset: number, into: Uint8Array): void {
   const start = number * PART_BYTES;
   const from = Math.max(offset, start);

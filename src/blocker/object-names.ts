@@ -1,4 +1,4 @@
-/** A set of object names, without a string for each: there may be as many as a volume has blocks. */
+/** A set of object names. It builds no string keys, because it may hold one name for each block of a volume. */
 import type { Generation } from '../base/index.ts';
 import type { ObjectName } from './store.ts';
 

@@ -1,7 +1,7 @@
-/** A store operation as a promise, for the paths where one more promise does not count. */
+/** A promise wrapper for store operations, for paths that can afford a promise. */
 import type { StoreWaiter } from './store.ts';
 
-/** Starts an operation with a waiter of its own; `start` returns what the store call returned. */
+/** Starts an operation with its own waiter. `start` must return the result of the store call. */
 export function storeCall(start: (waiter: StoreWaiter) => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     if (start({ storeDone: (error) => (error ? reject(error) : resolve()) })) resolve();

@@ -1,26 +1,31 @@
 /**
- * What a store of objects must do for the layers above. There are three kinds of data in it:
+ * The contract between the store drivers (memory, file, RADOS) and the layers above. A store holds three kinds of data:
  *
- * - **block objects**, named (generation, block index): the data of one block of one volume. While its generation is in
- *   the owner's live set the owner may write it in place; afterwards nobody changes it.
- * - **map pages**, named (generation, sequence): immutable once written.
- * - a **volume log** for each volume: a small header that is replaced as a whole, and a journal of numbered segments.
+ * - **Block objects**, named (generation, block index), hold the data of one block of one volume. The volume's owner
+ *   may write one in place while its generation is in the owner's live set. After that it is immutable.
+ * - **Map pages**, named (generation, sequence), are immutable once written.
+ * - The **volume log** of each volume consists of a small header, which is replaced atomically, and a journal of
+ *   numbered segments.
  *
- * Besides, it keeps a small note for each node, in which that one finds again what it must not have forgotten.
+ * A store also holds one small status record per node, which lets a node detect that its local state has been lost or
+ * rolled back, and the registry backup.
  *
- * Whatever changes something belongs to a `VolumeStore`, which a node gets for one (volume, epoch) when it becomes the
- * owner; that is where each driver keeps its fence. Reading what is immutable needs none.
+ * Fencing: a node that becomes the owner of a volume gets a `VolumeStore` for that (volume, epoch). All of the owner's
+ * mutations go through it, and each driver implements its fence there. Reading immutable data needs no `VolumeStore`.
  *
- * Data-path calls take no promise and no closure: they return true when the work was done at once, else they answer
- * later through the caller's own `StoreWaiter`. A call that was not done at once never answers before it has returned.
+ * Calling convention: data-path calls allocate no promise and no closure. They return true if the operation has
+ * succeeded synchronously. Otherwise they return false and report the result through the caller's `StoreWaiter`, never
+ * before the call has returned.
+ *
+ * Every driver must pass the suites in `test/contract`.
  */
 import type { ArchipelagoError, Epoch, Generation, VolumeId } from '../base/index.ts';
 import type { CopyParts } from './copy-parts.ts';
 import type { UploadGate } from './upload-gate.ts';
 
 /**
- * How a store operation that was not done at once ends. Called exactly once, never from within the call that started
- * it.
+ * The completion callback of an operation that returned false. The store calls it exactly once, and never from within
+ * the call that started the operation.
  */
 export interface StoreWaiter {
   storeDone(error: ArchipelagoError | null): void;
@@ -28,80 +33,86 @@ export interface StoreWaiter {
 
 export interface ObjectName {
   readonly generation: Generation;
-  /** Index of the block that the object was made for. */
+  /** The index of the block for which the object was created. */
   readonly index: number;
 }
 
 /**
- * A handle to a block object that may or may not exist yet. Making one does no I/O. Its holder calls `release` once,
- * when none of its operations is under way; a driver keeps a file descriptor or the like behind it and may close that
- * in between.
+ * A handle to a block object, which need not exist yet. Creating a handle does no I/O. The holder must call `release`
+ * exactly once, with no operation of the handle in flight. A driver may back the handle with a file descriptor or a
+ * similar resource, and may close that between operations.
  */
 export interface BlockObject extends ObjectName {
   release(): void;
   /**
-   * Fills `into` from `offset` on. Bytes never written, and all beyond the object's end, are zeros; an object that does
-   * not exist is the error `not-found`, never zeros. `into` belongs to the store until the operation ended.
+   * Fills `into` with the bytes from `offset` on. Holes and bytes beyond the end of the object read as zeros. A missing
+   * object fails with `not-found`; it never reads as zeros. The store owns `into` until the operation completes.
    */
   read(offset: number, into: Uint8Array, waiter: StoreWaiter): boolean;
 }
 
 /**
- * A block object that its volume's owner may change. `data` belongs to the store until the operation ended, and is not
- * changed by it.
+ * A block object that the volume's owner may modify. The store owns `data` until the operation completes, and does not
+ * modify it.
  */
 export interface WritableBlockObject extends BlockObject {
   /**
-   * Makes the object with its first data; what is not written reads as zeros. An object that exists already is the
-   * error `exists`. After an error the object may exist or not: `remove` it before the name is tried again.
+   * Creates the object with its first data; unwritten ranges read as zeros. Fails with `exists` if the object already
+   * exists. After an error the object may or may not exist, so the caller must `remove` it before reusing the name.
    */
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean;
   /**
-   * Writes in place; an object that does not exist is `not-found`. After an error each 512-byte sector is old or new.
+   * Writes in place. Fails with `not-found` if the object does not exist. After an error each 512-byte sector holds
+   * either the old or the new data.
    */
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean;
   /**
-   * Makes a range read as zeros, and gives its space back where the store can; it never takes more. A mutation like a
-   * write, not a removal.
+   * Makes a range read as zeros, and deallocates it where the store can. It never allocates space. It is a mutation
+   * like a write, not a removal.
    */
   zero(offset: number, length: number, waiter: StoreWaiter): boolean;
   /**
-   * Removes the object; one that does not exist is no error. The caller has made the record that drops it durable
-   * before.
+   * Removes the object; a missing object is not an error. The caller must first make the journal record that drops the
+   * object durable.
    */
   remove(waiter: StoreWaiter): boolean;
   /**
-   * Fences the object off from the owners before. Once this was answered without error, no change submitted under a
-   * lower epoch, not even one under way, alters what is read through this owner's handles. Of such a change that was
-   * not answered before, each sector is in or not, for good, and the next `sync` covers it. An object that does not
-   * exist is `not-found`; after a claim under a higher epoch it is `stale-epoch`. It may cost as much as copying the
-   * object. Repeating it is harmless.
+   * Fences the object against all previous owners. Once this has succeeded, no mutation submitted under a lower epoch,
+   * not even one in flight, changes what this owner's handles read. Each sector of such an unacknowledged mutation is
+   * either applied or not, permanently, and the next `sync` covers it.
+   *
+   * Fails with `not-found` if the object does not exist, and with `stale-epoch` if it was fenced under a higher epoch.
+   * It is idempotent, and may cost as much as copying the object.
    */
   claim(waiter: StoreWaiter): boolean;
 }
 
-/** One journal segment as found: whatever bytes are there, a torn tail included. */
+/** The raw content of one journal segment, including any torn tail. */
 export interface JournalSegment {
   readonly number: number;
   readonly bytes: Uint8Array;
 }
 
 /**
- * What the owner of a volume may do under one epoch. Every error of `sync` or `writeHeader` that leaves durability
+ * The operations of a volume's owner under one epoch. An error in `sync` or `writeHeader` that leaves durability
  * unknown is fatal for the `VolumeStore`: all later calls fail with `io-error`, and the volume must be taken over under
  * a new epoch.
  */
 export interface VolumeStore {
   readonly volume: VolumeId;
   readonly epoch: Epoch;
-  /** True where whatever was answered is durable, and where what finds no room is not done, not even in part. */
+  /**
+   * True if every acknowledged operation is durable, and an operation that fails for lack of space has no effect, not
+   * even a partial one.
+   */
   readonly isExact?: boolean;
   object(generation: Generation, index: number): WritableBlockObject;
   /**
-   * Writes `bytes` at `position` of a journal segment, which is made when it is missing. Whatever a failed or short
-   * append has left from `position` on is cut first. Appends of one volume are made one at a time. `bytes` belongs to
-   * the store until the operation ended. `evenWhenFull`: it is small, and without it a volume cannot be served, or give
-   * room back. Where a full store can take it, it does.
+   * Writes `bytes` at `position` of a journal segment, and creates the segment if it is missing. Any bytes that a
+   * failed or short append has left from `position` on are truncated first. The caller must keep at most one append per
+   * volume in flight. The store owns `bytes` until the operation completes.
+   * @param evenWhenFull marks a small record that is required to serve the volume or to free space. A full store
+   * accepts it if it can.
    */
   appendJournal(
     segment: number,
@@ -110,151 +121,157 @@ export interface VolumeStore {
     waiter: StoreWaiter,
     evenWhenFull?: boolean,
   ): boolean;
-  /** Removes the segments below `segment`; called after a header that no longer needs them is durable. */
+  /** Removes the segments below `segment`. The caller must first make a header durable that no longer needs them. */
   dropSegments(segment: number): Promise<void>;
   /**
-   * Replaces the header atomically and durably; not before `after` has resolved, and not at all when that rejects, but
-   * what can be done of it meanwhile is. The caller hears of the rejection of `after` here too.
+   * Replaces the header atomically and durably. The replacement waits until `after` has resolved, but the store may
+   * prepare it meanwhile. If `after` rejects, the header stays unchanged and this call rejects with the same error.
    */
   writeHeader(bytes: Uint8Array, after?: Promise<void>): Promise<void>;
   /**
-   * Fails with `no-space` where new data would; what is made to find out is named by `generation`. Missing where a
-   * store cannot tell.
+   * Rejects with `no-space` if a write of new data would. Any probe object that the store creates is named by
+   * `generation`. Absent if the driver cannot determine this.
    */
   expectRoom?(generation: Generation): Promise<void>;
   /**
-   * Writes a page; durable after the next `sync`. A name is written once, but a retry after an error may repeat it with
-   * the same bytes.
+   * Writes a page, which is durable after the next `sync`. Each name is written once, except that a retry after an
+   * error may write the same bytes again.
    */
   writePage(generation: Generation, sequence: number, bytes: Uint8Array): Promise<void>;
   /**
-   * Makes durable all that was completed before the call: objects, the directories that name them, pages, journal; and
-   * what a dead predecessor had left unsynced. Two calls at a time share work but keep that promise each.
+   * Makes durable everything that completed before the call: objects, their directory entries, pages and the journal,
+   * and also any data that a dead previous owner left unsynced. Concurrent calls share work, and the guarantee holds
+   * for each of them.
    */
   sync(): Promise<void>;
-  /** As `sync`, but for the journal segments alone: what is cheap to do after a mark was appended. */
+  /** Like `sync`, but for the journal segments only. It is the cheap way to make an appended sync marker durable. */
   syncJournal(): Promise<void>;
-  /** The objects that completed writes have left unsynced. */
+  /** Returns the objects that have completed writes which are not yet synced. */
   unsynced(): ObjectName[];
-  /** The same bit by bit, for a next owner who is told of most while this one goes on. One at a time. */
+  /**
+   * Reports the unsynced objects incrementally, so that a handover can send most of them to the next owner while this
+   * one still serves I/O. At most one watch may be open.
+   */
   watchUnsynced(): UnsyncedWatch;
   /**
-   * Adds the unsynced objects of the owner before, so that `sync` covers them. `ObjectNames` are taken as they are:
-   * nobody else changes them any more. `letGo` ends what `BlockStore.hold` has begun for them; it is called once they
-   * are synced, or at the end of use.
+   * Adds the previous owner's unsynced objects, so that `sync` covers them. An `ObjectNames` set may be adopted without
+   * a copy, so the caller must not modify it afterwards.
+   * @param release ends the `BlockStore.hold` on these objects. It is called once they are synced, or on `close`.
    */
   adoptUnsynced(names: Iterable<ObjectName>, letGo?: () => void): void;
   /**
-   * Instead of `sync` and `close`, for a log that the new owner has refused as damaged and never appended to. The log
-   * stays at the place where the takeover found it, so that an operator can restore a file there. Missing where a
-   * takeover does not move the log.
+   * Replaces `sync` and `close` for a log that the new owner has rejected as damaged and has never appended to. The log
+   * stays where the takeover found it, so that an operator can restore a file there. Absent if a takeover does not move
+   * the log.
    */
   abandon?(): Promise<void>;
-  /** Ends use. Waits for operations under way; syncs nothing. */
+  /** Waits for the operations in flight and releases all resources. It does not sync. */
   close(): Promise<void>;
 }
 
 export interface UnsyncedWatch {
   /**
-   * At first all that is unsynced, then what has become so since the call before; perhaps more, and the same again.
-   * What is unsynced at a call was in its answer or an earlier one.
+   * The first call returns all unsynced objects; each later call returns those that became unsynced since the previous
+   * one. Results may contain extra names and duplicates. Every object that is unsynced at the time of a call is in that
+   * call's result or in an earlier one.
    */
   take(): readonly ObjectName[];
-  /** Ends it. Called once. */
+  /** Ends the watch. Must be called exactly once. */
   close(): void;
 }
 
-/** A volume log as its new owner finds it. */
+/** The result of a takeover: the new owner's `VolumeStore` and the content of the volume log. */
 export interface Takeover {
   readonly store: VolumeStore;
-  /** Null for a volume that never had an owner. */
+  /** Null if the volume has never had an owner. */
   readonly header: Uint8Array | null;
-  /** All segments that exist, by number. Those below the header's are left over and ignored. */
+  /** All existing segments, in ascending order. Those below the header's first segment are stale and are ignored. */
   readonly segments: readonly JournalSegment[];
   /**
-   * Under which epoch the log was written before: the newest that had taken it over, perhaps this one. Null when there
-   * was none.
+   * The epoch under which the log was last written: the highest that had taken it over, which may be this one. Null if
+   * there was no log.
    */
   readonly from: Epoch | null;
   /**
-   * True when nothing of the owner that this log is from can still be under way in the store: the takeover is clean, or
-   * that owner's process is proved to be dead, or it has closed its `VolumeStore`. It says nothing of the owners before
-   * that one.
+   * True if the previous owner of this log can have no operation in flight in the store: the takeover is clean, that
+   * owner's process is proven dead, or it has closed its `VolumeStore`. This implies nothing about earlier owners.
    */
   readonly quiet: boolean;
   /**
-   * True when the page cache that the log was written to is gone, with the host or with the mount: what was appended
-   * and not synced may be missing, and so may the objects that it speaks of. Left out where nothing is ever unsynced,
-   * and where the cache goes with the process.
+   * True if the page cache to which the log was written has been lost, by a reboot or an unmount. Unsynced records may
+   * be missing, and so may the objects that they refer to. Absent if the driver never has unsynced data, or if its
+   * cache ends with the process.
    */
   readonly isCacheLost?: boolean;
   /**
-   * There when the disk did not take all that was written under that epoch or before, and an owner's sync has failed
-   * for it: who has flushed since does not know, and the end of the journal may lack something in its middle.
+   * Set if write-back failed for data written under that epoch or earlier, and an owner's sync failed as a result.
+   * Clients that have flushed since then were not notified, and the tail of the journal may have a gap.
    */
   readonly lost?: { readonly epoch: Epoch } | null;
 }
 
-/** A volume log as somebody reads it who is not its owner. */
+/** A volume log as read by a process that is not its owner. */
 export interface VolumeLog extends Pick<Takeover, 'isCacheLost' | 'lost'> {
-  /** Of the owner whose log it is. */
+  /** The epoch of the log's owner. */
   readonly epoch: Epoch;
   readonly header: Uint8Array | null;
-  /** All that the header needs, perhaps more. */
+  /** At least all segments that the header needs. */
   readonly segments: readonly JournalSegment[];
 }
 
-/** What collection lists and removes. A page is named as an object is, its sequence number in place of the index. */
+/** The kinds of data that GC lists and removes. A page uses `ObjectName` too, with its sequence number as the index. */
 export type CollectedKind = 'object' | 'page';
 
-/** What a removal gave back. */
+/** The result of a removal. */
 export interface Removed {
-  /** How many there were. */
+  /** The number of objects or pages that existed and were removed. */
   readonly count: number;
-  /** The room that they took up in the store. */
+  /** The space that they occupied in the store. */
   readonly bytes: number;
 }
 
 export interface StoreStatus {
   readonly kind: StoreKind;
-  /** Where it is, for people: a directory, a pool. */
+  /** A human-readable location, such as a directory or a pool. */
   readonly location: string;
   readonly usedBytes: number;
-  /** Null where the store has no limit that it knows of. */
+  /** Null if the store reports no limit. */
   readonly availableBytes: number | null;
 }
 
 export type StoreKind = 'memory' | 'file' | 'rados';
 
-/** Of every note: it is written over in its place, so that a store which is full takes it. */
+/** The fixed size of a node status record. It is overwritten in place, so that a full store accepts the write. */
 export const NOTE_BYTES = 256;
 
 export interface NodeNotes {
-  /** What the node of that name has noted last; null where it never has. */
+  /** Returns the node's latest status record, or null if it has never written one. */
   readNote(node: string): Promise<Uint8Array | null>;
   /**
-   * Replaces the note of a node durably by `NOTE_BYTES` others; after an error it is the old one or the new. Nothing is
-   * fenced: of two processes that write at once one has the last word. In a store that is full at most the first note
-   * of a node fails, with `no-space`.
+   * Durably replaces a node's status record, which must be `STATUS_RECORD_BYTES` long. After an error the record is
+   * either the old or the new one. Writes are not fenced: if two processes write concurrently, the last writer wins. In
+   * a full store only a node's first record can fail, with `no-space`.
    */
   writeNote(node: string, note: Uint8Array): Promise<void>;
 }
 
-/** What the drivers open. */
+/** The store as a driver opens it for a node: volume data, plus the data that belongs to no volume. */
 export interface NodeStore extends BlockStore, NodeNotes {
   /**
-   * How often the cluster of this store has gone on from a registry that lacked something. Nodes of an earlier
-   * incarnation are to keep away.
+   * Returns how many times this store's cluster has been recovered from an incomplete registry. Nodes of an earlier
+   * incarnation must not use the store.
    */
   incarnation(): Promise<number>;
-  /** Makes it durable. In a store that is full too, where that can take it. */
+  /** Durably records a new incarnation. A full store accepts it if it can. */
   beginIncarnation(incarnation: number): Promise<void>;
   readonly copies: CopyParts;
 }
 
 /** The part of a store's reserve that depends on the object index. */
 export interface IndexReserve {
-  /** A longer journal would take too much of the store, and should be checkpointed. */
+  /**
+   * The journal length beyond which the index should be checkpointed, because the journal takes too much of the store.
+   */
   readonly journalLimitBytes: number;
   /** Sets how much a checkpoint or a takeover of the index may have to write. */
   reserveForIndex(bytes: number): Promise<void>;
@@ -262,16 +279,16 @@ export interface IndexReserve {
 
 export interface BlockStore {
   readonly kind: StoreKind;
-  /** Decides whether uploads fit; `writeBlock` passes through it. Missing where the store has no limit. */
+  /** Admission control for uploads; `writeBlock` passes through it. Absent if the store has no size limit. */
   readonly uploads?: UploadGate;
-  /** Missing where metadata needs no reserve of ours. */
+  /** Absent if the driver needs no reserve for metadata. */
   readonly indexReserve?: IndexReserve;
   /**
-   * Makes this node the one that may change a volume's log, and returns what is in it. It never touches what a lower
-   * epoch may still write: a log changed under a lower epoch after this call has returned is not read by anyone. An
-   * epoch lower than one that has taken over is `stale-epoch`.
-   * @param clean the owner before has drained and told this node its unsynced objects; else `sync` has to cover all it
-   * may have left.
+   * Makes this node the only one that may modify a volume's log, and returns the log's content. The new owner never
+   * uses anything that a lower epoch can still write: changes made to the log under a lower epoch after this call has
+   * returned are never read. Fails with `stale-epoch` if a higher epoch has taken over.
+   * @param clean true if the previous owner has drained and has sent its unsynced objects to this node. Otherwise
+   * `sync` must cover everything that the previous owner may have left unsynced.
    */
   takeOver(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover>;
   /**
@@ -279,53 +296,51 @@ export interface BlockStore {
    * space.
    */
   expectTakeoverSpace?(volume: VolumeId): Promise<void>;
-  /** A block object of a generation that is closed to writing. */
+  /** Returns a read-only handle to a block object whose generation is closed to writes. */
   immutableObject(generation: Generation, index: number): BlockObject;
   /**
-   * Makes a block object that nobody will change, under a name that was never used before; it is whole and durable when
-   * this resolves. A name that is taken is `exists`. After another error the object may exist or not, and the name is
-   * not used again; `no-space` leaves nothing of it. `bytes` belongs to the store until then.
+   * Creates an immutable block object under a name that has never been used. The object is complete and durable when
+   * this resolves. Fails with `exists` if the name is taken, and `no-space` leaves no partial object. After any other
+   * error the object may or may not exist, and the name must not be reused. The store owns `bytes` until the promise
+   * settles.
    */
   writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void>;
-  /** Fails with `not-found` when it is missing; the caller verifies its checksum. The result belongs to the caller. */
+  /** Reads a page, or fails with `not-found`. The caller owns the result and must verify its checksum. */
   readPage(generation: Generation, sequence: number): Promise<Uint8Array>;
   /**
-   * The header of a volume that nobody has open, without becoming its owner: what it says may be out of date the moment
-   * it is read. Null for a volume without one. For information only.
+   * Reads the header of a volume that is not open, without becoming its owner. Returns null if the volume has no
+   * header. The result may already be stale, so it is for information only.
    */
   readHeader(volume: VolumeId): Promise<Uint8Array | null>;
   /**
-   * The log of a volume at one moment, without becoming its owner; null when there is none. What it says is durable:
-   * after a power failure the next owner finds this log, or what its owner has made of it since. Fails with
-   * `unavailable` while owners change it too fast.
+   * Returns a consistent snapshot of a volume's log without becoming its owner, or null if there is no log. The result
+   * is durable: after a power failure the next owner finds this log or a later state of it. Fails with `unavailable` if
+   * owners change the log too fast for a consistent read.
    */
   readLog(volume: VolumeId): Promise<VolumeLog | null>;
   /**
-   * Names in no order, a bounded number at a time, of the generations for which `wanted` is true. What exists all the
-   * while is listed; what comes or goes meanwhile may be.
+   * Lists the names in the generations that `wanted` selects, unordered and in bounded batches. Every name that exists
+   * throughout the listing is included; one that is created or removed meanwhile may or may not be.
    */
   list(kind: CollectedKind, wanted: (generation: Generation) => boolean): AsyncIterable<readonly ObjectName[]>;
-  /** The volumes that have a log, in the same way. */
+  /** Lists the volumes that have a log, with the same guarantees as `list`. */
   listLogs(): AsyncIterable<readonly VolumeId[]>;
   /**
-   * Removes what nothing refers to and nobody makes any more; what is not there is no error. For collection, not for
-   * owners.
+   * Removes objects or pages that are unreferenced and that no writer can still create. A missing one is not an error.
+   * This is for GC, not for owners.
    */
   remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<Removed>;
   /**
-   * For the next owner of objects that another process of this host has left unsynced, before that one closes them:
-   * whatever the disk does not take of them from then on, the next `sync` is told of. The result ends it. Missing where
-   * nobody has to take care of that.
+   * Keeps open the objects that another process on this host has left unsynced, so that the next `sync` receives any
+   * write-back error from now on. The next owner must call it before that process closes them. Returns a function that
+   * releases the objects. Absent if the driver does not need this.
    */
   hold?(names: Iterable<ObjectName>): () => void;
-  /**
-   * Gives up what is kept only in case it is used again: as long as a removed object is open somewhere, it takes up its
-   * room.
-   */
+  /** Closes cached descriptors that are idle. A removed object occupies space as long as any process has it open. */
   closeIdle(): void;
-  /** Removes the log of a volume that the registry has removed. */
+  /** Removes the log of a volume that has been deleted from the registry. */
   removeLog(volume: VolumeId): Promise<void>;
-  /** True when the block object exists. For verification, not for the data path. */
+  /** Returns true if the block object exists. This is for verification, not for the data path. */
   objectExists(name: ObjectName): Promise<boolean>;
   status(): Promise<StoreStatus>;
   close(): Promise<void>;

@@ -1,11 +1,11 @@
 /**
- * What says whose a store is, in which format, and in which incarnation of its cluster. Each driver keeps it where the
- * store is:
+ * The superblock identifies a store's cluster, its format and the cluster's incarnation. Each driver keeps it in the
+ * store:
  *
  *     {"format":"archipelago-store","version":1,"clusterId":"…"}
  *     {"format":"archipelago-store","version":2,"clusterId":"…","incarnation":3}
  *
- * Version 2 came with incarnations, so that programs which do not know them refuse a store that has one.
+ * Version 2 was introduced with incarnations, so that releases without them refuse a store that has one.
  */
 import { ArchipelagoError } from '../base/index.ts';
 
@@ -13,7 +13,7 @@ const VERSION = 2;
 
 export interface Superblock {
   readonly clusterId: string;
-  /** How often the cluster has gone on from a registry that lacked something. */
+  /** How many times the cluster has been recovered from an incomplete registry. */
   readonly incarnation: number;
 }
 
@@ -23,14 +23,14 @@ export function encodeSuperblock(format: string, { clusterId, incarnation }: Sup
   return Buffer.from(`${JSON.stringify(content)}\n`);
 }
 
-/** Throws what is wrong with it, for a node of `clusterId`. `place` is what people call it. */
+/** Decodes a superblock, and throws unless a node of `clusterId` may use it. `place` names it in error messages. */
 export function decodeSuperblock(bytes: Uint8Array, format: string, place: string, clusterId: string): Superblock {
   const found = parse(bytes, place);
   if (found?.format !== format || typeof found.version !== 'number') throw damaged(place, null);
   if (found.version > VERSION) {
     throw new ArchipelagoError(
       'unsupported-version',
-      `${place} has format ${found.version}; this program knows up to ${VERSION}`,
+      `${place} has format ${found.version}; this program supports up to ${VERSION}`,
       {
         hint: 'run a newer version of Archipelago on this store',
       },

@@ -1,6 +1,6 @@
 /**
- * Admission of uploads by free space. Uploads stop while guests still have some: a refused upload can be sent again,
- * but a refused write pauses a VM. Each process has a gate of its own.
+ * Admission control for uploads, based on free space. Uploads stop while there is still space for guests: a refused
+ * upload can be retried, but a refused write pauses a VM. Each process has its own gate.
  */
 import { ArchipelagoError, type Clock, SharedRounds, withTimeout } from '../base/index.ts';
 
@@ -8,17 +8,17 @@ const GIB = 2 ** 30;
 /** With less spare space than this, each decision uses the newest measurement that the store can give. */
 const SCARCE_BYTES = GIB;
 const MEASUREMENT_LIFE_MS = 1000;
-/** After that, decisions use the previous measurement: Ceph's OSDs may work while its monitors do not respond. */
+/** After this time, decisions use the previous measurement: Ceph's OSDs may work while its monitors do not respond. */
 const MEASUREMENT_WAIT_MS = 2000;
 /** Data stops this much earlier than index records, so that an upload whose blocks were admitted can be committed. */
 const COMMIT_BYTES = 256 << 10;
-/** The part of the spare space that one process may have in flight. Other processes are using the same measurement. */
+/** The fraction of the spare space that one process may have in flight. Other processes use the same measurement. */
 const IN_FLIGHT_PART = 1 / 4;
 const FULL_HINT = 'delete objects, volumes or snapshots and run `archipelago gc run --now`, or enlarge the store';
 
 export interface SpaceMeasurement {
   readonly usedBytes: number;
-  /** What uploads may still use. Negative beyond the limit; infinite if the store reports no limit. */
+  /** The space that uploads may still use. Negative beyond the limit; infinite if the store reports no limit. */
   readonly spareBytes: number;
 }
 
@@ -29,12 +29,12 @@ export interface UploadGateOptions {
   readonly clock: Clock;
 }
 
-/** The free space that uploads leave for guests. */
+/** Returns the free space that uploads must leave for guests. */
 export function headroomBytes(capacityBytes: number): number {
   return Math.min(capacityBytes / 12, 2 * GIB + capacityBytes / 100);
 }
 
-/** The same in inodes, or in objects of a Ceph quota. */
+/** Returns the corresponding headroom in inodes, or in objects of a Ceph quota. */
 export function headroomObjects(capacity: number): number {
   return Math.min(capacity / 12, 65_536 + capacity / 100);
 }
@@ -50,7 +50,7 @@ export class UploadGate {
   private latest: SpaceMeasurement = { usedBytes: Number.POSITIVE_INFINITY, spareBytes: Number.POSITIVE_INFINITY };
   private measuredAtMs = Number.NEGATIVE_INFINITY;
   private isUnresponsive = false;
-  /** Written, and not yet reflected in `latest`. */
+  /** Bytes that were written but are not yet reflected in `latest`. */
   private unmeasuredBytes = 0;
   /** The writes of the last `lagMs`, by second. */
   private recent: { atMs: number; bytes: number }[] = [];
@@ -65,7 +65,7 @@ export class UploadGate {
     return this.latest.spareBytes - this.unmeasuredBytes;
   }
 
-  /** As of the last `refresh`: uploads may be refused soon. */
+  /** True if uploads may be refused soon, as of the last `refresh`. */
   get isScarce(): boolean {
     return this.spareBytes < SCARCE_BYTES;
   }
@@ -87,7 +87,7 @@ export class UploadGate {
     if (this.spareBytes < 0) throw storeFull();
   }
 
-  /** Rejects with `no-space` if so much data would not fit. It reserves nothing. */
+  /** Rejects with `no-space` if this much data would not fit. It reserves nothing. */
   async admitData(bytes: number): Promise<void> {
     await this.refresh();
     if (this.spareBytes < bytes + COMMIT_BYTES) throw storeFull();
@@ -141,7 +141,7 @@ export class UploadGate {
       this.latest = measurement;
       this.isUnresponsive = false;
     } catch {
-      // The writes themselves report a store that fails.
+      // If the store is failing, the writes report that themselves.
       this.isUnresponsive = true;
     }
     this.measuredAtMs = beganMs;
