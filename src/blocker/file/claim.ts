@@ -1,27 +1,27 @@
 /**
- * How an owner makes an object its own where nothing can be guarded: by a private copy that takes the object's name.
- * Whoever has the former file open goes on changing that one, which nobody reads any more. B claims; A is an owner
- * before it, paused anywhere:
+ * Fences an object on a file system, which has no conditional writes: the owner makes a private copy and renames it
+ * over the object. A process that has the old file open keeps writing to that inode, which is never read again. In the
+ * cases below B is fencing, and A is an earlier owner that may be paused at any point:
  *
- * - A opened the file before B's rename: it has the former file. What lands there before the copy has read that place
- *   is in the copy, as a change that was never answered may be; what lands later is nowhere.
- * - A opens by name after the rename, and gets the copy. B's log, under its epoch, was there before B claimed anything;
- *   A looks for such a log after each opening, finds it, and closes the file unused (`ObjectOwner.supersededNow`).
- * - A makes an object, by exclusive creation: the name was free, so it is none that B's map mentions. It names by a
- *   generation that B no longer names by: an orphan.
- * - A removes an object: the record that drops its entry was in A's journal, and A's lease was checked after that. If
- *   B's takeover read the record, B's map does not name the object. If it did not, the takeover came before the record,
- *   hence after the lease's end, and A does not get as far as the removal. It looks for a later log all the same.
- * - A is itself claiming, and would rename its own older copy over B's. Copies lie in a directory within the claimant's
- *   log that it made before it had taken over, and never makes again. B's takeover empties and removes that directory
- *   before it claims anything: a rename comes either before that, so that B copies its result, or fails, because its
- *   source is gone. No new copy can be made there. An owner that drained and handed over claims nothing any more, so an
- *   empty directory of such a one stays until its log goes.
+ * - A opened the file before B's rename, so it has the old inode. A write that lands before the copy has read that
+ *   range is included in the copy, which is allowed for an unacknowledged write. A later write is discarded.
+ * - A opens the path after the rename and gets the copy. B's log, under B's epoch, existed before B fenced anything. A
+ *   checks for such a log after every open, finds it, and closes the file unused (`ObjectOwner.supersededNow`).
+ * - A creates an object with O_EXCL. The name was free, so B's map does not refer to it. A uses a generation under
+ *   which B no longer names objects, so the object is an orphan.
+ * - A removes an object. The record that drops the map entry was in A's journal, and A's lease was checked after that.
+ *   If B's takeover read the record, B's map does not refer to the object. If it did not, the takeover preceded the
+ *   record, so the lease had expired and A does not reach the removal. A checks for a later log anyway.
+ * - A is itself fencing, and would rename its older copy over B's. Each owner makes its copies in a directory inside
+ *   its log, which it creates before its takeover completes and never recreates. B's takeover empties and removes that
+ *   directory before B fences anything. A's rename either happens before that, so that B copies its result, or fails
+ *   because its source is gone, and A cannot create a new copy there. An owner that has drained and handed over fences
+ *   nothing more, so its empty directory stays until its log is removed.
  *
- * The copy is durable before it gets the name, and so is B's log: without that a power failure could leave A's log as
- * the newest beside B's copy, which lacks what A, that heard of nothing, has written and synced since. That the name
- * leads to the copy is durable with the next sync. Until then a power failure may bring the former file back, to which
- * nothing was added that anyone was promised, and by then every process that had it open is dead.
+ * Both the copy and B's log are durable before the rename. Otherwise a power failure could leave A's log as the newest
+ * one together with B's copy, which lacks the data that A, unaware of the takeover, has written and synced since. The
+ * rename itself becomes durable with the next sync. Until then a power failure may bring back the old file. That is
+ * safe: no data has been promised durable since the copy, and every process that had the old file open is dead by then.
  */
 import { constants } from 'node:fs';
 import { closeFile, openFile, syncData } from './durability.ts';
@@ -29,7 +29,7 @@ import type { FileSystem } from './file-system.ts';
 import type { FileStoreParts } from './parts.ts';
 import { writeAll, ZEROS } from './transfer.ts';
 
-/** What is read at a time, and the grain in which zeros are left out. */
+/** The size of each read, and the granularity at which zeros are skipped. */
 const PIECE_BYTES = 1 << 20;
 const GRAIN_BYTES = 65_536;
 
@@ -40,8 +40,8 @@ export interface Copy {
 }
 
 /**
- * Puts a durable copy of `path`, made as `temporary`, in its place, once `mayBeReplaced` has resolved. After an error,
- * `path` is what it was.
+ * Copies `path` to `temporary`, syncs the copy, and renames it over `path` once `mayBeReplaced` has resolved. After an
+ * error `path` is unchanged.
  */
 export async function replaceByCopy(
   parts: FileStoreParts,
@@ -61,7 +61,7 @@ export async function replaceByCopy(
   } catch (error) {
     if (fd !== null) await closeFile(files, fd);
     await files.promises.unlink(temporary).catch(() => {
-      // Not made, or gone with the log that it lay in. Otherwise the next attempt writes it anew.
+      // The file was never created, or was removed with its log. Otherwise the next attempt overwrites it.
     });
     throw error;
   }
@@ -98,7 +98,10 @@ async function openCopy(parts: FileStoreParts, path: string, temporary: string):
   }
 }
 
-/** Where the source has zeros, written or not, the copy has nothing: beyond its end a file reads as zeros. */
+/**
+ * Makes a sparse copy: zeros in the source, written or not, are skipped. Bytes beyond the end of an object read as
+ * zeros.
+ */
 async function copyData(files: FileSystem, from: number, to: number): Promise<void> {
   const bytes = Buffer.allocUnsafeSlow(PIECE_BYTES);
   for (let position = 0; ; ) {
@@ -113,7 +116,7 @@ async function copyData(files: FileSystem, from: number, to: number): Promise<vo
   }
 }
 
-/** The next run of grains that are not all zeros; an empty one at the end when there is none. */
+/** Returns the next run of grains that contain data, or an empty run at the end if there is none. */
 function nextData(bytes: Buffer, at: number, limit: number): [start: number, end: number] {
   const isZero = (place: number): boolean => {
     const grain = bytes.subarray(place, Math.min(place + GRAIN_BYTES, limit));
@@ -126,7 +129,7 @@ function nextData(bytes: Buffer, at: number, limit: number): [start: number, end
   return [Math.min(start, limit), Math.min(end, limit)];
 }
 
-/** Nothing at the end of the file. */
+/** Resolves to 0 at the end of the file. */
 function readSome(files: FileSystem, fd: number, into: Uint8Array, position: number): Promise<number> {
   return new Promise((resolve, reject) => {
     files.read(fd, into, 0, into.byteLength, position, (error, count) =>

@@ -1,4 +1,4 @@
-/** Parts of copies of the registry: a file each, `registry/<set>.<part>`. */
+/** The registry backup: one file `registry/<set>.<part>` per part. */
 import { ArchipelagoError, hex16 } from '../../base/index.ts';
 import { hex8 } from '../answers.ts';
 import type { CopyParts, PartName } from '../copy-parts.ts';
@@ -15,7 +15,7 @@ export function copyPartsIn(files: FileSystem, directory: string): CopyParts {
     readPart: (name) => unlessMissing(files.promises.readFile(pathOf(name)), null, `reading ${pathOf(name)}`),
     async writePart(name, bytes) {
       const path = pathOf(name);
-      // Its one writer is at one part at a time, and what a dead one has left is written over.
+      // A set's single writer writes one part at a time. A file left by a dead writer is overwritten.
       const unfinished = `${path}.new`;
       try {
         const made = await files.promises.mkdir(home, { recursive: true, mode: 0o700 });

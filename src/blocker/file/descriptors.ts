@@ -1,10 +1,10 @@
-/** File descriptors of objects: counted while in use, closed when idle, and bounded in number. */
+/** A bounded cache of the file descriptors of objects. They are reference-counted while in use and closed when idle. */
 import { readFileSync } from 'node:fs';
 import type { FileStoreParts } from './parts.ts';
 
 /**
- * An open file descriptor. Whoever starts something asynchronous on it counts as a user, so that it is not closed
- * meanwhile.
+ * An open file descriptor. Every asynchronous operation counts as a user, so that the descriptor stays open until the
+ * operation completes.
  */
 export class Descriptor {
   readonly fd: number;
@@ -23,14 +23,14 @@ export class Descriptor {
     if (this.retired && this.users === 0) this.closeNow();
   }
 
-  /** Closes it once nobody uses it. Called once. */
+  /** Closes the descriptor once it has no users. Must be called only once. */
   retire(): void {
     this.retired = true;
     if (this.users === 0) this.closeNow();
   }
 
   private closeNow(): void {
-    // Closing reports nothing that fdatasync would not; and the number is gone in any case.
+    // close(2) reports no error that fdatasync would miss, and it releases the descriptor in any case.
     const { files, log } = this.parts;
     files.close(this.fd, (error) => {
       if (error !== null) log.warn({ error, fd: this.fd }, 'closing an object failed');
@@ -40,28 +40,25 @@ export class Descriptor {
 
 export interface DescriptorHolder {
   /**
-   * Set at each use after the first, cleared when the cache has passed by: a second chance in place of an exact order,
-   * which would cost each use.
+   * The reference bit of the second-chance algorithm: set on each use after the first, cleared by the eviction scan.
+   * Exact LRU order would add a cost to every use.
    */
   recentlyUsed: boolean;
   readonly isBusy: boolean;
-  /** Somebody has a handle, and may use it again at any time. */
+  /** True if a handle exists, so that the descriptor may be used again at any time. */
   readonly isHeld: boolean;
-  /** Gives its descriptor up. */
+  /** Closes the holder's descriptor. */
   evict(): void;
 }
 
 /**
- * How many holders are passed over before the next idle one is taken, and before the bound is exceeded because all are
+ * How many holders the scan skips before it evicts the next idle one, and before it exceeds the limit because all are
  * busy.
  */
 const CHANCES = 64;
 const LOOKS = 256;
 
-/**
- * All holders of an open descriptor, in the order in which they get their turn to be closed. Above `limit` one goes for
- * each that comes.
- */
+/** All holders of an open descriptor, in eviction order. Above `limit`, each insertion evicts a holder. */
 export class DescriptorCache {
   readonly limit: number;
   private readonly holders = new Set<DescriptorHolder>();
@@ -76,7 +73,7 @@ export class DescriptorCache {
 
   add(holder: DescriptorHolder): void {
     this.holders.add(holder);
-    // Two, so that an excess from a busy moment goes away again.
+    // Evict up to two, so that an excess from a busy period shrinks again.
     for (let count = 0; count < 2 && this.holders.size > this.limit; count++) this.evictOne(holder);
   }
 
@@ -84,7 +81,7 @@ export class DescriptorCache {
     this.holders.delete(holder);
   }
 
-  /** Closes whatever nobody has a handle to. */
+  /** Closes the descriptors that have no handle and are not busy. */
   closeIdle(): void {
     for (const holder of [...this.holders]) {
       if (holder.isBusy || holder.isHeld) continue;
@@ -111,7 +108,7 @@ export class DescriptorCache {
   }
 }
 
-/** Half of what this process may open is for objects; the rest is for connections, logs and libraries. */
+/** Objects get half of the process's open-file limit. The rest is for connections, logs and libraries. */
 export function defaultDescriptorLimit(): number {
   const limits = readFileSync('/proc/self/limits', 'utf8');
   const soft = /^Max open files\s+(\d+)/m.exec(limits)?.[1];

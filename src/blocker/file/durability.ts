@@ -1,4 +1,4 @@
-/** What makes files and their names survive a power failure. */
+/** Helpers that make files and directory entries survive a power failure. */
 import { constants } from 'node:fs';
 import type { FileSystem } from './file-system.ts';
 import { writeAll } from './transfer.ts';
@@ -13,12 +13,12 @@ export function closeFile(files: FileSystem, fd: number): Promise<void> {
   return new Promise((resolve, reject) => files.close(fd, (error) => (error === null ? resolve() : reject(error))));
 }
 
-/** The content of an open file, and its length. */
+/** Syncs the content and the length of an open file. */
 export function syncData(files: FileSystem, fd: number): Promise<void> {
   return new Promise((resolve, reject) => files.fdatasync(fd, (error) => (error === null ? resolve() : reject(error))));
 }
 
-/** The same by name. The kernel hands an error of an earlier write-back to whoever opens the file next and asks. */
+/** Syncs a file by path. The kernel reports an earlier write-back error to the next process that opens and syncs it. */
 export async function syncFile(files: FileSystem, path: string): Promise<void> {
   const fd = await openFile(files, path, constants.O_RDONLY);
   try {
@@ -28,7 +28,7 @@ export async function syncFile(files: FileSystem, path: string): Promise<void> {
   }
 }
 
-/** The entries of a directory. */
+/** Syncs the entries of a directory. */
 export async function syncDirectory(files: FileSystem, path: string): Promise<void> {
   const fd = await openFile(files, path, constants.O_RDONLY | constants.O_DIRECTORY);
   try {
@@ -40,7 +40,7 @@ export async function syncDirectory(files: FileSystem, path: string): Promise<vo
   }
 }
 
-/** For what may have been removed meanwhile, and then needs nothing. */
+/** Ignores ENOENT: a file that has been removed meanwhile needs no sync. */
 export async function unlessGone(sync: Promise<void>): Promise<void> {
   try {
     await sync;
@@ -49,7 +49,7 @@ export async function unlessGone(sync: Promise<void>): Promise<void> {
   }
 }
 
-/** Writes a whole file and syncs it; its entry is the caller's business. */
+/** Writes a whole file and syncs it. The caller must sync the directory entry. */
 export async function writeDurably(
   files: FileSystem,
   path: string,

@@ -1,7 +1,7 @@
 /**
- * The calls that the driver makes to the file system of the store, under Node's names, so that a simulated disk can
- * take its place. What has no promise is for where one would count, or for what must not wait behind others in libuv's
- * pool.
+ * The file system calls that the driver uses, under Node's names, so that a simulated disk can replace them. The
+ * callback and synchronous variants are for paths where a promise costs too much, or that must not queue in libuv's
+ * thread pool.
  */
 import { execFile } from 'node:child_process';
 import fs from 'node:fs';
@@ -12,7 +12,7 @@ type Transferred = (error: NodeJS.ErrnoException | null, count: number) => void;
 
 interface WriteOptions {
   readonly mode: number;
-  /** How the file is opened; made and emptied by default. */
+  /** The open flags. By default the file is created and truncated. */
   readonly flag?: number;
 }
 
@@ -74,11 +74,11 @@ export interface FileSystem {
     writeFile(path: string, data: string | Uint8Array, options: WriteOptions): Promise<void>;
   };
 
-  /** Names the mount of the file system that holds `path`, see `mount.ts`. Empty where that is not known. */
+  /** Identifies the mount of the file system that holds `path` (see `mount.ts`). Returns '' if that is unknown. */
   mountOf(path: string): string;
   /**
-   * Makes durable all that any process has written to the file system that holds `path`, and removes the file `note`
-   * once that has gone well. It goes on when this process dies.
+   * Makes durable everything that any process has written to the file system that holds `path`, and removes the file
+   * `marker` on success. The sync continues if this process dies.
    */
   syncfs(path: string, note: string): Promise<void>;
 }
@@ -93,7 +93,7 @@ export const systemFiles: FileSystem = {
   mkdirSync: fs.mkdirSync,
   readdirSync: fs.readdirSync,
   readFileSync: fs.readFileSync,
-  // Node takes numbers here too, which its types do not say.
+  // Node also accepts numeric flags here, although its types omit them.
   writeFileSync: fs.writeFileSync as unknown as FileSystem['writeFileSync'],
   renameSync: fs.renameSync,
   rmSync: fs.rmSync,
@@ -109,8 +109,8 @@ export const systemFiles: FileSystem = {
   promises: fs.promises,
   mountOf,
 
-  // Node has no syncfs(2); the program of coreutils has. Who kills the processes of a node, or ends all of a service,
-  // ends this one only when it knows what to say.
+  // Node lacks syncfs(2), so this uses `sync -f` of coreutils. The new session and the ignored signals let it record
+  // its outcome when the node's processes are killed or its service is stopped.
   syncfs(path, note) {
     return new Promise((resolve, reject) => {
       execFile('setsid', ['sh', '-c', 'trap "" HUP INT TERM; sync -f "$0" && rm -f "$1"', path, note], (error) => {

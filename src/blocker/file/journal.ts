@@ -1,4 +1,4 @@
-/** The journal segments of one volume under one epoch: appended to in place, each a file. */
+/** The journal of one volume under one epoch. Each segment is a file that is appended to in place. */
 import { constants } from 'node:fs';
 import { type ArchipelagoError, assert, SharedRounds } from '../../base/index.ts';
 import { refuse } from '../answers.ts';
@@ -13,34 +13,34 @@ import { writeWhole, writeWholeSync } from './transfer.ts';
 interface Segment {
   readonly number: number;
   descriptor: Descriptor | null;
-  /** Up to here the appends went well. */
+  /** The length up to which all appends have succeeded. */
   length: number;
-  /** More may be there than `length`: a failed append, or one under way. */
+  /** True if the file may extend beyond `length`, because an append has failed or is in flight. */
   tailUnknown: boolean;
   dirty: boolean;
-  /** From the owner before. */
+  /** True if the segment was copied from the previous owner's log. */
   isCopy: boolean;
 }
 
-/** What the journal needs of the volume store that it belongs to. */
+/** The journal's view of the volume store that it belongs to. */
 export interface JournalOwner {
   readonly parts: FileStoreParts;
   readonly logDirectory: string;
   readonly failure: ArchipelagoError | null;
   /**
-   * The same when a sync has failed: the next owner reads no more than what was flushed, so it answers what is under
-   * way as well.
+   * Set if `failure` is a failed sync. Appends in flight then fail with it too, because the next owner reads only the
+   * records that were flushed.
    */
   readonly syncFailure: ArchipelagoError | null;
   operationStarted(): void;
   operationEnded(): void;
-  /** Called when a record is in the journal, before anybody hears of it. Throws what the system says. */
+  /** Called after a record has been appended and before it is acknowledged. Throws system errors. */
   recorded(): void;
-  /** Called before a segment is changed that was copied from the owner before. */
+  /** Called before modifying a segment that was copied from the previous owner. */
   changesCopy(): void;
-  /** Leaves unknown what is durable. */
+  /** Reports a failed sync, after which durability is unknown. */
   syncFailed(error: unknown): void;
-  /** What an error in the log's directory means. */
+  /** Translates a system error in the log's directory. */
   logError(error: unknown, what: string): ArchipelagoError;
 }
 
@@ -49,7 +49,7 @@ export class Journal {
   private readonly segments = new Map<number, Segment>();
   private current: Segment | null = null;
   private appending = false;
-  /** True while a new segment's entry may not be durable. */
+  /** True while the directory entry of a new segment may not be durable. */
   private entriesAdded = false;
   private readonly rounds = new SharedRounds(() => this.syncRound());
 
@@ -60,7 +60,7 @@ export class Journal {
   }
 
   append(number: number, position: number, bytes: Uint8Array, waiter: StoreWaiter): boolean {
-    assert(!this.appending, 'appends to a journal are made one at a time');
+    assert(!this.appending, 'at most one append to a journal is in flight');
     if (this.owner.failure !== null) return refuse(waiter, this.owner.failure);
     let segment: Segment;
     let descriptor: Descriptor;
@@ -88,12 +88,12 @@ export class Journal {
     return true;
   }
 
-  /** Makes durable what was appended before the call. */
+  /** Makes durable all appends that completed before the call. */
   sync(): Promise<void> {
     return this.rounds.run();
   }
 
-  /** The system tells of a failure once: a round that follows would find nothing wrong. */
+  /** The kernel reports a write-back error only once, so a later sync would succeed. The failure must be sticky. */
   private async syncRound(): Promise<void> {
     const { owner } = this;
     if (owner.syncFailure !== null) throw owner.syncFailure;
@@ -124,8 +124,8 @@ export class Journal {
   }
 
   /**
-   * Removes the segments below `number`. That this survives a power failure does not matter: what is below the header's
-   * is ignored.
+   * Removes the segments below `number`. The removal need not be durable, because segments below the header's first are
+   * ignored.
    */
   async drop(number: number): Promise<void> {
     for (const segment of [...this.segments.values()]) {
@@ -175,7 +175,7 @@ export class Journal {
   private segment(number: number): Segment {
     if (this.current !== null && this.current.number === number) return this.current;
     let segment = this.segments.get(number);
-    // Should a file be there that we do not know of, all in it is an unknown tail.
+    // If an unexpected file of this name exists, its whole content counts as an unknown tail.
     if (segment === undefined)
       segment = { number, descriptor: null, length: 0, tailUnknown: true, dirty: false, isCopy: false };
     return segment;

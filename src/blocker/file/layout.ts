@@ -1,31 +1,29 @@
 /**
- * Where things lie below a store's directory:
+ * The layout of a store directory:
  *
- *     superblock                                       format version and cluster id
- *     blocks/<generation>/<index>                      block objects
- *     blocks/<generation>/<index>.new                  one that is being written as a whole
- *     pages/<generation>/<sequence>                    map pages
- *     volumes/<id>/<epoch>/header                      the log of a volume, under the epoch of its owner
- *                                                      volumes/<id>/<epoch>/journal.<segment>
- *     volumes/<id>/<epoch>/boot                        boot id under which this log was copied from the one before
- *     volumes/<id>/<epoch>/mount                       of the file system, under which its unsynced records are still
- *                                                      in the page cache
- *     volumes/<id>/<epoch>/settled                     there once the copy is durable
- *     volumes/<id>/<epoch>/unsynced                    there until what a dead owner left in the page cache is durable
- *     volumes/<id>/<epoch>/owner                       which process took it over
- *     volumes/<id>/<epoch>/cache.<boot>.<mount>        `boot` and `mount` as a name, by their sums
- *     volumes/<id>/<epoch>/failures                    how many failed syncs of the file system it knows of; 0 when
- *                                                      missing
- *     volumes/<id>/<epoch>/lost                        what the disk did not take of an owner, until that is copied
- *                                                      volumes/<id>/<epoch>/claims/<generation>.<index> copies of
- *                                                      objects that are to take their place
- *     volumes/<id>/<epoch>.tmp/                        a takeover that has not ended
- *     syncs/                                           syncs of the whole file system, see `whole-syncs.ts`
- *     notes/<node>                                     what a node must not have forgotten
- *     registry/<set>.<part>                            copies of the registry
- *     reserve/                                         space for a full file system, see `reserve.ts`
+ *     superblock                         format version and cluster id
+ *     blocks/<generation>/<index>        block objects
+ *     blocks/<generation>/<index>.new    an immutable block object that is being written
+ *     pages/<generation>/<sequence>      map pages
+ *     volumes/<id>/<epoch>/              the log of a volume, under its owner's epoch:
+ *       header                           the header
+ *       journal.<segment>                the journal segments
+ *       boot                             the boot id under which this log was copied from the previous one
+ *       mount                            the file system mount whose page cache holds the log's unsynced records
+ *       cache.<boot>.<mount>             the checksums of `boot` and `mount`, as a file name
+ *       settled                          exists once the copy is durable
+ *       unsynced                         exists until the data that a dead owner left in the page cache is durable
+ *       owner                            the process that took the log over
+ *       failures                         the number of failed syncfs calls that the log accounts for; 0 if missing
+ *       lost                             an owner's writes that failed write-back, until they have been copied
+ *       claims/<generation>.<index>      copies that are about to replace objects, see `fence.ts`
+ *     volumes/<id>/<epoch>.tmp/          an unfinished takeover
+ *     syncs/                             markers of syncfs calls, see `syncfs.ts`
+ *     notes/<node>                       node status records
+ *     registry/<set>.<part>              the registry backup
+ *     reserve/                           space reserved for a full file system, see `reserve.ts`
  *
- * Indexes and segments are 8 hex digits, all other numbers 16.
+ * Indexes and segment numbers have 8 hex digits, all other numbers 16.
  */
 import { join } from 'node:path';
 import { hex16 } from '../../base/index.ts';
@@ -53,12 +51,12 @@ export function objectPath(directory: string, generation: number, index: number)
   return `${directory}/${BLOCKS}/${hex16(generation)}/${hex8(index)}`;
 }
 
-/** A process that dies leaves it; it is listed and removed as the object that it was to be. */
+/** A crash can leave this file behind. GC lists and removes it under the name of the final object. */
 export function unfinishedPath(object: string): string {
   return `${object}.new`;
 }
 
-/** Within the log of the claiming owner, so that its successor can put an end to all its claims at once. */
+/** The copy is inside the fencing owner's log, so that the next owner can cancel all its fences at once. */
 export function claimPath(logDirectory: string, generation: number, index: number): string {
   return `${logDirectory}/${CLAIMS}/${hex16(generation)}.${hex8(index)}`;
 }
@@ -75,13 +73,13 @@ export function segmentName(segment: number): string {
   return `journal.${hex8(segment)}`;
 }
 
-/** The segment that a file of a log holds, or null. */
+/** Returns the segment number for a file name in a log, or null. */
 export function segmentOf(name: string): number | null {
   const digits = /^journal\.([0-9a-f]{8})$/.exec(name)?.[1];
   return digits === undefined ? null : Number.parseInt(digits, 16);
 }
 
-/** The epoch that a directory of a volume belongs to, or null. */
+/** Returns the epoch for a directory name in a volume, or null. */
 export function epochOf(name: string): number | null {
   return /^[0-9a-f]{16}$/.test(name) ? Number.parseInt(name, 16) : null;
 }

@@ -1,4 +1,4 @@
-/** Lists and removes objects and pages in a directory, for collection. */
+/** Lists and removes the objects and pages of a store directory, for GC. */
 import { ArchipelagoError, type Generation, hex16, type VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
 import type { CollectedKind, ObjectName, Removed } from '../store.ts';
@@ -7,7 +7,7 @@ import { BLOCKS, objectPath, PAGES, pagePath, unfinishedPath, VOLUMES } from './
 
 const UNIT_BYTES = 512;
 const DIRECTORIES = { object: BLOCKS, page: PAGES } as const;
-/** Other files may lie beside them: what is being made has other names. */
+/** Other files, such as temporary ones, may be in the same directories and do not match. */
 const NAMES = { object: /^[0-9a-f]{8,16}(\.new)?$/, page: /^[0-9a-f]{16}$/ } as const;
 const GENERATION = /^[0-9a-f]{16}$/;
 
@@ -37,7 +37,7 @@ export function listLogNames(files: FileSystem, directory: string): AsyncGenerat
   );
 }
 
-/** One after the other: libuv's few threads are for guests. */
+/** Removes files sequentially, to leave libuv's few threads to guest I/O. */
 export async function removeNames(
   files: FileSystem,
   directory: string,
@@ -61,7 +61,7 @@ export async function removeNames(
   return { count, bytes };
 }
 
-/** The room that it took up; null where there was none. */
+/** Returns the space that the file occupied, or null if it did not exist. */
 async function removeFile(files: FileSystem, path: string): Promise<number | null> {
   try {
     const { blocks } = await files.promises.stat(path);
@@ -77,13 +77,13 @@ export async function removeIfEmpty(files: FileSystem, path: string): Promise<vo
   try {
     await files.promises.rmdir(path);
   } catch (error) {
-    // Something is left in it, or another collector was faster.
+    // The directory is not empty, or another collector removed it first.
     if (!isCode(error, 'ENOTEMPTY') && !isCode(error, 'EEXIST') && !isCode(error, 'ENOENT'))
       throw ArchipelagoError.from(error, `removing ${path}`);
   }
 }
 
-/** A directory that is not there any more has no entries. */
+/** A directory that no longer exists yields no entries. */
 async function* entries(files: FileSystem, path: string): AsyncGenerator<Entry> {
   try {
     for await (const entry of await files.promises.opendir(path, { bufferSize: LIST_BATCH })) yield entry;

@@ -1,4 +1,4 @@
-/** What runs in the thread of `log-thread.ts`. */
+/** The entry point of the worker thread of `log-thread.ts`. */
 import { parentPort } from 'node:worker_threads';
 import { ArchipelagoError } from '../../base/index.ts';
 import { systemFiles } from './file-system.ts';

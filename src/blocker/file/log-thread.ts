@@ -1,6 +1,6 @@
 /**
- * Takes logs over, and removes them, in a thread of its own. While a disk syncs, a call for a directory may take
- * seconds, in which the event loop has to go on with the guests of other volumes.
+ * Takes over and removes logs in a worker thread. While a disk is syncing, a directory operation can block for seconds,
+ * and the event loop must keep serving other volumes.
  */
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -9,7 +9,7 @@ import { storeClosed } from '../answers.ts';
 import type { LogParts } from './parts.ts';
 import type { TakenLog } from './takeover.ts';
 
-/** It keeps nothing from one log to the next. */
+/** The thread retains nothing between logs, so a small heap suffices. */
 const YOUNG_GENERATION_MIB = 1;
 
 export type LogRequest =
@@ -25,18 +25,18 @@ export type LogAnswer = { readonly value: unknown } | { readonly error: ErrorBod
 
 export class LogThread {
   private readonly worker: Worker;
-  /** Answers come in the order of the requests. */
+  /** Responses arrive in request order. */
   private readonly waiting: PromiseWithResolvers<unknown>[] = [];
-  /** So that a takeover waits for one of them at most. */
+  /** Serializes removals, so that a takeover waits for at most one. */
   private readonly removals = new OneAtATime();
   private hasEnded = false;
 
-  /** Nobody listens for its errors from here on: they are bugs, and end the process. */
+  /** From here on the worker has no error listener: its errors are bugs and end the process. */
   private constructor(worker: Worker) {
     this.worker = worker;
     worker.on('message', (answer: LogAnswer) => {
       const waiter = this.waiting.shift();
-      assert(waiter !== undefined, 'the thread answers what it was asked');
+      assert(waiter !== undefined, 'each response of the thread has a request');
       if ('error' in answer) waiter.reject(ArchipelagoError.fromBody(answer.error));
       else waiter.resolve(answer.value);
     });
@@ -44,8 +44,8 @@ export class LogThread {
 
   static async start(): Promise<LogThread> {
     const worker = new Worker(new URL('log-thread-main.ts', import.meta.url), {
-      // The descriptors of a copy are closed here. The thread would close them again at its end, whoever has their
-      // numbers by then.
+      // The main thread closes the descriptors of a copied log. With tracking, the worker would close them again on
+      // exit, when their numbers may have been reused.
       trackUnmanagedFds: false,
       resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
     });
@@ -67,7 +67,7 @@ export class LogThread {
     }) as Promise<TakenLog>;
   }
 
-  /** A directory with all that is in it, which through libuv's pool is thirty calls for a log. */
+  /** Removes a directory recursively. Through libuv's thread pool that would take thirty calls for a log. */
   async remove(path: string): Promise<void> {
     await this.removals.run(() => this.ask({ remove: path }));
   }

@@ -1,17 +1,17 @@
 /**
- * What an owner leaves in its log when the disk did not take all that it had written: the page cache still shows it,
- * and forgets it when it likes. The next owner copies what can be read, so that it stays what it is.
+ * The record that an owner leaves in its log after a write-back failure. The page cache still shows the data, but may
+ * evict it at any time. The next owner copies whatever is readable, so that the content stays stable.
  */
 import type { Epoch, Generation } from '../../base/index.ts';
 import type { ObjectName } from '../store.ts';
 
-/** In the log of the owner whose sync has failed, and in those that are copied from it. */
+/** The file name, in the log of the owner whose sync failed and in the logs copied from it. */
 export const LOST = 'lost';
 
 export interface LostWrites {
-  /** Of the owner whose sync has failed. */
+  /** The epoch of the owner whose sync failed. */
   readonly epoch: Epoch;
-  /** The objects that it may be missing in; null where a dead owner has left some that nobody knows. */
+  /** The objects that may have lost writes. Null if they are unknown, because a dead owner left some unsynced. */
   readonly objects: readonly ObjectName[] | null;
 }
 
@@ -19,7 +19,10 @@ export function encodeLostWrites({ epoch, objects }: LostWrites): string {
   return JSON.stringify({ epoch, objects: objects?.map(({ generation, index }) => [generation, index]) ?? null });
 }
 
-/** The word may itself be among what was lost: then it says as little as it can. `epoch` is that of its log. */
+/**
+ * The record itself may be among the lost writes; the result then assumes the worst case. `epoch` is the epoch of the
+ * log that contains it.
+ */
 export function decodeLostWrites(text: string, epoch: Epoch): LostWrites {
   try {
     const lost = JSON.parse(text) as { epoch: Epoch; objects: [Generation, number][] | null };

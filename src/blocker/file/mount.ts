@@ -1,11 +1,10 @@
 /**
- * Names a mount of a file system, as long as the host runs: what was written and not synced is in the page cache only
- * until the file system is unmounted. It is the inode number of the file system's folder in sysfs, which each mount of
- * the device makes anew. The containers of a host see the same number, whatever mount of their own they see the store
- * through.
+ * Identifies a mount of a file system within one boot. Unsynced data stays in the page cache only until the file system
+ * is unmounted. The id is the inode number of the file system's directory in sysfs, which is recreated each time the
+ * device is mounted. All containers of a host see the same number, whichever bind mount they use.
  *
- * Empty where there is no such folder: on Btrfs, on network file systems, on those without a disk, and where sysfs is
- * not mounted.
+ * The id is empty if there is no such directory: on Btrfs, on network and diskless file systems, and if sysfs is not
+ * mounted.
  */
 import { readdirSync, readlinkSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
@@ -22,7 +21,7 @@ export function mountOf(path: string): string {
       if (found !== undefined) return `${name} ${found.ino}`;
     }
   } catch {
-    // No device of its own, or no sysfs.
+    // The file system has no block device, or sysfs is not mounted.
   }
   return '';
 }

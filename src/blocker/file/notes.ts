@@ -1,8 +1,8 @@
 /**
- * The notes of nodes: a file each, with two slots of a sector, written in turn, so that a torn write leaves the other
- * one.
+ * Node status records. Each node has one file with two sector-sized slots. They are written alternately, so a torn
+ * write leaves the other slot intact.
  *
- *   0  u32 crc of what follows    4  u64 turn    12  the note
+ *   0  u32 CRC of the following bytes    4  u64 sequence number    12  the record
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, assert, crc32, readCounter, viewOf, writeCounter } from '../../base/index.ts';
@@ -30,7 +30,7 @@ export async function readNote(files: FileSystem, directory: string, node: strin
 }
 
 export async function writeNote(files: FileSystem, directory: string, node: string, note: Uint8Array): Promise<void> {
-  assert(note.byteLength === NOTE_BYTES, 'a note has the length of the one that it replaces');
+  assert(note.byteLength === NOTE_BYTES, 'a status record has a fixed length');
   const path = `${directory}/${NOTES}/${node}`;
   try {
     const newest = await readNewest(files, path);
@@ -38,7 +38,7 @@ export async function writeNote(files: FileSystem, directory: string, node: stri
     if (newest === null) await files.promises.mkdir(`${directory}/${NOTES}`, { recursive: true, mode: 0o700 });
     const fd = await openFile(files, path, constants.O_WRONLY | constants.O_CREAT);
     try {
-      // Both slots at first, so that no later one needs room.
+      // Allocate both slots now, so that later writes need no free space.
       if (newest === null) await writeAll(files, fd, new Uint8Array(2 * SLOT_BYTES), 0);
       await writeAll(files, fd, encode({ turn, note }), (turn % 2) * SLOT_BYTES);
       await syncData(files, fd);
@@ -76,7 +76,7 @@ function encode({ turn, note }: Slot): Uint8Array {
   return bytes;
 }
 
-/** Null for a slot that was never written, or torn. */
+/** Returns null for an unwritten or torn slot. */
 function decode(bytes: Uint8Array): Slot | null {
   if (bytes.byteLength < HEAD_BYTES + NOTE_BYTES || viewOf(bytes).getUint32(0) !== crc32(bytes.subarray(4)))
     return null;

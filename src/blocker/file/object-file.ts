@@ -1,9 +1,9 @@
 /**
- * One block object as a file. All handles of one owner to one object share it, and with it one file descriptor, what is
- * known of its size, and which of its pages are in the page cache.
+ * One block object as a file. All handles of one owner to an object share an `ObjectFile`, and with it the file
+ * descriptor, the cached file size and the estimate of which pages are in the page cache.
  *
- * Small transfers are synchronous where they cannot wait for the disk: reads of pages that are known to be cached, and
- * writes. They allocate nothing. All else goes through libuv's pool.
+ * Small transfers are synchronous and allocate nothing if they will not block on the disk: writes, and reads of pages
+ * that are known to be cached. Everything else goes through libuv's thread pool.
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
@@ -22,45 +22,45 @@ import { PAGE_MASK, Residency } from './residency.ts';
 import { isAllocated, readWhole, type TransferDone, writeWhole, writeWholeSync, ZEROS, zeroData } from './transfer.ts';
 import type { UnsyncedFile } from './unsynced-files.ts';
 
-/** Synchronous reads that take longer have waited for the disk. */
+/** A synchronous read that takes longer than this has blocked on the disk. */
 const SLOW_READ_MS = 1;
 
-/** Whoever an object file belongs to: a volume's owner, or the store for what is immutable. */
+/** The owner of an object file: a volume's owner, or the store itself for immutable objects. */
 export interface ObjectOwner {
   readonly parts: FileStoreParts;
   readonly openFlags: number;
-  /** Null for one that claims nothing. */
+  /** Null for an owner that never fences. */
   readonly logDirectory: string | null;
-  /** Set once the owner may not go on; every later call is answered with it. */
+  /** Set once the owner must stop. Every later call fails with it. */
   readonly failure: ArchipelagoError | null;
   /**
-   * The same when a sync has failed. It answers what is under way as well: the next owner is told of what was unsynced
-   * by then.
+   * Set if `failure` is a failed sync. Mutations in flight then fail with it too, because the next owner is told only
+   * about the objects that were unsynced at the time of the failure.
    */
   readonly syncFailure: ArchipelagoError | null;
-  /** Makes the directory that is to hold the objects of a generation. */
+  /** Creates the directory for the objects of a generation. */
   prepareGeneration(generation: Generation): void;
   /**
-   * Tells `stale-epoch` when a later owner has taken over by now, null when none has. Synchronous: a look at a few
-   * entries of a directory, which the takeover has read.
+   * Returns a `stale-epoch` error if a later owner has taken over, otherwise null. It is synchronous, because it only
+   * lists a small directory that the takeover has already read.
    */
   supersededNow(): ArchipelagoError | null;
   created(file: ObjectFile): void;
-  /** Resolves when a power failure cannot make the owner's log forgotten any more. */
+  /** Resolves once the owner's log would survive a power failure. */
   logSettled(): Promise<void>;
-  /** The owner before has left it unsynced, and nobody has synced it since. */
+  /** Returns true if the previous owner left the object unsynced and it has not been synced since. */
   hasAdopted(file: ObjectFile): boolean;
-  /** Its name leads to a new file. */
+  /** Called when a fence has replaced the object with a new file. */
   claimed(file: ObjectFile): void;
   changed(file: ObjectFile): void;
-  /** All that completed writes had left is durable. */
+  /** Called when all completed writes to the object are durable. */
   synced(file: ObjectFile): void;
-  /** Leaves unknown what is durable. */
+  /** Reports a failed sync, after which durability is unknown. */
   syncFailed(error: unknown): void;
   removed(file: ObjectFile): void;
   operationStarted(): void;
   operationEnded(): void;
-  /** No handle is left and no descriptor open. */
+  /** Called when the object has no handle and no open descriptor. */
   unused(file: ObjectFile): void;
 }
 
@@ -69,7 +69,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   readonly index: number;
   readonly owner: ObjectOwner;
   recentlyUsed = false;
-  /** Changed since a sync of it began last. */
+  /** True if the object was modified since its last sync started. */
   dirty = false;
   handles = 0;
   private readonly parts: FileStoreParts;
@@ -77,21 +77,21 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   private readonly slowReads = new Slowness(SLOW_READ_MS, 32);
   private descriptor: Descriptor | null = null;
   /**
-   * Where the file ends, known while the descriptor is open. It grows when a write *starts*, so that no truncation can
-   * cut off a write that is under way beyond the range that it zeroes (test: 'zero to the end beside a large write').
+   * The file size, valid while the descriptor is open. It grows when a write *starts*, so that zeroing by truncation
+   * cannot cut off an in-flight write beyond the zeroed range (test: 'zero to the end during a large write').
    */
   private size = 0;
   /**
-   * Closed while the file is being opened, truncated, claimed or removed; operations park meanwhile. Their number is
-   * the caller's to bound.
+   * True while the file is being opened, truncated, fenced or removed. Operations are parked meanwhile, and the caller
+   * must bound their number.
    */
   private gated = false;
-  /** Reads and changes under way on the pool. */
+  /** The number of reads and mutations in flight in the thread pool. */
   private transfers = 0;
-  /** A claim that waits for their end. */
+  /** The continuation of a fence that waits for those transfers. */
   private whenQuiet: (() => void) | null = null;
   private parked: ParkedOperation[] = [];
-  /** Syncs that are under way or have been promised; what they cover counts as unsynced until they have ended. */
+  /** The number of running or scheduled syncs. The data that they cover counts as unsynced until they complete. */
   private syncs = 0;
   private lastSync: Promise<void> = Promise.resolve();
 
@@ -106,7 +106,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return this.gated || this.isUnsynced || (this.descriptor !== null && this.descriptor.users > 0);
   }
 
-  /** Then its descriptor is the one that hears of a write-back that has failed. */
+  /** While this is true the descriptor must stay open, because it is the one that receives write-back errors. */
   get isUnsynced(): boolean {
     return this.dirty || this.isSyncing;
   }
@@ -127,7 +127,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return objectPath(this.parts.directory, this.generation, this.index);
   }
 
-  /** The descriptor stays open for the next handle, until the cache wants its place. */
+  /** The descriptor stays open for the next handle until the cache evicts it. */
   release(): void {
     assert(this.handles > 0, 'a handle is released once');
     this.handles--;
@@ -140,7 +140,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     if (this.isUnused) this.owner.unused(this);
   }
 
-  /** Gives the descriptor up at once, whatever the cache thinks. */
+  /** Closes the descriptor now, regardless of the cache's eviction order. */
   detach(): void {
     this.parts.descriptors.delete(this);
     this.evict();
@@ -218,7 +218,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.owner.created(this);
     this.parts.descriptors.add(this);
     const isDone = this.put(descriptor, offset, data, data.byteLength, waiter);
-    // Only use after the first says that it will be used again.
+    // Only a second use predicts further use.
     this.recentlyUsed = false;
     return isDone;
   }
@@ -242,7 +242,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     if (this.gated || this.owner.failure !== null) return this.park('claim', 0, 0, ZEROS, waiter);
     this.gated = true;
     this.owner.operationStarted();
-    // What this owner has under way would else land in the file that is being replaced, behind the copy.
+    // Wait for this owner's transfers, which could otherwise land in the old file after the copy has read that range.
     if (this.transfers === 0) void this.replace(waiter);
     else this.whenQuiet = () => void this.replace(waiter);
     return false;
@@ -250,7 +250,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   private async replace(waiter: StoreWaiter): Promise<void> {
     const { logDirectory } = this.owner;
-    assert(logDirectory !== null, 'what is immutable is not claimed');
+    assert(logDirectory !== null, 'an immutable object is never fenced');
     try {
       const temporary = claimPath(logDirectory, this.generation, this.index);
       const copy = () => replaceByCopy(this.parts, this.path, temporary, () => this.mayBeReplaced());
@@ -263,14 +263,14 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       this.owner.claimed(this);
       this.finish(waiter, null);
     } catch (error) {
-      // A later owner may have ended our claims, or removed our log.
+      // A later owner may have cancelled our fences or removed our log.
       this.finish(waiter, this.owner.supersededNow() ?? this.claimFailed(error));
     }
   }
 
   /**
-   * What was written to the file and not synced, the page cache may have forgotten before it was copied. The kernel
-   * tells that only to who syncs this very file, and nobody does once the copy has its name.
+   * The page cache may have dropped unsynced data of the old file before it was copied. The kernel reports that only on
+   * a sync of that inode, and no process syncs it after the rename, so it must be synced now.
    */
   private async mayBeReplaced(): Promise<void> {
     await this.owner.logSettled();
@@ -294,7 +294,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return !this.dirty && this.parts.unsynced.hasNoRoomFor(this);
   }
 
-  /** From here on a completed write counts for the next sync. */
+  /** Writes that complete from now on belong to the next sync. */
   beginSync(): void {
     this.dirty = false;
     this.syncs++;
@@ -316,13 +316,16 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.endSync();
   }
 
-  /** Makes durable what completed writes have left. One at a time: the system tells an error once, and not to both. */
+  /**
+   * Makes completed writes durable. Syncs are serialized, because the kernel would report a write-back error to only
+   * one of two concurrent calls.
+   */
   makeDurable(): Promise<void> {
     this.lastSync = this.lastSync.then(() => this.syncNow());
     return this.lastSync;
   }
 
-  /** An object that is gone needs nothing. */
+  /** A removed object needs no sync. */
   private async syncNow(): Promise<void> {
     const descriptor = this.descriptor;
     if (descriptor !== null) {
@@ -337,12 +340,12 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     await unlessGone(syncFile(this.parts.files, this.path));
   }
 
-  /** Writes the first `length` bytes of `data`, synchronously where that will not wait. */
+  /** Writes the first `length` bytes of `data`, synchronously if that will not block. */
   private put(descriptor: Descriptor, offset: number, data: Uint8Array, length: number, waiter: StoreWaiter): boolean {
     this.recentlyUsed = true;
     const end = offset + length;
     const beganMs = this.parts.clock.nowMs();
-    // A part of a page that is on the disk but not in memory is read first.
+    // A partial write to a page that is on disk but not cached makes the kernel read the page first.
     const fills = ((offset | length) & PAGE_MASK) !== 0 && offset < this.size && !this.residency.covers(offset, length);
     if (offset > this.size) this.residency.markHole(this.size, offset);
     if (end > this.size) this.size = end;
@@ -366,7 +369,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return true;
   }
 
-  /** Free space that belongs to the reserve is not for guests. An overwrite needs none. */
+  /** Guests must not use free space that belongs to the reserve. An overwrite needs no space. */
   private writeIfAdmitted(reserve: Reserve, fd: number, data: Uint8Array, offset: number, done: TransferDone): void {
     const { dataFiles } = this.parts;
     reserve
@@ -375,7 +378,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       .then((fits) => (fits ? writeWhole(dataFiles, fd, data, offset, done) : done(storeFull())), done);
   }
 
-  /** Of one that failed, a part may be there to be seen: whoever makes a snapshot of that has to keep it. */
+  /** Also called for a failed write: part of it may be visible, and a snapshot must then preserve that part. */
   private noteChange(): void {
     if (!this.dirty) this.owner.changed(this);
   }
@@ -398,7 +401,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return false;
   }
 
-  /** Starts a change on the pool; the result is what ends it. */
+  /** Registers a mutation in the thread pool, and returns its completion callback. */
   private later(
     descriptor: Descriptor,
     what: string,
@@ -417,8 +420,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   /**
-   * Zeroes all from `offset` on and gives its space back. Nothing else may extend the file meanwhile, so the gate is
-   * closed.
+   * Zeroes everything from `offset` on and frees its space. The gate is closed, because no other operation may extend
+   * the file meanwhile.
    */
   private truncate(descriptor: Descriptor, offset: number, waiter: StoreWaiter): boolean {
     this.gated = true;
@@ -451,7 +454,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     whenQuiet();
   }
 
-  /** Ends what has closed the gate. */
+  /** Completes the operation that closed the gate. */
   private finish(waiter: StoreWaiter, error: ArchipelagoError | null): void {
     this.owner.operationEnded();
     waiter.storeDone(error);
@@ -473,7 +476,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     }
   }
 
-  /** Keeps an operation until the gate opens, and opens the file if that is what it waits for. */
+  /** Queues an operation until the gate opens, and opens the file if the operation needs that. */
   private park(
     kind: ParkedOperation['kind'],
     offset: number,
@@ -490,7 +493,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     return false;
   }
 
-  /** Others are synced meanwhile. */
+  /** Waits until syncs of other objects bring the number of unsynced objects below the limit. */
   private waitForRoom(): void {
     this.gated = true;
     this.parts.unsynced.wait(() => this.openGate());
@@ -502,8 +505,8 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       if (openError !== null) return this.openFailed(openError);
       const descriptor = new Descriptor(fd, this.parts);
       try {
-        // What is open is in memory. A guest may wait behind a takeover for this, and the pool is busy with what that
-        // has to sync.
+        // fstat on an open file does not block. A guest may be waiting for this after a takeover, while the thread pool
+        // is busy with the takeover's syncs.
         this.size = this.parts.files.fstatSync(fd).size;
       } catch (statError) {
         descriptor.retire();
@@ -525,7 +528,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.openGate(answer);
   }
 
-  /** Lets the parked operations go on; those that need the open file get `error` where opening it has failed. */
+  /** Resumes the parked operations. If opening the file failed, those that need it open fail with `error`. */
   private openGate(error: ArchipelagoError | null = null): void {
     this.gated = false;
     const parked = this.parked;

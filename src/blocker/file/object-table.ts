@@ -1,23 +1,23 @@
 /**
- * The object files of one owner by name. One stays as long as it has a handle, an open descriptor, or something to
- * sync.
+ * The object files of one owner, by name. An entry stays as long as it has a handle, an open descriptor or unsynced
+ * data.
  */
 import { type Generation, nextTurn } from '../../base/index.ts';
 import { ObjectFile, type ObjectOwner } from './object-file.ts';
 
-/** Well below a millisecond: guests of other volumes wait meanwhile. */
+/** Takes well under a millisecond, during which I/O of other volumes waits. */
 const CLOSED_A_TURN = 256;
 
 export class ObjectTable {
   private readonly owner: ObjectOwner;
-  /** Two levels of numbers: no string is built to look one up. */
+  /** Nested numeric maps, so that a lookup builds no string. */
   private readonly generations = new Map<number, Map<number, ObjectFile>>();
 
   constructor(owner: ObjectOwner) {
     this.owner = owner;
   }
 
-  /** One more handle to an object. */
+  /** Returns a new handle to an object. */
   handle(generation: Generation, index: number): ObjectFile {
     const file = this.get(generation, index);
     file.handles++;
@@ -50,8 +50,8 @@ export class ObjectTable {
   }
 
   /**
-   * Closes all descriptors, some in each turn. The owner has failed or ended, so none is opened any more, and handles
-   * that are left answer with that.
+   * Closes all descriptors, a batch per event loop iteration. The owner has failed or closed, so no more are opened,
+   * and remaining handles fail with the owner's error.
    */
   async close(): Promise<void> {
     let looked = 0;

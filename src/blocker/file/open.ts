@@ -1,4 +1,4 @@
-/** The store in a directory as a node opens it: with what belongs to no volume. */
+/** Opens the file store for a node: volume data, plus the data that belongs to no volume. */
 import { silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../store.ts';
 import { copyPartsIn } from './copy-parts.ts';

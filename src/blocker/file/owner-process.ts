@@ -1,19 +1,19 @@
 /**
- * Which process has a volume's log, and the proof that it is dead. A process that is merely paused must never pass for
- * dead, so what cannot be proved counts as alive: a process of another pid namespace, one that may not be looked at,
- * and one that is a zombie, because another of its threads may still be inside a write.
+ * Identifies the process that owns a volume's log, and proves that it is dead. A paused process must never be mistaken
+ * for a dead one, so a process counts as alive unless proven dead. That includes a process in another pid namespace,
+ * one that we may not inspect, and a zombie, because another of its threads may still be in a write.
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync, readlinkSync } from 'node:fs';
 
 export interface OwnerProcess {
   readonly bootId: string;
-  /** A pid means something only within its namespace: containers of one host have several. */
+  /** A pid is meaningful only within its namespace, and the containers of a host have different ones. */
   readonly pidNamespace: string;
   readonly pid: number;
-  /** In clock ticks since the boot, as the kernel tells it: tells the process from a later one of the same pid. */
+  /** The start time in clock ticks since boot. It distinguishes the process from a later one with the same pid. */
   readonly startTime: string;
-  /** Tells stores of one process apart. */
+  /** Distinguishes the stores of one process. */
   readonly store: string;
 }
 
@@ -23,7 +23,7 @@ export function thisProcess(bootId: string): OwnerProcess {
   return { bootId, pidNamespace: readlinkSync('/proc/self/ns/pid'), pid: process.pid, startTime, store: randomUUID() };
 }
 
-/** Null for what no program like this one has written. */
+/** Returns null unless the text is a valid owner record. */
 export function parseOwner(text: string | null): OwnerProcess | null {
   if (text === null) return null;
   try {
@@ -39,12 +39,12 @@ export function parseOwner(text: string | null): OwnerProcess | null {
       ? { bootId, pidNamespace, pid, startTime, store }
       : null;
   } catch {
-    // Torn by a full disk, say. Then nothing is known of the owner.
+    // The file may be torn, for example by a full disk. The owner is then unknown.
     return null;
   }
 }
 
-/** True only with proof that no thread of that process runs any more. */
+/** Returns true only if it is proven that no thread of the process is still running. */
 export function isDead(owner: OwnerProcess, us: OwnerProcess): boolean {
   if (owner.bootId !== us.bootId) return true;
   if (owner.pidNamespace !== us.pidNamespace) return false;
@@ -53,7 +53,7 @@ export function isDead(owner: OwnerProcess, us: OwnerProcess): boolean {
   return startTime !== null && startTime !== owner.startTime;
 }
 
-/** Asks with a signal that is none: a process that is hidden in /proc answers that as well. */
+/** Probes with signal 0, which also finds a process that is hidden in /proc. */
 function exists(pid: number): boolean {
   try {
     process.kill(pid, 0);
@@ -68,9 +68,9 @@ function startTimeOf(pid: number | 'self'): string | null {
   try {
     text = readFileSync(`/proc/${pid}/stat`, 'latin1');
   } catch {
-    // Ended since, or not to be looked at: no proof of anything.
+    // The process has just exited, or access is denied. Neither is proof.
     return null;
   }
-  // The program's name, in parentheses, may hold anything.
+  // The command name, in parentheses, may contain any character.
   return text.slice(text.lastIndexOf(')') + 2).split(' ')[19] ?? null;
 }

@@ -1,11 +1,11 @@
 /**
- * Synchronous calls are much cheaper than those through libuv's pool, and hold up everything else when they have to
- * wait for the disk.
+ * Detects when synchronous calls start to block. They are much cheaper than calls through libuv's thread pool, but they
+ * stall the event loop if they wait for the disk.
  */
 
 /**
- * Tells operations that wait for the disk from one that was merely interrupted: two slow ones among `window` are a
- * verdict. Costs a counter each, and forgets by itself.
+ * Distinguishes calls that block on the disk from a single one that was preempted: two slow calls within `window` calls
+ * count as a stall. The state is one counter, which decays by itself.
  */
 export class Slowness {
   private readonly limitMs: number;
@@ -17,7 +17,7 @@ export class Slowness {
     this.window = window;
   }
 
-  /** True when the verdict is 'slow', which starts the count anew. */
+  /** Records a call's duration. Returns true and resets the counter if it detects a stall. */
   isVerdict(tookMs: number): boolean {
     if (tookMs <= this.limitMs) {
       if (this.strikes > 0) this.strikes--;
@@ -30,7 +30,7 @@ export class Slowness {
   }
 }
 
-/** When calls turn slow, all go through the pool for a while. */
+/** After a stall, sends all calls through the thread pool for a while. */
 export class Pace {
   private readonly backOffMs: number;
   private readonly slowness: Slowness;

@@ -1,12 +1,12 @@
 /**
- * Reads of pages. Most are in the page cache, from where one takes an eighth of what its way through libuv's pool
- * costs. So they are read at once, a few a turn of the event loop, as long as none has to wait for the disk.
+ * Reads map pages. Most are in the page cache, where a synchronous read costs an eighth of one through libuv's thread
+ * pool. So a few pages per event loop iteration are read synchronously, as long as no read blocks on the disk.
  */
 import { nextTurn } from '../../base/index.ts';
 import { Pace } from './pace.ts';
 import type { FileStoreParts } from './parts.ts';
 
-/** Of a turn. */
+/** The time budget per event loop iteration. */
 const MOST_MS = 1;
 const SLOW_MS = 4;
 const BACK_OFF_MS = 200;
@@ -15,7 +15,7 @@ export class PageReads {
   private readonly parts: Pick<FileStoreParts, 'clock' | 'files' | 'isShared'>;
   private readonly pace = new Pace(SLOW_MS, BACK_OFF_MS);
   private spentMs = 0;
-  /** Ends with the turn in which something was read. */
+  /** Resolves at the end of the event loop iteration in which a page was read. */
   private turn: Promise<void> | null = null;
 
   constructor(parts: Pick<FileStoreParts, 'clock' | 'files' | 'isShared'>) {

@@ -1,4 +1,4 @@
-/** Operations on an object that wait because its file is being opened, truncated, claimed or removed. */
+/** Operations that wait while their object's file is being opened, truncated, fenced or removed. */
 import { unreachable } from '../../base/index.ts';
 import type { StoreWaiter, WritableBlockObject } from '../store.ts';
 
@@ -10,7 +10,7 @@ export interface ParkedOperation {
   readonly waiter: StoreWaiter;
 }
 
-/** Submits it anew; returns true when it was done at once. */
+/** Resubmits a parked operation. Returns true if it completed synchronously. */
 export function performParked(
   object: WritableBlockObject,
   { kind, offset, length, bytes, waiter }: ParkedOperation,

@@ -1,4 +1,4 @@
-/** What all files of one store share. */
+/** The state and dependencies that all modules of one file store share. */
 import type { Clock, Log, Turns } from '../../base/index.ts';
 import type { DescriptorCache } from './descriptors.ts';
 import type { FileSystem } from './file-system.ts';
@@ -8,32 +8,32 @@ import type { Reserve } from './reserve.ts';
 import type { UnsyncedFiles } from './unsynced-files.ts';
 import type { WholeSyncs } from './whole-syncs.ts';
 
-/** What it takes to read logs and to take them over. */
+/** The subset that is needed to read logs and to take them over. */
 export interface LogParts {
   readonly directory: string;
-  /** Names the time since this host was started: as long as that lasts, the page cache keeps what was written. */
+  /** Identifies this boot of the host. The page cache keeps written data until the next boot. */
   readonly bootId: string;
-  /** What the logs of this store's owners say of their process. */
+  /** The process identity that this store's owners record in their logs. */
   readonly process: OwnerProcess;
-  /** True only with proof that no thread of that process runs any more. */
+  /** Returns true only if it is proven that no thread of the process is still running. */
   readonly isDead: (owner: OwnerProcess) => boolean;
   readonly files: FileSystem;
   /**
-   * Several hosts use the directory (`shared-files.ts`). What anybody was answered is on the server then, whoever comes
-   * next, and a log of another boot may be that of a host which is alive.
+   * True if several hosts use the directory (`shared-files.ts`). Every acknowledged write is then on the server and
+   * visible to any next owner, and a log with another boot id may belong to a live host.
    */
   readonly isShared: boolean;
-  /** No other host uses the directory, so that an owner of another boot is dead. */
+  /** True if no other host uses the directory, so that an owner with another boot id is dead. */
   readonly isAlone: boolean;
 }
 
-/** `files` may use all of the reserve. */
+/** Views of the file system with different access to the reserve. `files` may use all of it. */
 export interface SpaceParts {
-  /** Null if the store was opened without one. */
+  /** Null if the store was opened without a reserve. */
   readonly reserve: Reserve | null;
   /** For the data of guests and uploads, which never uses the reserve. */
   readonly dataFiles: FileSystem;
-  /** These two use a part of it. */
+  /** These two may use a part of the reserve. */
   readonly claimFiles: FileSystem;
   readonly pageFiles: FileSystem;
 }
@@ -41,18 +41,18 @@ export interface SpaceParts {
 export interface FileStoreParts extends LogParts, SpaceParts {
   readonly clock: Clock;
   readonly log: Log;
-  /** Up to here a transfer may be synchronous. 0 where another host has to answer it. */
+  /** The largest transfer that may be synchronous. It is 0 if a remote server must acknowledge writes. */
   readonly smallBytes: number;
   readonly descriptors: DescriptorCache;
   readonly unsynced: UnsyncedFiles;
-  /** For what dead owners have left. */
+  /** Syncs the data that dead owners left in the page cache. */
   readonly wholeSyncs: WholeSyncs;
-  /** How many files are synced at a time, for each volume. */
+  /** The number of files that each volume syncs concurrently. */
   readonly syncParallelism: number;
-  /** Of small writes: the kernel may throttle writers, or a flush keep the disk busy. */
+  /** The backoff for small writes, which block if the kernel throttles writers or a flush keeps the disk busy. */
   readonly pace: Pace;
-  /** In which the process takes volumes over. */
+  /** The scheduler of this process's takeovers. */
   readonly takeovers: Turns;
-  /** What the file system has been found not to do; all is taken to work at first. */
+  /** File system features. Each is assumed to work until a call shows otherwise. */
   readonly features: { sharesExtents: boolean };
 }

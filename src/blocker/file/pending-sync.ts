@@ -1,4 +1,4 @@
-/** What one sync of a volume has to make durable. */
+/** The work of one sync of a volume. */
 import { forEachBounded, type Generation, hex16, takeAll } from '../../base/index.ts';
 import { ObjectNames } from '../object-names.ts';
 import { closeFile, syncData, syncDirectory, syncFile, unlessGone } from './durability.ts';
@@ -10,24 +10,24 @@ import type { FileStoreParts } from './parts.ts';
 export class PendingSync {
   readonly objects = new Set<ObjectFile>();
   /**
-   * Left by the owner before, and not written to here since. Names alone, taken as they come: there may be many, and a
-   * guest waits for a handover.
+   * Objects that the previous owner left unsynced and this owner has not written since. Only their names are kept,
+   * without a copy: there may be many, and a guest waits during the handover.
    */
   adopted = new ObjectNames();
-  /** Descriptors of pages. */
+  /** The open descriptors of unsynced pages. */
   readonly pages: number[] = [];
-  /** End what keeps files open that the owner before has left, see `BlockStore.hold`. */
+  /** Functions that release the previous owner's unsynced files, see `BlockStore.hold`. */
   readonly held: (() => void)[] = [];
-  /** Paths of directories that got new entries. */
+  /** The paths of directories with new entries. */
   readonly directories = new Set<string>();
-  /** Of objects whose entries are new. One that was synced alone is durable before the entry that names it. */
+  /** The generations with new directory entries. An object that was synced on its own is durable before its entry. */
   readonly generations = new Set<Generation>();
   private lastGeneration = -1;
   private lastParent = '';
 
-  /** An entry was added to the directory of a generation, and perhaps that directory itself. */
+  /** Records that a generation's directory has a new entry, and may itself be new. */
   addGeneration(parent: string, generation: number): void {
-    // The paths are built once for a run of new objects.
+    // Build the paths only once for a run of new objects.
     if (generation === this.lastGeneration && parent === this.lastParent) return;
     this.lastGeneration = generation;
     this.lastParent = parent;
@@ -36,8 +36,8 @@ export class PendingSync {
 }
 
 /**
- * Data first, then the entries that name it: a claim may give a name to another file while its data is being synced. An
- * object that was handed over as unsynced may be gone with its whole generation.
+ * Syncs data first and directory entries second, because a fence may rename another file over an object while its data
+ * is being synced. An adopted object may have been removed together with its whole generation.
  */
 export async function syncPending(parts: FileStoreParts, batch: PendingSync): Promise<void> {
   await forEachBounded(filesOf(parts, batch), parts.syncParallelism, (sync) => sync());
@@ -46,18 +46,18 @@ export async function syncPending(parts: FileStoreParts, batch: PendingSync): Pr
   );
 }
 
-/** Of what was synced, or is not synced here any more. */
+/** Closes the descriptors of a batch that has been synced or abandoned. */
 export function closeKept(files: FileSystem, { pages, held }: PendingSync): void {
   closeAll(files, pages);
   for (const letGo of takeAll(held)) letGo();
 }
 
-/** What was to be known of them is known, or somebody else's business. */
+/** Ignores errors: write-back errors have been collected already, or are another owner's responsibility. */
 export function closeAll(files: FileSystem, descriptors: number[]): void {
   for (const fd of takeAll(descriptors)) files.close(fd, () => undefined);
 }
 
-/** Objects that are removed meanwhile are left out. */
+/** Objects that are removed meanwhile are skipped. */
 function* filesOf(parts: FileStoreParts, batch: PendingSync): Iterable<() => Promise<void>> {
   for (const file of batch.objects) yield () => file.makeDurable();
   for (const { generation, index } of batch.adopted)

@@ -1,6 +1,6 @@
 /**
  * The files of the reserve, `reserve/<number>`. They hold random bytes, which no file system can compress. The number
- * determines the size, so a listing tells how much there is. The first ones are small and many, because each also
+ * determines the size, so a listing gives the total. The first pieces are small and numerous, because each also
  * reserves an inode.
  */
 import { readdirSync, unlinkSync } from 'node:fs';
@@ -11,7 +11,7 @@ export function pieceBytes(number: number): number {
   return number < 256 ? 256 << 10 : 4 << 20;
 }
 
-/** How many pieces, from 0 on, hold at least `bytes`. */
+/** Returns how many pieces, counted from 0, hold at least `bytes`. */
 export function piecesFor(bytes: number): number {
   let count = 0;
   for (let left = bytes; left > 0; count++) left -= pieceBytes(count);

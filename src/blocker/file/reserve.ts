@@ -1,10 +1,10 @@
 /**
- * Space that the store occupies in advance, so that takeover, deletion and garbage collection work on a full file
+ * Space that the store allocates in advance, so that takeover, deletion and garbage collection work on a full file
  * system, whatever has filled it.
  *
- * Metadata writes release pieces as they need them (`reserve-files.ts`). What is missing then is the deficit. It counts
- * as used: guests and uploads do not get free space until it covers the deficit, and the data processes write the
- * pieces again. The directory is the only shared state.
+ * Metadata writes release pieces as they need them (`reserve-files.ts`). The missing pieces are the deficit, which
+ * counts as used space: guests and uploads get no free space until it covers the deficit, and the data processes
+ * recreate the pieces. The directory is the only shared state.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdir, readdir, rm, stat, statfs, writeFile } from 'node:fs/promises';
@@ -19,11 +19,14 @@ import { pieceBytes, piecePath, piecesAmong, piecesFor, releasePiece } from './r
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 const MAX_INDEX_BYTES = 4 * GIB;
-/** `index.<bytes>`, an empty file: what a checkpoint or a takeover of the object index may write. */
+/**
+ * `index.<bytes>` is an empty file. Its name is the amount that a checkpoint or a takeover of the object index may
+ * write.
+ */
 const INDEX = /^index\.(\d+)$/;
 /**
- * An empty file, there once any journal has been longer than `SHORT_JOURNAL_BYTES`. Until then a large store keeps only
- * a small reserve.
+ * An empty file that exists once any journal has exceeded `SHORT_JOURNAL_BYTES`. Until then a large store keeps only a
+ * small reserve.
  */
 const LONG_JOURNALS = 'long-journals';
 const SHORT_JOURNAL_BYTES = 64 << 10;
@@ -34,16 +37,17 @@ const SLACK_INODES = 16;
 const TIGHT_BYTES = MIB;
 const CHECK_MS = 1000;
 const CHECK_WHILE_TIGHT_MS = 250;
-/** How long the start of a node waits for the reserve. */
+/** How long a starting node waits for the reserve. */
 const START_WAIT_MS = 2000;
 
 /**
- * What releases a piece. Data gets none. Claims and pages leave some for logs, without which no volume could be opened.
+ * The kinds of write that can run out of space. Data releases no piece. Fences and pages must leave some pieces for
+ * logs, without which no volume could be opened.
  */
 export type ReserveUse = 'log' | 'claim' | 'page' | 'data';
 
 export interface FileSpace extends SpaceMeasurement {
-  /** For guests: free space beyond the deficit. */
+  /** The space available to guests: free space beyond the deficit. */
   readonly availableBytes: number;
 }
 
@@ -51,15 +55,15 @@ interface ReserveState extends FileSpace {
   readonly capacityBytes: number;
   readonly freeBytes: number;
   readonly freeInodes: number;
-  /** In the directory of the reserve. */
+  /** The file names in the reserve directory. */
   readonly names: readonly string[];
-  /** The numbers of pieces, ascending. */
+  /** Piece numbers, ascending. */
   readonly missing: readonly number[];
   readonly surplus: readonly number[];
 }
 
 export class Reserve implements IndexReserve {
-  /** Guest writes must call `admitsGrowth`. */
+  /** While true, guest writes must call `admitsGrowth`. */
   isTight = false;
   private readonly directory: string;
   private readonly clock: Clock;
@@ -103,7 +107,7 @@ export class Reserve implements IndexReserve {
     return releasePiece(this.directory, piecesFor(Math.min(keptBytes, leastReserveBytes(this.hasLongJournals) / 2)));
   }
 
-  /** A takeover has to copy a journal of this length. */
+  /** Records a journal length that a takeover would have to copy. */
   noteJournal(lengthBytes: number): void {
     if (lengthBytes > SHORT_JOURNAL_BYTES) this.hasLongJournals = true;
   }
@@ -112,7 +116,7 @@ export class Reserve implements IndexReserve {
     return this.measure();
   }
 
-  /** Whether a takeover can write so many bytes, with all pieces released. */
+  /** Returns true if a takeover can write this many bytes, with all pieces released. */
   async fitsTakeover(bytes: number): Promise<boolean> {
     const { freeBytes, freeInodes, names } = await this.measure();
     const pieces = piecesAmong(names);
@@ -120,19 +124,22 @@ export class Reserve implements IndexReserve {
   }
 
   /**
-   * Whether a guest may allocate so many bytes. Without a deficit the file system decides, because it counts exactly.
+   * Returns true if a guest may allocate this many bytes. Without a deficit the file system decides, because its
+   * accounting is exact.
    */
   async admitsGrowth(bytes: number): Promise<boolean> {
     const { missing, availableBytes } = await this.measure();
     return missing.length === 0 || availableBytes >= bytes;
   }
 
-  /** As of the last measurement: the free inodes belong to the reserve. */
+  /** True if all free inodes belong to the reserve, as of the last measurement. */
   get lacksInodes(): boolean {
     return this.state !== null && this.state.missing.length > 0 && this.state.freeInodes <= this.state.missing.length;
   }
 
-  /** A claim copies a block. When space is short they run one at a time: the reserve may hold only one copy. */
+  /**
+   * A fence copies a block. When space is short, fences run one at a time, because the reserve may fit only one copy.
+   */
   claiming<Result>(claim: () => Promise<Result>): Promise<Result> {
     return this.isTight ? this.claims.run(claim) : claim();
   }
@@ -170,8 +177,8 @@ export class Reserve implements IndexReserve {
   }
 
   private async measureNow(): Promise<void> {
-    // In this order a piece that is released in between counts as free space and as present, only until the next
-    // measurement.
+    // In this order, a piece that is released between the two calls counts both as present and as free space, but only
+    // until the next measurement.
     const names = await this.names();
     this.hasLongJournals ||= names.includes(LONG_JOURNALS);
     this.state = reserveState(await statfs(this.directory), names, this.hasLongJournals);
@@ -238,7 +245,7 @@ export class Reserve implements IndexReserve {
   }
 }
 
-/** Another process was faster. */
+/** Ignores EEXIST: another process created the file first. */
 function ignoreExisting(error: NodeJS.ErrnoException): void {
   if (error.code !== 'EEXIST') throw error;
 }
@@ -265,12 +272,15 @@ function reserveState(
     freeInodes - missing.length < headroomObjects(files)
       ? -1
       : availableBytes - headroomBytes(capacityBytes) - indexBytes;
-  // One piece more is tolerated, so that the size does not oscillate.
+  // One surplus piece is tolerated, so that the size does not oscillate.
   const surplus = [...present].filter((number) => number > count);
   return { capacityBytes, usedBytes, freeBytes, freeInodes, availableBytes, spareBytes, names, missing, surplus };
 }
 
-/** A twelfth of a small store. A large one keeps the least until less than 4 GiB are unused, and then up to 256 MiB. */
+/**
+ * A small store reserves a twelfth of its capacity. A large one reserves the minimum until less than 4 GiB are unused,
+ * and then up to 256 MiB.
+ */
 function baseReserveBytes(capacityBytes: number, unusedBytes: number, hasLongJournals: boolean): number {
   return Math.min(capacityBytes / 12, Math.max(leastReserveBytes(hasLongJournals), (4 * GIB - unusedBytes) / 16));
 }

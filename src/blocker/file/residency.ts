@@ -1,7 +1,6 @@
 /**
- * What we believe to be in the page cache of one object, by pages of 4 KiB: whatever we have read or written. The
- * kernel may have evicted it since; synchronous reads that take long show that, and then all belief in that object is
- * dropped.
+ * Estimates which 4 KiB pages of one object are in the page cache: all that this process has read or written. The
+ * kernel may have evicted them since. Slow synchronous reads reveal that, and the object's estimate is then cleared.
  */
 const PAGE_SHIFT = 12;
 const NOTHING = new Uint32Array(0);
@@ -9,7 +8,7 @@ const NOTHING = new Uint32Array(0);
 export const PAGE_MASK = (1 << PAGE_SHIFT) - 1;
 
 export class Residency {
-  /** One bit for each page; grows with the object. */
+  /** A bitmap with one bit per page. It grows with the object. */
   private words: Uint32Array = NOTHING;
 
   covers(offset: number, length: number): boolean {
@@ -30,7 +29,7 @@ export class Residency {
     }
   }
 
-  /** A write beyond the end of the file leaves a hole before it; reading that needs no disk either. */
+  /** A write beyond the end of the file leaves a hole before it. Reading a hole needs no disk access either. */
   markHole(from: number, to: number): void {
     const start = Math.ceil(from / (PAGE_MASK + 1)) * (PAGE_MASK + 1);
     if (to > start) this.mark(start, to - start);

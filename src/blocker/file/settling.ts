@@ -1,4 +1,4 @@
-/** Making the copy of a log durable, behind its takeover (`takeover.ts`). */
+/** Settling: makes the copy of a log durable in the background, after its takeover (`takeover.ts`). */
 
 import { dirname } from 'node:path';
 import { ArchipelagoError, forEachBounded, takeAll, type VolumeId } from '../../base/index.ts';
@@ -14,22 +14,22 @@ import { syncAndClose } from './pending-sync.ts';
 import { findLogs, isIntact, READ_ATTEMPTS, readLog, readLost } from './stored-logs.ts';
 
 /**
- * How many files of a log are synced at a time: half of libuv's pool, by default. In the other half guests' first I/O
- * opens its objects.
+ * The number of log files that are synced concurrently: half of libuv's default thread pool. The other half remains for
+ * the first I/O of guests, which must open objects.
  */
 const SETTLED_AT_ONCE = 2;
 
 export interface UnsettledLog {
   readonly logDirectory: string;
-  /** Paths of what it replaces. */
+  /** The paths of the logs that this one replaces. */
   readonly leftovers: readonly string[];
-  /** Descriptors of its files, by name, which are open since they were written; null for who is not its owner. */
+  /** The descriptors of the log's files by name, open since they were written. Null if the caller is not the owner. */
   readonly copies: ReadonlyMap<string, number> | null;
 }
 
 /**
- * First the content, then the word that it is complete, then the way to it, and only then the removal of what it
- * replaces. Closes the copies.
+ * Syncs the log's content, then the `settled` marker, then the parent directories, and only then removes the logs that
+ * it replaces. Closes the descriptors in `copies`.
  */
 export async function settle(parts: FileStoreParts, { logDirectory, leftovers, copies }: UnsettledLog): Promise<void> {
   const { files } = parts;
@@ -44,7 +44,7 @@ export async function settle(parts: FileStoreParts, { logDirectory, leftovers, c
     const names = files
       .readdirSync(logDirectory)
       .filter((name) => (name === HEADER || segmentOf(name) !== null) && !copies?.has(name));
-    // Our own journal may have been dropped meanwhile.
+    // This owner may have dropped journal segments meanwhile.
     await forEachBounded(names, atOnce, (name) => unlessGone(syncFile(files, `${logDirectory}/${name}`)));
     await syncDirectory(files, logDirectory);
     if (copies === null) expectIntact(files, logDirectory);
@@ -55,13 +55,14 @@ export async function settle(parts: FileStoreParts, { logDirectory, leftovers, c
   await syncDirectory(files, `${parts.directory}/${VOLUMES}`);
   for (const path of leftovers) {
     await files.promises.rm(path, { recursive: true, force: true }).catch((error: unknown) => {
-      parts.log.warn({ error, path }, 'removing a former log failed; the next takeover tries again');
+      parts.log.warn({ error, path }, 'removing a previous log failed; the next takeover retries');
     });
   }
 }
 
 /**
- * Removes a copy whose source still exists. The rename comes first, so that no crash leaves a part of it that counts.
+ * Removes a copy whose source still exists. It is renamed first, so that a crash cannot leave a partial log that looks
+ * valid.
  */
 export async function discardCopy({ files }: FileStoreParts, logDirectory: string): Promise<void> {
   const temporary = `${logDirectory}${TEMPORARY}`;
@@ -72,18 +73,21 @@ export async function discardCopy({ files }: FileStoreParts, logDirectory: strin
   await removeIfEmpty(files, dirname(logDirectory));
 }
 
-/** Who is not the owner may not have been told of an error, which the owner was. */
+/**
+ * Verifies the log for a reader that is not the owner: the kernel may have reported a write-back error only to the
+ * owner.
+ */
 function expectIntact(files: FileSystem, path: string): void {
   if (!files.readdirSync(path).includes(LOST) && isIntact(files, path)) return;
-  // The owner goes on, and has changed what it had copied.
+  // The owner is running, and has modified its copy after settling it.
   if (files.readdirSync(path).includes(SETTLED)) return;
-  throw new ArchipelagoError('io-error', `the disk did not take all of ${path}, as its owner was told`);
+  throw new ArchipelagoError('io-error', `write-back failed for part of ${path}; the error was reported to its owner`);
 }
 
 /**
- * The log that the next owner would go on from, at one moment and for good: its header is durable, and so is the word
- * that no log before it counts any more. Else a power failure could bring back an older header, whose map names objects
- * that this one has dropped.
+ * Returns a consistent and durable snapshot of the log from which the next owner would continue. Both its header and
+ * the marker that supersedes all earlier logs are durable. Otherwise a power failure could bring back an older header,
+ * whose map refers to objects that this one has dropped.
  */
 export async function readLogDurably(parts: FileStoreParts, volume: VolumeId): Promise<VolumeLog | null> {
   const directory = volumePath(parts.directory, volume);
@@ -93,12 +97,12 @@ export async function readLogDurably(parts: FileStoreParts, volume: VolumeId): P
       if (source === null) return null;
       const { header, segments } = readLog(parts.files, source.path);
       const lost = readLost(parts.files, source);
-      // No guest waits for this, and its syncs would hold up the takeovers for which some do.
+      // No guest waits for this read, and its syncs would delay takeovers that guests do wait for.
       await parts.takeovers.whenNobodyWaits();
-      // Its owner may have died before it could, and nobody may have come since.
+      // The owner may have died before settling the log, and there may have been no takeover since.
       await settle(parts, { logDirectory: source.path, leftovers: [], copies: null });
       await syncDirectory(parts.files, source.path);
-      // A new owner may have copied the log before we read it: then its own is the one that counts.
+      // A new owner may have copied the log before we read it. Its copy is then the valid log.
       if (findLogs(parts, directory, parts.files.readdirSync(directory)).source?.path === source.path)
         return {
           epoch: source.epoch,
@@ -113,5 +117,5 @@ export async function readLogDurably(parts: FileStoreParts, volume: VolumeId): P
       if (path === directory) return null;
     }
   }
-  throw new ArchipelagoError('unavailable', `${directory} does not come to rest: its owners change too fast`);
+  throw new ArchipelagoError('unavailable', `cannot get a consistent read of ${directory}: its owners change too fast`);
 }

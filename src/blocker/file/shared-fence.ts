@@ -1,8 +1,8 @@
 /**
- * How an owner learns that it has been superseded where several hosts share a directory: what its host remembers of a
- * listing may be old, and the server alone knows better. A later owner removes the directories in which those before it
- * make their claims, before it claims anything itself (`takeover.ts`). So where no file can be made there any more,
- * somebody else has taken over.
+ * Detects that an owner has been superseded in a directory that several hosts share. A host's cached directory listing
+ * may be stale, so only the server is authoritative. Before it fences anything, a new owner removes the `claims`
+ * directories of all previous owners (`takeover.ts`). So if a file can no longer be created there, another owner has
+ * taken over.
  */
 import { constants } from 'node:os';
 import type { FileSystem } from './file-system.ts';
@@ -10,14 +10,14 @@ import { CLAIMS } from './layout.ts';
 
 const QUESTION = 'question';
 
-/** Throws what the system says, `ENOENT` when the directory is gone. */
+/** Throws the system error, which is `ENOENT` if the directory is gone. */
 export function askServer(files: FileSystem, logDirectory: string): void {
   const path = `${logDirectory}/${CLAIMS}/${QUESTION}`;
   try {
     files.writeFileSync(path, '', { mode: 0o600 });
     files.rmSync(path, { force: true });
   } catch (error) {
-    // What a client of NFS says of a directory that it knew; libuv has no name for it.
+    // An NFS client returns ESTALE for a removed directory that it had cached. libuv has no name for that error.
     if ((error as NodeJS.ErrnoException).errno === -constants.errno.ESTALE)
       throw Object.assign(error as Error, { code: 'ENOENT' });
     throw error;

@@ -1,13 +1,13 @@
 /**
- * The file calls for a directory that several hosts share: NFS, GlusterFS, a NAS. What a call has written is on the
- * server's disk when it is answered, so it counts whichever host goes on with it, and nothing is left in this host's
- * memory that its death could take along.
+ * File system calls for a directory that several hosts share, such as NFS, GlusterFS or a NAS. Written data is on the
+ * server's disk when the call completes. Any host can therefore continue from it, and a crash of this host loses
+ * nothing.
  *
- * Writes are synchronous by the way in which files are opened. The server's file system has to make a new file's name
- * durable with the first such write, as ext4 and XFS do. Renames and truncations are followed by a sync, since a later
- * write in place would not cover them.
+ * Files are opened with O_DSYNC. The server's file system must make a new file's directory entry durable with the first
+ * such write, as ext4 and XFS do. Renames and truncations are followed by a sync, because a later in-place write would
+ * not cover them.
  *
- * That all hosts see the same at the same time is the mount's business (`shared-probe.ts` looks whether it does that).
+ * Cache coherence between the hosts depends on the mount options; `shared-probe.ts` checks it.
  */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
@@ -24,7 +24,7 @@ export function onServer(files: FileSystem): FileSystem {
     ...files,
     openSync: (path, flags, mode) => files.openSync(path, synchronous(flags), mode),
     writeFileSync: (path, data, { mode }) => files.writeFileSync(path, data, { mode, flag: WHOLE_FILE }),
-    // Of a new log, in which some files are empty: no write has made their names durable.
+    // This renames a new log. Some of its files are empty, so no write has made their directory entries durable.
     renameSync: (from, to) => {
       syncNow(files, from);
       files.renameSync(from, to);
@@ -46,7 +46,7 @@ export function onServer(files: FileSystem): FileSystem {
       },
       writeFile: (path, data, { mode }) => files.promises.writeFile(path, data, { mode, flag: WHOLE_FILE }),
     },
-    // The same for all hosts, and no mount of one host.
+    // A constant for all hosts, which differs from the id of any local mount.
     mountOf: () => 'shared',
     syncfs: async () => undefined,
   };

@@ -1,7 +1,7 @@
 /**
- * Looks whether this host sees at once what another one does in the directory that they share. A mount that keeps data,
- * names or listings in memory would show an owner the state before its predecessor's last writes. So one host looks at
- * a few files, another one changes them, and the first looks again.
+ * Checks cache coherence: this host must see another host's changes to the shared directory immediately. A mount that
+ * caches data, names or listings would hide the previous owner's last writes from a new owner. So one host reads a few
+ * files, another host changes them, and the first reads them again.
  */
 import {
   closeSync,
@@ -22,7 +22,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 const OLD = Buffer.alloc(4096, 1);
 const NEW = Buffer.alloc(4096, 2);
 
-/** The files of one attempt, below the store's directory. */
+/** The files of one probe, below the store directory. */
 class Place {
   readonly directory: string;
 
@@ -30,23 +30,26 @@ class Place {
     this.directory = `${store}/probe-${id}`;
   }
 
-  /** Written in place, and then made longer. */
+  /** Overwritten in place, and then extended. */
   get written(): string {
     return `${this.directory}/written`;
   }
 
-  /** Another file takes its name. */
+  /** Replaced by a rename. */
   get replaced(): string {
     return `${this.directory}/replaced`;
   }
 
-  /** Not there at first. */
+  /** Does not exist at first. */
   get made(): string {
     return `${this.directory}/made`;
   }
 }
 
-/** Begins with the first look; `judge` is the second one, and names what was still old. To be called once. */
+/**
+ * Creates and reads the probe files. `verify` reads them again and returns the kinds of state that were stale; it must
+ * be called exactly once.
+ */
 export function lookAtShared(store: string, id: string): { judge(): string[] } {
   const place = new Place(store, id);
   let fd: number | null = null;
@@ -66,7 +69,7 @@ export function lookAtShared(store: string, id: string): { judge(): string[] } {
     statSync(place.made, { throwIfNoEntry: false });
   } catch (error) {
     end();
-    throw ArchipelagoError.from(error, `trying the mount of ${store}`);
+    throw ArchipelagoError.from(error, `probing the mount of ${store}`);
   }
   return {
     judge() {
@@ -80,7 +83,7 @@ export function lookAtShared(store: string, id: string): { judge(): string[] } {
         if (statSync(place.made, { throwIfNoEntry: false }) === undefined) old.push('names');
         return old;
       } catch (error) {
-        throw ArchipelagoError.from(error, `trying the mount of ${store}`);
+        throw ArchipelagoError.from(error, `probing the mount of ${store}`);
       } finally {
         end();
       }
@@ -88,7 +91,7 @@ export function lookAtShared(store: string, id: string): { judge(): string[] } {
   };
 }
 
-/** What another host does between the two looks. */
+/** Changes the probe files. Another host calls this between the two reads. */
 export function changeShared(store: string, id: string): void {
   const place = new Place(store, id);
   try {
@@ -103,6 +106,6 @@ export function changeShared(store: string, id: string): void {
     renameSync(`${place.replaced}.new`, place.replaced);
     writeFileSync(place.made, '', { mode: 0o600 });
   } catch (error) {
-    throw ArchipelagoError.from(error, `changing what another host looks at in ${store}`);
+    throw ArchipelagoError.from(error, `changing another host's probe files in ${store}`);
   }
 }

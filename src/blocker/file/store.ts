@@ -1,7 +1,7 @@
 /**
- * The store in a directory. For the daemons of one host writes go to the page cache, so they outlive a daemon, and
- * `sync` makes them outlive a power failure. Where several hosts share the directory, they go to the disk of its server
- * (`shared-files.ts`).
+ * The file driver: a store in a directory. On a single host, writes go to the page cache, so they survive a daemon
+ * crash, and `sync` makes them survive a power failure. If several hosts share the directory, writes go through to the
+ * server's disk (`shared-files.ts`).
  */
 import { constants } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -56,49 +56,47 @@ import { FileVolumeStore, type VolumeStoreObserver } from './volume-store.ts';
 import { WholeBlocks } from './whole-blocks.ts';
 import { WholeSyncs } from './whole-syncs.ts';
 
-/** What the page cache takes or gives at once is not worth a way through libuv's pool. */
+/** Up to this size, a transfer to or from the page cache is not worth a round trip through libuv's thread pool. */
 const SMALL_BYTES = 65_536;
 const SLOW_WRITE_MS = 4;
 const BACK_OFF_MS = 50;
-/** Objects that may be unsynced however few may be open. */
+/** The minimum limit on unsynced objects, however low the descriptor limit is. */
 const LEAST_UNSYNCED = 4;
 
 export interface FileStoreOptions {
-  /** Made when it is missing. */
+  /** Created if it is missing. */
   readonly directory: string;
   /** A directory that holds the store of another cluster is refused. */
   readonly clusterId: string;
   readonly clock: Clock;
   readonly log?: Log;
   /**
-   * How many objects are kept open at most while idle; half of what the process may open, and no more than 4096, by
-   * default.
+   * The maximum number of idle objects that are kept open. The default is half of the open-file limit, at most 4096.
    */
   readonly maxDescriptors?: number;
-  /**
-   * In which the process takes volumes over. With them, and the system's own `files`, logs are read by a thread of
-   * their own.
-   */
+  /** The scheduler of this process's takeovers. If it is set and `files` is not, a worker thread reads the logs. */
   readonly takeovers?: Turns;
-  /** How many files a volume syncs at a time; 4 by default, which is the size of libuv's pool by default. */
+  /**
+   * The number of files that a volume syncs concurrently. The default is 4, the default size of libuv's thread pool.
+   */
   readonly syncParallelism?: number;
   /**
-   * True where several hosts use the directory, see `shared-files.ts`; false where all who do are processes of this
-   * host. Left out, they are taken to share its page cache, but one of another boot is not taken for dead, which makes
-   * the first writes after a restart of the host slow.
+   * True if several hosts use the directory (see `shared-files.ts`), false if only processes of this host do. If unset,
+   * all users are assumed to share this host's page cache, but an owner with another boot id is not assumed dead, which
+   * makes the first writes after a reboot slow.
    */
   readonly sharedDirectory?: boolean;
   /**
-   * Nodes set it. `maintain` creates and restores the reserve (`reserve.ts`); `use` leaves that to other processes.
+   * Set by nodes. `maintain` creates and restores the reserve (`reserve.ts`); `use` leaves that to other processes.
    * Both refuse uploads early.
    */
   readonly reserve?: 'maintain' | 'use';
-  /** For tests: in place of the system's. */
+  /** Overrides for tests. */
   readonly bootId?: string;
   readonly files?: FileSystem;
 }
 
-/** What is asked of the host, and may be simulated. */
+/** The store's dependencies on the host, which the simulator replaces. */
 export interface StoreHost {
   readonly bootId: string;
   readonly files: FileSystem;
@@ -129,8 +127,8 @@ export async function openFileStore(options: FileStoreOptions, reserve: Reserve 
 }
 
 /**
- * The store in a directory that is prepared.
- * @public Simulated processes open theirs by it.
+ * Creates the store for a directory that has been prepared.
+ * @public Simulated processes open their stores with it.
  */
 export function storeIn(
   options: Omit<FileStoreOptions, 'bootId' | 'files'>,
@@ -171,7 +169,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   private readonly pageReads: PageReads;
   private readonly volumes = new Set<FileVolumeStore>();
   private readonly takingOver = new Set<Promise<Takeover>>();
-  /** What goes on behind a takeover, after the volume store was closed as well. */
+  /** The background settling of takeovers, which continues after the volume store has been closed. */
   private readonly settling = new Set<Promise<unknown>>();
   private readonly removalSyncs = new SharedRounds(() =>
     syncDirectory(this.parts.files, `${this.parts.directory}/${VOLUMES}`),
@@ -199,7 +197,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
 
   private async take(volume: VolumeId, epoch: Epoch, clean: boolean): Promise<Takeover> {
     const { parts, thread } = this;
-    // One that ends while the thread reads may have appended behind what was read.
+    // A volume store that closes while the thread is reading may have appended beyond what was read.
     const wasOpen = !clean && this.isOpen(volume);
     const taken =
       thread === null
@@ -211,7 +209,8 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     this.settling.add(store.settled);
     void store.settled.finally(() => this.settling.delete(store.settled));
     const { header, segments, isCacheLost, lost } = taken;
-    // All that may be missing is claimed where the owner who failed does not know of it itself.
+    // If the objects with lost writes are unknown, the takeover is not quiet, so that every candidate gets fenced. The
+    // exception is a log that was already under this epoch.
     const from = taken.predecessor?.epoch ?? null;
     const isKnown = lost?.objects !== null || from === epoch;
     return { store, header, segments, from, quiet: quiet && isKnown, isCacheLost, lost };
@@ -224,9 +223,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     if (!(await reserve.fitsTakeover(neededBytes))) throw noSpaceForTakeover(neededBytes);
   }
 
-  /**
-   * Of our own owners we know when the last operation has ended; of those of another store in this process, nothing.
-   */
+  /** This store tracks the operations of its own owners, but not those of another store in the same process. */
   private isQuiet(predecessor: TakenLog['predecessor'], isOpenHere: boolean): boolean {
     if (predecessor === null || predecessor.isDead) return true;
     return predecessor.process?.store === this.parts.process.store && !isOpenHere;
@@ -277,12 +274,12 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   async remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<Removed> {
     const removed = await removeNames(this.parts.files, this.parts.directory, kind, names);
     if (kind === 'object') for (const name of names) this.readers.forget(name);
-    // Before a foreign program takes the space.
+    // Restore the reserve before another program takes the space.
     if (this.parts.reserve?.isTight) await this.parts.reserve.restore(removed.bytes);
     return removed;
   }
 
-  /** The kernel forgets with the last descriptor of a file what it could not write of it. */
+  /** The kernel may drop a file's write-back error once its last descriptor is closed. */
   hold(names: Iterable<ObjectName>): () => void {
     const { directory, files, isShared } = this.parts;
     const descriptors: number[] = [];
@@ -291,7 +288,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
         try {
           descriptors.push(files.openSync(objectPath(directory, generation, index), constants.O_RDONLY));
         } catch {
-          // It was removed, or stands for its directory.
+          // The object was removed, or the name only stands for its directory.
         }
       }
     }
@@ -323,7 +320,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
       return true;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
-      throw ArchipelagoError.from(error, `looking for ${path}`);
+      throw ArchipelagoError.from(error, `looking up ${path}`);
     }
   }
 
@@ -342,7 +339,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
         availableBytes: bavail * bsize,
       };
     } catch (error) {
-      throw ArchipelagoError.from(error, `asking for the space in ${directory}`);
+      throw ArchipelagoError.from(error, `reading the free space of ${directory}`);
     }
   }
 
@@ -365,7 +362,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
   }
 }
 
-/** Reads what nobody changes any more. */
+/** The owner of all read-only handles to immutable objects. */
 class ImmutableObjects implements ObjectOwner {
   readonly parts: FileStoreParts;
   readonly openFlags = constants.O_RDONLY;
@@ -385,7 +382,7 @@ class ImmutableObjects implements ObjectOwner {
     return this.table.handle(generation, index);
   }
 
-  /** An object was removed: a descriptor that is left would keep its space. */
+  /** Closes the descriptor of a removed object, which would otherwise keep its space allocated. */
   forget(name: ObjectName): void {
     this.table.find(name.generation, name.index)?.detach();
   }
@@ -401,7 +398,7 @@ class ImmutableObjects implements ObjectOwner {
   }
 
   async logSettled(): Promise<void> {
-    assert(false, 'what is immutable is not claimed');
+    assert(false, 'an immutable object is never fenced');
   }
 
   hasAdopted(): boolean {
@@ -409,31 +406,31 @@ class ImmutableObjects implements ObjectOwner {
   }
 
   claimed(): void {
-    assert(false, 'what is immutable is not claimed');
+    assert(false, 'an immutable object is never fenced');
   }
 
   prepareGeneration(): void {
-    assert(false, 'what is immutable is not created');
+    assert(false, 'a reader never creates an object');
   }
 
   created(): void {
-    assert(false, 'what is immutable is not created');
+    assert(false, 'a reader never creates an object');
   }
 
   changed(): void {
-    assert(false, 'what is immutable is not changed');
+    assert(false, 'an immutable object is never modified');
   }
 
   synced(): void {
-    assert(false, 'what is immutable is not synced');
+    assert(false, 'an immutable object is never synced');
   }
 
   syncFailed(): void {
-    assert(false, 'what is immutable is not synced');
+    assert(false, 'an immutable object is never synced');
   }
 
   removed(): void {
-    assert(false, 'what is immutable is removed by its owner');
+    assert(false, 'a reader never removes an object');
   }
 
   unused(file: ObjectFile): void {

@@ -10,7 +10,7 @@ import type { LogParts } from './parts.ts';
 export interface LogContent {
   readonly header: Uint8Array | null;
   readonly segments: readonly JournalSegment[];
-  /** True when a dead owner may have left data in the page cache that nobody has synced since. */
+  /** True if a dead owner may have left data in the page cache that has not been synced since. */
   readonly unsynced: boolean;
 }
 
@@ -18,35 +18,35 @@ export interface TrustedLog {
   readonly path: string;
   readonly epoch: Epoch;
   readonly isOfThisBoot: boolean;
-  /** What was written to it and not synced is still in the page cache, or was on the server's disk at once. */
+  /** True if the log's unsynced writes are still in the page cache, or went straight to the server's disk. */
   readonly isCached: boolean;
   readonly mount: string;
 }
 
 interface FoundLogs {
-  /** The newest that counts; null when there is none. */
+  /** The newest valid log, or null. */
   readonly source: TrustedLog | null;
-  /** A newer one, of which the page cache has forgotten what the disk did not take. */
+  /** A newer log that is damaged: its write-back failed, and the page cache has dropped the data. */
   readonly damaged: TrustedLog | null;
 }
 
-/** How often a log is read again because its owner, which should be dead, is replacing the header meanwhile. */
+/** The maximum number of reads of a log whose owner, presumed dead, keeps replacing the header. */
 export const READ_ATTEMPTS = 8;
 
-/** The header of the newest log that counts; null when there is none. */
+/** Returns the header of the newest valid log, or null. */
 export function readNewestHeader(parts: LogParts, volume: VolumeId): Uint8Array | null {
   const directory = volumePath(parts.directory, volume);
   try {
     const { source } = findLogs(parts, directory, parts.files.readdirSync(directory));
     return source && readOrNull(parts.files, `${source.path}/${HEADER}`);
   } catch (error) {
-    // Never owned, just removed, or replaced by a new owner's log in between: nothing that could be told.
+    // The volume was never owned, was just removed, or a new owner's log replaced this one during the read.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
     throw ArchipelagoError.from(error, `reading the header of ${volumeText(volume)} in ${directory}`);
   }
 }
 
-/** Counted are logs that are settled, or that the page cache still has. */
+/** Finds a volume's newest valid log. A log is valid if it is settled, or still intact in the page cache. */
 export function findLogs(parts: LogParts, directory: string, names: readonly string[]): FoundLogs {
   let damaged: TrustedLog | null = null;
   const logs = names.filter((name) => epochOf(name) !== null).sort();
@@ -56,14 +56,14 @@ export function findLogs(parts: LogParts, directory: string, names: readonly str
     const log = { path, epoch: epochOf(name) as Epoch, ...cacheOfLog(parts, path, mountNow) };
     const { isCached } = log;
     const isSettled = () => parts.files.readdirSync(path).includes(SETTLED);
-    // It may settle while it is looked at, and change then.
+    // The log may settle during this check, and its owner may then modify it.
     if (isSettled() || (isCached && (isIntact(parts.files, path) || isSettled()))) return { source: log, damaged };
     if (isCached) damaged ??= log;
   }
   return { source: null, damaged };
 }
 
-/** What an owner has copied: up to which segment, and a sum of it and the header. */
+/** The last segment that an owner copied, and the checksum of the copied header and segments. */
 export interface Copied {
   readonly upTo: number;
   readonly sum: number;
@@ -76,7 +76,7 @@ export function readCopied(files: FileSystem, path: string): Copied | null {
   return copied;
 }
 
-/** Whether a copy reads as it was written. Earlier versions did not say what they had copied. */
+/** Returns true if a copied log still matches its checksum. Earlier versions recorded no checksum. */
 export function isIntact(files: FileSystem, path: string): boolean {
   let copied: Copied | null;
   try {
@@ -96,8 +96,8 @@ export function sumOf({ header, segments }: Pick<LogContent, 'header' | 'segment
 }
 
 /**
- * The words `boot` and `mount` once more, as a name: what is in files may be just what the disk did not take, and the
- * kernel has forgotten. One that is there and is not these words' says that the page cache is another one.
+ * Encodes `boot` and `mount` in a file name. File contents may be exactly what failed write-back and was dropped from
+ * the page cache. If such a name exists and does not match, the log was written to another page cache.
  */
 export function cacheName(bootId: string, mount: string): string {
   return `${cacheNameOfBoot(bootId)}${cacheNameOfMount(mount)}`;
@@ -119,8 +119,8 @@ function cacheOfLog(
     return { isOfThisBoot, isCached: !isShared && isOfThisBoot && mount === now, mount };
   }
   const isOfThisBoot = names.some((name) => name.startsWith(cacheNameOfBoot(bootId)));
-  // What is on the server counts for every host, and what one of them had in memory before the directory was shared for
-  // none.
+  // Data on the server is valid for every host. Data that a host had cached before the directory was shared is valid
+  // for none.
   const isCached = isShared
     ? names.some((name) => name.endsWith(cacheNameOfMount(now)))
     : names.includes(cacheName(bootId, now));
@@ -128,9 +128,9 @@ function cacheOfLog(
 }
 
 /**
- * Under which mount a log was written. Earlier versions did not say: theirs count as written under the present one, as
- * they always did. Whoever does say notes that in `owner` too, so that a log which has lost the one file is not taken
- * for an earlier version's.
+ * Returns the mount under which a log was written. Earlier versions did not record it, and their logs still count as
+ * written under the current mount. A version that records it also sets a flag in `owner`, so that a log that has lost
+ * its `mount` file is not mistaken for an earlier version's.
  */
 function mountOfLog(files: FileSystem, path: string, now: string): string {
   const word = readOrNull(files, `${path}/${MOUNT}`)?.toString();
@@ -140,8 +140,8 @@ function mountOfLog(files: FileSystem, path: string, now: string): string {
 }
 
 /**
- * Reads a log that nobody should be writing; but an owner that is only slow may. Its header must not be older than the
- * segments that are there, or records would be missing, so the header has to be the same before and after.
+ * Reads a log that should have no writer, although a slow owner may still be writing. If the header were older than the
+ * segments, records would be missing, so the header must be the same before and after the segments are read.
  */
 export function readLog(files: FileSystem, directory: string): LogContent {
   let header = readOrNull(files, `${directory}/${HEADER}`);
@@ -153,11 +153,11 @@ export function readLog(files: FileSystem, directory: string): LogContent {
   }
   throw new ArchipelagoError(
     'unavailable',
-    `${directory} does not come to rest: its former owner still replaces the header`,
+    `cannot get a consistent read of ${directory}: its previous owner keeps replacing the header`,
   );
 }
 
-/** Null when one was removed meanwhile. */
+/** Returns null if a segment was removed during the read. */
 function readSegments(files: FileSystem, directory: string): Pick<LogContent, 'segments' | 'unsynced'> | null {
   const names = files.readdirSync(directory);
   const segments: JournalSegment[] = [];

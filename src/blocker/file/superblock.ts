@@ -1,4 +1,4 @@
-/** The file that says what a directory is: the store of one cluster, in one format. */
+/** The superblock file, which identifies a directory as the store of one cluster, in one format. */
 import { dirname, resolve } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 import { decodeSuperblock, encodeSuperblock, type Superblock } from '../superblock.ts';
@@ -13,8 +13,8 @@ const MAKING_ATTEMPTS = 10;
 const NOTHING = new Uint8Array();
 
 /**
- * Makes the directory a store of `clusterId` if it is empty, and checks that it is one. Several processes may do so at
- * once.
+ * Initializes the directory as a store of `clusterId` if it is empty, and checks that it is one. Several processes may
+ * do this concurrently.
  */
 export async function prepareDirectory(files: FileSystem, directory: string, clusterId: string): Promise<void> {
   try {
@@ -29,17 +29,18 @@ export async function prepareDirectory(files: FileSystem, directory: string, clu
     decodeSuperblock(bytes ?? NOTHING, FORMAT, `${directory}/${SUPERBLOCK}`, clusterId);
     for (const name of [BLOCKS, PAGES, VOLUMES]) await makeDirectory(files, `${directory}/${name}`);
     await makeDirectory(files, `${directory}/${SYNCS}`).catch((error: unknown) => {
-      // A store of 0.1.0 has none, and must open when it is full. The first sync that needs the directory creates it.
+      // A store created by 0.1.0 lacks this directory, and must open even when full. The first sync that needs it
+      // creates it.
       if (ArchipelagoError.from(error, SYNCS).code !== 'no-space') throw error;
     });
-    // Always: the process that made them may have died before it could.
+    // Always sync: the process that created the directories may have died before syncing them.
     await syncDirectory(files, directory);
   } catch (error) {
     throw ArchipelagoError.from(error, `opening the store in ${directory}`);
   }
 }
 
-/** On GlusterFS it may seem that there is nothing to make it in, while another host makes the same. */
+/** Retries ENOENT: on GlusterFS the parent may appear to be missing while another host creates the same directory. */
 async function makeDirectory(files: FileSystem, path: string): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -51,14 +52,14 @@ async function makeDirectory(files: FileSystem, path: string): Promise<void> {
   }
 }
 
-/** Of a directory, and of those above it up to the first one that was made for it. */
+/** Syncs the entries of a directory and of its ancestors, up to the first one that was created. */
 async function syncParents(files: FileSystem, directory: string, first: string): Promise<void> {
   await syncDirectory(files, dirname(directory));
   if (directory !== first) await syncParents(files, dirname(directory), first);
 }
 
 /**
- * Checks that the directory is the store of `clusterId` already, and makes nothing. Rejects with `not-found` where
+ * Checks that the directory is already the store of `clusterId`, without creating anything. Rejects with `not-found` if
  * there is no store.
  */
 export async function checkFileStore(directory: string, clusterId: string): Promise<void> {
@@ -71,7 +72,7 @@ export async function checkFileStore(directory: string, clusterId: string): Prom
   }
   if (bytes === null)
     throw new ArchipelagoError('not-found', `there is no store in ${directory}`, {
-      hint: 'mount it there first, or name where it is',
+      hint: 'mount it there first, or specify its location',
     });
   decodeSuperblock(bytes, FORMAT, path, clusterId);
 }
@@ -100,7 +101,7 @@ export async function writeIncarnation(
   }
 }
 
-/** Whoever links first wins, and nobody sees half a superblock. */
+/** The first link(2) wins, and no reader sees a partial superblock. */
 async function makeSuperblock(files: FileSystem, directory: string, clusterId: string): Promise<void> {
   await inWorkshop(files, directory, { clusterId, incarnation: 0 }, async (made) => {
     try {
@@ -136,12 +137,12 @@ async function readSuperblock(files: FileSystem, directory: string): Promise<Uin
   }
 }
 
-/** A store whose superblock was lost, or somebody's home directory, is not taken for an empty one. */
+/** Refuses a non-empty directory without a superblock, such as a damaged store or a home directory. */
 async function refuseForeign(files: FileSystem, directory: string): Promise<void> {
   const foreign = (await files.promises.readdir(directory)).filter(
     (name) => !name.startsWith(MAKING) && name !== SUPERBLOCK && name !== 'lost+found',
   );
-  // Read again: another process may have laid the store out since.
+  // Read the superblock again: another process may have initialized the store meanwhile.
   if (foreign.length === 0 || (await readSuperblock(files, directory)) !== null) return;
   throw new ArchipelagoError(
     'conflict',

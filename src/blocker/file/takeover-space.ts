@@ -11,8 +11,8 @@ import { findLogs, readLog } from './stored-logs.ts';
 const MIB = 2 ** 20;
 
 /**
- * Whole MiB, with at least one to spare for the small files of a log, the first journal records and the registry
- * backup.
+ * Returns whole MiB, with at least one to spare for the small files of a log, the first journal records and the
+ * registry backup.
  */
 export function takeoverBytes(parts: LogParts, volume: VolumeId): number {
   const directory = volumePath(parts.directory, volume);

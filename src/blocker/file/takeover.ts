@@ -1,26 +1,26 @@
 /**
- * Taking a volume's log over. Nothing in a file system can be guarded against an owner that is paused and wakes up, so
- * the log of each epoch lies under names of its own: the new owner copies what it finds and never reads the old names
- * again. What the old owner still writes there is read by nobody. Nor can it put copies of objects in their place any
- * more once this has returned (`claim.ts`).
+ * Takes over a volume's log. A file system cannot fence a paused owner that resumes, so each epoch has its own log
+ * directory: the new owner copies the previous log and never reads the old paths again. Later writes of the previous
+ * owner to its log are never read. Once the takeover has returned, the previous owner also cannot rename copies over
+ * objects (`fence.ts`).
  *
- * A guest waits for this, so nothing is synced in it. The copy is made durable in the background ('settled'), and
- * whatever promises durability waits for that. Until then the copy counts only under the boot in which it was made:
- * after a power failure the next owner goes back to the newest log that did settle, which is why the former ones are
- * removed only then. No flush was answered in between.
+ * A guest waits for the takeover, so it syncs nothing. The copy is made durable ('settled') in the background, and
+ * every operation that promises durability waits for that. Until then the copy is valid only within the boot in which
+ * it was made. After a power failure the next owner falls back to the newest settled log, so older logs are removed
+ * only after settling. No flush can have been acknowledged in between.
  *
- * The page cache may also go without the host, with the mount of the file system. So there are two words in a log:
- * `boot` tells whether its owner may be alive, both together whether what was not synced may still be there. A copy
- * keeps the word `mount` of its source until its owner has appended a record of its own, which says how much of the
- * copied journal counts: an owner that comes before that has to find out again.
+ * An unmount also loses the page cache, without a reboot. A log therefore records two ids: `boot` determines whether
+ * its owner may be alive, and `boot` and `mount` together whether its unsynced data may still exist. A copy keeps its
+ * source's `mount` until its owner has appended a record of its own, which fixes how much of the copied journal is
+ * valid. An owner that takes over before that must determine it again.
  *
- * While a copy has not settled, the kernel may fail to write it back and forget it, and tell only who has it open. So
- * its files stay open until then, and `owner` has a sum of them: a copy that is not what was copied counts as little as
- * after a power failure, and what was written since is lost.
+ * Until a copy has settled, the kernel may fail to write it back and drop it, and report that only on open descriptors.
+ * So its files stay open until then, and `owner` holds their checksum. A copy that fails the checksum is invalid, as
+ * after a power failure, and the writes since the takeover are lost.
  *
- * The calls are synchronous: about twenty short ones, which would each wait behind the flushes in libuv's pool. A node
- * makes them in a thread of their own (`log-thread.ts`). A log is small, because its owner bounds what has to be
- * replayed.
+ * The calls are synchronous: there are about twenty short ones, and each would otherwise queue behind flushes in
+ * libuv's thread pool. A node runs them in a worker thread (`log-thread.ts`). A log is small, because its owner bounds
+ * the journal that must be replayed.
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, type Epoch, hex16, type VolumeId } from '../../base/index.ts';
@@ -50,15 +50,15 @@ import { failedSyncs } from './whole-syncs.ts';
 
 interface NewLog extends LogContent {
   readonly mount: string;
-  /** How many syncs of the whole file system had failed when all that the log speaks of was durable. */
+  /** The number of failed syncfs calls at the time when everything that the log refers to was last durable. */
   readonly knownFailures: number;
-  /** What the disk did not take of an owner before, and nobody has copied since. */
+  /** The lost writes of a previous owner that have not been copied yet. */
   readonly lost: LostWrites | null;
 }
 
-/** Plain data, which passes from one thread to another. It is to be settled, once. */
+/** Plain data that can pass between threads. The receiver must settle it exactly once. */
 export interface TakenLog extends Omit<NewLog, 'mount'>, UnsettledLog {
-  /** Whose log it was; null when there is none. The process is null when the log does not say. */
+  /** The log's previous owner, or null if there was none. `process` is null if the log does not record it. */
   readonly predecessor: {
     readonly epoch: Epoch;
     readonly process: OwnerProcess | null;
@@ -66,18 +66,18 @@ export interface TakenLog extends Omit<NewLog, 'mount'>, UnsettledLog {
   } | null;
   /** False if the log was already under this epoch. */
   readonly isCopy: boolean;
-  /** The host was restarted or the file system mounted anew since: what was not synced may be missing. */
+  /** True if the host was rebooted or the file system remounted, so that unsynced data may be missing. */
   readonly isCacheLost: boolean;
   /**
-   * For `noteCache`, when the owner has appended its first record; null when the log has the word of this mount
-   * already.
+   * The mount to pass to `recordCache` once the owner has appended its first record. Null if the log already records
+   * the current mount.
    */
   readonly newMount: string | null;
 }
 
-/** In a log: `knownFailures`, unless it is 0. */
+/** The file in a log that holds `knownFailures`, unless that is 0. */
 const FAILURES = 'failures';
-/** How often a directory of copies is emptied again because a former owner still makes some. */
+/** The maximum number of attempts to empty a `claims` directory in which a previous owner still creates copies. */
 const EMPTYING_ATTEMPTS = 64;
 
 export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, clean: boolean): TakenLog {
@@ -94,7 +94,7 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     const mount = parts.files.mountOf(directory);
     const content = newLog(parts, source, damaged, clean, mount);
     const found = newest && predecessorOf(parts, newest);
-    // Under our own epoch we took it over before, and died before we could say so.
+    // If the source has our own epoch, we took over before and died before we could report it.
     const isCopy = source?.path !== logDirectory;
     if (isCopy) placeLog(parts, logDirectory, content, copies);
     else setUp(parts, logDirectory, readCopied(files, logDirectory));
@@ -102,14 +102,15 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     refuseStale(namesNow, volume, epoch);
     const between = ownerBetween(names, namesNow, newest?.epoch ?? 0, epoch);
     const predecessor = between ?? found;
-    // From here on the owners before find our log. One that is about to place its own finds it as well, and gives up.
+    // From here on, previous owners find our log. One that is about to install its own log finds ours too, and gives
+    // up.
     for (const name of namesNow) {
       if ((epochOf(name) ?? epoch) < epoch)
         endClaims(files, `${directory}/${name}/${CLAIMS}`, clean && between === null);
     }
     const leftovers = names.filter((name) => isLeftover(name, epoch)).map((name) => `${directory}/${name}`);
     const newMount = source?.isCached === false ? mount : null;
-    // Logs that exist and do not count had not settled before the page cache was lost.
+    // If logs exist but none is valid, they had not settled before the page cache was lost.
     const isCacheLost = newMount !== null || (newest === null && names.some((name) => epochOf(name) !== null));
     return { ...content, logDirectory, leftovers, copies, isCopy, predecessor, isCacheLost, newMount };
   } catch (error) {
@@ -125,7 +126,7 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
   }
 }
 
-/** What the log of a new owner holds, from that of an owner before. */
+/** Derives the content of the new owner's log from a previous owner's. */
 function newLog(
   parts: LogParts,
   source: TrustedLog | null,
@@ -140,13 +141,13 @@ function newLog(
   const { files, isShared } = parts;
   const content = readLog(files, source.path);
   const lost = lostLog ?? readLost(files, source);
-  // Who came after the loss has left what any owner leaves.
+  // If another owner has taken over since the loss, its log is treated like that of any other owner.
   const isNews = lost !== null && lost.epoch >= source.epoch;
-  // What is not in the page cache any more is durable or gone.
+  // Data that is no longer in the page cache is either durable or lost.
   const isCached = source.isCached || damaged !== null;
   const unsynced =
     !isShared && isCached && (isNews ? lost.objects === null : content.unsynced || (lost === null && !clean));
-  // Who was told of a loss need not be told of it again.
+  // A loss that has been reported once need not be reported again.
   const knownFailures =
     unsynced && !isNews ? Number(readOrNull(files, `${source.path}/${FAILURES}`)?.toString()) || 0 : failures;
   return { ...content, unsynced, mount: source.isCached ? mount : source.mount, knownFailures, lost };
@@ -157,9 +158,9 @@ export function noteFailures(files: FileSystem, logDirectory: string, count: num
 }
 
 /**
- * An owner whose log came into its place after we had looked and before ours was there. It goes on for a moment, so
- * something of it may be under way; but nothing of it was ever answered, since its ownership had ended before ours
- * began, and so there is nothing in its log for us.
+ * Finds an owner that installed its log between our first listing and the installation of our log. It runs briefly, so
+ * it may have operations in flight. None of them was acknowledged, because its ownership ended before ours started, so
+ * its log holds nothing that we need.
  */
 function ownerBetween(
   before: readonly string[],
@@ -187,10 +188,10 @@ function predecessorOf(parts: LogParts, source: TrustedLog): TakenLog['predecess
 }
 
 /**
- * Removes the copies that a former owner was about to put in the place of objects, and their directory, so that there
- * can be no more. Each step is one of the file system's own, so a rename by that owner comes before or fails. One that
- * is `drained` claims nothing any more, and has ended the claims of those before it: its directory goes with its log.
- * Removing one takes milliseconds while a disk is syncing.
+ * Removes the copies that a previous owner was about to rename over objects, and then their directory, so that it
+ * cannot create more. Each step is atomic in the file system, so a rename by that owner either precedes it or fails. A
+ * `drained` owner fences nothing more and has already stopped its predecessors, so its empty directory is left to be
+ * removed with its log: rmdir takes milliseconds while a disk is syncing.
  */
 function endClaims(files: FileSystem, directory: string, drained: boolean): void {
   for (let attempt = 0; attempt < EMPTYING_ATTEMPTS; attempt++) {
@@ -206,7 +207,7 @@ function endClaims(files: FileSystem, directory: string, drained: boolean): void
       if (code !== 'ENOTEMPTY') throw error;
     }
   }
-  throw new ArchipelagoError('unavailable', `${directory} does not become empty: a former owner still claims objects`);
+  throw new ArchipelagoError('unavailable', `cannot empty ${directory}: a previous owner is still fencing objects`);
 }
 
 function refuseStale(names: readonly string[], volume: VolumeId, epoch: Epoch): void {
@@ -219,7 +220,7 @@ function isLeftover(name: string, epoch: number): boolean {
   return owner !== null && owner < epoch;
 }
 
-/** Writes a log under a temporary name and gives it the name of its epoch; what lay there was not trusted. */
+/** Writes a log under a temporary name and renames it to its epoch. Any log that was already there is invalid. */
 function placeLog(parts: LogParts, place: string, content: NewLog, copies: Map<string, number>): void {
   const { files } = parts;
   const temporary = `${place}${TEMPORARY}`;
@@ -242,7 +243,7 @@ function placeLog(parts: LogParts, place: string, content: NewLog, copies: Map<s
   files.renameSync(temporary, place);
 }
 
-/** What belongs to this owner alone. */
+/** Creates the parts of a log that are specific to this owner. */
 function setUp(parts: LogParts, logDirectory: string, copied: Copied | null): void {
   noteOwner(parts, logDirectory, copied);
   parts.files.mkdirSync(`${logDirectory}/${CLAIMS}`, { recursive: true, mode: 0o700 });
@@ -253,7 +254,7 @@ export function noteCache({ bootId, files }: LogParts, logDirectory: string, mou
   files.writeFileSync(`${logDirectory}/${cacheName(bootId, mount)}`, '', { mode: 0o600 });
 }
 
-/** `copied` is null once the owner changes that. */
+/** `copied` is null once the owner modifies the copied files. */
 export function noteOwner({ files, process }: LogParts, logDirectory: string, copied: Copied | null): void {
   files.writeFileSync(`${logDirectory}/${OWNER}`, JSON.stringify({ ...process, [MOUNT]: true, copied }), {
     mode: 0o600,
@@ -261,8 +262,8 @@ export function noteOwner({ files, process }: LogParts, logDirectory: string, co
 }
 
 /**
- * Says whether an owner with a later epoch than ours has taken over; null when none has. A volume that was removed has
- * no owner at all.
+ * Returns a `stale-epoch` error if an owner with a later epoch has taken over, otherwise null. A removed volume has no
+ * owner at all.
  */
 export function successor(names: readonly string[], volume: VolumeId, epoch: Epoch): ArchipelagoError | null {
   const newest = names.reduce((highest, name) => Math.max(highest, epochOf(name) ?? 0), 0);

@@ -1,11 +1,11 @@
-/** Whole transfers over calls that may do only a part: positional, looping, on a file descriptor. */
+/** Positional reads and writes on a file descriptor that loop over short transfers. */
 import { isZero } from '../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 import { PAGE_MASK } from './residency.ts';
 
 export type TransferDone = (error: NodeJS.ErrnoException | null) => void;
 
-/** Fills the first `length` bytes of `into`; what lies beyond the end of the file becomes zeros. */
+/** Fills the first `length` bytes of `into`. Bytes beyond the end of the file read as zeros. */
 export function readWhole(
   files: FileSystem,
   fd: number,
@@ -46,14 +46,14 @@ export function writeWhole(
   step();
 }
 
-/** As a promise, where one more does not count. */
+/** The promise form of `writeWhole`, for paths that can afford a promise. */
 export function writeAll(files: FileSystem, fd: number, data: Uint8Array, position: number): Promise<void> {
   return new Promise((resolve, reject) =>
     writeWhole(files, fd, data, position, (error) => (error === null ? resolve() : reject(error))),
   );
 }
 
-/** Throws what the system says. */
+/** Throws system errors. */
 export function writeWholeSync(
   files: FileSystem,
   fd: number,
@@ -66,7 +66,8 @@ export function writeWholeSync(
 }
 
 /**
- * True if the range certainly has no hole. Node cannot query holes, so in a sparse file a page of zeros counts as one.
+ * Returns true if the range certainly has no hole. Node cannot query holes, so in a sparse file a page of zeros counts
+ * as one.
  */
 export async function isAllocated(
   files: FileSystem,
@@ -89,12 +90,12 @@ export async function isAllocated(
   return true;
 }
 
-/** A shared buffer of zeros; nobody writes to it. */
+/** A shared buffer of zeros, which must never be written to. */
 export const ZEROS = new Uint8Array(262_144);
 
 /**
- * Overwrites with zeros what is not zeros in a range, by pages. Node has no fallocate, so pages that hold data keep
- * their room; but a hole is not filled, as zeros written over it all would do.
+ * Zeroes a range by overwriting only its non-zero pages. Node has no fallocate, so pages that hold data stay allocated,
+ * but holes are not filled as they would be by writing zeros over the whole range.
  */
 export function zeroData(files: FileSystem, fd: number, position: number, end: number, done: TransferDone): void {
   const piece = new Uint8Array(Math.min(ZEROS.byteLength, end - position + (position & PAGE_MASK)));
@@ -103,7 +104,7 @@ export function zeroData(files: FileSystem, fd: number, position: number, end: n
     const length = Math.min(piece.byteLength - (at & PAGE_MASK), end - at);
     files.read(fd, piece, 0, length, at, (error, count) => {
       if (error !== null) return done(error);
-      // Nothing lies beyond the end of the file.
+      // End of file.
       if (count === 0) return done(null);
       overwrite(at, 0, count);
     });
@@ -119,7 +120,7 @@ export function zeroData(files: FileSystem, fd: number, position: number, end: n
   step(position);
 }
 
-/** The first pages at or after `from` that are not all zeros. `start` is where the bytes are in the file. */
+/** Returns the first run of non-zero pages at or after `from`. `start` is the file offset of `bytes`. */
 function nextRun(start: number, bytes: Uint8Array, from: number, count: number): { from: number; to: number } | null {
   let first = -1;
   for (let at = from; at < count; ) {

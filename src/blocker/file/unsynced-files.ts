@@ -1,20 +1,20 @@
 /**
- * The objects of a process that hold what may not be on the disk yet. The kernel tells a write-back that has failed
- * once to each who had the file open then, and to nobody once nobody uses it, so each of these keeps its descriptor
- * until it was synced by that. Therefore they are bounded: at the bound the oldest are synced by themselves, and a
- * write that would add one waits.
+ * The objects of a process that have unsynced data. The kernel reports a write-back error once to each descriptor that
+ * was open at the time, and may drop it once the file is closed. Each of these objects therefore keeps its descriptor
+ * until it has been synced through it, so their number must be bounded. At the limit the oldest are synced
+ * individually, and a write that would add another object waits.
  */
 
 export interface UnsyncedFile {
   readonly isSyncing: boolean;
-  /** Never rejects: of a failure its owner learns. */
+  /** Never rejects: a failure is reported to the file's owner. */
   syncAlone(): Promise<void>;
 }
 
 export class UnsyncedFiles {
   private readonly limit: number;
   private readonly parallelism: number;
-  /** The oldest first. */
+  /** Oldest first. */
   private readonly files = new Set<UnsyncedFile>();
   private readonly waiting: (() => void)[] = [];
   private syncing = 0;
@@ -24,7 +24,7 @@ export class UnsyncedFiles {
     this.parallelism = parallelism;
   }
 
-  /** True where a write to this file has to wait. */
+  /** Returns true if a write to this file must wait. */
   hasNoRoomFor(file: UnsyncedFile): boolean {
     return this.files.size >= this.limit && !this.files.has(file);
   }
@@ -34,13 +34,13 @@ export class UnsyncedFiles {
     this.syncOldest();
   }
 
-  /** It was synced, or nobody needs it any more. */
+  /** Removes a file that has been synced or is no longer needed. */
   delete(file: UnsyncedFile): void {
     if (!this.files.delete(file)) return;
     while (this.files.size < this.limit && this.waiting.length > 0) this.waiting.shift()?.();
   }
 
-  /** Calls `go` when there may be room. */
+  /** Calls `go` when a slot may be free. */
   wait(go: () => void): void {
     this.waiting.push(go);
   }
@@ -50,7 +50,7 @@ export class UnsyncedFiles {
     for (const file of this.files) {
       if (this.syncing >= this.parallelism) return;
       if (file.isSyncing) continue;
-      // What is written again and again stays, and others get their turn.
+      // Move the file to the back: one that is rewritten constantly stays unsynced, and must not starve the others.
       this.files.delete(file);
       this.files.add(file);
       this.syncing++;

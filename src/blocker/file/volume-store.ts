@@ -1,4 +1,4 @@
-/** What the owner of a volume does in a directory: its objects, its pages, and its log under one epoch. */
+/** The `VolumeStore` of the file driver: an owner's objects, pages and log under one epoch. */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
 import {
@@ -33,19 +33,20 @@ import { writeAll, writeWholeSync } from './transfer.ts';
 import { failedSyncs } from './whole-syncs.ts';
 
 /**
- * A log is made durable as soon as somebody waits for that. Else it is so long after the takeover, and behind those of
- * other volumes: guests' first I/O comes right after it, and a file system that syncs holds up those who write.
+ * A log is settled as soon as an operation needs it to be durable. Otherwise settling starts this long after the
+ * takeover, and yields to the takeovers of other volumes: the first guest I/O follows immediately, and a syncing file
+ * system stalls writers.
  */
 const SETTLE_AFTER_MS = 50;
-/** Pages since the last sync that are written synchronously. */
+/** The number of pages per sync that are written synchronously. */
 const PAGES_AT_ONCE = 8;
-/** Pages that stay open until the next sync; others are synced at once. */
+/** The number of pages that stay open until the next sync. Further pages are synced immediately. */
 const PAGES_OPEN = 64;
 const NEW_PAGE = constants.O_WRONLY | constants.O_CREAT | constants.O_TRUNC;
 
-/** The store that a volume store belongs to. */
+/** The callbacks of the store that a volume store belongs to. */
 export interface VolumeStoreObserver {
-  /** It is gone for readers as well, or its name leads to another file. */
+  /** Invalidates readers of an object that was removed or replaced by another file. */
   objectRemoved(name: ObjectName): void;
   closed(volume: FileVolumeStore): void;
 }
@@ -63,36 +64,38 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private readonly rounds: SharedRounds;
   private readonly observer: VolumeStoreObserver;
   private pending = new PendingSync();
-  /** What the sync under way is making durable: until it has ended, that counts as unsynced. */
+  /** The batch of the running sync, which counts as unsynced until that sync completes. */
   private syncing: PendingSync | null = null;
-  /** Ends with the error that kept the log of this epoch from becoming durable, or null. */
+  /** Resolves to null once this epoch's log is durable, or to the error that prevented that. */
   readonly settled: Promise<ArchipelagoError | null>;
-  /** What settling removes. Null once it has begun to remove something: until then, `abandon` can undo the takeover. */
+  /**
+   * The logs that settling removes. Null once their removal has started; until then `abandon` can undo the takeover.
+   */
   private leftovers: readonly string[] | null;
   private readonly isCopy: boolean;
   private settleNow: () => void = () => undefined;
-  /** Ends when what a dead owner has left is durable; null when there is nothing of the kind. */
+  /** Resolves when the data that a dead owner left unsynced is durable. Null if there is no such data. */
   private inherited: Promise<unknown> | null;
-  /** How many syncs of the whole file system had failed when all that this log and its objects hold was durable. */
+  /** The number of failed syncfs calls at the time when this log and its objects were last fully durable. */
   private knownFailures: number;
-  /** What an owner before has told of, until it is copied. */
+  /** The lost writes that a previous owner recorded, until they have been copied. */
   private lost: LostWrites | null;
-  /** True while the log holds the mark of what the next owner would have to sync. */
+  /** True while the log has the `unsynced` marker, which makes the next owner sync the whole file system. */
   private hasLeftWord: boolean;
-  /** What has become unsynced since somebody asked for it. */
+  /** The objects that became unsynced since the watch last took them. */
   private unsyncedWatch: Set<ObjectName> | null = null;
   private pageWrites = 0;
   private newMount: string | null;
-  /** The generation whose directory of pages is there. */
+  /** The generation whose page directory is known to exist. */
   private pagesOf: Generation | null = null;
-  /** They share a temporary name. */
+  /** Header writes are serialized, because they share a temporary name. */
   private readonly headerWrites = new OneAtATime();
   private closing: Promise<void> | null = null;
   private underWay = 0;
   private whenIdle: (() => void) | null = null;
   /**
-   * The objects that were unsynced at any failure. A later failure rewrites the note, by when the batch of the failed
-   * sync is gone.
+   * The objects that were unsynced at any failure. A later failure rewrites the `lost` file, and by then the batch of
+   * the failed sync is gone.
    */
   private readonly lostObjects = new ObjectNames();
 
@@ -119,7 +122,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
         resolve();
       };
     });
-    // Not the whole log, whose journal would stay in memory for as long as the volume is open.
+    // Do not capture the whole log: its journal would stay in memory as long as the volume is open.
     const { logDirectory, copies } = log;
     this.leftovers = log.leftovers;
     this.isCopy = log.isCopy;
@@ -132,13 +135,13 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       () => null,
       (error: unknown) => {
         const failure = this.logError(error, 'settling');
-        // The system has told us, and tells nobody else.
+        // The kernel has reported the error to us, and will not report it to any other process.
         if (failure.code !== 'stale-epoch') this.leaveLost();
         return failure;
       },
     );
-    // Begun soon, so that the first flush waits less, but not while a guest waits for us: starting a program takes
-    // milliseconds. An error is kept for that flush.
+    // Start early, so that the first flush waits less, but not while a guest waits for the takeover: spawning a process
+    // takes milliseconds. Any error is kept for that flush.
     const syncAll = () => parts.wholeSyncs.cover(this.knownFailures).catch((error: unknown) => error);
     this.inherited = log.unsynced ? this.settled.then(syncAll) : null;
   }
@@ -173,7 +176,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       await files.promises.rename(temporary, `${this.logDirectory}/${HEADER}`);
     } catch (error) {
       const refusal = this.logError(error, 'replacing the header');
-      // It may have been replaced all the same, and then names pages that the next attempt would write anew.
+      // The rename may have succeeded anyway. The header would then refer to pages that a retry would overwrite.
       throw refusal.code === 'io-error' ? this.fail(error, 'replacing the header') : refusal;
     }
     await this.orFail(syncDirectory(files, this.logDirectory), `syncing ${this.logDirectory}`);
@@ -201,8 +204,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   /**
-   * A cut has few pages, and a guest's next write may wait for it: they do not queue for libuv's pool. A large fold is
-   * nobody's hurry.
+   * Writes a page synchronously, or returns null. A snapshot point has few pages and a guest's next write may wait for
+   * it, so they bypass libuv's thread pool. A large checkpoint is not urgent.
    */
   private writePageNow(generation: Generation, path: string, bytes: Uint8Array): number | null {
     const { clock, pageFiles: files, isShared, pace } = this.parts;
@@ -215,7 +218,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       fd = files.openSync(path, NEW_PAGE, 0o600);
       writeWholeSync(files, fd, bytes, bytes.byteLength, 0);
     } catch {
-      // Asked again, the file system tells what is wrong.
+      // The asynchronous path retries and reports the error.
       if (fd !== null) void closeFile(files, fd);
       return null;
     }
@@ -224,8 +227,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   /**
-   * Costs one fdatasync for each object and page written since the last, one fsync for each directory with new entries
-   * and one for the journal, `syncParallelism` at a time. Calls during a sync share the next one.
+   * Costs one fdatasync per object and page written since the last sync, one fsync per directory with new entries, and
+   * one for the journal, with up to `syncParallelism` in flight. Calls during a sync share the next one.
    */
   sync(): Promise<void> {
     return this.during(() => this.rounds.run());
@@ -254,7 +257,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     try {
       await this.syncInherited();
       await this.copyLost();
-      // Side by side: no record counts before its mark, which is appended once both are durable.
+      // Sync both concurrently: a record is not valid before its sync marker, which is appended once both are durable.
       await forEachBounded([() => syncPending(this.parts, batch), () => this.journal.sync()], 2, (sync) => sync());
       this.withdrawWords(failures);
     } catch (error) {
@@ -266,7 +269,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     }
   }
 
-  /** Nothing is durable in a log that a power failure may make us forget. */
+  /** Waits until the log has settled. Nothing in a log is durable while a power failure could lose the log itself. */
   async logSettled(): Promise<void> {
     this.settleNow();
     const error = await this.settled;
@@ -281,14 +284,16 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.inherited = null;
   }
 
-  /** What an owner before could not make durable is read from where it still is, and is a new file's then. */
+  /**
+   * Fences the objects whose write-back failed under a previous owner, which copies their readable data to new files.
+   */
   private async copyLost(): Promise<void> {
     for (const { generation, index } of this.lost?.objects ?? []) {
       const object = this.objects.handle(generation, index);
       try {
         await storeCall((waiter) => object.claim(waiter));
       } catch (error) {
-        // Removed since.
+        // The object has been removed since.
         if (!(error instanceof ArchipelagoError && error.code === 'not-found')) throw error;
       } finally {
         object.release();
@@ -296,18 +301,21 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     }
   }
 
-  /** Leaves word for an owner that comes before the next sync: there is more to sync than `unsynced` names. */
+  /** Marks the log for an owner that takes over before the next sync: `unsynced` does not list all unsynced data. */
   private leaveWord(): void {
     if (this.hasLeftWord) return;
     try {
       this.parts.files.writeFileSync(`${this.logDirectory}/${UNSYNCED}`, '', { mode: 0o600 });
     } catch (error) {
-      throw this.logError(error, 'noting what is unsynced');
+      throw this.logError(error, 'writing the unsynced marker');
     }
     this.hasLeftWord = true;
   }
 
-  /** All is durable that was there when so many syncs of the whole file system had failed. */
+  /**
+   * Updates the markers after a successful sync, which covers everything that existed at `failures` failed syncfs
+   * calls.
+   */
   private withdrawWords(failures: number): void {
     const { files } = this.parts;
     if (failures > this.knownFailures) noteFailures(files, this.logDirectory, failures);
@@ -326,8 +334,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   /**
-   * Some of them twice. A generation that has new entries and nothing else is named by its first object, which may not
-   * exist: what counts is its directory.
+   * The result may contain duplicates. A generation that only has new directory entries is represented by its first
+   * object, which need not exist: only its directory matters.
    */
   private namesOfUnsynced(): ObjectName[] {
     const { syncing, pending } = this;
@@ -345,7 +353,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   watchUnsynced(): UnsyncedWatch {
-    assert(this.unsyncedWatch === null, 'one at a time is told of what is unsynced');
+    assert(this.unsyncedWatch === null, 'at most one watch of unsynced objects is open');
     let names = this.namesOfUnsynced();
     const come = new Set<ObjectName>();
     this.unsyncedWatch = come;
@@ -367,7 +375,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     if (letGo !== undefined) pending.held.push(letGo);
     if (names instanceof ObjectNames && pending.adopted.isEmpty) pending.adopted = names;
     else for (const name of names) pending.adopted.add(name);
-    // The entries as well: the owner before may have made the objects and the directories.
+    // Sync the directory entries too: the previous owner may have created the objects and their directories.
     for (const generation of pending.adopted.generations()) this.addEntry(pending, generation);
   }
 
@@ -375,7 +383,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     const keepsSource = this.isCopy && this.leftovers !== null;
     if (keepsSource) this.leftovers = [];
     try {
-      // A failed write-back is found by this sync, and recorded in the copy. The copy stays then.
+      // This sync detects a failed write-back and records it in the copy, which is then kept.
       await this.sync();
     } finally {
       await this.close();
@@ -386,7 +394,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     });
   }
 
-  /** Both the volume's user and the store may call it, even at a time. */
+  /** Both the volume's user and the store may call this, even concurrently. */
   close(): Promise<void> {
     this.closing ??= this.closeOnce();
     return this.closing;
@@ -403,7 +411,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.observer.closed(this);
   }
 
-  // What the objects and the journal need of their owner.
+  // The callbacks of `ObjectOwner` and `JournalOwner`.
 
   prepareGeneration(generation: Generation): void {
     this.parts.dataFiles.mkdirSync(`${this.parts.directory}/${BLOCKS}/${hex16(generation)}`, {
@@ -413,8 +421,9 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   /**
-   * Looks for a later owner's log. Asked after each opening by name: one that a later owner has claimed is not ours to
-   * change, and that owner's log was there before. Only opening costs this, not each operation.
+   * Checks for a later owner's log. It must be called after every open by path: a file that a later owner has fenced
+   * must not be modified, and that owner's log existed before its fence. Only opens pay for this check, not every
+   * operation.
    */
   supersededNow(): ArchipelagoError | null {
     let refusal: ArchipelagoError | null;
@@ -426,19 +435,18 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
         this.epoch,
       );
     } catch (error) {
-      refusal = this.logError(error, 'looking for a later owner');
+      refusal = this.logError(error, 'checking for a later owner');
     }
     if (refusal?.code === 'stale-epoch') this.failure ??= refusal;
     return refusal;
   }
 
-  /** The name leads to another file, which is durable; the entry is not. */
+  /** The path now refers to another file. That file is durable, but its directory entry is not. */
   claimed(file: ObjectFile): void {
     this.created(file);
-    // A sync under way may make the new file durable in place of the one that it was asked for: then it has to cover
-    // the entry too.
+    // A running sync may sync the new file instead of the old one, so it must cover the directory entry too.
     if (this.syncing !== null) this.addEntry(this.syncing, file.generation);
-    // So that a handover tells of it: until the entry is durable, a power failure may bring the former file back.
+    // Include the object in a handover: until the entry is durable, a power failure may bring back the old file.
     if (!file.dirty) this.changed(file);
     this.observer.objectRemoved(file);
   }
@@ -462,7 +470,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.parts.unsynced.add(file);
     this.pending.adopted.delete(file);
     this.unsyncedWatch?.add(file);
-    // Should we die before the next sync, the next owner would take what was lost before us for all that there is.
+    // Without the marker, a crash before the next sync would make the next owner take the earlier lost writes for all
+    // unsynced data.
     if (this.lost !== null) this.leaveWordOrFail();
   }
 
@@ -470,7 +479,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     try {
       this.leaveWord();
     } catch (error) {
-      this.fail(error, 'noting unsynced objects');
+      this.fail(error, 'recording unsynced objects');
     }
   }
 
@@ -516,7 +525,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     if (this.underWay === 0) this.whenIdle?.();
   }
 
-  /** A log that is not there any more was taken over and removed. */
+  /** Translates a system error. A missing log means that a later owner has taken over and removed it. */
   logError(error: unknown, what: string): ArchipelagoError {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT')
       return ArchipelagoError.from(error, `${what} in ${this.logDirectory}`);
@@ -526,7 +535,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     );
   }
 
-  /** A sync that fails leaves unknown what is durable, and the page cache cannot be asked again. */
+  /** A failed sync is fatal: durability is unknown, and a retry would not report the error again. */
   private orFail(sync: Promise<void>, what: string): Promise<void> {
     return sync.catch((error: unknown) => {
       throw this.fail(error, what);
@@ -534,8 +543,8 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   private fail(error: unknown, what: string): ArchipelagoError {
-    // All others who sync expect that names may be gone. Nothing is lost by that, and who flushes is served by the next
-    // owner.
+    // All other syncs tolerate missing files, so ENOENT means that the log is gone. No data is lost, and the next owner
+    // serves the flush.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') this.failure ??= this.logError(error, what);
     if (this.failure?.code === 'stale-epoch') return this.failure;
     this.leaveLost();
@@ -546,7 +555,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
         `${volumeText(this.volume)}: ${what} failed, durability is unknown: ${reason}`,
         {
           cause: error,
-          hint: 'the volume has to be taken over under a new epoch; check the disk of the store',
+          hint: "the volume must be taken over under a new epoch; check the store's disk",
         },
       );
       this.syncFailure = this.failure;
@@ -556,7 +565,10 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     return this.failure;
   }
 
-  /** Tells the next owner what the disk may not have. A server has all that was answered. */
+  /**
+   * Records for the next owner which objects may have lost writes. A shared directory needs no record, because the
+   * server has every acknowledged write.
+   */
   private leaveLost(): void {
     if (this.parts.isShared) return;
     const isKnown = this.inherited === null && this.lost?.objects !== null;
@@ -567,12 +579,12 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
         mode: 0o600,
       });
     } catch (error) {
-      // It has the log already, or finds out as we did.
-      this.parts.log.warn({ error, volume: this.volume, epoch: this.epoch }, 'noting lost writes failed');
+      // The next owner has already copied the log, or will detect the failure as we did.
+      this.parts.log.warn({ error, volume: this.volume, epoch: this.epoch }, 'recording lost writes failed');
     }
   }
 
-  /** Others may have their places. */
+  /** Frees this volume's slots in the process's set of unsynced files. */
   private giveUpUnsynced(): void {
     for (const batch of [this.syncing, this.pending])
       for (const file of batch?.objects ?? []) this.parts.unsynced.delete(file);
@@ -589,7 +601,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 }
 
-/** Stays open: only so does the next sync hear of all errors. */
+/** Returns the open descriptor: the next sync receives all write-back errors only if the file stays open. */
 async function writePageFile(files: FileSystem, path: string, bytes: Uint8Array): Promise<number> {
   let fd: number | null = null;
   try {

@@ -1,4 +1,4 @@
-/** Block objects that are written once, as a whole, and are durable when that is answered. */
+/** Immutable block objects, which are written once, in full, and are durable when the write completes. */
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
 import { ArchipelagoError, forEachBounded, type Generation, isPageAligned, SharedRounds } from '../../base/index.ts';
@@ -9,15 +9,15 @@ import type { FileStoreParts } from './parts.ts';
 import { writeAll } from './transfer.ts';
 
 const MOST_LASTING = 64;
-/** Each write is durable when it is answered, which saves a sync behind it. */
+/** O_DSYNC makes each write durable on completion, which saves a separate sync. */
 const NEW = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_DSYNC;
 const DIRECT = constants.O_WRONLY | constants.O_DSYNC | constants.O_DIRECT;
 
 export class WholeBlocks {
   private readonly parts: FileStoreParts;
-  /** Those that got entries since the last round. */
+  /** The directories with new entries since the last sync. */
   private directories = new Set<string>();
-  /** Directories that are durable themselves. Collection takes none away to which more may come. */
+  /** The directories whose own entries are durable. GC never removes one that may still receive objects. */
   private readonly lasting = new Set<string>();
   private readonly rounds = new SharedRounds(() => this.syncDirectories());
 
@@ -31,7 +31,7 @@ export class WholeBlocks {
     const parent = dirname(path);
     const unfinished = unfinishedPath(path);
     try {
-      // Whoever has this name for the unfinished file is alone, so nobody else can take the other one.
+      // The exclusive creation of the temporary file acts as a lock on the final name.
       const fd = await this.make(unfinished);
       try {
         const [isTaken] = await Promise.all([this.isThere(path), this.fill(unfinished, fd, bytes)]);
@@ -74,8 +74,8 @@ export class WholeBlocks {
   }
 
   /**
-   * Past the page cache, where a large upload would push out what guests read, and cost a copy. False where memory or
-   * file system do not allow it.
+   * Writes with O_DIRECT: through the page cache, a large upload would cost a copy and evict the data that guests read.
+   * Returns false if the buffer's alignment or the file system does not allow it.
    */
   private async fillDirectly(path: string, bytes: Uint8Array): Promise<boolean> {
     const { dataFiles: files, isShared } = this.parts;
@@ -93,7 +93,7 @@ export class WholeBlocks {
     }
   }
 
-  /** Opens it, since that is what fails at the least cost. */
+  /** Uses open(2), which is the cheapest call to fail. */
   private async isThere(path: string): Promise<boolean> {
     const { files } = this.parts;
     try {

@@ -1,25 +1,25 @@
 /**
- * Syncs of the whole file system, which make durable what dead owners have left in the page cache. The kernel tells of
- * a write-back that has failed only whoever asks first; the next such sync succeeds, though the data is gone. So the
- * processes that use a store leave word in its directory:
+ * Runs syncfs(2) to make durable the data that dead owners left in the page cache. The kernel reports a write-back
+ * error only to the first caller; the next syncfs succeeds although the data is lost. The processes that use a store
+ * therefore share the outcomes through marker files:
  *
- *     syncs/running.<process>.<number>     there before a sync begins, until it has gone well or is counted as failed
- *     syncs/failed.<count>                 how many have failed, or have ended without an outcome
+ *     syncs/running.<process>.<number>     exists from before a sync starts until it succeeds or is counted as failed
+ *     syncs/failed.<count>                 the number of syncs that failed or ended without an outcome
  *
- * All is in names, since the content of files is what is being lost. Whoever relies on a sync of its own waits for the
- * outcome of those that ran beside it: any of them may have been told in its place.
+ * All state is in file names, because file contents are what is being lost. Before a process relies on its own sync, it
+ * waits for the outcome of all concurrent ones, any of which may have received the error instead.
  */
 import { ArchipelagoError, type Clock, hex16, pause, SharedRounds } from '../../base/index.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
 
-/** Below the store's directory. */
+/** The directory of the markers, below the store directory. */
 export const SYNCS = 'syncs';
-/** How often somebody else's sync is looked at. */
+/** The polling interval for the syncs of other processes. */
 const LOOK_EVERY_MS = 20;
 /**
- * How much longer than our own a sync may take that had the same to write: one whose process is dead goes on without
- * it.
+ * How long to wait, after our own sync, for one that had the same data to write. A sync continues after its process has
+ * died.
  */
 const ORPHAN_WAIT_MS = 5000;
 const LONGEST_WAIT_MS = 60_000;
@@ -32,12 +32,12 @@ export interface WholeSyncsOptions {
   readonly isDead: (owner: OwnerProcess) => boolean;
 }
 
-/** How many have failed so far, of all processes. What was durable when it was read is not concerned by those. */
+/** Returns the number of failed syncs of all processes. They cannot affect data that was durable when it was read. */
 export function failedSyncs({ files, directory }: Pick<WholeSyncsOptions, 'files' | 'directory'>): number {
   try {
     return Math.max(0, ...files.readdirSync(`${directory}/${SYNCS}`).map((name) => countOf(name) ?? 0));
   } catch (error) {
-    // A store of 0.1.0 that was full when it was opened.
+    // The store was created by 0.1.0 and was full when it was opened.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return 0;
     throw error;
   }
@@ -48,7 +48,7 @@ export class WholeSyncs {
   private readonly directory: string;
   private readonly rounds = new SharedRounds(() => this.round());
   private begun = 0;
-  /** Of the last sync here that has failed, for people. */
+  /** The error of this process's last failed sync, for messages. */
   private reason: unknown = null;
 
   constructor(options: WholeSyncsOptions) {
@@ -57,13 +57,13 @@ export class WholeSyncs {
   }
 
   /**
-   * Makes durable all that was written before the call. Rejects when any of it may be lost: it was written when `known`
-   * syncs had failed, or later.
+   * Makes durable everything written before the call. Rejects if any of it may be lost. `known` is the number of syncs
+   * that had failed before the data was written.
    */
   async cover(known: number): Promise<void> {
     await this.rounds.run();
     if (failedSyncs(this.options) <= known) return;
-    const reason = this.reason instanceof Error ? this.reason.message : 'another process was told so';
+    const reason = this.reason instanceof Error ? this.reason.message : 'the error was reported to another process';
     throw new ArchipelagoError('io-error', `writes in the page cache could not be written back: ${reason.trim()}`, {
       cause: this.reason,
     });
@@ -87,7 +87,9 @@ export class WholeSyncs {
     await this.othersEnded();
   }
 
-  /** Those that run now; not those that begin later, since nothing was left to be told to them. */
+  /**
+   * Waits for the syncs that are running now. Later ones do not matter, because no error was left for them to receive.
+   */
   private async othersEnded(): Promise<void> {
     const { clock, files, isDead, process } = this.options;
     const sinceMs = clock.nowMs();
@@ -108,7 +110,7 @@ export class WholeSyncs {
     }
   }
 
-  /** A name more for the same file takes no room, which may be what is missing. */
+  /** Uses a hard link, which needs no space: lack of space may be the cause of the failure. */
   private async countAsFailed(note: string): Promise<void> {
     const { promises } = this.options.files;
     const pathOf = (count: number) => `${this.directory}/${countName(count)}`;
@@ -117,11 +119,11 @@ export class WholeSyncs {
       try {
         await promises.link(note, pathOf(count));
         if (failedSyncs(this.options) <= count) break;
-        // Others have counted further meanwhile, and nobody would see a lower number.
+        // Other processes have raised the count meanwhile, so the lower number would go unnoticed.
         await promises.rm(pathOf(count), { force: true });
       } catch (error) {
         const { code } = error as NodeJS.ErrnoException;
-        // Its process lives, or somebody else has counted it.
+        // The sync has completed after all, or another process has counted it.
         if (code === 'ENOENT') return;
         if (code !== 'EEXIST') throw error;
       }
