@@ -1,6 +1,6 @@
 /**
- * One libp2p stream as a pair of frame queues, from the handshake on until it ends. It ends once, with one error,
- * whatever happens first: the connection closes, the peer breaks the format, or we close it.
+ * One libp2p stream as a pair of frame queues, from the handshake until the stream ends. A channel ends exactly once,
+ * with the first of these errors: the connection closes, the peer violates the protocol, or we close it.
  */
 import type { Connection, Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface';
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
@@ -10,12 +10,12 @@ import { emptyHeader, type FrameHeader, ProtocolError } from './frame.ts';
 import { FrameReader, type OnFrame } from './frame-reader.ts';
 import { Outbox } from './outbox.ts';
 
-/** A hello is JSON of some hundred bytes; nobody gets more memory before it was checked. */
+/** A hello is a few hundred bytes of JSON. A peer gets no more memory until its hello has been checked. */
 const HELLO_METADATA_BYTES = 4096;
 
 export class Channel {
   readonly outbox: Outbox;
-  /** Whether anything was received, or sent, since `takeActivity` was last asked. */
+  /** Whether anything was received or sent since the last `takeReceived` or `takeSent`. */
   private heard = false;
   private said = false;
   private ended = false;
@@ -46,14 +46,14 @@ export class Channel {
     if (stream.status !== 'open' || connection.status !== 'open') queueMicrotask(this.onRemoteEnd);
   }
 
-  /** Who gets frames and the end from now on; the handshake first, then the session. */
+  /** Sets the receiver of frames and of the end of the channel: first the handshake, then the session. */
   listen(onFrame: OnFrame, onEnd: (error: ArchipelagoError) => void, onProgress: () => void): void {
     this.reader.redirect(onFrame);
     this.onEnd = onEnd;
     this.onProgress = onProgress;
   }
 
-  /** Frames of this size are allowed from the next one on. */
+  /** Sets the size limits, starting with the next frame. */
   admit(maxMetadataBytes: number, maxPayloadBytes: number): void {
     this.reader.maxMetadataBytes = maxMetadataBytes;
     this.reader.maxPayloadBytes = maxPayloadBytes;
@@ -78,21 +78,21 @@ export class Channel {
     this.outbox.push(header, metadata, payload);
   }
 
-  /** Nothing waits for the end of the turn. */
+  /** Sends queued frames now instead of at the end of the event loop iteration. */
   flush(): void {
     if (this.outbox.queuedBytes === 0) return;
     this.outbox.flush();
     writeGathered(this.connection);
   }
 
-  /** Whether bytes came in since the last call. */
+  /** Returns true if bytes were received since the last call. */
   takeHeard(): boolean {
     const heard = this.heard;
     this.heard = false;
     return heard;
   }
 
-  /** Whether a frame was queued since the last call. */
+  /** Returns true if a frame was queued since the last call. */
   takeSaid(): boolean {
     const said = this.said;
     this.said = false;
@@ -123,7 +123,7 @@ export class Channel {
       if (data instanceof Uint8Array) this.reader.push(data);
       else for (const piece of data) this.reader.push(piece);
     } catch (error) {
-      // Only the peer's mistakes end the connection; ours stop the process.
+      // Only the peer's protocol errors end the connection. Our own errors stop the process.
       if (!(error instanceof ProtocolError)) throw error;
       this.end(error);
     }

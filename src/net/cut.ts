@@ -1,12 +1,12 @@
-/** Ending a connection at once, in whatever state it is. */
+/** Aborts a connection immediately, in any state. */
 import type { Connection } from '@libp2p/interface';
 
 export function cut(connection: Connection, error: Error): void {
   try {
     connection.abort(error);
   } catch {
-    // libp2p's muxer says good-bye, which throws where the other side has begun to close; it is ended by then, and the
-    // second call goes past it.
+    // libp2p's muxer sends a GoAway frame, which throws if the peer has started to close. The muxer has ended by then,
+    // so the second call skips it.
     connection.abort(error);
   }
 }

@@ -1,20 +1,17 @@
 /**
- * Keeps the links to one peer connected. One of both sides dials, and the other only after some time without a link.
- * One attempt at a time, for libp2p would give two the same connection; and a peer that does not answer for one link is
- * not asked for the next before a pause. Each attempt is at one address and has the whole time, so that one which drops
- * packets costs no more than that; the pause comes when all of them have failed.
+ * Keeps the links to one peer connected. One side dials; the other dials only after a grace period without a link. Only
+ * one attempt runs at a time, because libp2p would give concurrent dials the same connection. If the peer does not
+ * respond for one link, its next link is dialled only after a backoff. Each attempt uses one address and has the full
+ * timeout, so an address that drops packets costs one timeout. The backoff starts when all addresses have failed.
  */
 import { ArchipelagoError, type Clock, type Timer } from '../base/index.ts';
 import type { PeerLink } from './link.ts';
 import type { Timing } from './types.ts';
 
-/**
- * A connection that lived for this long was a good one: the next attempt comes soon. A shorter one counts as one more
- * failure.
- */
+/** A connection that lasted this long resets the backoff. A shorter one counts as another failure. */
 const STABLE_MS = 2000;
 
-/** Connects a link or throws; the signal limits the time. */
+/** Connects a link or throws. The signal enforces the timeout. */
 export type Connect = (link: PeerLink, address: string, signal: AbortSignal) => Promise<void>;
 
 export class Dialer {
@@ -23,11 +20,11 @@ export class Dialer {
   private readonly connect: Connect;
   private readonly clock: Clock;
   private readonly timing: Timing;
-  /** How long the peer is waited for before each attempt; it says itself what keeps it apart. */
+  /** How long to wait for the peer to dial before each attempt. If non-zero, the peer reports connection errors. */
   private readonly patienceMs: number;
-  /** Which address is next: the one that worked last, while it works. */
+  /** The index of the next address. It stays at the last working address until that fails. */
   private turn = 0;
-  /** Addresses that have failed since the last pause. */
+  /** The number of addresses that have failed since the last backoff. */
   private failed = 0;
   private readonly connectedAtMs = new Map<PeerLink, number>();
   private backoffMs = 0;
@@ -52,7 +49,7 @@ export class Dialer {
     this.pauseThenDial(0);
   }
 
-  /** New addresses are tried at once. */
+  /** Replaces the addresses. New ones are tried immediately. */
   setAddresses(addresses: string[]): void {
     if (addresses.join() === this.addresses.join()) return;
     this.addresses = addresses;
@@ -64,7 +61,7 @@ export class Dialer {
     this.pauseThenDial(0);
   }
 
-  /** A link of this peer has lost its connection. */
+  /** Called when a link to this peer has lost its connection. */
   lost(link: PeerLink): void {
     const connectedAtMs = this.connectedAtMs.get(link);
     if (connectedAtMs === undefined || this.clock.nowMs() - connectedAtMs < STABLE_MS) this.growBackoff();
@@ -97,9 +94,9 @@ export class Dialer {
       this.connectedAtMs.set(link, this.clock.nowMs());
       this.failed = 0;
     } catch (error) {
-      // They may be others by now, and those begin anew.
+      // If the addresses have been replaced meanwhile, the new ones start without this failure.
       if (addresses === this.addresses) pauseMs = this.failedAt(error);
-      // The peer's other links wait for this one: what keeps it apart keeps them apart.
+      // The peer's other links wait for this one, so they share its error.
       const state = stateAfter(link, error, attempt.signal.aborted, connectTimeoutMs);
       if (!this.stopped && this.patienceMs === 0) for (const each of this.links) each.setState(state);
     } finally {
@@ -110,7 +107,7 @@ export class Dialer {
     else this.dialNext();
   }
 
-  /** Returns the pause before the next attempt. */
+  /** Records a failed attempt and returns the delay before the next one. */
   private failedAt(error: unknown): number {
     this.turn++;
     this.failed++;
@@ -139,7 +136,7 @@ export class Dialer {
   }
 }
 
-/** The handshake ended with a no. */
+/** One side refused the handshake. */
 export class RefusedError extends Error {
   override readonly name = 'RefusedError';
   readonly error: ArchipelagoError;
@@ -157,7 +154,7 @@ function stateAfter(link: PeerLink, error: unknown, timedOut: boolean, timeoutMs
   if (timedOut) {
     return {
       status: 'connecting',
-      error: new ArchipelagoError('unavailable', `${link.name} did not answer within ${timeoutMs} ms`, {
+      error: new ArchipelagoError('unavailable', `${link.name} did not respond within ${timeoutMs} ms`, {
         cause: error,
       }),
     };

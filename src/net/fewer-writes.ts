@@ -1,24 +1,23 @@
 /**
- * What libp2p writes piece by piece leaves in one system call. Measured without this: four writes per message of Noise,
- * and a window update of yamux, encrypted and written by itself, for every data frame that comes in. All of it reaches
- * into objects of libp2p; where a later version has not what they look for they do nothing, and
- * `test/net/fewer-writes.test.ts` says so.
+ * Coalesces libp2p's small writes into one system call. Without this we measured four writes per Noise message, plus a
+ * separately encrypted and written yamux window update for every received data frame. All of this patches libp2p
+ * internals. If a later version lacks them, the patches do nothing and `test/net/write-coalescing.test.ts` fails.
  */
 import type { Socket } from 'node:net';
 import type { Connection, ConnectionEncrypter, MessageStream, Stream } from '@libp2p/interface';
 
 /**
- * yamux's window. Both ends must start with the same: the first window is never announced. It does not grow, since
- * growth needs the ping of a keep-alive that we turn off. So this number belongs to the wire version.
+ * The yamux window size. Both ends must start with the same value, because the initial window is never announced. The
+ * window does not grow, because growth needs the keep-alive ping, which we disable. This number is therefore part of
+ * the wire version.
  */
 export const WINDOW_BYTES = 2 * 1024 * 1024;
 
-/** What ends the gathering on a socket before the turn does. */
+/** For each socket, the function that uncorks it early. */
 const uncorks = new WeakMap<object, () => void>();
 
 /**
- * Gathers what is sent within one turn on connections that `encrypter` secures, and spares them some work for each
- * message.
+ * Coalesces the writes of one tick on the connections that `encrypter` secures, and removes some per-message overhead.
  */
 export function gatherWrites<Encrypter extends ConnectionEncrypter>(encrypter: Encrypter): Encrypter {
   const secureInbound = encrypter.secureInbound.bind(encrypter);
@@ -34,10 +33,10 @@ function sparing<Secured extends { readonly connection: MessageStream }>(secured
   return secured;
 }
 
-/** The length in front of a message of Noise. */
+/** The length prefix of a Noise message. */
 const LENGTH_BYTES = 2;
 
-/** What libp2p keeps input in. */
+/** libp2p's input buffer type. */
 interface ByteList {
   readonly byteLength: number;
   append(piece: Uint8Array): void;
@@ -47,8 +46,8 @@ interface ByteList {
 }
 
 /**
- * Noise's own way of cutting its input into messages finds the end of each piece by an exception, which costs more than
- * to decrypt it.
+ * Replaces Noise's message decoder, which detects the end of each chunk with an exception. That costs more than
+ * decrypting the chunk.
  */
 function cutWithoutExceptions(secured: MessageStream): void {
   const { decoder } = secured as {
@@ -69,8 +68,7 @@ function cutWithoutExceptions(secured: MessageStream): void {
 }
 
 /**
- * With each message both layers below the stream tell that they are idle, in an event that is made for it. Mostly
- * nobody listens.
+ * For each message, both layers below the stream allocate and dispatch an idle event, which usually has no listener.
  */
 function skipUnheardEvents(layer: MessageStream): void {
   const emitter = layer as unknown as {
@@ -83,7 +81,7 @@ function skipUnheardEvents(layer: MessageStream): void {
     listenerCount.call(layer, type) === 0 ? true : dispatch.call(layer, type, detail);
 }
 
-/** The connection, whose socket is now corked from the first `send` of a turn until its end. */
+/** Patches the connection so that its socket is corked from the first `send` of a tick until the end of that tick. */
 function corking<Raw extends MessageStream>(connection: Raw): Raw {
   const { socket } = connection as { socket?: Partial<Socket> };
   if (typeof socket?.cork !== 'function' || typeof socket.uncork !== 'function') return connection;
@@ -107,15 +105,15 @@ function corking<Raw extends MessageStream>(connection: Raw): Raw {
   return connection;
 }
 
-/** Writes what was gathered on this connection in this turn so far. */
+/** Writes the data that has been corked on this connection so far. */
 export function writeGathered(connection: Connection): void {
   const { maConn } = connection as Connection & { maConn?: { socket?: Socket } };
   if (maConn?.socket !== undefined) uncorks.get(maConn.socket)?.();
 }
 
 /**
- * Makes yamux announce window only when a quarter of it has been used up. The returned function is told of received
- * bytes before yamux decides, that is, from the `message` event.
+ * Makes yamux send a window update only after a quarter of the window has been consumed. The returned function must be
+ * given the received bytes before yamux decides, that is, from the `message` event.
  */
 export function sparseWindowUpdates(stream: Stream): (receivedBytes: number) => void {
   const target = stream as Stream & { sendWindowUpdate?: () => void };

@@ -1,20 +1,20 @@
-/** Cuts the byte stream of one connection into frames. Pure: bytes go in, calls of `onFrame` come out. */
+/** Splits the byte stream of one connection into frames. It does no I/O: bytes go in, calls of `onFrame` come out. */
 import { assert, EMPTY } from '../base/index.ts';
 import { emptyHeader, type FrameHeader, HEADER_BYTES, readHeader } from './frame.ts';
 
-/** `header` is reused for the next frame; the two arrays belong to the callee. */
+/** `header` is reused for the next frame. The callee owns the two arrays. */
 export type OnFrame = (header: FrameHeader, metadata: Uint8Array, payload: Uint8Array) => void;
 
 export class FrameReader {
-  /** Raised when the handshake is done: until then a peer gets no more memory than a hello needs. */
+  /** Raised after the handshake. Until then a peer gets only the memory that a hello needs. */
   maxMetadataBytes: number;
   maxPayloadBytes: number;
   private onFrame: OnFrame;
   private readonly header: FrameHeader = emptyHeader();
   private readonly headerBytes = new Uint8Array(HEADER_BYTES);
-  /** Bytes of the current header, or of the current body once `bodyBytes` is known, that have arrived. */
+  /** The received bytes of the current header, or of the current body once `bodyBytes` is known. */
   private filled = 0;
-  /** Metadata plus payload of the current frame while they are being collected; -1 while its header is. */
+  /** The metadata and payload size of the frame being assembled; -1 while its header is incomplete. */
   private bodyBytes = -1;
   private metadata: Uint8Array = EMPTY;
   private payload: Uint8Array = EMPTY;
@@ -26,12 +26,12 @@ export class FrameReader {
     this.onFrame = onFrame;
   }
 
-  /** Frames from the next one on go to `onFrame`. Safe to call from within a frame. */
+  /** Sends frames to `onFrame`, starting with the next one. Safe to call from a frame callback. */
   redirect(onFrame: OnFrame): void {
     this.onFrame = onFrame;
   }
 
-  /** Delivers nothing any more, not even the rest of the piece that is being read. */
+  /** Stops delivering frames, including those in the rest of the current chunk. */
   stop(): void {
     this.stopped = true;
     this.metadata = EMPTY;
@@ -39,8 +39,8 @@ export class FrameReader {
   }
 
   /**
-   * Takes the next piece of the stream; `piece` is given away. Throws for a malformed or oversize header, after which
-   * the stream is lost.
+   * Consumes the next chunk of the stream and takes ownership of `piece`. Throws for a malformed or oversized header,
+   * after which the stream is unusable.
    */
   push(piece: Uint8Array): void {
     let at = 0;
@@ -65,8 +65,8 @@ export class FrameReader {
   }
 
   /**
-   * Delivers the frame from views if the piece holds all of it; otherwise allocates what it declares and starts to
-   * collect.
+   * Delivers the frame as views if the chunk contains all of it. Otherwise allocates the declared size and starts to
+   * assemble the frame.
    */
   private startBody(piece: Uint8Array, at: number): number {
     assert(this.filled === 0, 'a body starts empty');
@@ -79,8 +79,8 @@ export class FrameReader {
     }
     this.bodyBytes = metadataBytes + payloadBytes;
     this.metadata = metadataBytes === 0 ? EMPTY : new Uint8Array(metadataBytes);
-    // Not zeroed: the frame is delivered only when every byte has been overwritten. Not pooled: the receiver may keep
-    // it for long.
+    // Not zeroed, because the frame is delivered only once every byte has been overwritten. Not pooled, because the
+    // receiver may keep it for a long time.
     this.payload = payloadBytes === 0 ? EMPTY : new Uint8Array(Buffer.allocUnsafeSlow(payloadBytes).buffer);
     return at;
   }
@@ -107,7 +107,7 @@ export class FrameReader {
   }
 }
 
-/** Always a plain Uint8Array: a Buffer's `slice` would share the bytes where everybody expects a copy. */
+/** Returns a plain Uint8Array, because a Buffer's `slice` would share bytes where callers expect a copy. */
 function viewOf(piece: Uint8Array, at: number, length: number): Uint8Array {
   return length === 0 ? EMPTY : new Uint8Array(piece.buffer, piece.byteOffset + at, length);
 }

@@ -1,17 +1,17 @@
 /**
- * The frame, the same for every message, request and reply. All integers are big-endian.
+ * The frame format of all messages, requests and replies. All integers are big-endian.
  *
  *     0  u32  bytes that follow this field: 16 + metadata + payload
- *     4  u32  request id; zero where nothing is answered
+ *     4  u32  request id; zero if no reply is expected
  *     8  u16  type of a message or request, status of a reply
  *    10  u8   kind
  *    11  u8   zero
  *    12  u32  metadata length
- *    16  u32  payload bytes that the reply to this request may have
+ *    16  u32  maximum payload bytes of the reply to this request
  *    20       metadata, then the raw payload
  *
- * Wire version 1: this. The three kinds of the handshake keep this layout in all versions, so that any two versions can
- * tell each other so.
+ * This is wire version 1. The three handshake kinds keep this layout in all versions, so that any two versions can
+ * report a mismatch.
  */
 import { ArchipelagoError, assert } from '../base/index.ts';
 
@@ -22,16 +22,16 @@ const LENGTH_FIELD_BYTES = 4;
 export const KIND_MESSAGE = 0;
 export const KIND_REQUEST = 1;
 export const KIND_REPLY = 2;
-/** A request failed; metadata is the error's JSON body. */
+/** A failed request. The metadata is the error's JSON body. */
 export const KIND_FAILURE = 3;
-/** Says only that the sender lives. */
+/** Carries no data; it only shows that the sender is alive. */
 export const KIND_KEEP_ALIVE = 4;
 export const KIND_HELLO = 16;
 export const KIND_READY = 17;
 export const KIND_REFUSED = 18;
 
 /**
- * The peer broke the format or exceeded what it was allowed: its connection ends. Users of `src/net` never throw it.
+ * The peer violated the format or exceeded a limit, which ends its connection. Users of `src/net` must not throw it.
  */
 export class ProtocolError extends ArchipelagoError {
   constructor(message: string) {
@@ -39,7 +39,7 @@ export class ProtocolError extends ArchipelagoError {
   }
 }
 
-/** Read into one object per connection that is reused for each frame: no allocation per header. */
+/** Each connection reuses one header object for all frames, so parsing a header allocates nothing. */
 export interface FrameHeader {
   kind: number;
   requestId: number;
@@ -67,8 +67,8 @@ export function writeHeader(target: Uint8Array, at: number, header: FrameHeader)
 }
 
 /**
- * Reads a header. Throws a ProtocolError for lengths beyond the bounds or that contradict each other, before anything
- * is allocated.
+ * Reads a header. Throws a ProtocolError for lengths that exceed the limits or are inconsistent, before anything is
+ * allocated.
  */
 export function readHeader(
   source: Uint8Array,

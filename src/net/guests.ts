@@ -1,12 +1,12 @@
 /**
- * One question and its answer between hosts of which one may be in nobody's list: how a node joins, and how one that
- * was removed learns it. libp2p has authenticated both sides by their PeerIds and encrypts what they say; the question
- * is all that a stranger can do here.
+ * A one-shot request between two hosts, one of which may be a non-member peer. A node uses it to join, and a removed
+ * node to find out that it was removed. libp2p authenticates both PeerIds and encrypts the traffic. This request is the
+ * only thing that a non-member peer can do.
  *
- *     guest → host   REQUEST   the question as metadata, at most 4096 bytes
- *     host → guest   REPLY     the answer as metadata, or FAILURE with an error
+ *     client → server   REQUEST   the request as metadata, at most 4096 bytes
+ *     server → client   REPLY     the response as metadata, or FAILURE with an error
  *
- * A stranger is let in only while the service admits it, few of them at a time, and each for a short while.
+ * A non-member peer is accepted only while the service admits it. Their number and their connection time are limited.
  */
 import type { Connection } from '@libp2p/interface';
 import { ArchipelagoError, type Clock, type Log } from '../base/index.ts';
@@ -17,19 +17,19 @@ import { decodeError, encodeError } from './handshake.ts';
 import type { Identity } from './identity.ts';
 import type { Node, Opened } from './libp2p-node.ts';
 
-/** The last part of the protocol's name, where links have their class of traffic. */
+/** The last component of the protocol name, where links have their traffic class. */
 export const ASK = 'ask';
-/** A stranger may hold up to eight streams, each with some memory. */
+/** Each non-member peer can open up to eight streams, and each stream uses some memory. */
 const MAX_STRANGERS = 4;
-/** From the connection to the end of the answer. */
+/** The time limit from connecting to the end of the response. */
 const STRANGER_TIMEOUT_MS = 20_000;
 const MAX_ANSWER_BYTES = 256 * 1024;
 const MAX_ERROR_BYTES = 4096;
 
 export interface GuestService {
-  /** Whether a PeerId that is not in the list may ask something now. Those in the list always may. */
+  /** Returns true if a PeerId that is not in the peer list may send a request now. Members always may. */
   admits(peerId: string): boolean;
-  /** Takes a question of `peerId`, which is authenticated. Rejects with what the guest is told. */
+  /** Handles a request from the authenticated `peerId`. A rejection is sent to the peer as the error. */
   answer(peerId: string, question: Uint8Array): Promise<Uint8Array>;
 }
 
@@ -48,7 +48,7 @@ export interface GuestsOptions {
   readonly log: Log;
 }
 
-/** The host's side. */
+/** The server side. */
 export class Guests {
   private readonly options: GuestsOptions;
   private readonly strangers = new Set<Connection>();
@@ -61,18 +61,20 @@ export class Guests {
     return this.options.service.admits(peerId);
   }
 
-  /** Every inbound connection is told here; one of a stranger counts, and ends in time whatever it does. */
+  /** Must be called for every inbound connection. A non-member's connection is counted, and closed at its deadline. */
   opened(connection: Connection): void {
     const { clock, log, isMember } = this.options;
     const peerId = connection.remotePeer.toString();
     if (isMember(peerId)) return;
     if (this.strangers.size >= MAX_STRANGERS) {
-      log.warn({ peerId }, 'refused a stranger: too many at a time');
-      cut(connection, new Error('too many strangers'));
+      log.warn({ peerId }, 'refused a non-member peer: too many are connected');
+      cut(connection, new Error('too many non-member peers'));
       return;
     }
     this.strangers.add(connection);
-    const timer = clock.setTimer(STRANGER_TIMEOUT_MS, () => cut(connection, new Error('a stranger stayed too long')));
+    const timer = clock.setTimer(STRANGER_TIMEOUT_MS, () =>
+      cut(connection, new Error('a non-member peer exceeded its time limit')),
+    );
     connection.addEventListener('close', () => {
       timer.cancel();
       this.strangers.delete(connection);
@@ -82,7 +84,7 @@ export class Guests {
   accept({ stream, connection }: Opened): void {
     const peerId = connection.remotePeer.toString();
     if (!this.options.isMember(peerId) && !this.admits(peerId)) {
-      cut(connection, new Error('the peer may not ask'));
+      cut(connection, new Error('the peer is not admitted'));
       return;
     }
     const channel = new Channel(stream, connection);
@@ -90,7 +92,7 @@ export class Guests {
     let ended = false;
     channel.listen(
       ({ kind }, question) => {
-        if (asked || kind !== KIND_REQUEST) throw new ProtocolError('a guest asks one question');
+        if (asked || kind !== KIND_REQUEST) throw new ProtocolError('only one request is allowed per connection');
         asked = true;
         this.options.service.answer(peerId, question).then(
           (answer) => {
@@ -102,7 +104,7 @@ export class Guests {
                 KIND_FAILURE,
                 1,
                 0,
-                encodeError(ArchipelagoError.from(error, 'answering a guest'), MAX_ERROR_BYTES),
+                encodeError(ArchipelagoError.from(error, 'handling a one-shot request'), MAX_ERROR_BYTES),
               );
           },
         );
@@ -115,7 +117,7 @@ export class Guests {
   }
 }
 
-/** The guest's side, for a process that has no host. It listens nowhere. */
+/** The client side, for a process that has no host. It does not listen on any address. */
 export async function askAsGuest(identity: Identity, purpose: string, asked: Asked, clock: Clock): Promise<Uint8Array> {
   const { startNode } = await import('./libp2p-node.ts');
   const nobody = { isAllowed: () => false, denied: () => {}, opened: () => {}, protocols: [], accept: () => {} };
@@ -128,15 +130,16 @@ export async function askAsGuest(identity: Identity, purpose: string, asked: Ask
 }
 
 /**
- * Rejects with the host's refusal, `forbidden` when it lets no stranger in, `unavailable` when it cannot be reached or
- * is another one than it should be, or `timeout`: then it may have been asked.
+ * Sends a one-shot request. Rejects with the server's error, with `forbidden` if the server admits no non-member peer,
+ * with `unavailable` if it is unreachable or has another PeerId, or with `timeout`, in which case the request may have
+ * been delivered.
  */
 export async function ask(node: Node, purpose: string, asked: Asked, clock: Clock): Promise<Uint8Array> {
   const { peerId, addresses, question, timeoutMs } = asked;
   const attempt = new AbortController();
   const where = `${peerId} at ${addresses.join(', ')}`;
   const timer = clock.setTimer(timeoutMs, () =>
-    attempt.abort(new ArchipelagoError('timeout', `no answer from ${where} within ${timeoutMs} ms`)),
+    attempt.abort(new ArchipelagoError('timeout', `no response from ${where} within ${timeoutMs} ms`)),
   );
   try {
     const connection = await node.dial(peerId, [...addresses], attempt.signal).catch((error: unknown) => {
@@ -148,9 +151,13 @@ export async function ask(node: Node, purpose: string, asked: Asked, clock: Cloc
       .catch((error: unknown) => {
         cut(connection, error as Error);
         if (attempt.signal.aborted) throw attempt.signal.reason;
-        throw new ArchipelagoError('forbidden', `${where} lets no stranger in: ${(error as Error).message}`, {
-          cause: error,
-        });
+        throw new ArchipelagoError(
+          'forbidden',
+          `${where} does not admit non-member peers: ${(error as Error).message}`,
+          {
+            cause: error,
+          },
+        );
       });
     return await exchange(new Channel(stream, connection), question, attempt.signal);
   } finally {
@@ -159,7 +166,7 @@ export async function ask(node: Node, purpose: string, asked: Asked, clock: Cloc
 }
 
 function exchange(channel: Channel, question: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-  const done = new ArchipelagoError('unavailable', 'the question was answered');
+  const done = new ArchipelagoError('unavailable', 'the request has completed');
   return new Promise((resolve, reject) => {
     signal.addEventListener('abort', () => channel.end(signal.reason as ArchipelagoError));
     channel.admit(MAX_ANSWER_BYTES, 0);
@@ -167,10 +174,10 @@ function exchange(channel: Channel, question: Uint8Array, signal: AbortSignal): 
       ({ kind }, metadata) => {
         if (kind === KIND_REPLY) resolve(metadata);
         else if (kind === KIND_FAILURE) reject(decodeError(metadata));
-        else throw new ProtocolError(`a frame of kind ${kind} is no answer`);
+        else throw new ProtocolError(`a frame of kind ${kind} is not a response`);
         channel.end(done);
       },
-      // Also after an answer, and then nobody hears it.
+      // Also called after a response, when the promise is already settled.
       (error) => reject(error),
       () => {},
     );

@@ -1,12 +1,13 @@
 /**
- * Decides what 'connected' means. libp2p has authenticated the peer; here both sides compare cluster and wire version:
+ * The handshake that defines 'connected'. libp2p has authenticated the peer; here both sides compare the cluster id and
+ * the wire version:
  *
  *     dialer → listener   HELLO   {"cluster": …, "versions": [oldest, newest], "limits": {…}, "told": {…}}
  *     listener → dialer   HELLO   the same, or REFUSED {"code": …, "message": …, "hint": …}
  *     dialer → listener   READY   or REFUSED
  *
- * The dialer is connected when it has sent READY, the listener when it has read it. A dialer that the allow-list denies
- * gets no answer at all: its dial resolves and the connection then closes, which ends its handshake.
+ * The dialer is connected when it has sent READY, and the listener when it has read it. A dialer that is not on the
+ * allow-list gets no response: its dial resolves and the connection then closes, which ends its handshake.
  */
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
 import type { Channel } from './channel.ts';
@@ -15,7 +16,7 @@ import type { HostAgreement, Limits, WireVersions } from './types.ts';
 
 export const OUR_WIRE_VERSIONS: WireVersions = { oldest: 1, newest: WIRE_VERSION };
 
-/** What a peer takes from us. */
+/** The limits that a peer announces for the traffic that it accepts. */
 export type PeerLimits = Omit<Limits, 'maxQueuedBytes'>;
 
 const PEER_LIMITS = ['maxPayloadBytes', 'maxMetadataBytes', 'maxOutstandingRequests', 'maxOutstandingBytes'] as const;
@@ -28,7 +29,7 @@ export interface Hello {
   told: unknown;
 }
 
-/** What this end says, and asks of the other. */
+/** This end's hello, and its check of the peer's. */
 export interface OurHello extends Hello {
   readonly check: HostAgreement['check'];
 }
@@ -38,11 +39,11 @@ export interface Agreement {
   peerLimits: PeerLimits;
 }
 
-/** Who said no: `us`, and the peer must still read it; `them`; `nobody`: the connection broke. */
+/** The side that refused: `us` (the peer has yet to read the refusal), `them`, or `neither` if the connection broke. */
 export type RefusedBy = 'us' | 'them' | 'nobody';
 
 /**
- * Exactly one of these is called, once. Synchronously, because frames of the session may follow in the same piece of
+ * Exactly one of these is called, once. The call is synchronous, because session frames may follow in the same chunk of
  * the stream.
  */
 export interface HandshakeEnd {
@@ -50,7 +51,7 @@ export interface HandshakeEnd {
   failed(error: ArchipelagoError, refusedBy: RefusedBy): void;
 }
 
-/** The dialer's side. The caller limits the time by ending the channel. */
+/** Runs the dialer's side. The caller enforces the timeout by ending the channel. */
 export function shakeAsDialer(channel: Channel, ours: OurHello, end: HandshakeEnd): void {
   exchange(channel, end, (kind, metadata) => {
     const agreement = agree(ours, decodeHello(expect(KIND_HELLO, kind, metadata)));
@@ -60,7 +61,7 @@ export function shakeAsDialer(channel: Channel, ours: OurHello, end: HandshakeEn
   channel.send(KIND_HELLO, 0, 0, encodeJson(helloBody(ours)));
 }
 
-/** The listener's side. */
+/** Runs the listener's side. */
 export function shakeAsListener(channel: Channel, ours: OurHello, end: HandshakeEnd): void {
   let agreement: Agreement | null = null;
   exchange(channel, end, (kind, metadata) => {
@@ -74,7 +75,7 @@ export function shakeAsListener(channel: Channel, ours: OurHello, end: Handshake
   });
 }
 
-/** Tells the peer why; it is the peer that then closes. */
+/** Sends the reason for a refusal. The peer then closes the connection. */
 function refuse(channel: Channel, error: ArchipelagoError): void {
   channel.send(KIND_REFUSED, 0, 0, encodeJson(error.toBody()));
 }
@@ -111,7 +112,7 @@ function exchange(
   );
 }
 
-/** The metadata of a frame of the wanted kind; a refusal throws what it says. */
+/** Returns the metadata of a frame of the expected kind. Throws the peer's error for a refusal. */
 function expect(wanted: number, kind: number, metadata: Uint8Array): Uint8Array {
   if (kind === KIND_REFUSED) throw decodeError(metadata);
   if (kind !== wanted) throw new ProtocolError(`handshake frame of kind ${kind} instead of ${wanted}`);
@@ -122,7 +123,7 @@ function agree(ours: OurHello, theirs: Hello): Agreement {
   if (theirs.cluster !== ours.cluster) {
     throw new ArchipelagoError(
       'forbidden',
-      `peer of cluster '${theirs.cluster}' at a node of cluster '${ours.cluster}'`,
+      `a peer of cluster '${theirs.cluster}' connected to a node of cluster '${ours.cluster}'`,
       {
         hint: 'check the addresses and the cluster id in the configuration',
       },
@@ -132,7 +133,8 @@ function agree(ours: OurHello, theirs: Hello): Agreement {
   if (version < ours.versions.oldest || version < theirs.versions.oldest) {
     throw new ArchipelagoError(
       'unsupported-version',
-      `wire versions ${theirs.versions.oldest} to ${theirs.versions.newest} meet ${ours.versions.oldest} to ${ours.versions.newest}`,
+      `wire versions ${theirs.versions.oldest} to ${theirs.versions.newest} are incompatible with ` +
+        `${ours.versions.oldest} to ${ours.versions.newest}`,
       { hint: 'upgrade the older node' },
     );
   }
@@ -180,11 +182,11 @@ function counter(value: unknown): number {
   return value;
 }
 
-/** An error as the metadata of a refusal or a failure. */
+/** Encodes an error as the metadata of a REFUSED or FAILURE frame. */
 export function encodeError(error: ArchipelagoError, maxBytes: number): Uint8Array {
   const body = error.toBody();
   const encoded = encodeJson(body);
-  // Cut to an eighth, since a character may take six bytes as JSON.
+  // Truncate to an eighth of the limit, because a character may take six bytes in JSON.
   return encoded.byteLength <= maxBytes
     ? encoded
     : encodeJson({ ...body, message: body.message.slice(0, maxBytes >> 3), hint: null });
@@ -208,7 +210,7 @@ function decodeJson(metadata: Uint8Array): object {
     const body: unknown = JSON.parse(Buffer.from(metadata.buffer, metadata.byteOffset, metadata.byteLength).toString());
     if (typeof body === 'object' && body !== null) return body;
   } catch {
-    // The next line says it.
+    // Reported below.
   }
   throw malformed();
 }

@@ -1,5 +1,5 @@
 /**
- * The network of one process: who may connect, one link per peer and class of traffic, and the clock that watches them.
+ * The network endpoint of one process: the allow-list, one link per peer and traffic class, and the keep-alive timer.
  */
 import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../base/index.ts';
 import { Channel } from './channel.ts';
@@ -24,7 +24,7 @@ import {
   type Traffic,
 } from './types.ts';
 
-/** A refused peer has this long to read why. */
+/** The time that a refused peer has to read the reason. */
 const REFUSAL_LINGER_MS = 1000;
 
 interface KnownPeer {
@@ -45,9 +45,9 @@ export class NetHost implements LinkContext {
   private readonly purpose: string;
   private readonly guests: Guests | null;
   private readonly handlers = new Map<Traffic, Handler>();
-  /** Peers of the list, former ones, and those that somebody asked a link for: a link lives as long as the host. */
+  /** Current and former peers, and any for which a link was requested. A link lives as long as the host. */
   private readonly known = new Map<string, KnownPeer>();
-  /** Channels whose handshake runs, or whose refusal is on its way. */
+  /** Channels with a handshake in progress, or with a refusal that is still being delivered. */
   private readonly handshakes = new Set<Channel>();
   private node: Node | null = null;
   private timer: Timer | null = null;
@@ -82,7 +82,7 @@ export class NetHost implements LinkContext {
     };
   }
 
-  /** Listens. Nobody may connect before `setPeers`, so handlers are set in between. */
+  /** Starts listening. No peer can connect before `setPeers`, so handlers should be set in between. */
   static async start(options: NetOptions): Promise<NetHost> {
     const host = new NetHost(options);
     const { startNode } = await import('./libp2p-node.ts');
@@ -105,15 +105,15 @@ export class NetHost implements LinkContext {
     return host;
   }
 
-  /** Multiaddrs that peers can dial, with the ports that were really taken. */
+  /** The multiaddrs that peers can dial, with the ports that were actually bound. */
   get addresses(): string[] {
     assert(this.node !== null, 'a host has been started');
     return this.node.addresses;
   }
 
   /**
-   * Replaces the peers that are allowed. The one of both with the lower PeerId dials, and the other where that one does
-   * not come: a host that has moved is not found where it was. Our own entry is ignored.
+   * Replaces the allow-list; our own entry is ignored. The side with the lower PeerId dials. The other side dials if no
+   * connection arrives, because a host that has moved cannot be reached at its old address.
    */
   setPeers(peers: Peer[]): void {
     if (this.stopping !== null) return;
@@ -130,27 +130,26 @@ export class NetHost implements LinkContext {
     }
   }
 
-  /** The link to a peer. The same object for the same arguments, whether the peer is in the list or not. */
+  /** Returns the link to a peer. The same arguments give the same object, whether or not the peer is in the list. */
   link(peerId: string, traffic: Traffic): Link {
     return this.know(peerId).links[traffic];
   }
 
   /**
-   * Who takes what peers send on a class of traffic. Requests that come before this are refused with `unavailable`,
-   * messages dropped.
+   * Sets the handler for a traffic class. Until then, requests are refused with `unavailable` and messages are dropped.
    */
   handle(traffic: Traffic, handler: Handler): void {
     assert(!this.handlers.has(traffic), `one handler for ${traffic} traffic`);
     this.handlers.set(traffic, handler);
   }
 
-  /** Asks a peer, in the list or not, one question; see `guests.ts` for how this fails. */
+  /** Sends a one-shot request to a peer, which need not be in the list. See `non-members.ts` for the errors. */
   ask(asked: Asked): Promise<Uint8Array> {
-    assert(this.node !== null, 'a host that asks has been started');
+    assert(this.node !== null, 'a host that sends a request has been started');
     return ask(this.node, this.purpose, asked, this.clock);
   }
 
-  /** Closes everything; outstanding requests fail. Links stay usable objects that are never connected again. */
+  /** Closes all connections and fails outstanding requests. Link objects stay valid but never reconnect. */
   stop(): Promise<void> {
     this.stopping ??= this.close();
     return this.stopping;
@@ -166,7 +165,7 @@ export class NetHost implements LinkContext {
 
   private async close(): Promise<void> {
     this.timer?.cancel();
-    const error = new ArchipelagoError('unavailable', 'this node stops');
+    const error = new ArchipelagoError('unavailable', 'this node is stopping');
     for (const known of this.known.values()) this.disconnect(known, error);
     for (const channel of [...this.handshakes]) channel.end(error);
     await this.node?.stop();
@@ -214,20 +213,20 @@ export class NetHost implements LinkContext {
     );
   }
 
-  /** Of two connections that were opened at the same time both sides keep the same: that of the lower PeerId. */
+  /** If both sides dial simultaneously, both keep the connection that the lower PeerId opened. */
   private attach(link: PeerLink, channel: Channel, agreement: Agreement, dialledBy: string): void {
     const other = dialledBy === this.peerId ? link.peerId : this.peerId;
     if (link.connected && dialledBy > other)
-      channel.end(new ArchipelagoError('unavailable', 'there is a connection already'));
+      channel.end(new ArchipelagoError('unavailable', 'the link is already connected'));
     else link.attach(channel, agreement);
   }
 
-  /** Opens a connection for a link and shakes hands on it. */
+  /** Opens a connection for a link and runs the handshake. */
   private async connect(link: PeerLink, address: string, signal: AbortSignal): Promise<void> {
     assert(this.node !== null, 'a host that dials has been started');
     const opened = await this.node.open(link.peerId, address, this.protocolPrefix + link.traffic, signal);
     const channel = this.track(opened);
-    const onAbort = () => channel.end(new ArchipelagoError('unavailable', `no handshake with ${link.name} in time`));
+    const onAbort = () => channel.end(new ArchipelagoError('unavailable', `the handshake with ${link.name} timed out`));
     signal.addEventListener('abort', onAbort);
     try {
       await new Promise<void>((resolve, reject) => {
@@ -250,7 +249,7 @@ export class NetHost implements LinkContext {
     }
   }
 
-  /** A peer has opened a stream. Its PeerId is authenticated and was allowed when the connection came. */
+  /** Accepts a peer's stream. Its PeerId is authenticated, and was allowed when the connection was opened. */
   private accept(traffic: Traffic, opened: Opened): void {
     const peerId = opened.connection.remotePeer.toString();
     if (!this.isAllowed(peerId)) {
@@ -260,7 +259,7 @@ export class NetHost implements LinkContext {
     const link = this.know(peerId).links[traffic];
     const channel = this.track(opened);
     const timer = this.clock.setTimer(this.timing.connectTimeoutMs, () => {
-      channel.end(new ArchipelagoError('unavailable', `no handshake from ${link.name} in time`));
+      channel.end(new ArchipelagoError('unavailable', `the handshake from ${link.name} timed out`));
     });
     const over = () => {
       timer.cancel();
@@ -289,7 +288,7 @@ export class NetHost implements LinkContext {
     this.handshakes.delete(channel);
   }
 
-  /** Leaves a refused peer the time to read why; it then closes by itself. */
+  /** Gives a refused peer time to read the reason. The peer then closes the connection. */
   private linger(channel: Channel, error: ArchipelagoError): void {
     const end = () => {
       timer.cancel();
@@ -305,12 +304,12 @@ export class NetHost implements LinkContext {
     );
   }
 
-  /** One timer for all links, so that an idle host wakes as seldom as it can. */
+  /** One timer serves all links, to minimize the wake-ups of an idle host. */
   private scheduleTick(): void {
     const intervalMs = this.timing.keepAliveMs / 2;
     const startedMs = this.clock.nowMs();
     this.timer = this.clock.setTimer(intervalMs, () => {
-      // A pause of ours is not the peer's silence: what it sent meanwhile may still wait in the socket.
+      // Do not count our own pause against the peer: the data that it sent meanwhile may still be in the socket.
       const elapsedMs = Math.min(this.clock.nowMs() - startedMs, intervalMs * 1.2);
       for (const { links } of this.known.values()) {
         for (const traffic of this.traffic) links[traffic].tick(elapsedMs);
@@ -326,7 +325,7 @@ function closedEarly(link: PeerLink, error: ArchipelagoError): ArchipelagoError 
     `${link.name} closed the connection before the handshake: ${error.message}`,
     {
       cause: error,
-      hint: 'if this goes on, that node does not have the PeerId of this one in its list',
+      hint: "if this persists, that node does not have this node's PeerId in its peer list",
     },
   );
 }

@@ -1,6 +1,6 @@
 /**
- * Who a node is: an Ed25519 key in a file of its own. The PeerId follows from it, and libp2p proves it on every
- * connection.
+ * A node's identity: an Ed25519 key in its own file. The PeerId is derived from the key, and libp2p authenticates it on
+ * every connection.
  */
 import { chmod, link, mkdir, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
@@ -13,14 +13,14 @@ export interface Identity {
 }
 
 /**
- * Reads the key at `path`, or makes one there with mode 0600. Processes that start at the same time get the same one:
- * the file appears complete or not at all, and the first wins.
+ * Reads the key at `path`, or creates one with mode 0600. Processes that start concurrently get the same key: the file
+ * appears atomically, and the first creator wins.
  */
 export async function loadOrCreateIdentity(path: string): Promise<Identity> {
   return (await load(path)) ?? (await create(path)) ?? (await loadExisting(path));
 }
 
-/** An identity that is kept nowhere, for tests. */
+/** Creates an identity that is not stored, for tests. */
 export async function ephemeralIdentity(): Promise<Identity> {
   const { generateKeyPair } = await import('@libp2p/crypto/keys');
   return identify(await generateKeyPair('Ed25519'));
@@ -51,7 +51,7 @@ async function load(path: string): Promise<Identity | null> {
 function notAKey(path: string, cause: unknown): ArchipelagoError {
   return new ArchipelagoError('corrupt', `${path} is not a private key`, {
     cause,
-    hint: 'restore it, or remove the node and add it anew',
+    hint: 'restore it, or remove the node and add it again',
   });
 }
 
@@ -61,7 +61,7 @@ async function loadExisting(path: string): Promise<Identity> {
   return identity;
 }
 
-/** Null when another process was faster. */
+/** Returns null if another process created the key first. */
 async function create(path: string): Promise<Identity | null> {
   const { generateKeyPair, privateKeyToProtobuf } = await import('@libp2p/crypto/keys');
   const privateKey = await generateKeyPair('Ed25519');
@@ -85,7 +85,7 @@ async function writeDurably(path: string, bytes: Uint8Array): Promise<void> {
   const file = await open(path, 'wx', 0o600);
   try {
     await file.writeFile(bytes);
-    // The umask may have taken bits away from 0600.
+    // The umask may have cleared bits of 0600.
     await chmod(path, 0o600);
     await file.sync();
   } finally {

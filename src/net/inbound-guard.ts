@@ -1,15 +1,15 @@
 /**
- * Closes inbound connections that do not begin as libp2p's with Noise do. libp2p 3 reads a length in front of its first
- * words byte by byte and without an end: a hundred kilobytes of 0xff from anybody who reaches the port would stop the
- * event loop for seconds, and with it every lease. After these bytes Noise reads lengths of two bytes, and behind Noise
- * only peers of the list are heard.
+ * Closes inbound connections that do not start with libp2p's Noise negotiation. libp2p 3 parses the length prefix of
+ * its first messages byte by byte, without a limit. A hundred kilobytes of 0xff from any host that can reach the port
+ * would stall the event loop, and with it every lease, for seconds. After these bytes Noise reads two-byte lengths, and
+ * beyond Noise only allowed peers are read.
  */
 import type { Socket } from 'node:net';
 import type { MultiaddrConnection } from '@libp2p/interface';
 
 const EXPECTED = Buffer.from('\x13/multistream/1.0.0\n\x07/noise\n');
 
-/** Called before libp2p reads. Aborting makes libp2p ignore the piece that it is about to be given. */
+/** Must be called before libp2p reads. Aborting makes libp2p ignore the chunk that it is about to receive. */
 export function guardFirstBytes(connection: MultiaddrConnection): void {
   const { socket } = connection as { socket?: Partial<Socket> };
   if (typeof socket?.prependListener !== 'function') return;

@@ -1,7 +1,7 @@
 /**
- * The only file that loads libp2p, and it is imported when a host starts: commands that talk to no peer need not wait
- * half a second for it. TCP, Noise and yamux; no identify, no discovery, no auto-dial, and no connection monitor, whose
- * ping opens a stream of 2 ms each time (sessions send a small frame instead).
+ * The only module that loads libp2p. It is imported when a host starts, so commands that contact no peer save half a
+ * second. It uses TCP, Noise and yamux, without identify, discovery or auto-dial. The connection monitor is off,
+ * because each of its pings opens a stream, which costs 2 ms; sessions send a small keep-alive frame instead.
  */
 import { noise } from '@chainsafe/libp2p-noise';
 import { yamux } from '@chainsafe/libp2p-yamux';
@@ -16,19 +16,19 @@ import type { Identity } from './identity.ts';
 import { guardFirstBytes } from './inbound-guard.ts';
 import { noiseCrypto } from './noise-crypto.ts';
 
-/** Nothing pauses a stream of ours, so this is only a guard. It must exceed the window. */
+/** Our streams are never paused, so this is only a safety limit. It must exceed the window. */
 const MAX_READ_BUFFER_BYTES = 4 * 1024 * 1024;
-/** A stream that the outbox would overfill is reset; the outbox never hands over more than it takes at once. */
+/** A stream that exceeds this is reset. The outbox never passes it more than it accepts at once. */
 const MAX_WRITE_BUFFER_BYTES = 4 * 1024 * 1024;
-/** Bytes in a socket's own queue before it asks us to wait. */
+/** The high-water mark at which a socket signals backpressure. */
 const SOCKET_BUFFER_BYTES = 512 * 1024;
-/** A stranger that says nothing is dropped after this. */
+/** An inbound connection that sends nothing is dropped after this time. */
 const INBOUND_UPGRADE_TIMEOUT_MS = 3000;
-/** All nodes of an embedded cluster come from one address, and all reconnect at once. */
+/** All nodes of an embedded cluster connect from one address, and all reconnect at once. */
 const INBOUND_CONNECTIONS_PER_SECOND = 200;
 const MAX_PENDING_INBOUND = 100;
 const MAX_CONNECTIONS = 1000;
-/** A connection without a stream of ours is closed after this. */
+/** A connection without one of our streams is closed after this time. */
 const IDLE_CONNECTION_MS = 10_000;
 
 export interface Opened {
@@ -41,9 +41,9 @@ export interface NodeOptions {
   listen: string[];
   clock: Clock;
   isAllowed(peerId: string): boolean;
-  /** An authenticated stranger was turned away. */
+  /** Called when an authenticated non-member peer is refused. */
   denied(peerId: string): void;
-  /** Each inbound connection, once it is authenticated and let in. */
+  /** Called for each inbound connection once it is authenticated and admitted. */
   opened(connection: Connection): void;
   /** Inbound streams of these protocols go to `accept`. */
   protocols: string[];
@@ -54,7 +54,7 @@ export interface Node {
   readonly addresses: string[];
   /** Opens a new connection to the peer. */
   dial(peerId: string, addresses: string[], signal: AbortSignal): Promise<Connection>;
-  /** Opens a new connection to the peer, never an existing one, and a stream of the protocol on it. */
+  /** Opens a new connection to the peer, never reusing an existing one, and a stream of the protocol on it. */
   open(peerId: string, address: string, protocol: string, signal: AbortSignal): Promise<Opened>;
   /** Closes all connections to a peer. */
   drop(peerId: string): void;
@@ -96,7 +96,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
         guardFirstBytes(connection);
         return false;
       },
-      // The first hook that knows who the peer is, and that it is who it says.
+      // The first hook at which the peer's identity is known and authenticated.
       denyInboundEncryptedConnection: (peer) => {
         const allowed = options.isAllowed(peer.toString());
         if (!allowed) options.denied(peer.toString());
@@ -121,7 +121,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
   return wrap(libp2p, options.clock);
 }
 
-/** A multiaddr that TCP can use; `invalid-argument` for anything else. */
+/** Parses a multiaddr for TCP. Throws `invalid-argument` if it is malformed. */
 function parseAddress(address: string): Multiaddr {
   try {
     return multiaddr(address.split('/p2p/')[0]!);
@@ -144,19 +144,19 @@ function notAnAddress(address: string, cause: unknown): ArchipelagoError {
 }
 
 function wrap(libp2p: Awaited<ReturnType<typeof createLibp2p>>, clock: Clock): Node {
-  /** By peer: the dial that is under way. Each is bounded in time by its signal, and so is the wait for it. */
+  /** The dial in flight to each peer. Its signal bounds its duration, and thereby the wait for it. */
   const dials = new Map<string, Promise<unknown>>();
   /**
-   * libp2p joins a dial to a peer that it is already dialling, whatever `force` says, and gives both the same
-   * connection: who is done first would close it under the other. A link's dial and a question can come at the same
-   * time, so they take turns.
+   * Serializes dials per peer. libp2p merges a dial into one that is in flight to the same peer, even with `force`, and
+   * returns the same connection to both; the first user to finish would close it for the other. A link's dial and a
+   * one-shot request can coincide.
    */
   const dial = async (peerId: string, addresses: string[], signal: AbortSignal): Promise<Connection> => {
     for (let before = dials.get(peerId); before !== undefined; before = dials.get(peerId)) await before;
     signal.throwIfAborted();
     const targets = addresses.map((address) => parseAddress(address).encapsulate(`/p2p/${peerId}`));
     const dialled = libp2p.dial(targets, { force: true, signal });
-    // However it ended. A turn later, since libp2p forgets a dial only after it has told its end.
+    // Wait one more event loop iteration after any outcome, because libp2p dequeues a dial only after it has settled.
     const over = dialled.catch(() => undefined).then(() => pause(clock, 0));
     dials.set(
       peerId,
@@ -172,9 +172,9 @@ function wrap(libp2p: Awaited<ReturnType<typeof createLibp2p>>, clock: Clock): N
     async open(peerId, address, protocol, signal) {
       const connection = await dial(peerId, [address], signal);
       try {
-        // Dials take turns, so this is a bug of ours.
+        // Dials are serialized, so this is a bug in this module.
         if (connection.streams.length > 0)
-          throw new ArchipelagoError('internal', 'the dial gave a connection that is in use');
+          throw new ArchipelagoError('internal', 'the dial returned a connection that is in use');
         return { connection, stream: await connection.newStream(protocol, { signal }) };
       } catch (error) {
         if (connection.streams.length === 0) cut(connection, error as Error);
@@ -187,13 +187,13 @@ function wrap(libp2p: Awaited<ReturnType<typeof createLibp2p>>, clock: Clock): N
       }
     },
     async stop() {
-      for (const connection of libp2p.getConnections()) cut(connection, new Error('the node stops'));
+      for (const connection of libp2p.getConnections()) cut(connection, new Error('the node is stopping'));
       await libp2p.stop();
     },
   };
 }
 
-/** libp2p hands these to node:net, though its types do not list them all. */
+/** libp2p passes these to node:net, although its types do not list them all. */
 function socketOptions(): { noDelay: boolean } {
   const options = { noDelay: true, highWaterMark: SOCKET_BUFFER_BYTES, writableHighWaterMark: SOCKET_BUFFER_BYTES };
   return options;
@@ -201,14 +201,14 @@ function socketOptions(): { noDelay: boolean } {
 
 function closeIfUnused(connection: Connection, clock: Clock): void {
   const timer = clock.setTimer(IDLE_CONNECTION_MS, () => {
-    if (connection.streams.length === 0) cut(connection, new Error('nothing was opened on the connection'));
+    if (connection.streams.length === 0) cut(connection, new Error('no stream was opened on the connection'));
   });
   connection.addEventListener('close', () => timer.cancel());
 }
 
 /**
- * libp2p logs several times per frame; even a disabled logger of its own costs more than this. Errors reach us as
- * errors.
+ * libp2p logs several times per frame, and even its own disabled logger costs more than this one. Errors still reach us
+ * as exceptions and events.
  */
 const silentLogger: Logger = Object.assign(() => {}, {
   error() {},

@@ -1,4 +1,4 @@
-/** The stable side of a link: what users hold while connections come and go. */
+/** The implementation of `Link`: a stable object that outlives its connections. */
 import { ArchipelagoError, assert, type Clock, EMPTY, type Log } from '../base/index.ts';
 import type { Channel } from './channel.ts';
 import type { Agreement } from './handshake.ts';
@@ -16,14 +16,14 @@ import {
   type Traffic,
 } from './types.ts';
 
-/** What a link needs of its host. */
+/** A link's view of its host. */
 export interface LinkContext {
   readonly clock: Clock;
   readonly log: Log;
   readonly limits: Limits;
   readonly timing: Timing;
   handler(traffic: Traffic): Handler | null;
-  /** The connection of this link is gone; the dialer may open another. */
+  /** Called when the link has lost its connection, so that the dialer can open another. */
   lost(link: PeerLink): void;
 }
 
@@ -35,7 +35,7 @@ export class PeerLink implements Link, SessionOwner {
   state: LinkState = { status: 'idle', error: null };
   private readonly context: LinkContext;
   private session: Session | null = null;
-  /** Somebody met a link without room and waits for `onWritable`. */
+  /** True if a caller has hit backpressure and is waiting for `onWritable`. */
   private blocked = false;
   private readonly upListeners = new Set<(incarnation: number) => void>();
   private readonly downListeners = new Set<(incarnation: number, error: ArchipelagoError) => void>();
@@ -97,7 +97,7 @@ export class PeerLink implements Link, SessionOwner {
     const error =
       this.session === null
         ? this.notConnected()
-        : new ArchipelagoError('unavailable', `too much is outstanding at ${this.name}`);
+        : new ArchipelagoError('unavailable', `too many requests are outstanding at ${this.name}`);
     this.blocked = true;
     queueMicrotask(() => completion.failed(error));
   }
@@ -105,7 +105,7 @@ export class PeerLink implements Link, SessionOwner {
   call(type: number, metadata: Uint8Array, payload: Uint8Array | null, options: CallOptions): Promise<Reply> {
     return new Promise((resolve, reject) => {
       const timer = this.context.clock.setTimer(options.timeoutMs, () => {
-        reject(new ArchipelagoError('timeout', `no answer from ${this.name} within ${options.timeoutMs} ms`));
+        reject(new ArchipelagoError('timeout', `no response from ${this.name} within ${options.timeoutMs} ms`));
       });
       const completion: Completion = {
         replied(status, replyMetadata, replyPayload) {
@@ -155,7 +155,7 @@ export class PeerLink implements Link, SessionOwner {
     return subscribe(this.writableListeners, listener);
   }
 
-  // What follows is for the host and the session; users of a Link do not see it.
+  // The following members are for the host and the session. They are not part of `Link`.
 
   get link(): Link {
     return this;
@@ -174,8 +174,8 @@ export class PeerLink implements Link, SessionOwner {
   }
 
   /**
-   * A handshake has succeeded. A connection that was thought alive is replaced: its peer would not dial if it still had
-   * it.
+   * Installs a connection after a successful handshake. It replaces any existing one: the peer would not have dialled
+   * if that one were still alive.
    */
   attach(channel: Channel, agreement: Agreement): void {
     this.detach(new ArchipelagoError('unavailable', 'replaced by a new connection'));
@@ -193,10 +193,10 @@ export class PeerLink implements Link, SessionOwner {
   /** Closes the connection, if there is one. */
   detach(error: ArchipelagoError): void {
     this.session?.end(error);
-    assert(this.session === null, 'a session that is told to end has ended');
+    assert(this.session === null, 'a session ends synchronously');
   }
 
-  /** A connection or handshake was attempted, or what came of it. Logged when it changes. */
+  /** Records the start or the result of a connection attempt. A new error is logged. */
   setState(state: LinkState): void {
     if (this.session !== null) return;
     const news = state.error !== null && state.error.message !== this.state.error?.message;
@@ -218,14 +218,14 @@ export class PeerLink implements Link, SessionOwner {
   }
 
   ended(session: Session, error: ArchipelagoError): void {
-    assert(session === this.session, 'a link ends the session that it has');
+    assert(session === this.session, "only the link's current session ends");
     const incarnation = this.incarnation;
     this.session = null;
     this.state = { status: 'idle', error };
     this.context.log.info({ peer: this.name, traffic: this.traffic, incarnation, reason: error.message }, 'link down');
-    // Not `unavailable`: the peer may have done what it was asked.
+    // Not `unavailable`: the peer may have executed the request.
     session.failOutstanding(
-      new ArchipelagoError('timeout', `connection to ${this.name} lost before its answer: ${error.message}`, {
+      new ArchipelagoError('timeout', `connection to ${this.name} lost before its response: ${error.message}`, {
         cause: error,
       }),
     );

@@ -1,7 +1,7 @@
 /**
- * The cipher of Noise with less around it. The default calls the same OpenSSL, but turns the key's bytes into a key for
- * each message, which costs three times what the encryption of 4 KiB does, and sets empty associated data. Handshake
- * and key agreement are the default's.
+ * The Noise cipher with less overhead. The default calls the same OpenSSL cipher, but sets empty associated data and
+ * imports the key for each message, which costs three times as much as encrypting 4 KiB. The handshake and the key
+ * agreement are unchanged.
  */
 import { createCipheriv, createDecipheriv, createSecretKey, type KeyObject } from 'node:crypto';
 import type { ICryptoInterface } from '@chainsafe/libp2p-noise';
@@ -11,14 +11,14 @@ import { assert } from '../base/index.ts';
 const CIPHER = 'chacha20-poly1305';
 const TAG_BYTES = 16;
 const OPTIONS = { authTagLength: TAG_BYTES };
-/** Below this the WebAssembly cipher is faster than the way into OpenSSL and back. */
+/** Below this size the WebAssembly cipher is faster than a call into OpenSSL. */
 const SMALL_BYTES = 512;
-/** Up to here parts are copied together: one call of the cipher instead of two or three. */
+/** Up to this size parts are concatenated first, to make one cipher call instead of two or three. */
 const GATHER_BYTES = 8192;
 
 type Bytes = Parameters<ICryptoInterface['chaCha20Poly1305Encrypt']>[0];
 
-/** A connection keeps one array per direction as its key, for as long as it lives. */
+/** A connection uses one array per direction as its key for its whole lifetime. */
 const keys = new WeakMap<Uint8Array, KeyObject>();
 
 function keyOf(bytes: Uint8Array): KeyObject {
@@ -41,14 +41,14 @@ export const noiseCrypto: ICryptoInterface = {
     if (plaintext instanceof Uint8Array) parts.push(cipher.update(plaintext));
     else if (plaintext.byteLength <= GATHER_BYTES) parts.push(cipher.update(plaintext.subarray()));
     else for (const part of plaintext) parts.push(cipher.update(part));
-    assert(cipher.final().byteLength === 0, 'a stream cipher keeps nothing back');
+    assert(cipher.final().byteLength === 0, 'a stream cipher buffers no data');
     parts.push(cipher.getAuthTag());
     return listLike(plaintext, parts);
   },
 
   /**
-   * `inPlace` is where the plaintext may go; it already holds the ciphertext, without its tag, in one piece (Noise says
-   * so beside the call).
+   * `inPlace` is a buffer that may receive the plaintext. It already holds the contiguous ciphertext without its tag,
+   * as a comment at Noise's call site states.
    */
   chaCha20Poly1305Decrypt(ciphertext, nonce, associated, key, inPlace) {
     if (ciphertext.byteLength < SMALL_BYTES)
@@ -65,7 +65,7 @@ export const noiseCrypto: ICryptoInterface = {
   },
 };
 
-/** One list of all parts, of the class that `like` has; joined where it is a plain array. */
+/** Returns the parts as one value of the same type as `like`: a list, or a concatenated array. */
 function listLike(like: Bytes, parts: Uint8Array[]): Bytes {
   if (like instanceof Uint8Array) return Buffer.concat(parts);
   const list = like.sublist(0, 0);

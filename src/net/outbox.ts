@@ -1,65 +1,65 @@
 /**
- * Frames that wait for the network. All frames of one turn of the event loop leave in one `send`: per small frame that
- * costs a tenth of a `send` each. Small payloads are copied next to their header, large ones go by reference. What the
- * stream does not take stays here, where it is counted; the stream itself never holds more than `SEND_BYTES`.
+ * The send queue of a channel. All frames of one event loop iteration go out in one `send`, which costs a small frame a
+ * tenth of a separate `send`. Small payloads are copied next to their header, and large ones are queued by reference.
+ * Data that the stream does not accept stays here, where it is counted; the stream itself never buffers more than
+ * `SEND_BYTES`.
  */
 import { assert, EMPTY } from '../base/index.ts';
 import { type FrameHeader, HEADER_BYTES, writeHeader } from './frame.ts';
 
-/** Payloads up to here are copied: cheaper than a buffer of their own on the way through cipher and socket. */
+/** Payloads up to this size are copied, which is cheaper than passing a separate buffer through cipher and socket. */
 const COPY_BYTES = 16 * 1024;
 /**
- * Headers, metadata and small payloads are written one after the other into slabs; a slab is never used twice, so
- * nothing is overwritten.
+ * Headers, metadata and small payloads are written sequentially into slabs. A slab is never reused, so queued data is
+ * never overwritten.
  */
 const SLAB_BYTES = 64 * 1024;
 /**
- * Chunks smaller than this are copied together with what follows: one message of Noise, with the header of yamux in
- * front, holds this much.
+ * Smaller chunks are merged with the following ones. This is the capacity of one Noise message, less the yamux header.
  */
 const GATHER_BYTES = 65_519 - 12;
-/** Handed to the stream at once. Encryption of it blocks the event loop. */
+/** The most that is passed to the stream in one call. Encrypting it blocks the event loop. */
 const SEND_BYTES = 256 * 1024;
-/** Handed over in one turn, even if the network takes more: other work comes in between. */
+/** The most that is sent per event loop iteration, even if the network accepts more, so that other work can run. */
 const TURN_BYTES = 1024 * 1024;
 
-/** What the outbox needs of a libp2p stream. */
+/** The subset of a libp2p stream that the outbox uses. */
 export interface ByteSink {
   send(data: Uint8Array): boolean;
   readonly writableNeedsDrain: boolean;
-  /** What it was sent and could not pass on. */
+  /** The bytes that the stream has accepted but not yet passed on. */
   readonly writeBufferLength: number;
 }
 
 export class Outbox {
-  /** Bytes of frames that the stream has not taken yet. */
+  /** The bytes of frames that the stream has not accepted yet. */
   queuedBytes = 0;
   private readonly sink: ByteSink;
   private readonly onProgress: () => void;
   private readonly onError: (error: unknown) => void;
   private chunks: Uint8Array[] = [];
-  /** Chunks before this one, and bytes of this one, are sent. */
+  /** The chunks before `head`, and `headSent` bytes of that chunk, have been sent. */
   private head = 0;
   private headSent = 0;
   private slab: Uint8Array = EMPTY;
-  /** Slab bytes from `slabStart` to `slabEnd` are the last chunk, not yet in `chunks`. */
+  /** The slab bytes from `slabStart` to `slabEnd` form the last chunk, which is not yet in `chunks`. */
   private slabStart = 0;
   private slabEnd = 0;
   private scheduled: NodeJS.Immediate | null = null;
   private closed = false;
 
-  /** `onProgress` is called when bytes have left, `onError` when the stream does not take any more at all. */
+  /** `onProgress` is called when bytes have been sent, and `onError` when the stream has failed permanently. */
   constructor(sink: ByteSink, onProgress: () => void, onError: (error: unknown) => void) {
     this.sink = sink;
     this.onProgress = onProgress;
     this.onError = onError;
   }
 
-  /** Appends a frame. `metadata` is copied, `payload` referenced until it is sent or the outbox is closed. */
+  /** Appends a frame. `metadata` is copied; `payload` is referenced until it is sent or the outbox is closed. */
   push(header: FrameHeader, metadata: Uint8Array, payload: Uint8Array): void {
     assert(
       header.metadataBytes === metadata.byteLength && header.payloadBytes === payload.byteLength,
-      'the header tells the lengths',
+      'the header matches the lengths',
     );
     if (this.closed) return;
     const copied = payload.byteLength <= COPY_BYTES ? payload.byteLength : 0;
@@ -83,20 +83,19 @@ export class Outbox {
   }
 
   /**
-   * The stream has passed on all that it had. Only scheduled, not sent at once: it tells so while it is still busy, and
-   * would keep what it is given then without ever sending it.
+   * Called when the stream has emptied its buffer. The flush is only scheduled: the stream emits the event while it is
+   * still busy, and would never send data that it was given at that moment.
    */
   readonly wake = (): void => {
     if (this.queuedBytes > 0) this.scheduled ??= setImmediate(this.flush);
   };
 
-  /** Hands over as much as the stream takes. Called once a turn, and when the stream has drained. */
+  /** Sends as much as the stream accepts. Called once per event loop iteration, and when the stream has drained. */
   readonly flush = (): void => {
     if (this.scheduled !== null) clearImmediate(this.scheduled);
     this.scheduled = null;
     let taken = 0;
-    // A stream of libp2p reports that it has drained whenever the socket has, though its window may be used up and its
-    // buffer full.
+    // A libp2p stream emits `drain` whenever the socket does, even if its window is exhausted and its buffer is full.
     while (!this.closed && this.queuedBytes > 0 && !this.sink.writableNeedsDrain && this.sink.writeBufferLength === 0) {
       if (taken >= TURN_BYTES) {
         this.scheduled = setImmediate(this.flush);
@@ -115,7 +114,7 @@ export class Outbox {
     if (taken > 0 && !this.closed) this.onProgress();
   };
 
-  /** Drops everything that waits and references nothing any more. */
+  /** Drops all queued frames and releases their buffers. */
   close(): void {
     if (this.scheduled !== null) clearImmediate(this.scheduled);
     this.scheduled = null;
@@ -132,7 +131,7 @@ export class Outbox {
     this.slabStart = this.slabEnd;
   }
 
-  /** Removes a piece from the front: a part of a large chunk as it is, or small ones copied together. */
+  /** Dequeues the next piece: a view of a large chunk, or a copy of several small ones. */
   private take(): Uint8Array {
     this.sealSlab();
     const first = this.chunks[this.head];
@@ -150,7 +149,7 @@ export class Outbox {
     return piece;
   }
 
-  /** Up to `limit` bytes of the first chunk. */
+  /** Dequeues up to `limit` bytes of the first chunk. */
   private takeFromHead(limit: number): Uint8Array {
     const chunk = this.chunks[this.head];
     assert(chunk !== undefined, 'queued bytes have a chunk');

@@ -1,11 +1,10 @@
 /**
- * One connection of a link, from the end of the handshake on: requests that wait for answers, answers that wait for
- * handlers, and signs of life. What it was given fails once when it ends; nothing of it goes over to the next
- * connection.
+ * One connection of a link after its handshake. It tracks outbound requests, inbound requests and keep-alives. When it
+ * ends, each outstanding request fails once; nothing carries over to the next connection.
  *
- * Flow control is by credit, never by not reading: two sides that stop reading while their own answers do not get away
- * would wait for each other for ever. Each side bounds what it asks for, in requests and in bytes there and back, by
- * the smaller of its own limits and the peer's, and refuses a peer that asks for more.
+ * Flow control is credit-based and never stops reading: two sides that both stop reading while their own replies are
+ * blocked would deadlock. Each side limits its outstanding requests, by count and by request plus reply bytes, to the
+ * smaller of its own and the peer's limits, and disconnects a peer that exceeds them.
  */
 import { ArchipelagoError, assert, EMPTY } from '../base/index.ts';
 import type { Channel } from './channel.ts';
@@ -23,7 +22,7 @@ import type { Completion, Handler, Limits, Link, Responder, Timing } from './typ
 
 const MAX_REQUEST_ID = 0xffff_ffff;
 
-/** A request without its answer. */
+/** An outstanding request. */
 interface Pending {
   completion: Completion;
   /** Its share of the outstanding bytes. */
@@ -35,18 +34,18 @@ export interface SessionOwner {
   readonly limits: Limits;
   readonly timing: Timing;
   handler(): Handler | null;
-  /** Room appeared, for requests or in the queue. */
+  /** Called when request credit or queue space has become available. */
   progressed(): void;
   /**
-   * Called once. The owner lets go of the session before it calls `failOutstanding`, so that what then asks again does
-   * not ask a dead one.
+   * Called once. The owner must drop the session before it calls `failOutstanding`, so that a retry from a completion
+   * does not use the dead session.
    */
   ended(session: Session, error: ArchipelagoError): void;
 }
 
 export class Session {
   readonly version: number;
-  /** What a frame and the sum of outstanding requests may have, the peer's limits taken into account. */
+  /** The effective limits for a frame and for outstanding requests: the smaller of ours and the peer's. */
   readonly maxPayloadBytes: number;
   readonly maxMetadataBytes: number;
   private readonly maxRequests: number;
@@ -56,7 +55,7 @@ export class Session {
   private readonly pending = new Map<number, Pending>();
   private pendingBytes = 0;
   private nextRequestId = 1;
-  /** The peer's requests that no handler has answered, counted as the peer counts them. */
+  /** The peer's outstanding requests, counted as the peer counts them. */
   private inboundRequests = 0;
   private inboundBytes = 0;
   private silentMs = 0;
@@ -107,7 +106,7 @@ export class Session {
     this.channel.flush();
   }
 
-  /** The caller has checked `canRequest`. */
+  /** The caller must have checked `canRequest`. */
   sendRequest(
     type: number,
     metadata: Uint8Array,
@@ -117,24 +116,24 @@ export class Session {
   ): void {
     this.checkSizes(metadata, payload);
     const bytes = payload.byteLength + replyBytes;
-    assert(!this.ended && this.canRequest(bytes), 'a request has a connection and room');
+    assert(!this.ended && this.canRequest(bytes), 'a request has a connection and credit');
     const id = this.takeRequestId();
     this.pending.set(id, { completion, bytes });
     this.pendingBytes += bytes;
     this.channel.send(KIND_REQUEST, id, type, metadata, payload, replyBytes);
   }
 
-  /**
-   * Called by the host's clock. `elapsedMs` is already cut to what a running process shows, so that our own pauses do
-   * not count.
-   */
+  /** Called by the host's timer. `elapsedMs` is capped near the timer interval, so that our own pauses do not count. */
   tick(elapsedMs: number): void {
     const { keepAliveMs, deadPeerMs } = this.owner.timing;
     this.silentMs = this.channel.takeHeard() ? 0 : this.silentMs + elapsedMs;
     this.unsaidMs = this.channel.takeSaid() ? 0 : this.unsaidMs + elapsedMs;
     if (this.silentMs >= deadPeerMs) {
       this.end(
-        new ArchipelagoError('unavailable', `${this.owner.link.name} was silent for ${Math.round(this.silentMs)} ms`),
+        new ArchipelagoError(
+          'unavailable',
+          `${this.owner.link.name} was unresponsive for ${Math.round(this.silentMs)} ms`,
+        ),
       );
     } else if (this.unsaidMs >= keepAliveMs / 2) {
       this.channel.send(KIND_KEEP_ALIVE, 0, 0, EMPTY);
@@ -146,7 +145,7 @@ export class Session {
     this.channel.end(error);
   }
 
-  /** Fails what was asked and not answered. Called once, when the session has ended. */
+  /** Fails all outstanding requests. Called once, after the session has ended. */
   failOutstanding(error: ArchipelagoError): void {
     assert(this.ended, 'requests fail when their connection has ended');
     const waiting = [...this.pending.values()];
@@ -155,12 +154,12 @@ export class Session {
     for (const { completion } of waiting) completion.failed(error);
   }
 
-  /** An answer to the peer; `bytes` is what its request counted for. */
+  /** Sends a response to the peer. `bytes` is the credit that its request consumed. */
   answer(kind: number, id: number, status: number, metadata: Uint8Array, payload: Uint8Array, bytes: number): void {
     if (this.ended) return;
     this.inboundRequests -= 1;
     this.inboundBytes -= bytes;
-    assert(this.inboundRequests >= 0 && this.inboundBytes >= 0, 'only counted requests are answered');
+    assert(this.inboundRequests >= 0 && this.inboundBytes >= 0, 'only counted requests get a response');
     this.channel.send(kind, id, status, metadata, payload);
   }
 
@@ -175,7 +174,7 @@ export class Session {
 
   private takeRequestId(): number {
     let id = this.nextRequestId;
-    // After 2^32 requests an old one may still wait under the next number.
+    // After 2^32 requests the ids wrap, and an old request may still be outstanding under the next one.
     while (this.pending.has(id)) id = id === MAX_REQUEST_ID ? 1 : id + 1;
     this.nextRequestId = id === MAX_REQUEST_ID ? 1 : id + 1;
     return id;
@@ -210,7 +209,7 @@ export class Session {
     this.inboundRequests += 1;
     this.inboundBytes += bytes;
     if (this.inboundRequests > limits.maxOutstandingRequests || this.inboundBytes > limits.maxOutstandingBytes) {
-      throw new ProtocolError(`${link.name} sends more requests than it was allowed`);
+      throw new ProtocolError(`${link.name} exceeded the limit on outstanding requests`);
     }
     const answer = new Answer(this, header.requestId, header.replyBytes, bytes);
     const handler = this.owner.handler();
@@ -226,7 +225,7 @@ export class Session {
     }
   }
 
-  /** The completion of a request whose answer has come; null for one that nobody waits for. */
+  /** Removes an outstanding request and returns its completion, or null if the id is unknown. */
   private settle(id: number): Completion | null {
     const pending = this.pending.get(id);
     if (pending === undefined) return null;
@@ -242,7 +241,7 @@ export class Session {
   };
 }
 
-/** The responder that handlers get. */
+/** The `Responder` that is passed to handlers. */
 class Answer implements Responder {
   readonly replyBytes: number;
   private readonly session: Session;
@@ -277,7 +276,7 @@ class Answer implements Responder {
   }
 
   private send(kind: number, status: number, metadata: Uint8Array, payload: Uint8Array): void {
-    assert(!this.answered, 'a request is answered once');
+    assert(!this.answered, 'a request gets one response');
     this.answered = true;
     this.session.answer(kind, this.id, status, metadata, payload, this.bytes);
   }

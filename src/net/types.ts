@@ -1,9 +1,9 @@
-/** What users of `src/net` see, and the limits that both ends of a link keep. */
+/** The public interface of `src/net`, and the limits that both ends of a link observe. */
 import { type ArchipelagoError, assert, type Clock, type Log } from '../base/index.ts';
 import type { GuestService } from './guests.ts';
 import type { Identity } from './identity.ts';
 
-/** Each class of traffic has its own connection, so that heartbeats never queue behind blocks. */
+/** Each traffic class has its own connection, so that heartbeats never queue behind block data. */
 export type Traffic = 'control' | 'bulk';
 
 export const TRAFFIC_CLASSES: readonly Traffic[] = ['control', 'bulk'];
@@ -17,14 +17,14 @@ export interface Peer {
   addresses: string[];
 }
 
-/** Every bound of a host. A peer announces its own in the handshake, and a sender keeps the smaller of both. */
+/** The limits of a host. Each peer announces its own in the handshake, and a sender observes the smaller of the two. */
 export interface Limits {
-  /** Largest payload of a frame; a larger one is refused before memory is allocated for it. */
+  /** The largest payload of a frame. A larger one is refused before memory is allocated for it. */
   maxPayloadBytes: number;
   maxMetadataBytes: number;
-  /** Requests that one side of a link may have without an answer. */
+  /** The maximum number of requests that one side of a link may have in flight. */
   maxOutstandingRequests: number;
-  /** Payload bytes of those requests plus the bytes that their replies may bring; at least one full frame each way. */
+  /** The maximum payload bytes of those requests and their replies. It must allow one full frame in each direction. */
   maxOutstandingBytes: number;
   /** One-way messages are dropped while more bytes than this wait to be sent on the link. */
   maxQueuedBytes: number;
@@ -38,20 +38,20 @@ export const DEFAULT_LIMITS: Limits = {
   maxQueuedBytes: 16 * 1024 * 1024,
 };
 
-/** Times of a host in milliseconds. */
+/** The timeouts and intervals of a host, in milliseconds. */
 export interface Timing {
-  /** Something is sent at least this often on each link. */
+  /** Each link sends a frame at least this often. */
   keepAliveMs: number;
-  /** A peer that was silent for this long counts as dead. */
+  /** A peer that has sent nothing for this long is considered dead. */
   deadPeerMs: number;
-  /** Connecting, encrypting and the handshake, together. */
+  /** The total time for connecting, the Noise handshake and our handshake. */
   connectTimeoutMs: number;
-  /** Pause before the first and before the latest attempt to reconnect; it doubles in between. */
+  /** The first and the longest delay before reconnecting. The delay doubles with each failure. */
   minBackoffMs: number;
   maxBackoffMs: number;
-  /** Pause after the other side said no: configuration rarely changes within seconds. */
+  /** The delay after a refused handshake: configuration rarely changes within seconds. */
   refusedBackoffMs: number;
-  /** So long a peer that should dial may not come before it is dialled itself: it may not know where to. */
+  /** How long to wait for a peer that should dial before dialling it instead. It may have a stale address for us. */
   patienceMs: number;
 }
 
@@ -66,37 +66,37 @@ export const DEFAULT_TIMING: Timing = {
 };
 
 export interface HostAgreement {
-  /** What peers are told: becomes JSON of some hundred bytes. */
+  /** The value that is sent to peers in the hello, as a few hundred bytes of JSON. */
   readonly told: object;
-  /** Throws a refusal, which both ends get to read. `told` is null for a peer that says nothing of the kind. */
+  /** Throws to refuse the peer; both ends see the error. `told` is null if the peer sent no such value. */
   check(told: unknown): void;
 }
 
 export interface NetOptions {
   identity: Identity;
-  /** Multiaddrs to listen on; `/ip4/127.0.0.1/tcp/0` takes a free port. */
+  /** The multiaddrs to listen on. `/ip4/127.0.0.1/tcp/0` selects a free port. */
   listen: string[];
   /** Hosts of another cluster are refused. */
   clusterId: string;
   /**
-   * Separates the hosts of one node that share its identity: 'control' hosts talk to control hosts, 'data' hosts to
-   * data hosts.
+   * Separates the hosts of one node, which share its identity: 'control' hosts connect to control hosts, and 'data'
+   * hosts to data hosts.
    */
   purpose: string;
   /**
-   * The classes that this host connects, both by default: each costs a connection to every peer. All hosts of a purpose
-   * name the same ones.
+   * The traffic classes that this host connects, both by default. Each costs one connection per peer. All hosts with
+   * the same purpose must use the same classes.
    */
   traffic?: readonly Traffic[];
-  /** What else both ends of a connection have to agree about. */
+  /** Further settings on which both ends of a connection must agree. */
   agreement?: HostAgreement;
-  /** Answers questions of hosts that are in no list; nobody else gets in when absent. */
+  /** Handles one-shot requests, also from non-member peers. If absent, only peers in the list can connect. */
   guests?: GuestService;
   clock: Clock;
   log: Log;
   limits?: Partial<Limits>;
   timing?: Partial<Timing>;
-  /** Wire versions that this host speaks; only tests set it. */
+  /** The wire versions that this host supports. Only tests set it. */
   wireVersions?: WireVersions;
 }
 
@@ -106,10 +106,11 @@ export interface WireVersions {
 }
 
 /**
- * Takes the answer to one request. Exactly one of its methods is called, once, and never before `request` has returned.
+ * Receives the response to one request. Exactly one of its methods is called, once, and never before `request` has
+ * returned.
  */
 export interface Completion {
-  /** The peer answered. Both arrays belong to the callee (see `Handler` for what that means). */
+  /** The peer replied. The callee owns both arrays, as described for `Handler`. */
   replied(status: number, metadata: Uint8Array, payload: Uint8Array): void;
   /**
    * The link went down (`timeout`, outcome unknown), the request was never sent (`unavailable`), or the peer's handler
@@ -118,13 +119,13 @@ export interface Completion {
   failed(error: ArchipelagoError): void;
 }
 
-/** Answers one request, at any time and in any order. A link that went down in the meantime makes the answer vanish. */
+/** Responds to one request, at any time and in any order. If the link has gone down, the response is discarded. */
 export interface Responder {
-  /** Bytes of payload that the requester allowed for. */
+  /** The maximum payload size that the requester allows. */
   readonly replyBytes: number;
   /**
-   * `metadata` is copied; `payload` is given away: nobody may write to it any more. A payload above `replyBytes`
-   * reaches the requester as an `internal` error.
+   * `metadata` is copied. Ownership of `payload` passes to the link, so the caller must not modify it afterwards. A
+   * payload above `replyBytes` reaches the requester as an `internal` error.
    */
   reply(status: number, metadata: Uint8Array, payload?: Uint8Array): void;
   /** The requester's `failed` gets an error with the same code, message and hint. */
@@ -132,16 +133,15 @@ export interface Responder {
 }
 
 /**
- * Takes what peers send on one class of traffic. Called synchronously, in the order of sending; a peer's next frame
- * waits for the return.
+ * Receives the frames of one traffic class. Calls are synchronous and in send order; a peer's next frame waits until
+ * the call returns.
  *
- * Ownership: `metadata` and `payload` belong to the handler, which may keep and change them without a copy; nothing of
- * ours touches their bytes again. Small ones are views into a received piece of at most 64 KiB, which stays in memory
- * for as long as any of its views: who keeps many small payloads for long copies them. A payload that came in several
- * pieces has a buffer of its own.
+ * Ownership: the handler owns `metadata` and `payload`, and may keep and modify them without a copy; `src/net` never
+ * touches their bytes again. Small ones are views into a received chunk of at most 64 KiB, which stays in memory as
+ * long as any view does, so a handler that keeps many small payloads for long should copy them. A payload that arrived
+ * in several chunks has its own buffer.
  *
- * A handler may throw an ArchipelagoError from `request`: the peer gets it as its failure. Anything else that it throws
- * stops the process.
+ * If `request` throws an ArchipelagoError, the peer receives it as the failure. Any other exception stops the process.
  */
 export interface Handler {
   message(link: Link, type: number, metadata: Uint8Array, payload: Uint8Array): void;
@@ -156,25 +156,25 @@ export interface Reply {
 
 export interface CallOptions {
   timeoutMs: number;
-  /** Bytes of payload that the reply may have; `DEFAULT_REPLY_BYTES` unless told. */
+  /** The maximum payload size of the reply; `DEFAULT_REPLY_BYTES` by default. */
   replyBytes?: number;
 }
 
-/** What a reply may carry when the requester says nothing else. */
+/** The default maximum payload size of a reply. */
 export const DEFAULT_REPLY_BYTES = 64 * 1024;
 
 export interface LinkState {
   /**
-   * `idle`: the peer is not in the list, or it is the one that dials and it has not come. `refused`: one side said no
-   * in the handshake.
+   * `idle`: the peer is not in the list, or it is the dialling side and has not connected. `refused`: one side refused
+   * the handshake.
    */
   status: 'connected' | 'connecting' | 'refused' | 'idle';
-  /** Why there is no connection, as far as it is known. */
+  /** The reason why there is no connection, if known. */
   error: ArchipelagoError | null;
 }
 
 /**
- * The way to one peer for one class of traffic. The object lives as long as its host, across any number of connections.
+ * The link to one peer for one traffic class. The object lives as long as its host, across any number of connections.
  */
 export interface Link {
   readonly peerId: string;
@@ -182,30 +182,32 @@ export interface Link {
   /** The peer's name from `setPeers`, or its PeerId. */
   readonly name: string;
   readonly connected: boolean;
-  /** Counts connections. A request belongs to the one it was sent on and fails with it; it is never sent again. */
+  /**
+   * Counts connections. A request belongs to the connection on which it was sent and fails with it; it is never resent.
+   */
   readonly incarnation: number;
   readonly state: LinkState;
-  /** False when there is no connection or too much is outstanding; `onWritable` tells when that has changed. */
+  /** False if there is no connection or too much is outstanding. `onWritable` signals when that changes. */
   readonly writable: boolean;
-  /** Bytes of frames that wait for the network. */
+  /** The bytes of frames in the send queue. */
   readonly queuedBytes: number;
   readonly outstandingRequests: number;
-  /** Whether a request with these sizes would be taken now. */
+  /** Returns true if a request with these sizes would be accepted now. */
   canRequest(payloadBytes: number, replyBytes?: number): boolean;
   /**
-   * Sends a message that needs no answer. False: not connected, or the queue is full, and the message is dropped.
-   * `metadata` is copied, `payload` is given away: nobody may write to it any more.
+   * Sends a one-way message. Returns false and drops the message if the link is down or its queue is full. `metadata`
+   * is copied. Ownership of `payload` passes to the link, so the caller must not modify it afterwards.
    */
   send(type: number, metadata: Uint8Array, payload?: Uint8Array): boolean;
   /**
-   * Gives the network at once what was sent in this turn of the event loop, which otherwise leaves at the end of it:
-   * for who goes on with something that the other side need not wait for. Each call may cost a system call.
+   * Sends the frames of this event loop iteration now instead of at its end. Use it before local work that the peer
+   * need not wait for. Each call may cost a system call.
    */
   flush(): void;
   /**
-   * Sends a request. `metadata` is copied; `payload` is lent until the completion is called. `replyBytes` bounds the
-   * payload of the reply and counts as outstanding, so that neither side's memory grows with a slow network. Without
-   * connection or room the completion fails with `unavailable`.
+   * Sends a request. `metadata` is copied; `payload` is borrowed until the completion is called. `replyBytes` bounds
+   * the reply's payload and counts as outstanding, so that a slow network cannot grow either side's memory. Without a
+   * connection or credit, the completion fails with `unavailable`.
    */
   request(
     type: number,
@@ -215,13 +217,16 @@ export interface Link {
     replyBytes?: number,
   ): void;
   /**
-   * The same with a promise, for slow paths. After a `timeout` the outcome is unknown and, while the link is up, the
-   * request still holds its place until the peer answers; `payload` is lent that long.
+   * The promise form of `request`, for slow paths. After a `timeout` the outcome is unknown. While the link stays up,
+   * the request then keeps its credit and borrows `payload` until the peer responds.
    */
   call(type: number, metadata: Uint8Array, payload: Uint8Array | null, options: CallOptions): Promise<Reply>;
-  /** Resolves when the link is connected, at once if it is. Rejects with the link's last error, or `timeout`. */
+  /**
+   * Resolves when the link is connected, immediately if it already is. Rejects with the link's last error, or
+   * `timeout`.
+   */
   waitUp(timeoutMs: number): Promise<void>;
-  /** Each returns the function that ends the subscription. */
+  /** Each of these returns a function that unsubscribes. */
   onUp(listener: (incarnation: number) => void): () => void;
   /** Called after the outstanding requests of that incarnation have failed. */
   onDown(listener: (incarnation: number, error: ArchipelagoError) => void): () => void;
@@ -229,7 +234,7 @@ export interface Link {
 }
 
 export function checkLimits(limits: Limits): void {
-  assert(limits.maxPayloadBytes >= 1 && limits.maxMetadataBytes >= 1024, 'frames carry something');
+  assert(limits.maxPayloadBytes >= 1 && limits.maxMetadataBytes >= 1024, 'the frame limits leave space for data');
   assert(limits.maxPayloadBytes + limits.maxMetadataBytes < 2 ** 31, 'a frame length fits its field');
   assert(limits.maxOutstandingRequests >= 1, 'a request can be sent');
   assert(
@@ -239,6 +244,6 @@ export function checkLimits(limits: Limits): void {
 }
 
 export function checkTiming(timing: Timing): void {
-  assert(timing.deadPeerMs >= 2 * timing.keepAliveMs, 'a living peer is heard at least twice before it counts as dead');
-  assert(timing.minBackoffMs <= timing.maxBackoffMs, 'the back-off grows');
+  assert(timing.deadPeerMs >= 2 * timing.keepAliveMs, 'a peer can send two keep-alives before it is considered dead');
+  assert(timing.minBackoffMs <= timing.maxBackoffMs, 'the minimum backoff does not exceed the maximum');
 }

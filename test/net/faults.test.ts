@@ -110,7 +110,7 @@ it('notices a silent peer, not at once, on both sides, and comes back when it do
   const frozenMs = realClock.nowMs();
   proxy.freeze();
   await until('both sides are down', () => !linkBetween(a, b).connected && !linkBetween(b, a).connected);
-  expect(reasons[0]).toMatch(/silent for/);
+  expect(reasons[0]).toMatch(/unresponsive for/);
   expect(realClock.nowMs() - frozenMs).toBeGreaterThan(900);
   proxy.thaw();
   proxy.cut();
@@ -180,7 +180,7 @@ it('closes the connection of a peer that asks for more than it was allowed', asy
   session.maxRequests = 100;
   for (let i = 0; i < 5; i++) link.request(1, NONE, null, counting());
   await until('the connection is closed', () => reasons.length === 1);
-  expect(reasons[0]).toMatch(/more requests than it was allowed/);
+  expect(reasons[0]).toMatch(/exceeded the limit on outstanding requests/);
 });
 
 it('closes the connection of a peer that sends an oversize frame', async () => {

@@ -69,7 +69,7 @@ describe('a stranger', () => {
     door.open = false;
     await expect(ask(await member(door), 'hello')).rejects.toMatchObject({
       code: 'forbidden',
-      message: expect.stringContaining('no stranger'),
+      message: expect.stringContaining('does not admit non-member peers'),
     });
     await expect(ask(await startMember({ purpose: 'control' }), 'hello')).rejects.toMatchObject({ code: 'forbidden' });
     expect(door.asked).toEqual([]);

@@ -55,7 +55,7 @@ it('refuses another cluster, and both sides say so', async () => {
     expect(link.connected).toBe(false);
     expect(link.state.error).toMatchObject({
       code: 'forbidden',
-      message: "peer of cluster 'red' at a node of cluster 'blue'",
+      message: "a peer of cluster 'red' connected to a node of cluster 'blue'",
     });
   }
   expect(a.lines.some(({ level, message }) => level === 'warn' && message.includes("cluster 'blue'"))).toBe(true);
@@ -67,7 +67,7 @@ it('refuses a wire version that it does not speak, and takes the newest that bot
   await until('refused', () => linkBetween(a, b, 'control').state.status === 'refused');
   expect(linkBetween(a, b, 'control').state.error).toMatchObject({
     code: 'unsupported-version',
-    message: 'wire versions 2 to 3 meet 1 to 1',
+    message: 'wire versions 2 to 3 are incompatible with 1 to 1',
   });
   const [c, d] = await dialerAndListener({ wireVersions: { oldest: 1, newest: 7 } }, {});
   await connectAll([c, d]);
