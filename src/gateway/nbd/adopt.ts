@@ -1,29 +1,34 @@
 /**
- * Reading a server's socket into our own buffers. node:net has that for sockets that it makes from a handle (`onread`)
- * but not for those that a server accepts, so the accepted handle is moved to a new socket. It uses a private field;
- * without it, events and a copy do.
+ * Reads an accepted socket directly into our own buffers. node:net offers that (`onread`) for sockets created from a
+ * handle, but not for those that a server accepts, so the accepted handle is moved to a new socket. This uses a private
+ * field; if that is missing, it falls back to `data` events and a copy.
  */
 import { Socket } from 'node:net';
 
-/** Where received bytes go. `target` is asked for after each `received`, and may return another place each time. */
+/**
+ * The destination of received bytes. `target` is called after each `received`, and may return another buffer each time.
+ */
 export interface Reader {
   target(): Uint8Array;
-  /** `length` bytes were put at the start of the last target. False pauses the socket until its `resume`. */
+  /**
+   * Called when `length` bytes were written to the start of the last target. Returning false pauses the socket until
+   * `resume`.
+   */
   received(length: number): boolean;
 }
 
-/** Where bytes land that come before their reader is through with earlier ones. */
+/** The size of the staging buffer for bytes that arrive while the reader is still consuming earlier ones. */
 const LANDING_BYTES = 4096;
 
-/** A reader that begins with what another process had received. */
+/** A reader that starts with the bytes that another process had already received. */
 export interface LateReader extends Reader {
-  /** It is not through with that, so its targets are not for the socket yet. */
+  /** True until those bytes are consumed. The socket must not read into the reader's targets before that. */
   readonly behind: boolean;
-  /** Takes a copy of what has come meanwhile. As `received`. */
+  /** Receives a copy of the bytes that arrived meanwhile. The result is as for `received`. */
   receivedMeanwhile(bytes: Uint8Array): boolean;
 }
 
-/** What a socket is to Node's own code, and what processes give one another. */
+/** Node's internal socket handle, which can be passed between processes. */
 export interface SocketHandle {
   readonly fd?: number;
   readStop(): void;
@@ -39,16 +44,16 @@ export function adopt(accepted: Socket, reader: Reader): Socket {
   return handle === null ? listen(accepted, reader) : socketOf(handle, reader, false);
 }
 
-/** Null where Node has no such thing. */
+/** Returns null if Node does not expose the handle. */
 export function handleOf(socket: Socket): SocketHandle | null {
   const { _handle: handle } = socket as unknown as { _handle?: SocketHandle | null };
   return typeof handle === 'object' ? handle : null;
 }
 
-/** A socket that another process has given. It reads from its first `resume` on. */
+/** Wraps a handle received from another process. The socket starts reading at its first `resume`. */
 export function adoptHandle(handle: SocketHandle, reader: LateReader): Socket {
   const landing = new Uint8Array(LANDING_BYTES);
-  // A socket asks for its next target long before there is something to read.
+  // A socket requests its next target long before data arrives.
   let lands = false;
   const target = (): Uint8Array => {
     lands = reader.behind;
@@ -59,7 +64,7 @@ export function adoptHandle(handle: SocketHandle, reader: LateReader): Socket {
   return socketOf(handle, { target, received }, true);
 }
 
-/** Leaves an empty shell, whose `close` event follows, and the connection as it is. */
+/** Detaches the handle without closing the connection. The empty socket object then emits `close`. */
 export function takeHandle(socket: Socket): SocketHandle | null {
   const handle = handleOf(socket);
   if (handle === null) return null;
@@ -75,11 +80,11 @@ function socketOf(handle: SocketHandle, reader: Reader, pauseOnCreate: boolean):
     allowHalfOpen: true,
     onread: { buffer: () => reader.target(), callback: (length: number) => reader.received(length) },
   };
-  // `handle` and `pauseOnCreate` are what Node's own servers give.
+  // Node's own servers pass `handle` and `pauseOnCreate` in the same way.
   return new Socket(options as object);
 }
 
-/** The same for a socket that only has events. */
+/** Feeds a reader from `data` events, for a socket without an accessible handle. */
 export function listen(socket: Socket, reader: Reader): Socket {
   let rest: Uint8Array | null = null;
   const take = (chunk: Uint8Array): boolean => {

@@ -1,22 +1,22 @@
 /**
- * Memory of the NBD server: reference-counted buffers that requests arrive in and replies leave from, and the pool that
- * all connections of a server draw them from, because fresh megabytes cost more in page faults than copying them would.
+ * The NBD server's memory: reference-counted buffers for requests and replies, and a pool that all connections share.
+ * Pooling matters because the page faults of fresh memory cost more than copying it would.
  */
 import { assert } from '../../base/index.ts';
 
-/** Size of the buffers for many small requests or replies. */
+/** The size of a buffer that holds many small requests or replies. */
 export const SMALL_BUFFER_BYTES = 256 * 1024;
-/** Added to each size, so that a payload of a power of two fits with the header in front of it. */
+/** Added to each size, so that a power-of-two payload fits together with its header. */
 const HEADER_ROOM_BYTES = 4096;
-/** A reply's region is remembered by its number within the buffer, up to this many. */
+/** The maximum number of cached views per buffer, indexed by their position. */
 const REMEMBERED_VIEWS = 256;
 
 export class PooledBuffer {
   readonly bytes: Buffer;
   readonly view: DataView;
-  /** How many requests, replies or owners need it; at none it returns to the pool. */
+  /** The number of requests, replies and owners that use the buffer. At zero it returns to the pool. */
   references = 0;
-  /** First byte that is not handed out. */
+  /** The offset of the first unallocated byte. */
   position = 0;
   private readonly arrayBuffer: ArrayBuffer;
   private readonly views: Uint8Array[] = [];
@@ -32,8 +32,8 @@ export class PooledBuffer {
   }
 
   /**
-   * A view of some bytes. Traffic of one request size comes to the same places again and again, so the views of the
-   * first places are kept, and a small request allocates nothing.
+   * Returns a view of a range. Requests of one size reuse the same ranges, so the views of the first ranges are cached
+   * and a small request allocates nothing.
    */
   slice(start: number, length: number): Uint8Array {
     const slot = start >>> 12;
@@ -41,26 +41,26 @@ export class PooledBuffer {
     const known = this.views[slot];
     if (known !== undefined && known.byteOffset === start && known.length === length) return known;
     const made = new Uint8Array(this.arrayBuffer, start, length);
-    // Filled without gaps, so that the array keeps its fast form.
+    // Keep the array dense, so that V8 keeps its fast representation.
     if (slot <= this.views.length) this.views[slot] = made;
     return made;
   }
 }
 
 export class BufferPool {
-  /** Buffers that somebody has. */
+  /** The number of buffers in use. */
   taken = 0;
-  /** Free buffers by the binary logarithm of their size without the room for headers. */
+  /** Free buffers, indexed by log2 of their size without the header allowance. */
   private readonly free: PooledBuffer[][] = Array.from({ length: 32 }, () => []);
   private freeBytes = 0;
   private readonly maxFreeBytes: number;
 
-  /** Keeps at most `maxFreeBytes` for later. */
+  /** Retains at most `maxFreeBytes` of free buffers. */
   constructor(maxFreeBytes: number) {
     this.maxFreeBytes = maxFreeBytes;
   }
 
-  /** A buffer of at least `size` bytes with one reference. */
+  /** Returns a buffer of at least `size` bytes, with one reference. */
   take(size: number): PooledBuffer {
     const power = 32 - Math.clz32(Math.max(size - HEADER_ROOM_BYTES, SMALL_BUFFER_BYTES) - 1);
     const found = this.free[power]!.pop();

@@ -1,15 +1,15 @@
-/** The client's side of the NBD handshake: structured replies, `base:allocation`, GO. */
+/** The client side of the NBD handshake: structured replies, `base:allocation`, and NBD_OPT_GO. */
 import type { Socket } from 'node:net';
 import { ArchipelagoError, concatBytes, EMPTY, viewOf } from '../../base/index.ts';
 import * as nbd from './protocol.ts';
 import type { SocketReader } from './socket-reader.ts';
 
-/** A server has no reason for longer replies to options. */
+/** No legitimate option reply is longer. */
 const MAX_OPTION_REPLY_BYTES = 64 * 1024;
-/** Nor for more of them to one option. */
+/** No legitimate server sends more replies to one option. */
 const MAX_OPTION_REPLIES = 1000;
 
-/** What the server offers. */
+/** The export's properties and the negotiated features. */
 export interface ExportInfo {
   readonly sizeBytes: number;
   /** The protocol's transmission flags. */
@@ -17,7 +17,7 @@ export interface ExportInfo {
   readonly minBlockBytes: number;
   readonly maxPayloadBytes: number;
   readonly structuredReplies: boolean;
-  /** Id of `base:allocation`, or null when the server has none. */
+  /** The id of the `base:allocation` metadata context, or null if the server lacks it. */
   readonly allocationId: number | null;
 }
 
@@ -26,7 +26,7 @@ interface OptionReply {
   readonly data: Buffer;
 }
 
-/** Everything up to the transmission phase. */
+/** Runs the handshake up to the transmission phase. */
 export async function shakeHands(
   socket: Socket,
   reader: SocketReader,
@@ -35,11 +35,11 @@ export async function shakeHands(
 ): Promise<ExportInfo> {
   const greeting = await reader.read(18);
   if (greeting.readUInt32BE(0) !== nbd.NBD_MAGIC_HIGH || greeting.readUInt32BE(4) !== nbd.NBD_MAGIC_LOW) {
-    throw new ArchipelagoError('unavailable', `${where} is no NBD server`);
+    throw new ArchipelagoError('unavailable', `${where} is not an NBD server`);
   }
   const flags = greeting.readUInt16BE(16);
   if (greeting.readUInt32BE(8) !== nbd.OPTION_MAGIC_HIGH || (flags & nbd.FLAG_FIXED_NEWSTYLE) === 0) {
-    throw new ArchipelagoError('unsupported-version', `${where} speaks an NBD older than fixed newstyle`);
+    throw new ArchipelagoError('unsupported-version', `${where} does not support fixed newstyle NBD negotiation`);
   }
   const answer = Buffer.alloc(4);
   answer.writeUInt32BE(nbd.FLAG_FIXED_NEWSTYLE | (flags & nbd.FLAG_NO_ZEROES));
@@ -94,13 +94,13 @@ async function go(
   if (found === null || !Number.isSafeInteger(found.sizeBytes) || maxPayloadBytes === 0) {
     throw new ArchipelagoError(
       'io-error',
-      `${negotiation.where} described the export '${exportName}' in a way that makes no sense`,
+      `${negotiation.where} sent invalid information about the export '${exportName}'`,
     );
   }
   return { ...found, minBlockBytes, maxPayloadBytes };
 }
 
-/** Sends an option and collects its replies; the last one is an ACK or an error. */
+/** Sends an option and collects its replies. The last one is an ACK or an error. */
 async function ask({ socket, reader, where }: Negotiation, option: number, data: Uint8Array): Promise<OptionReply[]> {
   socket.write(
     concatBytes([
@@ -122,7 +122,7 @@ async function ask({ socket, reader, where }: Negotiation, option: number, data:
     replies.push({ type, data: await reader.read(length) });
     if (type === nbd.REP_ACK || type >= nbd.REP_ERROR_BIT) return replies;
   }
-  throw new ArchipelagoError('io-error', `${where} broke the NBD protocol in its answer to option ${option}`);
+  throw new ArchipelagoError('io-error', `${where} violated the NBD protocol in its reply to option ${option}`);
 }
 
 function refusal(reply: OptionReply, exportName: string, where: string): ArchipelagoError {
@@ -131,13 +131,13 @@ function refusal(reply: OptionReply, exportName: string, where: string): Archipe
     case nbd.REP_ERR_UNKNOWN:
       return new ArchipelagoError('not-found', `${where} has no export '${exportName}'${said}`);
     case nbd.REP_ERR_TLS_REQD:
-      return new ArchipelagoError('forbidden', `${where} takes clients with TLS only${said}`);
+      return new ArchipelagoError('forbidden', `${where} requires TLS${said}`);
     case nbd.REP_ERR_POLICY:
       return new ArchipelagoError('forbidden', `${where} refused the export '${exportName}'${said}`);
     case nbd.REP_ERR_SHUTDOWN:
       return new ArchipelagoError('unavailable', `${where} cannot serve the export '${exportName}' now${said}`);
     case nbd.REP_ERR_UNSUP:
-      return new ArchipelagoError('unsupported-version', `${where} does not know the option GO${said}`);
+      return new ArchipelagoError('unsupported-version', `${where} does not support NBD_OPT_GO${said}`);
     default:
       return new ArchipelagoError(
         'io-error',

@@ -1,6 +1,4 @@
-/**
- * The text of an error as an NBD client gets it. Errors of the store name its files, which only the log should show.
- */
+/** The error text that is sent to NBD clients. Store errors contain host paths, which must appear only in the log. */
 import type { ArchipelagoError } from '../../base/index.ts';
 
 const HOST_PATH = /(?<=^|[\s'"])\/[^\s'":,]+\/[^\s'":,]+/g;

@@ -1,6 +1,6 @@
 /**
- * An NBD client for import and export: many requests in flight, each a promise. Not for a hot path. Requests that are
- * longer than the server takes are split.
+ * An NBD client for import and export. It keeps many requests in flight, each as a promise, and is not meant for hot
+ * paths. Requests above the server's maximum size are split.
  */
 import type { Socket } from 'node:net';
 import { ArchipelagoError, EMPTY } from '../../base/index.ts';
@@ -10,24 +10,24 @@ import * as nbd from './protocol.ts';
 import { SocketReader } from './socket-reader.ts';
 import { type NbdTarget, parseNbdUri } from './uri.ts';
 
-/** Longest zero, trim or status request: below 4 GiB, and round. */
+/** The longest zero, trim or block status request: a round number below 4 GiB. */
 const MAX_RANGE_BYTES = 1024 * 1024 * 1024;
-/** Longest chunk that carries no data for a read: an error's message or extents. */
+/** The longest structured reply chunk other than read data, such as an error message or extents. */
 const MAX_OTHER_CHUNK_BYTES = 16 * 1024 * 1024;
 
 export interface NbdClientOptions {
-  /** Ends the connection when it aborts. */
+  /** Aborting it closes the connection. */
   readonly signal?: AbortSignal;
 }
 
-/** A request that the server has not finished. */
+/** A request in flight. */
 interface Pending {
   readonly command: number;
   readonly offset: number;
   readonly length: number;
-  /** Where a read's data goes. */
+  /** The destination of a read. */
   readonly data: Uint8Array;
-  /** Bytes of a read that have arrived. */
+  /** The bytes of a read that have been received. */
   arrivedBytes: number;
   extents: Extent[];
   error: ArchipelagoError | null;
@@ -55,7 +55,7 @@ export class NbdClient {
     void this.receive();
   }
 
-  /** Connects to a URI or to an export behind a socket. */
+  /** Connects to an export, given as a URI or as a parsed target. */
   static async connect(target: string | NbdTarget, options: NbdClientOptions = {}): Promise<NbdClient> {
     const parsed = typeof target === 'string' ? parseNbdUri(target) : target;
     const { exportName } = parsed;
@@ -89,7 +89,7 @@ export class NbdClient {
     return data;
   }
 
-  /** With `fua` it is durable when the promise resolves. */
+  /** With `fua`, the data is durable when the promise resolves. */
   async write(offsetBytes: number, data: Uint8Array, options: { fua?: boolean } = {}): Promise<void> {
     const flags = this.fuaFlag(options.fua);
     await this.inParts(offsetBytes, data.length, this.info.maxPayloadBytes, (offset, length) => {
@@ -99,7 +99,7 @@ export class NbdClient {
     if (options.fua === true && flags === 0) await this.flush();
   }
 
-  /** Makes a range read as zeros; it takes no room where the server can do that. */
+  /** Makes a range read as zeros. The server may deallocate it. */
   async zero(offsetBytes: number, lengthBytes: number, options: { fua?: boolean } = {}): Promise<void> {
     if (!this.offers(nbd.TRANSMIT_SEND_WRITE_ZEROES)) {
       const zeros = Buffer.alloc(Math.min(lengthBytes, 1024 * 1024));
@@ -115,7 +115,7 @@ export class NbdClient {
     if (options.fua === true && flags === 0) await this.flush();
   }
 
-  /** Says that a range is not needed any more. Without support for it nothing happens. */
+  /** Discards a range. Does nothing if the server does not support trim. */
   async trim(offsetBytes: number, lengthBytes: number): Promise<void> {
     if (!this.offers(nbd.TRANSMIT_SEND_TRIM)) return;
     await this.inParts(offsetBytes, lengthBytes, MAX_RANGE_BYTES, (offset, length) =>
@@ -123,12 +123,12 @@ export class NbdClient {
     );
   }
 
-  /** Makes all that was acknowledged durable. */
+  /** Makes all acknowledged writes durable. */
   async flush(): Promise<void> {
     if (this.offers(nbd.TRANSMIT_SEND_FLUSH)) await this.request(nbd.CMD_FLUSH, 0, 0, 0, EMPTY);
   }
 
-  /** Extents from `offsetBytes` on, covering at least one byte and at most `lengthBytes`. */
+  /** Returns extents from `offsetBytes` on, which cover at least one byte and at most `lengthBytes`. */
   async extents(offsetBytes: number, lengthBytes: number): Promise<Extent[]> {
     const length = Math.min(lengthBytes, MAX_RANGE_BYTES);
     if (this.info.allocationId === null) return [{ lengthBytes: length, allocated: true }];
@@ -136,12 +136,12 @@ export class NbdClient {
     return cut(done.extents, length);
   }
 
-  /** Says goodbye. What is under way fails, so wait for it before. */
+  /** Disconnects. Requests in flight fail, so the caller should wait for them first. */
   async close(): Promise<void> {
     const { socket } = this;
     if (socket.closed) return;
     const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()));
-    // The server has nothing to answer to a goodbye, so nothing is waited for but its departure.
+    // NBD_CMD_DISC has no reply, so wait only until it has been sent.
     if (this.broken === null) socket.end(header(nbd.CMD_DISC, 0, 0, 0, 0), () => socket.destroy());
     else socket.destroy();
     this.broken ??= new ArchipelagoError('unavailable', `the connection to ${this.where} was closed`);
@@ -174,7 +174,7 @@ export class NbdClient {
   private request(command: number, flags: number, offset: number, length: number, data: Uint8Array): Promise<Pending> {
     if (this.broken !== null) return Promise.reject(this.broken);
     if (length === 0 && command !== nbd.CMD_FLUSH)
-      return Promise.reject(new ArchipelagoError('invalid-argument', 'an NBD request for no bytes'));
+      return Promise.reject(new ArchipelagoError('invalid-argument', 'an NBD request must not have zero length'));
     return new Promise((resolve, reject) => {
       const cookie = this.nextCookie++;
       const pending: Pending = {
@@ -196,7 +196,7 @@ export class NbdClient {
     });
   }
 
-  /** Reads replies until the connection ends; then all that is pending fails. */
+  /** Reads replies until the connection ends, and then fails all pending requests. */
   private async receive(): Promise<void> {
     try {
       while (true) {
@@ -242,10 +242,10 @@ export class NbdClient {
   }
 
   private async receiveData(pending: Pending, length: number): Promise<void> {
-    if (length <= 8) throw this.protocolError('a chunk of data without data');
+    if (length <= 8) throw this.protocolError('an empty data chunk');
     const at = Number((await this.reader.read(8)).readBigUInt64BE(0)) - pending.offset;
     if (pending.command !== nbd.CMD_READ || at < 0 || at + length - 8 > pending.length)
-      throw this.protocolError('data that was not asked for');
+      throw this.protocolError('data that was not requested');
     await this.reader.readInto(pending.data.subarray(at, at + length - 8));
     pending.arrivedBytes += length - 8;
   }
@@ -262,7 +262,7 @@ export class NbdClient {
     } else if (type === nbd.REPLY_OFFSET_HOLE && pending.command === nbd.CMD_READ && payload.length === 12) {
       const at = Number(payload.readBigUInt64BE(0)) - pending.offset;
       const length = payload.readUInt32BE(8);
-      if (at < 0 || at + length > pending.length) throw this.protocolError('a hole that was not asked for');
+      if (at < 0 || at + length > pending.length) throw this.protocolError('a hole that was not requested');
       pending.data.fill(0, at, at + length);
       pending.arrivedBytes += length;
     } else if (
@@ -272,7 +272,7 @@ export class NbdClient {
       payload.length % 8 === 4
     ) {
       if (payload.readUInt32BE(0) !== this.info.allocationId)
-        throw this.protocolError('extents of a context that was not chosen');
+        throw this.protocolError('extents of a metadata context that was not negotiated');
       for (let at = 4; at < payload.length; at += 8) {
         pending.extents.push({
           lengthBytes: payload.readUInt32BE(at),
@@ -287,7 +287,7 @@ export class NbdClient {
   private pendingOf(reply: Buffer, at: number): [number, Pending] {
     const cookie = Number(reply.readBigUInt64BE(at));
     const pending = this.pending.get(cookie);
-    if (pending === undefined) throw this.protocolError('a reply to no request');
+    if (pending === undefined) throw this.protocolError('a reply with an unknown cookie');
     return [cookie, pending];
   }
 
@@ -322,9 +322,9 @@ export class NbdClient {
     }
   }
 
-  /** `pending` is rejected with it too, if it is off the list already. */
+  /** Also rejects `pending`, for a request that has already left the pending map. */
   private protocolError(what: string, pending?: Pending): ArchipelagoError {
-    const error = new ArchipelagoError('io-error', `${this.where} broke the NBD protocol: ${what}`);
+    const error = new ArchipelagoError('io-error', `${this.where} violated the NBD protocol: ${what}`);
     pending?.reject(error);
     return error;
   }
@@ -348,7 +348,7 @@ function open(target: NbdTarget, where: string, signal: AbortSignal | undefined)
     socket.setNoDelay(true);
     socket.once('connect', () => resolve(reader));
     socket.once('close', () => signal?.removeEventListener('abort', abort));
-    // Stays on: after the connection is made, the reader reports what happens to it.
+    // This listener stays attached. Once connected, the reader reports socket errors.
     socket.on('error', (error) => {
       const failure = new ArchipelagoError('unavailable', `cannot connect to ${where}: ${error.message}`, {
         cause: error,
@@ -369,7 +369,10 @@ function header(command: number, flags: number, cookie: number, offset: number, 
   return bytes;
 }
 
-/** Extents cut to `length` bytes; a server may describe more than was asked for. Neighbours of one state are joined. */
+/**
+ * Clips extents to `length` bytes, because a server may describe more than was requested. Merges adjacent extents with
+ * the same state.
+ */
 function cut(extents: readonly Extent[], length: number): Extent[] {
   const kept: { lengthBytes: number; allocated: boolean }[] = [];
   let rest = length;

@@ -1,4 +1,4 @@
-/** One NBD client: its socket, from the greeting to the last reply. */
+/** The connection of one NBD client, from the greeting to the last reply. */
 import type { Socket } from 'node:net';
 import {
   type Clock,
@@ -19,26 +19,26 @@ import { Intake } from './intake.ts';
 import { ReplyQueue } from './replies.ts';
 import { type SharedMemory, Transmission, type TransmissionLimits } from './transmission.ts';
 
-/**
- * Silence on TCP before the kernel asks whether the client's host is there; it gives up after ten questions, one a
- * second.
- */
+/** The idle time before TCP keep-alive probes start. The kernel gives up after ten probes, one per second. */
 const KEEP_ALIVE_MS = 5_000;
 
-/** A client that has a volume or snapshot attached, or is about to. */
+/** A client that is attached to a volume or snapshot, or is attaching. */
 export interface NbdClient {
   /** See `isAddressOf`. */
   readonly address: string;
-  /** It may stay as long as its node has the volume open since then; null: always. */
+  /**
+   * The opening to which the client is bound: it may stay only while its node has had the volume open since then. Null
+   * if it is not bound.
+   */
   readonly opening: number | null;
   readonly isHostDevice: boolean;
-  /** Ends its connection. When this returns, what it has asked for and has not begun counts as abandoned. */
+  /** Closes the connection. When this returns, the client's requests that have not started count as abandoned. */
   disconnect(): void;
 }
 
 /**
- * An attached client on its way to another process, beside its socket. Data processes of two versions in a row read it
- * from one another.
+ * The state of an attached client that is passed to another process, together with its socket. Data processes of two
+ * consecutive versions exchange it.
  */
 export interface MovingClient {
   readonly address: string;
@@ -46,15 +46,15 @@ export interface MovingClient {
   readonly attachment: Attachment;
   readonly structuredReplies: boolean;
   readonly baseAllocation: boolean;
-  /** What it has sent and was not answered, in base64: whole requests, and perhaps a part of one. */
+  /** The received bytes that have no reply yet, in base64: whole requests, possibly followed by a partial one. */
   readonly unanswered: string;
-  /** That many bytes more belong to a payload that was refused. */
+  /** The number of bytes still to arrive that belong to a refused payload. */
   readonly skipBytes: number;
-  /** The size that it was told; not there from older versions. */
+  /** The export size that was announced to the client. Older versions omit it. */
   readonly sizeBytes?: number;
 }
 
-/** Takes a client with its socket, which is nobody else's from then on. */
+/** Takes over a client and exclusive ownership of its socket. */
 export type TakeClient = (client: MovingClient, handle: SocketHandle) => void;
 
 export interface ConnectionOptions {
@@ -66,13 +66,13 @@ export interface ConnectionOptions {
   readonly shared: SharedMemory;
   /** See `HandshakeOptions`. */
   readonly turns: Turns;
-  /** Runs a callback when the completions that are due now are through, so that their replies leave together. */
+  /** Runs a callback after the completions that are due now, so that their replies are sent together. */
   readonly defer: (callback: () => void) => void;
   readonly clock: Clock | null;
   readonly handshakeTimeoutMs: number;
-  /** See `WaitingForRoom`. */
+  /** See `NoSpaceRetries`. */
   readonly ioTimeoutMs: number;
-  /** The client is gone and its device closed. */
+  /** Called when the client is gone and its device is closed. */
   readonly closed: (connection: Connection) => void;
 }
 
@@ -85,23 +85,23 @@ export class Connection implements LateReader, NbdClient {
   private replies: ReplyQueue | null = null;
   private socket: Socket | null = null;
   private handshakeTimer: Timer | null = null;
-  /** The client has sent its last byte. */
+  /** True once the client has sent its last byte. */
   private finished = false;
-  /** The server stops: what is under way ends, nothing new begins. */
+  /** True while the server is stopping: requests in flight complete, and no new ones start. */
   private stopping = false;
-  /** The socket does not read until there is room again. */
+  /** True while backpressure has paused the socket. */
   private paused = false;
-  /** The last replies leave, then the socket closes. */
+  /** True while the last replies are being sent, before the socket closes. */
   private closing = false;
-  /** Set when the client goes on in another process as soon as it has its answers. */
+  /** Set if the client moves to another process as soon as it has all its replies. */
   private next: TakeClient | null = null;
-  /** What the process before had received. */
+  /** The bytes that the previous process had received. */
   private earlier: Uint8Array = EMPTY;
   private gone = false;
   private released = false;
   private turnIsDue = false;
   private exportName = '';
-  /** What the client was told. */
+  /** The export size that was announced to the client. */
   private sizeBytes = 0;
   private readonly whenAnswered = (): void => {
     if (this.transmission?.submittedRequests === 0) this.giveAway();
@@ -164,7 +164,7 @@ export class Connection implements LateReader, NbdClient {
     this.handshake.greet();
   }
 
-  /** Goes on with a client of another process, which is dead or has begun nothing that is not answered. */
+  /** Resumes a client of another process. That process must be dead, or have no request of the client in flight. */
   goOnWith(client: MovingClient, handle: SocketHandle, device: Device): void {
     this.earlier = Buffer.from(client.unanswered, 'base64');
     this.intake.skipBytes = client.skipBytes;
@@ -178,10 +178,10 @@ export class Connection implements LateReader, NbdClient {
   private use(socket: Socket): void {
     this.socket = socket;
     socket.setNoDelay(true);
-    // A client whose host lost power says nothing more; without this it keeps its volume for ever.
+    // A client whose host lost power sends nothing more. Without keep-alive it would hold its volume forever.
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
     socket.on('end', () => this.ended());
-    socket.on('error', (error) => this.log.debug({ reason: error.message }, 'an NBD client went away'));
+    socket.on('error', (error) => this.log.debug({ reason: error.message }, 'an NBD client disconnected'));
     socket.on('close', () => this.lost());
   }
 
@@ -215,14 +215,14 @@ export class Connection implements LateReader, NbdClient {
     }
   }
 
-  /** Lets what is under way end, then closes. */
+  /** Closes the connection after the requests in flight have completed. */
   stop(): void {
     this.stopping = true;
     if (this.transmission !== null) this.transmission.stopping = true;
     this.closeWhenIdle();
   }
 
-  /** A device of a host learns of a new size by coming back, which it does at once. */
+  /** Disconnects a host device whose size has changed. It reconnects immediately and gets the new size. */
   lookAtSize(): void {
     if (
       this.transmission === null ||
@@ -232,13 +232,14 @@ export class Connection implements LateReader, NbdClient {
       return;
     this.log.info(
       { sizeBytes: this.transmission.device.sizeBytes },
-      'letting a device come back, as its size has changed',
+      'disconnecting a host device so that it reconnects with its new size',
     );
     this.stop();
   }
 
   /**
-   * Begins nothing new. When all is answered, the client goes on elsewhere; one that is shaking hands does that first.
+   * Starts no more requests, and hands the client over once all replies are sent. A client in the handshake completes
+   * that first.
    */
   leave(next: TakeClient): void {
     this.next = next;
@@ -246,22 +247,22 @@ export class Connection implements LateReader, NbdClient {
   }
 
   /**
-   * Waits no longer: what has no answer yet goes along, and is begun anew. A client that does not read its answers is
-   * sent away.
+   * Hands the client over without waiting. Requests without a reply move with it and are resubmitted. A client that is
+   * not reading its replies is disconnected.
    */
   leaveNow(): void {
     if (!this.gone && !this.giveAway()) this.destroy();
   }
 
-  /** Closes without waiting for replies to leave. I/O that a device has still ends first. */
+  /** Closes the socket without sending pending replies. The device's I/O in flight still completes first. */
   destroy(): void {
     this.socket?.destroy();
   }
 
   disconnect(): void {
-    this.log.info({}, 'sending an NBD client away');
+    this.log.info({}, 'disconnecting an NBD client');
     this.socket?.destroy();
-    // Not at the event that follows: until then it could begin something.
+    // Do not wait for the `close` event: until then the connection could start another request.
     this.lost();
   }
 
@@ -278,7 +279,7 @@ export class Connection implements LateReader, NbdClient {
     this.closeWhenIdle();
   }
 
-  /** After a goodbye nothing is read; nor without room for one more request, nor while an option is being answered. */
+  /** Reading stops after NBD_CMD_DISC, at the limit of requests in flight, and while an option is being handled. */
   private mustPause(): boolean {
     const { handshake, transmission } = this;
     if (this.stopping) return true;
@@ -288,7 +289,7 @@ export class Connection implements LateReader, NbdClient {
 
   private goOn(): void {
     if (this.gone) {
-      // The client left while its device was being attached.
+      // The client disconnected while its device was being attached.
       this.beginAndRelease();
       return;
     }
@@ -326,7 +327,7 @@ export class Connection implements LateReader, NbdClient {
     this.log.info({ volumeId: result.device.volumeId, readOnly: result.device.readOnly }, 'an NBD client attached');
   }
 
-  /** A device answered outside of a turn of ours. */
+  /** Called when the device completes a request asynchronously. */
   private answered(): void {
     if (this.turnIsDue) return;
     this.turnIsDue = true;
@@ -356,7 +357,7 @@ export class Connection implements LateReader, NbdClient {
     else if (this.finished || this.stopping || this.next !== null) this.closeWhenIdle();
   }
 
-  /** Goes on with what is there already, then with the socket. */
+  /** Processes the buffered input, then resumes the socket. */
   private resume(): void {
     this.work();
     this.catchUp();
@@ -367,7 +368,7 @@ export class Connection implements LateReader, NbdClient {
     this.finished = true;
     if (this.transmission !== null) this.transmission.clientGone = true;
     const cut = this.intake.available > 0 || this.intake.midPayload;
-    if (cut && !this.paused) this.log.info({}, 'an NBD client went away in the middle of a message');
+    if (cut && !this.paused) this.log.info({}, 'an NBD client disconnected in the middle of a message');
     this.closeWhenIdle();
   }
 
@@ -382,7 +383,7 @@ export class Connection implements LateReader, NbdClient {
       this.armHandshakeTimer();
       return;
     }
-    this.log.warn({}, 'closing the connection: no NBD handshake in time');
+    this.log.warn({}, 'closing the connection: the NBD handshake timed out');
     this.socket?.destroy();
   }
 
@@ -391,7 +392,7 @@ export class Connection implements LateReader, NbdClient {
     if (socket === null || this.gone || this.closing) return;
     const over = transmission?.ended ?? handshake?.ended ?? false;
     if (!this.finished && !this.stopping && !over) {
-      // Not within the event that has brought the last bytes.
+      // Do not hand over from within the event that delivered the last bytes.
       if (this.next !== null && transmission?.submittedRequests === 0) this.options.defer(this.whenAnswered);
       return;
     }
@@ -399,11 +400,11 @@ export class Connection implements LateReader, NbdClient {
     if (transmission?.worksOnRequests) return;
     this.closing = true;
     this.replies?.flush();
-    // Ends after the replies that are still in it have left; the other half is not waited for.
+    // Closes once the buffered replies are sent, without waiting for the client's half of the connection.
     socket.destroySoon();
   }
 
-  /** False where it cannot: there is no client to speak of, or answers are still on their way out. */
+  /** Passes the client to the next process. Returns false if no client is attached or replies are still being sent. */
   private giveAway(): boolean {
     const { socket, transmission, replies, next } = this;
     if (socket === null || transmission === null || replies === null || next === null) return false;
@@ -423,7 +424,7 @@ export class Connection implements LateReader, NbdClient {
       skipBytes: this.intake.skipBytes,
       sizeBytes: this.sizeBytes,
     };
-    // From here on nothing is begun for it here, and nothing answered.
+    // From here on this process starts no request for the client and sends no reply.
     this.lost();
     next(client, handle);
     return true;
@@ -443,7 +444,7 @@ export class Connection implements LateReader, NbdClient {
     this.release();
   }
 
-  /** Gives everything back, once no device works for this client any more. */
+  /** Releases all resources once the device has no request of this client in flight. */
   private release(): void {
     const { transmission } = this;
     if (this.released || (transmission !== null && transmission.requestsUnderWay > 0)) return;

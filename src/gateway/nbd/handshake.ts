@@ -1,4 +1,6 @@
-/** The handshake of an NBD connection: fixed newstyle, from the greeting to the choice of an export. Not a hot path. */
+/**
+ * The server side of the NBD handshake: fixed newstyle, from the greeting to the choice of an export. Not a hot path.
+ */
 
 import { isUtf8 } from 'node:buffer';
 import { ArchipelagoError, concatBytes, type Log, type Turns } from '../../base/index.ts';
@@ -8,16 +10,16 @@ import { isHostDevice, openingIn, volumeOf } from './host-devices.ts';
 import type { Intake } from './intake.ts';
 import * as nbd from './protocol.ts';
 
-/** An option longer than this is refused unread. No client has a reason for one: names end at 4096 bytes. */
+/** A longer option is refused unread. No client needs one, because names are limited to 4096 bytes. */
 const MAX_OPTION_BYTES = 32 * 1024;
-/** An option longer than this ends the connection. */
+/** A longer option closes the connection. */
 const MAX_SKIPPED_OPTION_BYTES = 1024 * 1024;
 const MIN_BLOCK_BYTES = 1;
 const PREFERRED_BLOCK_BYTES = 4096;
 const BASE_ALLOCATION_ID = 1;
 const EXPORT_NAME_PADDING_BYTES = 124;
 
-/** What the handshake settled. */
+/** The negotiated export and features. */
 export interface HandshakeResult {
   readonly device: Device;
   readonly exportName: string;
@@ -30,25 +32,25 @@ export interface HandshakeOptions {
   readonly intake: Intake;
   readonly log: Log;
   /**
-   * Of all clients of a server. Each may send options without an end, and a list of thousands of volumes takes
-   * milliseconds.
+   * The scheduler for the options of all clients of a server. A client can send options endlessly, and listing
+   * thousands of volumes takes milliseconds.
    */
   readonly turns: Turns;
   readonly send: (bytes: Uint8Array) => void;
-  /** The client may go on sending options, or requests when there is a result. Called after each option. */
+  /** Called after each option, to continue with the next option or, once there is a result, with requests. */
   readonly goOn: () => void;
 }
 
 export class Handshake {
-  /** Set when the transmission phase begins. */
+  /** Set when the transmission phase starts. */
   result: HandshakeResult | null = null;
-  /** Set when the connection shall end. */
+  /** True if the connection must close. */
   ended = false;
-  /** The export that is being attached, or was. */
+  /** The export that is being attached, or has been attached. */
   attaching: string | null = null;
-  /** An option is being answered; until it is no other one is looked at. */
+  /** True while an option is being handled. No other option is parsed meanwhile. */
   busy = false;
-  /** The client does not read what it was answered; until it does no other option is looked at. */
+  /** True while the client is not reading its replies. No other option is parsed meanwhile. */
   choked = false;
   private readonly directory: DeviceDirectory;
   private readonly intake: Intake;
@@ -59,7 +61,7 @@ export class Handshake {
   private greeted = false;
   private padded = true;
   private structuredReplies = false;
-  /** The export that `base:allocation` was chosen for. */
+  /** The export for which `base:allocation` was negotiated. */
   private allocationFor: string | null = null;
 
   constructor(options: HandshakeOptions) {
@@ -71,7 +73,7 @@ export class Handshake {
     this.goOn = options.goOn;
   }
 
-  /** The server's greeting. */
+  /** Sends the server's greeting. */
   greet(): void {
     const greeting = new DataView(new ArrayBuffer(18));
     greeting.setUint32(0, nbd.NBD_MAGIC_HIGH);
@@ -82,7 +84,7 @@ export class Handshake {
     this.send(new Uint8Array(greeting.buffer));
   }
 
-  /** Answers what has come in. */
+  /** Handles the received options. */
   advance(): void {
     while (!this.ended && !this.busy && !this.choked && this.result === null && this.takeNext());
   }
@@ -100,14 +102,14 @@ export class Handshake {
     if (intake.available < nbd.OPTION_HEADER_BYTES) return false;
     const at = intake.start;
     if (view.getUint32(at) !== nbd.OPTION_MAGIC_HIGH || view.getUint32(at + 4) !== nbd.OPTION_MAGIC_LOW) {
-      return this.breakOff('no NBD option where one must begin', {});
+      return this.breakOff('invalid NBD option magic', {});
     }
     const option = view.getUint32(at + 8);
     const length = view.getUint32(at + 12);
     if (length > MAX_OPTION_BYTES) return this.refuseOversize(option, length);
     if (intake.available < nbd.OPTION_HEADER_BYTES + length) return false;
     const start = at + nbd.OPTION_HEADER_BYTES;
-    // Copied, because the intake's buffer moves on while a device is awaited.
+    // Copy the data, because the intake's buffer is reused while the device is being attached.
     const data = intake.buffer.bytes.subarray(start, start + length).slice() as Uint8Array;
     intake.start = start + length;
     this.busy = true;
@@ -123,17 +125,16 @@ export class Handshake {
   private takeClientFlags(flags: number): boolean {
     this.greeted = true;
     if ((flags & ~(nbd.FLAG_FIXED_NEWSTYLE | nbd.FLAG_NO_ZEROES)) !== 0) {
-      return this.breakOff('the client sent no NBD handshake, or flags that nobody knows', { flags });
+      return this.breakOff('the client sent no NBD handshake, or unknown flags', { flags });
     }
     this.padded = (flags & nbd.FLAG_NO_ZEROES) === 0;
     return true;
   }
 
   private refuseOversize(option: number, length: number): boolean {
-    if (length > MAX_SKIPPED_OPTION_BYTES)
-      return this.breakOff('an NBD option of an absurd length', { option, length });
+    if (length > MAX_SKIPPED_OPTION_BYTES) return this.breakOff('an NBD option is far too long', { option, length });
     this.log.warn({ option, length }, 'refused an NBD option that is too long');
-    this.reply(option, nbd.REP_ERR_TOO_BIG, `options end at ${MAX_OPTION_BYTES} bytes`);
+    this.reply(option, nbd.REP_ERR_TOO_BIG, `options are limited to ${MAX_OPTION_BYTES} bytes`);
     this.intake.start += nbd.OPTION_HEADER_BYTES;
     this.intake.skip(length);
     return true;
@@ -144,7 +145,7 @@ export class Handshake {
     switch (option) {
       case nbd.OPT_EXPORT_NAME:
         if (isUtf8(data)) await this.chooseByName(data.toString());
-        else this.breakOff('the name of an export is not valid UTF-8', {});
+        else this.breakOff('the export name is not valid UTF-8', {});
         return;
       case nbd.OPT_ABORT:
         this.reply(option, nbd.REP_ACK, '');
@@ -174,7 +175,7 @@ export class Handshake {
     }
   }
 
-  /** EXPORT_NAME: the old way, which knows no error reply. */
+  /** Handles NBD_OPT_EXPORT_NAME, the legacy option, which has no error reply. */
   private async chooseByName(name: string): Promise<void> {
     let device: Device;
     try {
@@ -210,7 +211,7 @@ export class Handshake {
     let device: Device | null = null;
     let description: DeviceDescription;
     try {
-      // Who only looks makes nobody an owner, and waits for nobody.
+      // NBD_OPT_INFO only describes the export: it neither acquires ownership nor waits for an owner.
       if (option === nbd.OPT_GO) device = await this.attach(request.name);
       else checkExportName(request.name);
       description = device ?? (await this.directory.describe(volumeOf(request.name)));
@@ -313,7 +314,7 @@ function replyTypeOf(error: ArchipelagoError): number {
       return nbd.REP_ERR_INVALID;
     case 'unavailable':
     case 'timeout':
-      // Clients take it for 'try again later'.
+      // Clients treat this as 'try again later'.
       return nbd.REP_ERR_SHUTDOWN;
     default:
       return nbd.REP_ERR_POLICY;
@@ -340,12 +341,12 @@ function encodeReply(option: number, type: number, payload: Uint8Array | string)
   return concatBytes([new Uint8Array(header.buffer), data]);
 }
 
-/** The data of INFO and GO: name length, name, number of information requests, requests. */
+/** Parses the data of INFO and GO: name length, name, number of information requests, requests. */
 function parseInfoRequest(data: Buffer): { name: string; infos: number[] } | null {
   if (data.length < 6) return null;
   const nameLength = data.readUInt32BE(0);
   if (nameLength > data.length - 6) return null;
-  // Decoded all the same it could be the name of another volume.
+  // Decoding invalid UTF-8 could yield the name of another volume.
   if (!isUtf8(data.subarray(4, 4 + nameLength))) return null;
   const count = data.readUInt16BE(4 + nameLength);
   if (data.length !== 6 + nameLength + 2 * count) return null;
@@ -354,7 +355,8 @@ function parseInfoRequest(data: Buffer): { name: string; infos: number[] } | nul
 }
 
 /**
- * The data of LIST_META_CONTEXT and SET_META_CONTEXT: name, number of queries, queries, each string with its length.
+ * Parses the data of LIST_META_CONTEXT and SET_META_CONTEXT: name, number of queries, queries. Each string has a length
+ * prefix.
  */
 function parseContextRequest(data: Buffer): { name: string; queries: string[] } | null {
   let at = 0;

@@ -1,8 +1,8 @@
 /**
- * Clients that are block devices of hosts (`volume map`). They ask for `device/NAME`, and no volume has a `/` in its
- * name. Such a client comes back whenever its connection ends, and nobody can pause who uses it. One that asks for
- * `device/NAME/7` is served while its node has the volume open since the opening of that number: with the next one,
- * what its host still has in memory is out of date.
+ * Host devices: clients that are kernel block devices (`volume map`). They request the export `device/NAME`; no volume
+ * name contains a `/`. Such a client reconnects whenever its connection ends, and its users cannot be paused. The
+ * export `device/NAME/7` is served only while the node has had the volume open since opening number 7. After a later
+ * opening, the host's page cache would be stale.
  */
 import type { Clock } from '../../base/index.ts';
 import type { NbdRequest } from './request.ts';
@@ -14,26 +14,23 @@ export function isHostDevice(exportName: string): boolean {
   return exportName.startsWith(PREFIX);
 }
 
-/** What the directory calls it. */
+/** Returns the volume name for the device directory. */
 export function volumeOf(exportName: string): string {
   return isHostDevice(exportName) ? (exportName.split('/')[1] ?? '') : exportName;
 }
 
-/** Null for a client that is bound to none. */
+/** Returns the opening to which the client is bound, or null. */
 export function openingIn(exportName: string): number | null {
   const [, , opening = null] = isHostDevice(exportName) ? exportName.split('/') : [];
   return opening === null ? null : Number(opening);
 }
 
-/**
- * Changes that found no room in the store. They are asked for again until it has some, for as long as other I/O waits
- * that nobody can serve.
- */
+/** Retries writes that failed with `no-space`, until the store has free space or the I/O timeout expires. */
 export class WaitingForRoom {
   private readonly clock: Clock;
   private readonly waitMs: number;
   private readonly again: (request: NbdRequest) => void;
-  /** Those that nobody works on meanwhile. */
+  /** The number of requests that are waiting for their next retry. */
   waiting = 0;
 
   constructor(clock: Clock, waitMs: number, again: (request: NbdRequest) => void) {
@@ -42,7 +39,7 @@ export class WaitingForRoom {
     this.again = again;
   }
 
-  /** False when its time is over. */
+  /** Schedules a retry. Returns false if the request has timed out. */
   keeps(request: NbdRequest): boolean {
     const nowMs = this.clock.nowMs();
     if (request.refusedSinceMs === 0) request.refusedSinceMs = nowMs;

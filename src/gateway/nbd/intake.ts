@@ -1,34 +1,36 @@
 /**
- * Bytes from a client. They are read into a large buffer that the requests in it are served from; buffers that a device
- * still reads from are left alone. The payload of a large write gets a buffer of its own, and the rest of it is read
- * straight into that.
+ * The receive buffer of a connection. Bytes are read into a large buffer, and requests are served from it in place; a
+ * buffer that a device still reads from is not reused. The payload of a large write gets its own buffer, and the rest
+ * of it is read directly into that.
  */
 import { assert, concatBytes } from '../../base/index.ts';
 import { type BufferPool, type PooledBuffer, SMALL_BUFFER_BYTES } from './buffers.ts';
 import { REQUEST_BYTES } from './protocol.ts';
 
-/** Payloads of this size or more are collected apart unless they are there already. */
+/** A payload of this size or more is collected in its own buffer, unless it has already arrived in full. */
 export const LARGE_PAYLOAD_BYTES = 64 * 1024;
 /**
- * Less room than this behind what is there, and the buffer is turned over. A small request of which a part is there
- * always fits into it.
+ * With less free space than this at its end, the buffer is compacted. A partially received small request always fits.
  */
 const MIN_TARGET_BYTES = LARGE_PAYLOAD_BYTES + REQUEST_BYTES;
-/** Room for a read after a large write: one more is likely, and what is read along with its header must be copied. */
+/**
+ * The size of the read after a large write. Another large write is likely, and any payload that is read together with
+ * its header must be copied.
+ */
 const SHORT_TARGET_BYTES = 1024;
 
 export class Intake {
-  /** Unread bytes lie at [start, end) of it. */
+  /** The unconsumed bytes are at [start, end) of this buffer. */
   buffer: PooledBuffer;
   start = 0;
   end = 0;
   /** The buffer of the large write that is being collected. */
   payload: PooledBuffer | null = null;
-  /** Set while the last request was a large write: the next read shall be short. */
+  /** True if the last request was a large write, so that the next read should be short. */
   expectLarge = false;
   private payloadLength = 0;
   private payloadFilled = 0;
-  /** Bytes of refused payload that are still to come. */
+  /** The bytes of a refused payload that have yet to arrive. */
   skipBytes = 0;
   private targetIsPayload = false;
   private readonly pool: BufferPool;
@@ -47,7 +49,7 @@ export class Intake {
     return this.payload !== null || this.skipBytes > 0;
   }
 
-  /** Where the next bytes go. They must be announced by `received` before it is called again. */
+  /** Returns the buffer for the next bytes. `received` must report them before the next call. */
   target(): Uint8Array {
     if (this.payload !== null && this.payloadFilled < this.payloadLength) {
       this.targetIsPayload = true;
@@ -61,9 +63,9 @@ export class Intake {
     if (SMALL_BUFFER_BYTES - this.end < MIN_TARGET_BYTES) this.turnOver();
     const { buffer, end } = this;
     if (this.expectLarge && this.start === end) return buffer.bytes.subarray(end, end + SHORT_TARGET_BYTES);
-    // A socket that pauses with the buffer full of requests asks for a target all the same, and keeps it until it goes
-    // on. Then all that is there has been served but for a part of one request, so the few bytes behind the usual end
-    // are enough to get on.
+    // A socket that pauses with a buffer full of requests still asks for a target, and keeps it until it resumes. By
+    // then all buffered requests except a partial one have been served, so the few bytes beyond the usual end are
+    // enough to make progress.
     return buffer.bytes.subarray(end, end < SMALL_BUFFER_BYTES ? SMALL_BUFFER_BYTES : buffer.size);
   }
 
@@ -72,14 +74,14 @@ export class Intake {
     else this.end += length;
   }
 
-  /** Ignores the next `length` bytes. */
+  /** Discards the next `length` bytes. */
   skip(length: number): void {
     assert(this.payload === null, 'no payload is collected while another is refused');
     this.skipBytes = length;
     this.skipAvailable();
   }
 
-  /** Ignores what is there of what `skip` announced; false when more is to come. */
+  /** Discards the received part of the bytes to skip. Returns false if more are expected. */
   skipAvailable(): boolean {
     const length = Math.min(this.skipBytes, this.available);
     this.start += length;
@@ -94,7 +96,7 @@ export class Intake {
     this.payloadFilled = 0;
   }
 
-  /** Moves what is there into the payload; false when more is to come. */
+  /** Moves the received bytes into the payload. Returns false if more are expected. */
   fillPayload(): boolean {
     assert(this.payload !== null, 'a payload is being collected');
     const length = Math.min(this.payloadLength - this.payloadFilled, this.available);
@@ -106,7 +108,7 @@ export class Intake {
     return this.payloadFilled === this.payloadLength;
   }
 
-  /** Hands the collected payload over, with its reference. */
+  /** Returns the collected payload, and transfers its reference to the caller. */
   takePayload(): PooledBuffer {
     const payload = this.payload;
     assert(payload !== null && this.payloadFilled === this.payloadLength, 'the payload is complete');
@@ -114,21 +116,21 @@ export class Intake {
     return payload;
   }
 
-  /** What has come in and was not served, in order: of a payload that is being collected, what is there of it. */
+  /** Returns the received bytes that have not been served, in order, including a partially collected payload. */
   unserved(): Uint8Array {
     const { buffer, start, end, payload } = this;
     const waiting = buffer.bytes.subarray(start, end);
     return payload === null ? waiting : concatBytes([payload.bytes.subarray(0, this.payloadFilled), waiting]);
   }
 
-  /** Returns the buffers; nothing is received any more. */
+  /** Releases the buffers. Nothing may be received afterwards. */
   close(): void {
     this.pool.release(this.buffer);
     if (this.payload !== null) this.pool.release(this.payload);
     this.payload = null;
   }
 
-  /** Makes room behind what is there, in a new buffer if a device reads from this one. */
+  /** Moves the unconsumed bytes to the front, or into a new buffer if a device still reads from this one. */
   private turnOver(): void {
     const { start, end } = this;
     if (this.buffer.references === 1) {
@@ -141,6 +143,6 @@ export class Intake {
     }
     this.start = 0;
     this.end = end - start;
-    assert(this.buffer.size > this.end, 'a turned-over buffer has room');
+    assert(this.buffer.size > this.end, 'a compacted buffer has free space');
   }
 }

@@ -1,6 +1,4 @@
-/**
- * Numbers of the NBD protocol (github.com/NetworkBlockDevice/nbd, doc/proto.md), under the names that it gives them.
- */
+/** Constants of the NBD protocol, named as in its specification (github.com/NetworkBlockDevice/nbd, doc/proto.md). */
 
 /** 'NBDMAGIC' and 'IHAVEOPT', as two 32-bit halves each. */
 export const NBD_MAGIC_HIGH = 0x4e42444d;
@@ -31,7 +29,7 @@ export const REP_ACK = 1;
 export const REP_SERVER = 2;
 export const REP_INFO = 3;
 export const REP_META_CONTEXT = 4;
-/** Set in all replies that are errors. */
+/** Set in all error replies. */
 export const REP_ERROR_BIT = 0x8000_0000;
 export const REP_ERR_UNSUP = 0x8000_0001;
 export const REP_ERR_POLICY = 0x8000_0002;
@@ -72,11 +70,11 @@ export const REPLY_NONE = 0;
 export const REPLY_OFFSET_DATA = 1;
 export const REPLY_OFFSET_HOLE = 2;
 export const REPLY_BLOCK_STATUS = 5;
-/** Types of chunks from here on are errors. */
+/** Chunk types from this value on are errors. */
 export const REPLY_ERROR_BIT = 0x8000;
 export const REPLY_ERROR = 0x8001;
 
-/** Bits of an extent in `base:allocation`. */
+/** The status flags of an extent in `base:allocation`. */
 export const STATE_HOLE = 1;
 export const STATE_ZERO = 2;
 export const BASE_ALLOCATION = 'base:allocation';
@@ -91,20 +89,22 @@ export const OPTION_HEADER_BYTES = 16;
 export const OPTION_REPLY_HEADER_BYTES = 20;
 export const REQUEST_BYTES = 28;
 export const SIMPLE_REPLY_BYTES = 16;
-/** Magic, flags, type, cookie and length of the payload. */
+/** Magic, flags, type, cookie and payload length. */
 export const CHUNK_HEADER_BYTES = 20;
-/** In front of the data of an OFFSET_DATA chunk: its header and the offset. */
+/** The prefix of an OFFSET_DATA chunk: its header and the offset. */
 export const DATA_CHUNK_BYTES = CHUNK_HEADER_BYTES + 8;
 /** A whole OFFSET_HOLE chunk: its header, the offset and the length of the hole. */
 export const HOLE_CHUNK_BYTES = DATA_CHUNK_BYTES + 4;
 
-/** Longest payload of a READ or WRITE; the protocol's default, which clients that do not ask rely on. */
+/**
+ * The longest payload of a READ or WRITE. It is the protocol's default, on which clients rely unless they negotiate.
+ */
 export const MAX_PAYLOAD_BYTES = 32 * 1024 * 1024;
-/** Longest export name and longest message that the protocol allows. */
+/** The longest export name or message that the protocol allows. */
 export const MAX_STRING_BYTES = 4096;
 /**
- * Longest message of a structured error: QEMU takes chunks without data up to 1000 bytes, and gives the connection up
- * at a longer one.
+ * The longest message of a structured error. QEMU accepts chunks without data up to 1000 bytes, and drops the
+ * connection on a longer one.
  */
 export const MAX_ERROR_MESSAGE_BYTES = 1000 - 6;
 
@@ -116,13 +116,13 @@ export function setUint64(view: DataView, at: number, value: number): void {
   view.setUint32(at + 4, value % TWO_TO_32);
 }
 
-/** As much of a message as fits, in whole characters. */
+/** Encodes a message, truncated to `maxBytes` at a character boundary. */
 export function encodeMessage(message: string, maxBytes: number): Uint8Array {
   const bytes = new Uint8Array(maxBytes);
   return bytes.subarray(0, new TextEncoder().encodeInto(message, bytes).written);
 }
 
-/** Reads an unsigned 64-bit number; above 2^53 it is rounded, which for an offset is past every end. */
+/** Reads an unsigned 64-bit number. Above 2^53 it is rounded, but such an offset is beyond the end of any export. */
 export function getUint64(view: DataView, at: number): number {
   return view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
 }

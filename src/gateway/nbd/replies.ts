@@ -1,15 +1,15 @@
 /**
- * Replies on their way out. A reply gets a region of a large buffer before it is known; the device reads straight into
- * it, next to the header. Regions that are committed one after another leave in one write, and what a slow device still
- * owns is stepped over. A device that answers in another order than it was asked in leaves many small pieces; those are
- * copied together, which is cheaper than a write of several.
+ * The send queue for replies. A reply reserves a region of a large buffer in advance, and the device reads directly
+ * into it, behind the header. Adjacent committed regions are sent in one write, and regions that a slow device still
+ * owns are skipped. A device that completes requests out of order leaves many small pieces. Those are copied together,
+ * which is cheaper than a vectored write.
  */
 import type { Socket } from 'node:net';
 import { type BufferPool, type PooledBuffer, SMALL_BUFFER_BYTES } from './buffers.ts';
 
-/** A reply of this size or more gets a buffer of its own. */
+/** A reply of this size or more gets its own buffer. */
 const OWN_BUFFER_BYTES = 64 * 1024;
-/** What leaves at once in several pieces is copied together up to this size. */
+/** Pieces that are sent together are copied into one if their total is at most this size. */
 const GATHERED_BYTES = 64 * 1024;
 
 /** A run of committed bytes. It holds one reference to its buffer. */
@@ -26,23 +26,23 @@ class Piece {
 }
 
 export class ReplyQueue {
-  /** Where the region that `reserve` made lies. */
+  /** The location of the region from the last `reserve`. */
   reservedBuffer: PooledBuffer;
   reservedStart = 0;
-  /** Bytes committed that the kernel has not taken. */
+  /** Committed bytes that the kernel has not accepted yet. */
   unsentBytes = 0;
   private readonly pool: BufferPool;
   private readonly socket: Socket;
   private readonly sent: () => void;
   private current: PooledBuffer;
-  /** What pieces are copied into; taken when there are some for the first time. */
+  /** The buffer into which pieces are copied, allocated on first use. */
   private gathered: PooledBuffer | null = null;
   private readonly committed: Piece[] = [];
-  /** Handed to the socket, which calls back for each in this order. */
+  /** The pieces that were passed to the socket, which calls back for each in this order. */
   private readonly leaving: Piece[] = [];
   private readonly onWritten = (): void => this.written();
 
-  /** `sent` is called whenever the kernel has taken something. */
+  /** `sent` is called whenever the kernel has accepted a piece. */
   constructor(pool: BufferPool, socket: Socket, sent: () => void) {
     this.pool = pool;
     this.socket = socket;
@@ -52,8 +52,8 @@ export class ReplyQueue {
   }
 
   /**
-   * Makes a region of `length` bytes at `reservedBuffer`, `reservedStart`; it holds a reference until it is committed
-   * or dropped.
+   * Reserves a region of `length` bytes at `reservedBuffer` and `reservedStart`. It holds a reference until it is
+   * committed or released.
    */
   reserve(length: number): void {
     if (length >= OWN_BUFFER_BYTES) {
@@ -69,9 +69,9 @@ export class ReplyQueue {
     buffer.position += length;
   }
 
-  /** A buffer of this queue's, or another in its place, that has room for `length` bytes at its position. */
+  /** Returns `buffer`, or a replacement for it, with `length` free bytes at its position. */
   private withRoom(buffer: PooledBuffer, length: number): PooledBuffer {
-    // Only this queue needs it: all that was in it has left.
+    // Only this queue references the buffer, so all its content has been sent.
     if (buffer.references === 1) buffer.position = 0;
     if (buffer.size - buffer.position >= length) return buffer;
     this.pool.release(buffer);
@@ -90,12 +90,12 @@ export class ReplyQueue {
     }
   }
 
-  /** Gives a region back unused, or any other buffer of the pool. */
+  /** Releases an unused region, or any other buffer of the pool. */
   release(buffer: PooledBuffer): void {
     this.pool.release(buffer);
   }
 
-  /** Hands all that is committed to the socket, in one system call if it can. */
+  /** Writes all committed replies to the socket, in one system call if possible. */
   flush(): void {
     const pieces = this.committed;
     if (pieces.length === 0) return;
@@ -115,7 +115,7 @@ export class ReplyQueue {
     pieces.length = 0;
   }
 
-  /** Makes one piece of those that are to leave, unless they are too large for that. */
+  /** Copies the committed pieces into one, unless they are too large. */
   private gather(): void {
     const pieces = this.committed;
     let length = 0;
@@ -133,7 +133,7 @@ export class ReplyQueue {
     pieces.push(new Piece(buffer, start, buffer.position));
   }
 
-  /** Returns the buffers, when the connection is gone and no region is with a device. */
+  /** Releases the buffers. The connection must be gone, and no device may still own a region. */
   close(): void {
     this.forget();
     this.pool.release(this.current);

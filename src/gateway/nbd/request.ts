@@ -1,10 +1,10 @@
-/** One request of an NBD client while a device works on it. */
+/** One NBD request in flight. */
 import { type ArchipelagoError, concatBytes } from '../../base/index.ts';
 import { VolumeIo } from '../../volume/index.ts';
 import type { PooledBuffer } from './buffers.ts';
 import * as nbd from './protocol.ts';
 
-/** Who is told that a request is done. */
+/** The receiver of a request's completion. */
 interface RequestOwner {
   readonly clientGone: boolean;
   completed(request: NbdRequest, error: ArchipelagoError | null): void;
@@ -12,22 +12,22 @@ interface RequestOwner {
 
 export class NbdRequest extends VolumeIo {
   command = 0;
-  /** The client's, as it sent them. */
+  /** The command flags as the client sent them. */
   flags = 0;
-  /** From when its header was taken until it is answered; `order` says which of several came first. */
+  /** True from parsing the header until the reply is queued. `order` is the arrival order. */
   underWay = false;
   order = 0;
-  /** The client's cookie, as two signed halves: those need no allocation. */
+  /** The client's cookie as two signed 32-bit halves, which need no allocation. */
   cookieHigh = 0;
   cookieLow = 0;
-  /** For a device of a host: since when the store has had no room for it; 0 for what was not refused. */
+  /** For a host device, the time when the request first failed with `no-space`; 0 if it has not. */
   refusedSinceMs = 0;
-  /** What a write's data lies in, with a reference, or null. */
+  /** The referenced buffer that holds a write's data, or null. */
   input: PooledBuffer | null = null;
-  /** What a read's reply will leave from, with a reference, or null. */
+  /** The referenced buffer from which a read's reply is sent, or null. */
   reply: PooledBuffer | null = null;
   replyStart = 0;
-  /** True from submission until `done`: a device that calls twice is caught. */
+  /** True from submission until `done`, to detect a device that completes a request twice. */
   submitted = false;
   private readonly owner: RequestOwner;
 
@@ -36,7 +36,7 @@ export class NbdRequest extends VolumeIo {
     this.owner = owner;
   }
 
-  /** As its client has sent it. */
+  /** Encodes the request as the client sent it. */
   encode(): Uint8Array {
     const view = new DataView(new ArrayBuffer(nbd.REQUEST_BYTES));
     view.setUint32(0, nbd.REQUEST_MAGIC);

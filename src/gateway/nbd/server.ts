@@ -1,4 +1,6 @@
-/** The NBD server: accepts clients on a Unix socket or TCP port and serves them devices from a directory. */
+/**
+ * The NBD server: accepts clients on a Unix socket or a TCP port, and serves them the devices of a `DeviceDirectory`.
+ */
 import { createServer, type Server, type Socket } from 'node:net';
 import {
   ArchipelagoError,
@@ -21,12 +23,12 @@ import type { TransmissionLimits } from './transmission.ts';
 const MIB = 1024 * 1024;
 const MAX_FREE_BUFFER_BYTES = 32 * MIB;
 /**
- * All clients of a node that died come at once. The kernel cuts this down to `net.core.somaxconn`, and refuses those
- * beyond.
+ * All clients of a dead node reconnect at once. The kernel caps this at `net.core.somaxconn`, and refuses further
+ * connections.
  */
 const BACKLOG = 65_535;
 
-/** `fd`: a socket that another process has bound, and keeps when this one ends. */
+/** `fd` is a listening socket that another process has bound, and keeps open when this process exits. */
 export type NbdAddress =
   | { readonly path: string }
   | { readonly host: string; readonly port: number }
@@ -36,24 +38,23 @@ export interface NbdServerOptions {
   readonly directory: DeviceDirectory;
   readonly log: Log;
   readonly metrics?: Metrics;
-  /** Clients on a Unix socket are called by this and a number. */
+  /** The prefix of the addresses of Unix socket clients, which is followed by a number. */
   readonly name?: string;
-  /** Until `begin`, who connects waits. */
+  /** If true, clients that connect wait until `begin` is called. */
   readonly waits?: boolean;
   readonly maxConnections?: number;
-  /** What one connection may have under way. */
+  /** The limits on what one connection may have in flight. */
   readonly limits?: Partial<TransmissionLimits>;
   /**
-   * With a clock, clients that do not finish their handshake in time are sent away, and so are those on TCP whose host
-   * has vanished.
+   * With a clock, the server disconnects clients whose handshake times out, and TCP clients whose host is unreachable.
    */
   readonly clock?: Clock;
   readonly handshakeTimeoutMs?: number;
-  /** How long changes of a host's device wait for room in the store. */
+  /** How long the writes of a host device wait for free space in the store. */
   readonly ioTimeoutMs?: number;
   /**
-   * Runs a callback at the end of the turn; `setImmediate` gathers more replies into one write than the default,
-   * `process.nextTick`.
+   * Defers a callback until after the current completions. `setImmediate` batches more replies into one write than the
+   * default, `process.nextTick`.
    */
   readonly defer?: (callback: () => void) => void;
 }
@@ -69,7 +70,7 @@ export class NbdServer {
   private nextConnection = 1;
   private whenEmpty: (() => void) | null = null;
   private readonly silent: SilentClients | null;
-  /** Who has connected before `begin`; null from then on. */
+  /** The clients that connected before `begin`; null after it. */
   private early: Socket[] | null;
 
   /** Use `listen`. */
@@ -81,7 +82,7 @@ export class NbdServer {
     this.server = createServer({ pauseOnConnect: true }, (socket) => this.accept(socket));
   }
 
-  /** Starts to serve. A socket file that nobody listens on any more is replaced. */
+  /** Starts listening. A stale socket file without a listener is replaced. */
   static async listen(address: NbdAddress, options: NbdServerOptions): Promise<NbdServer> {
     const server = new NbdServer(options);
     if ('path' in address) await bindUnixSocket(address.path, () => server.bind(address));
@@ -92,37 +93,37 @@ export class NbdServer {
     return server;
   }
 
-  /** Clients in the transmission phase. */
+  /** The number of clients in the transmission phase. */
   get clients(): number {
     let count = 0;
     for (const connection of this.connections) if (connection.attached) count++;
     return count;
   }
 
-  /** Those that have this volume or snapshot attached, or wait for it. */
+  /** Returns the clients that are attached or attaching to this volume or snapshot. */
   clientsOf(volume: { readonly id: VolumeId; readonly name: string }): NbdClient[] {
     return [...this.connections].filter((connection) => connection.uses(volume));
   }
 
-  /** Volumes may have other sizes than before. */
+  /** Must be called when the size of a volume may have changed. */
   lookAtSizes(): void {
     for (const connection of this.connections) connection.lookAtSize();
   }
 
-  /** Buffers that connections have; none when no client is left. */
+  /** The number of buffers that connections hold; 0 when no client is left. */
   get buffersInUse(): number {
     return this.pool.taken;
   }
 
-  /** The TCP port, chosen by the system if 0 was asked for; null for a Unix socket. */
+  /** The TCP port, which the kernel chose if 0 was requested. Null for a Unix socket. */
   get port(): number | null {
     const address = this.server.address();
     return address === null || typeof address === 'string' ? null : address.port;
   }
 
   /**
-   * Stops accepting, lets the requests under way end and their replies leave, closes all sockets and devices. When
-   * `signal` aborts, the sockets are closed at once; what the devices have is still waited for.
+   * Stops accepting, completes the requests in flight, sends their replies, and closes all sockets and devices. If
+   * `signal` aborts, the sockets are closed immediately, but device I/O in flight is still awaited.
    */
   async close(options: { signal?: AbortSignal } = {}): Promise<void> {
     this.stopAccepting();
@@ -131,15 +132,15 @@ export class NbdServer {
   }
 
   /**
-   * Stops accepting, and gives each client away when it has its answers. When `signal` aborts, all leave at once, and
-   * what has no answer goes along. Resolves when nobody is left; a device may still work for who has gone with
-   * something unanswered.
+   * Stops accepting, and hands each client over once it has all its replies. If `signal` aborts, all clients are handed
+   * over immediately, together with their outstanding requests. Resolves when no client is left; a device may then
+   * still be working on such a request.
    */
   async leave(next: TakeClient, signal: AbortSignal): Promise<void> {
     this.stopAccepting();
     for (const connection of this.connections) connection.leave(next);
     const left = this.emptied(signal, (connection) => connection.leaveNow());
-    // Heard after it: all have been given away by then.
+    // This listener runs after the one in `emptied`, so all clients have been handed over by then.
     const hurried = new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
     await Promise.race([left, hurried]);
   }
@@ -165,7 +166,7 @@ export class NbdServer {
   private bind(address: NbdAddress): Promise<void> {
     return new Promise((resolve, reject) => {
       this.server.once('error', reject);
-      // Beside `fd`, Node takes the backlog as an argument only.
+      // With `fd`, Node accepts the backlog only as a separate argument.
       this.server.listen(address, BACKLOG, () => {
         this.server.removeListener('error', reject);
         resolve();
@@ -173,7 +174,7 @@ export class NbdServer {
     });
   }
 
-  /** The directory knows its volumes. */
+  /** Starts serving the clients that have waited. The directory must have loaded its volumes. */
   begin(): void {
     const early = this.early ?? [];
     this.early = null;
@@ -181,8 +182,8 @@ export class NbdServer {
   }
 
   /**
-   * Goes on with a client that another process has given away. Its name stays, and no other client gets it. Throws as
-   * `reattach`.
+   * Resumes a client that another process has handed over. The client keeps its address, which is not assigned to any
+   * other. Throws as `reattach` does.
    */
   take(client: MovingClient, handle: SocketHandle): void {
     const device = this.options.directory.reattach(client.attachment);
@@ -212,7 +213,7 @@ export class NbdServer {
     connection.open(adopt(accepted, connection));
   }
 
-  /** `tcp`: the client's host may vanish. */
+  /** `tcp` is the handle of a TCP client, whose host may become unreachable. */
   private connect(address: string, tcp: SocketHandle | null): Connection {
     const { directory, log, clock } = this.options;
     const connection = new Connection({

@@ -1,20 +1,20 @@
 /**
- * Notices TCP clients whose host has vanished while bytes for it are under way. The kernel sends those again for a
- * quarter of an hour, and does not ask by keep-alive meanwhile. Node has no TCP_USER_TIMEOUT, so this reads the
- * kernel's table of connections (ADR 10).
+ * Detects TCP clients whose host became unreachable while data for it was in flight. The kernel retransmits that data
+ * for 15 minutes and sends no keep-alive probes meanwhile. Node has no TCP_USER_TIMEOUT, so this polls the kernel's TCP
+ * connection table (ADR 10).
  */
 import { readlinkSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { Clock, Log, Timer } from '../../base/index.ts';
 import type { SocketHandle } from './adopt.ts';
 
-/** As long as keep-alive takes to give a client up. */
+/** The same time that keep-alive takes to drop a client. */
 const SILENCE_MS = 15_000;
 const LOOK_MS = 3_000;
 
 interface Watched {
   readonly disconnect: () => void;
-  /** Attempts without an answer when it was last looked at, and since when there were some. */
+  /** The unacknowledged attempts at the last poll, and the time since which there have been any. */
   attempts: number;
   sinceMs: number;
 }
@@ -22,7 +22,7 @@ interface Watched {
 export class SilentClients {
   private readonly clock: Clock;
   private readonly log: Log;
-  /** By the inodes of their sockets. */
+  /** The watched clients, by socket inode. */
   private readonly watched = new Map<string, Watched>();
   private timer: Timer | null = null;
 
@@ -31,7 +31,7 @@ export class SilentClients {
     this.log = log;
   }
 
-  /** Calls `disconnect` once when the client is silent; returns what ends the watch. */
+  /** Calls `disconnect` once if the client becomes unresponsive. Returns a function that ends the watch. */
   watch(handle: SocketHandle | null, disconnect: () => void): () => void {
     const inode = inodeOf(handle);
     if (inode === null) return () => undefined;
@@ -55,7 +55,7 @@ export class SilentClients {
   }
 
   private async look(): Promise<void> {
-    // Without IPv6 there is no second one.
+    // The second file is missing without IPv6.
     const tables = await Promise.all(
       ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'latin1').catch(() => '')),
     );
@@ -63,13 +63,13 @@ export class SilentClients {
     for (const [inode, attempts] of unansweredAttempts(tables.join('\n'))) {
       const client = this.watched.get(inode);
       if (client === undefined) continue;
-      // Fewer than before: there was an answer in between.
+      // A lower count than before means that the client acknowledged something in between.
       if (attempts === 0 || client.attempts === 0 || attempts < client.attempts) client.sinceMs = nowMs;
       client.attempts = attempts;
       if (nowMs - client.sinceMs < SILENCE_MS) continue;
       this.log.warn(
         { silentMs: nowMs - client.sinceMs },
-        'an NBD client does not acknowledge what it is sent: its host is gone',
+        'an NBD client does not acknowledge TCP data: its host is gone',
       );
       this.watched.delete(inode);
       client.disconnect();
@@ -77,7 +77,7 @@ export class SilentClients {
   }
 }
 
-/** By inode: how often in a row something was sent again, or a full client was asked for room, without an answer. */
+/** Yields, by inode, the number of consecutive unacknowledged retransmissions and zero-window probes. */
 function* unansweredAttempts(table: string): Generator<[string, number]> {
   for (const line of table.split('\n')) {
     const [, , , , , , retransmits, , probes, inode] = line.trim().split(/\s+/);
@@ -86,7 +86,7 @@ function* unansweredAttempts(table: string): Generator<[string, number]> {
   }
 }
 
-/** Null where Node does not say which descriptor it is. */
+/** Returns null if Node does not expose the file descriptor. */
 function inodeOf(handle: SocketHandle | null): string | null {
   const fd = handle?.fd;
   return fd === undefined ? null : (/\[(\d+)\]/.exec(readlinkSync(`/proc/self/fd/${fd}`))?.[1] ?? null);

@@ -1,7 +1,7 @@
 /**
- * Reads exact numbers of bytes from a socket, one reader at a time. What is not asked for stays in the socket, so a
- * slow reader slows the sender. The socket reads into one buffer, and only from there bytes are copied to where they
- * belong.
+ * Reads exact byte counts from a socket, one read at a time. Data that has not been requested stays in the socket,
+ * which applies backpressure to the sender. The socket reads into one buffer, from which bytes are copied to their
+ * destination.
  */
 import { connect, type NetConnectOpts, type Socket } from 'node:net';
 import { ArchipelagoError, EMPTY } from '../../base/index.ts';
@@ -18,7 +18,7 @@ interface Wanted {
 export class SocketReader {
   readonly socket: Socket;
   private readonly where: string;
-  /** Has come, and nobody has asked for it yet. */
+  /** Bytes that have been received but not yet requested. */
   private waiting: Uint8Array = EMPTY;
   private wanted: Wanted | null = null;
   private broken: ArchipelagoError | null = null;
@@ -51,7 +51,7 @@ export class SocketReader {
     });
   }
 
-  /** False when there is more than was asked for: the buffer may not be written over before that is read. */
+  /** Returns false if unrequested bytes remain: the buffer must not be overwritten until they have been read. */
   private take(bytes: Uint8Array): boolean {
     this.waiting = bytes;
     const { wanted } = this;

@@ -1,6 +1,6 @@
 /**
- * The transmission phase of an NBD connection: requests are cut out of what came in and submitted to the device,
- * replies are queued in the order in which the device answers. A small request costs no promise, closure or allocation.
+ * The transmission phase of an NBD connection. Requests are parsed from the intake and submitted to the device, and
+ * replies are queued in completion order. A small request costs no promise, closure or allocation.
  */
 
 import { ArchipelagoError, assert, concatBytes, EMPTY, type Log } from '../../base/index.ts';
@@ -12,11 +12,11 @@ import * as nbd from './protocol.ts';
 import type { ReplyQueue } from './replies.ts';
 import { NbdRequest } from './request.ts';
 
-/** Failures that one connection may log; a failing store would flood the log otherwise. */
+/** The number of failures that one connection may log. A failing store would otherwise flood the log. */
 const MAX_LOGGED_FAILURES = 10;
 const BASE_ALLOCATION_ID = 1;
 
-/** The flags that each command takes, FUA by all. */
+/** The allowed flags, indexed by command. Every command accepts FUA. */
 const ALLOWED_FLAGS: readonly number[] = [
   nbd.CMD_FLAG_FUA | nbd.CMD_FLAG_DF,
   nbd.CMD_FLAG_FUA,
@@ -28,15 +28,15 @@ const ALLOWED_FLAGS: readonly number[] = [
   nbd.CMD_FLAG_FUA | nbd.CMD_FLAG_REQ_ONE,
 ];
 
-/** What may be under way on one connection; beyond it the client is not read from. */
+/** The limits on what one connection may have in flight. At a limit the server stops reading from the client. */
 export interface TransmissionLimits {
   readonly maxRequests: number;
   readonly maxBytes: number;
-  /** While all connections have more than this, each has one request at a time. */
+  /** While all connections together hold more than this, each is limited to one request at a time. */
   readonly maxSharedBytes: number;
 }
 
-/** What all connections have under way. */
+/** The bytes that all connections have in flight. */
 export interface SharedMemory {
   heldBytes: number;
 }
@@ -50,30 +50,30 @@ export interface TransmissionOptions {
   readonly intake: Intake;
   readonly replies: ReplyQueue;
   readonly log: Log;
-  /** For a device of a host. */
+  /** Set for a host device. */
   readonly room: WaitingForRoom | null;
-  /** Called when something was answered outside of `advance`. */
+  /** Called when a request has completed outside of `advance`. */
   readonly answered: () => void;
 }
 
 export class Transmission {
-  /** Requests that a device works on or whose payload is coming in. */
+  /** The number of requests that are submitted to the device or are still receiving their payload. */
   requestsUnderWay = 0;
-  /** The client said goodbye, or broke the protocol: nothing more is read. */
+  /** True once the client has sent NBD_CMD_DISC or violated the protocol. Nothing more is read. */
   ended = false;
   /**
-   * Nobody is there to be answered: the connection is gone, or the client has ended its side of it, as a killed one
-   * does.
+   * True if no client is left to reply to: the connection is gone, or the client has closed its side, as happens when
+   * it is killed.
    */
   clientGone = false;
-  /** Set by the connection when the server stops: explains failures to the client. */
+  /** Set by the connection when the server is stopping, so that failures are reported as ESHUTDOWN. */
   stopping = false;
   readonly device: Device;
   readonly structuredReplies: boolean;
   readonly baseAllocation: boolean;
   private readonly limits: TransmissionLimits;
   private readonly shared: SharedMemory;
-  /** What the others know of. */
+  /** This connection's last reported contribution to `shared`. */
   private sharedBytes = 0;
   private readonly intake: Intake;
   private readonly replies: ReplyQueue;
@@ -103,8 +103,8 @@ export class Transmission {
   }
 
   /**
-   * Nothing shall be read: it is over, or too much is under way for one more request. A payload that has begun is read
-   * to its end.
+   * True if reading must stop, because the phase has ended or a limit allows no further request. A payload that has
+   * started is always read to its end.
    */
   get mustPause(): boolean {
     return this.ended || (this.isFull && !this.intake.midPayload);
@@ -116,36 +116,36 @@ export class Transmission {
     return heldBytes > 0 && shared.heldBytes - this.sharedBytes + heldBytes >= limits.maxSharedBytes;
   }
 
-  /** Of requests, and of replies that the kernel has not taken. */
+  /** The bytes of requests in flight and of replies that the kernel has not accepted. */
   private get heldBytes(): number {
     return this.bytesUnderWay + this.replies.unsentBytes;
   }
 
-  /** Tells the other connections what this one holds by now: nothing any more, when it is over. */
+  /** Updates this connection's contribution to the shared total, which is zero once the connection is over. */
   share(isOver = false): void {
     const heldBytes = isOver ? 0 : this.heldBytes;
     this.shared.heldBytes += heldBytes - this.sharedBytes;
     this.sharedBytes = heldBytes;
   }
 
-  /** Requests that a device works on. */
+  /** The number of requests that have been submitted to the device. */
   get submittedRequests(): number {
     return this.requestsUnderWay - (this.collecting === null ? 0 : 1);
   }
 
-  /** Of these, those that a device works on; the others wait for room in the store. */
+  /** True if the device is working on any submitted request. The others are waiting for free space in the store. */
   get worksOnRequests(): boolean {
     return this.submittedRequests > (this.room?.waiting ?? 0);
   }
 
-  /** Serves what has come in, as far as the limits allow. */
+  /** Serves the received requests, as far as the limits allow. */
   advance(): void {
     this.advancing = true;
     while (!this.ended && this.takeNext());
     this.advancing = false;
   }
 
-  /** The connection is gone: a write whose payload will not come any more is forgotten. */
+  /** Called when the connection is gone. Drops a write whose payload will never arrive. */
   abandon(): void {
     this.ended = true;
     this.clientGone = true;
@@ -156,8 +156,8 @@ export class Transmission {
   }
 
   /**
-   * Every request without an answer, as the client sent them and in that order; of the last one perhaps only a part of
-   * its payload has come.
+   * Returns all requests without a reply, as the client sent them and in the same order. The payload of the last one
+   * may be incomplete.
    */
   unanswered(): Uint8Array {
     const requests = this.all.filter(({ underWay }) => underWay).sort((one, other) => one.order - other.order);
@@ -165,10 +165,10 @@ export class Transmission {
   }
 
   completed(request: NbdRequest, error: ArchipelagoError | null): void {
-    assert(request.submitted, 'a device answers each request once');
+    assert(request.submitted, 'a device completes each request once');
     request.submitted = false;
     if (error?.code === 'no-space' && !this.clientGone && this.room?.keeps(request)) {
-      // A connection that is to end does not wait for it.
+      // A closing connection must not wait for this request.
       this.answered();
       return;
     }
@@ -179,9 +179,9 @@ export class Transmission {
     if (!this.advancing) this.answered();
   }
 
-  /** Asks once more for what the store had no room for. */
+  /** Resubmits a request that failed with `no-space`. */
   submitAgain(request: NbdRequest): void {
-    // Its client has been let go without an answer, and will ask again.
+    // The client is disconnected without a reply, and will resend the request.
     if (this.clientGone || this.stopping) {
       this.recycle(request);
       this.answered();
@@ -191,7 +191,7 @@ export class Transmission {
     this.device.submit(request);
   }
 
-  /** Takes one step; false when more bytes, or fewer requests under way, are needed for the next. */
+  /** Takes one step. Returns false if the next step needs more bytes or fewer requests in flight. */
   private takeNext(): boolean {
     const intake = this.intake;
     if (intake.midPayload) {
@@ -204,13 +204,13 @@ export class Transmission {
     const view = intake.buffer.view;
     const at = intake.start;
     if (view.getUint32(at) !== nbd.REQUEST_MAGIC) {
-      this.breakOff('no NBD request where one must begin', { magic: view.getUint32(at) });
+      this.breakOff('invalid NBD request magic', { magic: view.getUint32(at) });
       return false;
     }
     const flags = view.getUint16(at + 4);
     const command = view.getUint16(at + 6);
     const length = view.getUint32(at + 24);
-    // Reading the header again when the rest is there is cheaper than remembering it.
+    // Parsing the header again once the payload has arrived is cheaper than saving it.
     if (command === nbd.CMD_WRITE && length < LARGE_PAYLOAD_BYTES && intake.available < nbd.REQUEST_BYTES + length)
       return false;
     const cookieHigh = view.getInt32(at + 8);
@@ -236,7 +236,7 @@ export class Transmission {
     return true;
   }
 
-  /** The errno for a request that no device shall see, or 0. */
+  /** Returns the errno for a request that must not reach the device, or 0. */
   private refusal(command: number, flags: number, offset: number, length: number): number {
     if (command >= ALLOWED_FLAGS.length || (flags & ~ALLOWED_FLAGS[command]!) !== 0) return nbd.EINVAL;
     const pastEnd = offset + length > this.device.sizeBytes;
@@ -263,12 +263,12 @@ export class Transmission {
     }
   }
 
-  /** Answers with an error, and ignores the payload without keeping it. */
+  /** Replies with an error and discards the payload. */
   private refuse(command: number, length: number, cookieHigh: number, cookieLow: number, errno: number): boolean {
     if (this.failuresLogged++ < MAX_LOGGED_FAILURES)
       this.log.warn({ command, length, errno }, 'refused an NBD request');
     if (command === nbd.CMD_WRITE && length > 2 * nbd.MAX_PAYLOAD_BYTES) {
-      // Nobody sends this on purpose, and reading gigabytes to ignore them serves nobody.
+      // No client sends this deliberately, and reading gigabytes only to discard them is pointless.
       this.breakOff('an NBD write longer than twice the limit', { length });
       return false;
     }
@@ -290,7 +290,7 @@ export class Transmission {
         request.data = request.reply.slice(request.replyStart + headerBytes, length);
         request.kind = IO_READ;
         request.hole = false;
-        // A hole's chunk has to fit where the data would have been.
+        // A hole chunk must fit into the region that was reserved for the data.
         request.takesHoles = this.structuredReplies && length >= nbd.HOLE_CHUNK_BYTES - nbd.DATA_CHUNK_BYTES;
         this.bytesUnderWay += length;
         break;
@@ -320,7 +320,7 @@ export class Transmission {
     this.device.submit(request);
   }
 
-  /** Writes from where the payload was received. */
+  /** Submits the payload from the receive buffer, without a copy. */
   private useInPlace(request: NbdRequest): void {
     const intake = this.intake;
     request.input = intake.buffer;
@@ -337,13 +337,13 @@ export class Transmission {
     this.device.submit(request);
   }
 
-  /** Serves BLOCK_STATUS: too rare to avoid a promise. */
+  /** Serves BLOCK_STATUS, which is rare enough to afford a promise. */
   private describe(request: NbdRequest, one: boolean): void {
     this.device.extents(request.offset, request.length, one ? 1 : MAX_EXTENTS).then(
       (shown) => {
         assert(
           shown.length > 0 && shown.length <= (one ? 1 : MAX_EXTENTS),
-          'a device describes at least one extent and no more than asked for',
+          'a device returns at least one extent and no more than requested',
         );
         const length = 4 + 8 * shown.length;
         this.replies.reserve(nbd.CHUNK_HEADER_BYTES + length);
@@ -403,7 +403,7 @@ export class Transmission {
 
   private replyWithData(request: NbdRequest): void {
     const { cookieHigh, cookieLow, length, reply, replyStart } = request;
-    assert(reply !== null, 'a read has room for its reply');
+    assert(reply !== null, 'a read has a reply buffer');
     request.reply = null;
     if (request.hole) {
       this.writeChunkHeader(
@@ -435,7 +435,7 @@ export class Transmission {
   }
 
   private replyWithError(command: number, cookieHigh: number, cookieLow: number, errno: number, message: string): void {
-    // A simple reply may answer all but these, and some clients know no structured error for a write.
+    // All other commands allow a simple reply, and some clients do not support a structured error for a write.
     if (!this.structuredReplies || (command !== nbd.CMD_READ && command !== nbd.CMD_BLOCK_STATUS)) {
       this.replySimply(cookieHigh, cookieLow, errno);
       return;

@@ -180,7 +180,7 @@ describe('in the transmission phase', () => {
     expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 9n });
     expect(await client.closed()).toHaveLength(0);
     expect(Buffer.from(volume.bytes.subarray(5, 8)).toString()).toBe('abc');
-    expect(lines.some(({ message }) => message.includes('no NBD request'))).toBe(true);
+    expect(lines.some(({ message }) => message.includes('invalid NBD request magic'))).toBe(true);
     await until(() => volume.attached === 0);
   });
 

@@ -56,12 +56,12 @@ const PLAIN = [
 ];
 
 it.each([
-  ['another protocol', Buffer.from('SSH-2.0-OpenSSH_9.2p1 Debian'), 'unavailable', /is no NBD server/],
+  ['another protocol', Buffer.from('SSH-2.0-OpenSSH_9.2p1 Debian'), 'unavailable', /is not an NBD server/],
   [
     'the old handshake',
     Buffer.from('NBDMAGIC\0\0\x42\x02\x81\x86\x12\x53\0\0'),
     'unsupported-version',
-    /older than fixed newstyle/,
+    /does not support fixed newstyle/,
   ],
 ] as const)('%s is told apart', async (_what, greeting, code, message) => {
   const socket = join(scratchDirectory(), 's');
@@ -96,7 +96,7 @@ it.each([
   [
     'an answer to nothing',
     Buffer.concat([uint32(nbd.SIMPLE_REPLY_MAGIC), Buffer.alloc(4), Buffer.alloc(8, 9)]),
-    /no request/,
+    /unknown cookie/,
   ],
 ])('%s breaks the connection, and all requests fail', async (_what, reply, message) => {
   const client = await NbdClient.connect(await actor([...PLAIN, reply]));
