@@ -1,4 +1,4 @@
-/** What a takeover leaves of a log that its new owner refuses, and what it reports of logs that do not count. */
+/** Abandoned takeovers of a log that the new owner rejects, and how a takeover reports invalid logs. */
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
@@ -9,7 +9,7 @@ import { FaultySyncs, freshDirectory, openFiles, removeDirectory } from './suppo
 
 const ID = volumeId(1);
 
-/** The clock stands still, so a log settles only when it is synced or closed. */
+/** The clock is stopped, so a log settles only when it is synced or closed. */
 async function setUp(options: Partial<FileStoreOptions> = {}) {
   const directory = freshDirectory();
   const store = await openFiles(directory, { clock: new ManualClock(), ...options });
@@ -70,7 +70,7 @@ it('keeps the copy with its record of lost writes when the sync fails', async ()
   expect(readdirSync(`${logs}/${hex16(2)}`)).toContain('lost');
 });
 
-it('reports a lost cache if the only log had not settled before a restart of the host', async () => {
+it('reports a lost cache if the only log had not settled before a reboot', async () => {
   const { directory, store, logs } = await setUp();
   const first = await store.takeOver(ID, epochOf(1), true);
   expect(first).toMatchObject({ from: null, isCacheLost: false });

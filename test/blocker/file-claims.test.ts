@@ -1,4 +1,4 @@
-/** How the file driver keeps a paused owner from doing harm: private copies, and the proof that a process is dead. */
+/** Fencing in the file driver: private copies, and the proof that a process is dead. */
 import { fork, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
@@ -46,7 +46,7 @@ async function daemon(options: Partial<FileStoreOptions> = {}, at = directory): 
 const objectFile = () => `${directory}/blocks/0000000000000007/00000001`;
 const logOf = (epoch: number) => `${directory}/volumes/0000000000000001/${epoch.toString(16).padStart(16, '0')}`;
 
-/** Holds back the syncs of what a claim has copied. */
+/** Blocks the syncs of the copies that a fence makes. */
 class PausedClaims {
   readonly paused: Promise<void>;
   private tellPaused: () => void = () => undefined;
@@ -67,8 +67,8 @@ class PausedClaims {
   });
 }
 
-describe('a claim', () => {
-  it('leaves the former file to those who have it open', async () => {
+describe('a fence', () => {
+  it('leaves open descriptors pointing at the old file', async () => {
     const [old, now] = [await owner(await daemon(), 1, 1), await owner(await daemon(), 1, 2, false)];
     const handle = old.object(generation, 1);
     await done((waiter) => handle.create(0, pattern(1, 4096), waiter));
@@ -82,7 +82,7 @@ describe('a claim', () => {
     expect(existsSync(`${logOf(1)}/claims`)).toBe(false);
   });
 
-  it('keeps holes', async () => {
+  it('preserves holes', async () => {
     const [old, now] = [await owner(await daemon(), 1, 1), await owner(await daemon(), 1, 2, false)];
     await done((waiter) => old.object(generation, 1).create(3 << 20, pattern(1, 4096), waiter));
     await done((waiter) => now.object(generation, 1).claim(waiter));
@@ -91,21 +91,21 @@ describe('a claim', () => {
     expectBytes(await readOf(now.object(generation, 1), (3 << 20) - 512, 1024), joined(zeros(512), pattern(1, 512)));
   });
 
-  it('copies only when what this owner has under way has ended', async () => {
+  it("copies only after this owner's writes in flight have completed", async () => {
     const now = await owner(await daemon());
     const handle = now.object(generation, 1);
     const size = 8 << 20;
     await done((waiter) => handle.create(0, pattern(9, 3 * size), waiter));
     for (let round = 1; round <= 3; round++) {
       const data = pattern(round, size);
-      // From the end to the start, while a copy goes from the start to the end.
+      // Write from the end to the start, because the copy runs from the start to the end.
       const writing = [2, 1, 0].map((place) => done((waiter) => handle.write(place * size, data, waiter)));
       await Promise.all([...writing, done((waiter) => handle.claim(waiter))]);
       expectBytes(await readOf(handle, 0, 3 * size), joined(data, data, data));
     }
   });
 
-  it('that was paused before its rename is in vain after a takeover, and leaves nothing', async () => {
+  it('that is paused before its rename has no effect after a takeover, and leaves no file', async () => {
     const claims = new PausedClaims();
     const [a, b, c] = [await daemon(), await daemon({ files: claims.files }), await daemon()];
     const first = await owner(a, 1, 1);
@@ -127,7 +127,7 @@ describe('a claim', () => {
     expect(existsSync(`${logOf(2)}/claims`)).toBe(false);
   });
 
-  it('that is still under way is in vain even after a takeover that was told of none', async () => {
+  it('that is still in flight has no effect even after a clean takeover', async () => {
     const claims = new PausedClaims();
     const [a, b, c] = [await daemon(), await daemon({ files: claims.files }), await daemon()];
     const first = await owner(a, 1, 1);
@@ -146,8 +146,8 @@ describe('a claim', () => {
     expectBytes(readFileSync(objectFile()), joined(pattern(3, 512), pattern(1, 4096).slice(512)));
   });
 
-  it('has a place until its drained owner has a successor whose log is durable', async () => {
-    // So that its log becomes durable when it is told to, and not before.
+  it("directory of a drained owner stays until the next owner's log is durable", async () => {
+    // With a stopped clock, the log settles only when the test syncs it.
     const standing = await daemon({ clock: new ManualClock() });
     const [first, second] = [await owner(await daemon(), 1, 1), await owner(standing, 1, 2, true)];
     expect(existsSync(`${logOf(1)}/claims`)).toBe(true);
@@ -156,7 +156,7 @@ describe('a claim', () => {
     await first.close();
   });
 
-  it('that cannot be made durable leaves the object as it was, and can be repeated', async () => {
+  it('whose sync fails leaves the object unchanged, and can be retried', async () => {
     let failures = 1;
     const files = filesSyncing((what, sync) =>
       what.includes('/claims/') && failures-- > 0
@@ -176,7 +176,7 @@ describe('a claim', () => {
     expectBytes(await readOf(handle, 0, 4096), pattern(1, 4096));
   });
 
-  it('tells the next owner of the entry that is not durable', async () => {
+  it('reports the object as unsynced until its directory entry is durable', async () => {
     const [old, now] = [await owner(await daemon(), 1, 1), await owner(await daemon(), 1, 2, false)];
     await done((waiter) => old.object(generation, 1).create(0, pattern(1, 4096), waiter));
     await done((waiter) => now.object(generation, 1).claim(waiter));
@@ -186,18 +186,18 @@ describe('a claim', () => {
   });
 });
 
-describe('the process of an owner', () => {
+describe("an owner's process", () => {
   const us = thisProcess('boot');
   const they = (change: Partial<OwnerProcess>): OwnerProcess => ({ ...us, store: 'another', ...change });
 
   it.each([
-    ['is this one', {}, false],
-    ['ran before the host was started', { bootId: 'before' }, true],
-    ['is of another pid namespace', { pidNamespace: 'pid:[1]', pid: 2 ** 22 + 1 }, false],
-    ['has a pid that nobody has', { pid: 2 ** 22 + 1 }, true],
+    ['is this process', {}, false],
+    ['ran before the last reboot', { bootId: 'before' }, true],
+    ['is in another pid namespace', { pidNamespace: 'pid:[1]', pid: 2 ** 22 + 1 }, false],
+    ['has an unused pid', { pid: 2 ** 22 + 1 }, true],
     ['has a pid that another process has got since', { startTime: '1' }, true],
     [
-      'belongs to somebody else',
+      'belongs to another user',
       { pid: 1, startTime: readFileSync('/proc/1/stat', 'latin1').split(') ')[1]?.split(' ')[19] ?? '' },
       false,
     ],
@@ -205,7 +205,7 @@ describe('the process of an owner', () => {
     expect(isDead(they(change), us)).toBe(dead);
   });
 
-  it('is known from what is written of it, and from nothing else', () => {
+  it('is parsed from a valid owner record only', () => {
     expect(parseOwner(JSON.stringify(us))).toEqual(us);
     for (const text of [
       null,
@@ -221,7 +221,7 @@ describe('the process of an owner', () => {
     }
   });
 
-  it('is not dead as a zombie', async () => {
+  it('counts as alive while it is a zombie', async () => {
     const shell = spawn('sh', ['-c', 'sleep 0 & echo $!; exec sleep 60'], { stdio: ['ignore', 'pipe', 'inherit'] });
     try {
       const [line] = (await once(shell.stdout, 'data')) as [Buffer];
@@ -260,7 +260,7 @@ describe('the process of an owner', () => {
 });
 
 describe('a takeover', () => {
-  it('tells of an owner whose log came into its place meanwhile', async () => {
+  it('reports an owner that installed its log concurrently', async () => {
     await owner(await daemon(), 1, 1);
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
     const process = thisProcess(bootId);
@@ -276,7 +276,7 @@ describe('a takeover', () => {
     let looks = 0;
     const interrupted = {
       ...parts,
-      // Asked for the log that is found, then for the one that is made.
+      // This is read once for the source log, and then for the new log.
       get bootId() {
         if (++looks === 2) takeLogOver(parts, volumeId(1), epochOf(2), true);
         return bootId;

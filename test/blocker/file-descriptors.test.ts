@@ -1,4 +1,4 @@
-/** What the file driver keeps open, and what it does at once. */
+/** The file driver's descriptor cache and its synchronous I/O. */
 import { readdirSync, readlinkSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/index.ts';
@@ -36,13 +36,13 @@ async function open(options: Partial<FileStoreOptions> = {}): Promise<void> {
   volume = await owner(store);
 }
 
-/** Descriptors of this process that lead to objects of the store. */
+/** Returns this process's descriptors that refer to objects of the store. */
 function openObjects(): string[] {
   const links = readdirSync('/proc/self/fd').map((fd) => {
     try {
       return readlinkSync(`/proc/self/fd/${fd}`);
     } catch {
-      // The one that listed the directory.
+      // This descriptor was used to list the directory.
       return '';
     }
   });
@@ -64,7 +64,7 @@ async function created(index: number, length = 4 * KIB): Promise<WritableBlockOb
   return object;
 }
 
-/** True when a call is done at once; waits for it in any case. */
+/** Runs a call to completion. Returns true if it completed synchronously. */
 async function atOnce(start: (waiter: StoreWaiter) => boolean): Promise<boolean> {
   let result = false;
   await done((waiter) => {
@@ -80,7 +80,7 @@ const writes = (object: WritableBlockObject, offset: number, length: number) =>
   atOnce((waiter) => object.write(offset, pattern(1, length), waiter));
 
 describe('descriptors', () => {
-  it('are bounded, and objects work on without theirs', async () => {
+  it('are bounded, and objects keep working after eviction', async () => {
     await open({ maxDescriptors: 8 });
     const objects: WritableBlockObject[] = [];
     for (let index = 0; index < 50; index++) objects.push(await created(index));
@@ -93,7 +93,7 @@ describe('descriptors', () => {
     for (const object of objects) expectBytes(await readOf(object, 4 * KIB, 512), pattern(7, 512));
   });
 
-  it('of busy objects stay open beyond the bound, and go when others come', async () => {
+  it('of busy objects stay open above the limit, and are evicted later', async () => {
     await open({ maxDescriptors: 4 });
     const objects: WritableBlockObject[] = [];
     for (let index = 0; index < 12; index++) objects.push(await created(index));
@@ -103,7 +103,7 @@ describe('descriptors', () => {
     await openObjectsAre(4);
   });
 
-  it('that were closed leave an entry that is not durable, and the next owner is told of it', async () => {
+  it('that are evicted leave an unsynced directory entry, which is reported to the next owner', async () => {
     await open({ maxDescriptors: 4 });
     const early = generationOf(9);
     await done((waiter) => volume.object(early, 3).create(0, pattern(1, 512), waiter));
@@ -114,7 +114,7 @@ describe('descriptors', () => {
     expect(volume.unsynced()).toEqual([]);
   });
 
-  it('of what is used stay, and of what is not go', async () => {
+  it('are kept for objects in use and evicted for the others', async () => {
     await open({ maxDescriptors: 16 });
     const used = await created(0);
     for (let index = 1; index < 60; index++) {
@@ -123,7 +123,7 @@ describe('descriptors', () => {
     }
   });
 
-  it('are closed when an object is removed, also by those who only read it', async () => {
+  it('are closed when an object is removed, including those of readers', async () => {
     await open();
     const object = await created(1);
     await readOf(store.immutableObject(generation, 1), 0, 512);
@@ -142,7 +142,7 @@ describe('descriptors', () => {
 });
 
 describe('small transfers', () => {
-  it('are done at once when the pages are known to be cached', async () => {
+  it('are synchronous when the pages are known to be cached', async () => {
     await open();
     const object = await created(1, 256 * KIB);
     expect(await reads(object, 0, 4 * KIB)).toBe(true);
@@ -150,14 +150,14 @@ describe('small transfers', () => {
     expect(await reads(object, 0, 65 * KIB)).toBe(false);
     expect(await writes(object, 4 * KIB, 64 * KIB)).toBe(true);
     expect(await writes(object, 4 * KIB, 65 * KIB)).toBe(false);
-    // Holes and what lies beyond the end are not on the disk.
+    // Holes and bytes beyond the end need no disk access.
     expect(await writes(object, 1024 * KIB, 512)).toBe(true);
     expect(await reads(object, 700 * KIB, 4 * KIB)).toBe(true);
     expect(await reads(object, 2048 * KIB, 1024 * KIB)).toBe(true);
     expect(await atOnce((waiter) => object.zero(2048 * KIB, 1024 * KIB, waiter))).toBe(true);
   });
 
-  it('go through the pool when they may have to wait for the disk, and then are known', async () => {
+  it('use the thread pool if they may block, and then count as cached', async () => {
     await open();
     (await created(1, 256 * KIB)).release();
     const object = store.immutableObject(generation, 1);
@@ -168,27 +168,27 @@ describe('small transfers', () => {
     volume = await owner(store, 1, 2);
     const again = volume.object(generation, 1);
     expect(await writes(again, 0, 4 * KIB)).toBe(false);
-    // A whole page is not read before it is written, a part of one is.
+    // A partial page is read before it is written; a whole page is not.
     expect(await writes(again, 8 * KIB, 4 * KIB)).toBe(true);
     expect(await writes(again, 16 * KIB, 512)).toBe(false);
     expect(await writes(again, 16 * KIB, 512)).toBe(true);
     expect(await writes(again, 256 * KIB, 512)).toBe(true);
   });
 
-  it('are not believed to be cached any more once reads take long', async () => {
+  it('no longer count as cached once reads are slow', async () => {
     const slow = slowClock();
     await open({ clock: slow.clock });
     const object = await created(1, 256 * KIB);
     slow.stepMs = 2;
     expect(await reads(object, 0, 4 * KIB)).toBe(true);
-    // Once may be an accident.
+    // A single slow read may be a coincidence.
     expect(await reads(object, 0, 4 * KIB)).toBe(true);
     slow.stepMs = 0;
     expect(await reads(object, 8 * KIB, 4 * KIB)).toBe(false);
     expect(await reads(object, 8 * KIB, 4 * KIB)).toBe(true);
   });
 
-  it('leave the event loop for a while once writes take long', async () => {
+  it('use the thread pool for a while once writes are slow', async () => {
     const slow = slowClock();
     await open({ clock: slow.clock });
     const object = await created(1, 256 * KIB);
@@ -203,7 +203,7 @@ describe('small transfers', () => {
   });
 });
 
-/** A clock that goes on by `stepMs` whenever it is asked. */
+/** A clock that advances by `stepMs` on every reading. */
 function slowClock(): { clock: Clock; stepMs: number; nowMs: number } {
   const state = {
     stepMs: 0,
@@ -220,7 +220,7 @@ function slowClock(): { clock: Clock; stepMs: number; nowMs: number } {
 }
 
 describe('residency', () => {
-  it('agrees with a set of pages', () => {
+  it('matches a reference set of pages', () => {
     const [residency, pages] = [new Residency(), new Set<number>()];
     let state = 1;
     const next = (bound: number) => {
@@ -257,7 +257,7 @@ describe('residency', () => {
     expect(residency.covers(100, 100)).toBe(false);
   });
 
-  it('forgives a slow one in a while', () => {
+  it('tolerates an occasional slow call', () => {
     const slowness = new Slowness(1, 3);
     const verdicts = [5, 0, 0, 0, 5, 0, 5, 5, 0].map((tookMs) => slowness.isVerdict(tookMs));
     expect(verdicts).toEqual([false, false, false, false, false, false, true, false, false]);

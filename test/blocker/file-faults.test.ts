@@ -1,4 +1,4 @@
-/** What the file driver does when syncs fail or take long. */
+/** The file driver with failing or slow syncs. */
 import { readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -46,12 +46,12 @@ async function turns(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Waits for a state that other turns bring about. */
+/** Runs the event loop until the condition holds. */
 async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await turns(1);
 }
 
-it('a volume is removed only when its takeover has settled, which would still put files into its directory', async () => {
+it('a volume is removed only after its takeover has settled and creates no more files', async () => {
   syncs.holding = /directory .*volumes\/\w+\/\w+$/;
   const volume = (await owner(store)) as FileVolumeStore;
   await until(() => syncs.heldCount === 1);
@@ -64,7 +64,7 @@ it('a volume is removed only when its takeover has settled, which would still pu
   expect(await volume.settled).toBeNull();
 });
 
-it('a claim takes the name of an object only when a power failure cannot undo the takeover', async () => {
+it('a fence renames its copy only once the takeover is durable', async () => {
   await written(await owner(store), 1);
   syncs.holding = /directory .*volumes\/\w+\/\w+$/;
   const next = await owner(store, 1, 2, false);
@@ -83,7 +83,7 @@ it('a claim takes the name of an object only when a power failure cannot undo th
   expect(object()).not.toBe(before);
 });
 
-it('an owner whose log is removed while it syncs has been superseded, and has lost nothing', async () => {
+it('an owner whose log is removed during a sync is superseded and has lost nothing', async () => {
   const { promises } = systemFiles;
   const rename = async (from: string, to: string) => {
     await promises.rename(from, to);
@@ -96,7 +96,7 @@ it('an owner whose log is removed while it syncs has been superseded, and has lo
   await slow.close();
 });
 
-describe('a takeover syncs nothing while guests start again', () => {
+describe('a takeover syncs nothing while guests resume', () => {
   let clock: ManualClock;
   let volume: FileVolumeStore;
 
@@ -110,7 +110,7 @@ describe('a takeover syncs nothing while guests start again', () => {
     expect(syncs.log).toEqual([]);
   });
 
-  it('but soon after', async () => {
+  it('but syncs soon afterwards', async () => {
     clock.advance(1000);
     expect(await volume.settled).toBeNull();
     expect(syncs.log).not.toEqual([]);
@@ -121,7 +121,7 @@ describe('a takeover syncs nothing while guests start again', () => {
     expect(syncs.log).not.toEqual([]);
   });
 
-  it('unless its use ends', async () => {
+  it('unless the volume store is closed', async () => {
     await volume.close();
     expect(await volume.settled).toBeNull();
   });
@@ -144,14 +144,14 @@ describe('a failed sync is fatal for the volume store', () => {
       await written(volume, 1);
       await volume.writePage(generation, 1, pattern(1, 100));
       await done((waiter) => volume.appendJournal(1, 0, pattern(1, 10), waiter));
-      // Past the settling of the new log, which syncs some of the same.
+      // Wait until the new log has settled, because settling syncs some of the same files.
       await until(() => syncs.log.filter((line) => line.endsWith('/volumes')).length >= 1);
       await turns(20);
       syncs.failing = failing;
       await expectCode(provoke(volume), 'io-error');
       syncs.failing = null;
       const synced = syncs.log.length;
-      // It is not asked again: the kernel would say that all is well.
+      // The sync is not retried, because the kernel would report success.
       await expectCode(volume.sync(), 'io-error');
       await expectCode(volume.syncJournal(), 'io-error');
       await expectCode(volume.writeHeader(pattern(2, 10)), 'io-error');
@@ -168,13 +168,13 @@ describe('a failed sync is fatal for the volume store', () => {
         );
       }
       expect(syncs.log).toHaveLength(synced);
-      // Other volumes go on, and so does this one under a new epoch.
+      // Other volumes keep working, and so does this one under a new epoch.
       await written(await owner(store, 2, 1), 50);
       expectBytes(await readOf((await owner(store, 1, 2)).object(generation, 1), 0, 512), pattern(1, 512));
     });
   }
 
-  it('of what a dead owner left', async () => {
+  it("of a dead owner's unsynced data", async () => {
     await written(await owner(store, 1, 1), 1);
     syncs.failing = /file system/;
     const volume = await owner(store, 1, 2, false);
@@ -182,7 +182,7 @@ describe('a failed sync is fatal for the volume store', () => {
     await expectCode(volume.sync(), 'io-error');
   });
 
-  it('of the copy of the log', async () => {
+  it('of the copied log', async () => {
     await written(await owner(store, 1, 1), 1);
     syncs.failing = /directory .*volumes/;
     const volume = await owner(store, 1, 2);
@@ -192,7 +192,7 @@ describe('a failed sync is fatal for the volume store', () => {
 });
 
 describe('a sync', () => {
-  it('leaves what is written meanwhile to the next, and a call meanwhile waits for that', async () => {
+  it('leaves concurrent writes to the next sync, for which a concurrent call waits', async () => {
     const volume = await owner(store);
     await written(volume, 1);
     syncs.holding = /data .*blocks/;
@@ -212,16 +212,16 @@ describe('a sync', () => {
     expect(volume.unsynced()).toEqual([{ generation, index: 1 }]);
     syncs.resume();
     await Promise.all(later);
-    // The three shared one round.
+    // The three calls shared one sync.
     expect(syncs.log.filter((line) => /data .*blocks/.test(line))).toHaveLength(2);
     expect(volume.unsynced()).toEqual([]);
   });
 
-  it('leaves a write that began before it and ended after it to the next', async () => {
+  it('leaves a write that started before it and completed after it to the next sync', async () => {
     const volume = await owner(store);
     await written(volume, 1);
     await volume.sync();
-    // Too large to be done at once.
+    // Too large for a synchronous write.
     const data = pattern(3, 1 << 20);
     const writing = done((waiter) => volume.object(generation, 1).write(0, data, waiter));
     const syncing = volume.sync();
@@ -232,7 +232,7 @@ describe('a sync', () => {
     expect(syncs.log).toEqual([expect.stringMatching(/data .*blocks/)]);
   });
 
-  it('of the journal alone covers a record that a sync under way has not seen', async () => {
+  it('of only the journal covers a record that a running sync has missed', async () => {
     const volume = await owner(store);
     await done((waiter) => volume.appendJournal(1, 0, pattern(1, 10), waiter));
     await volume.sync();
@@ -250,7 +250,7 @@ describe('a sync', () => {
     await Promise.all([first, alone]);
   });
 
-  it('fails where the journal has failed for another that has not ended yet', async () => {
+  it('fails if the journal has failed in another sync that is still running', async () => {
     const volume = await owner(store);
     await volume.sync();
     await written(volume, 1);
@@ -264,7 +264,7 @@ describe('a sync', () => {
     await first;
   });
 
-  it('goes in order: objects and pages, then their directories; and beside them the journal, then its directory', async () => {
+  it('orders objects and pages before their directories, and the journal before its directory', async () => {
     const volume = await owner(store);
     await volume.sync();
     for (const index of [1, 2, 3]) await written(volume, index);
@@ -285,14 +285,14 @@ describe('a sync', () => {
       'directory pages',
     ]);
     syncs.log.length = 0;
-    // A directory once for what was added to it, and nothing where nothing was done.
+    // Each directory is synced once for its new entries, and unchanged ones are not synced.
     await done((waiter) => volume.object(generation, 1).write(0, pattern(2, 512), waiter));
     await volume.sync();
     await volume.sync();
     expect(syncs.log).toHaveLength(1);
   });
 
-  it('covers the directory of a generation whose pages were there first', async () => {
+  it('covers the directory of a generation whose pages were written first', async () => {
     const volume = await owner(store);
     await written(volume, 1);
     const later = generationOf(8);
@@ -303,7 +303,7 @@ describe('a sync', () => {
     expect(syncs.log).toContainEqual(expect.stringMatching(/^directory .*blocks\/0+8$/));
   });
 
-  it('keeps to its bound', async () => {
+  it('respects its concurrency limit', async () => {
     const volume = await owner(store);
     await volume.sync();
     for (let index = 0; index < 10; index++) await written(volume, index);
@@ -316,21 +316,21 @@ describe('a sync', () => {
     await syncing;
   });
 
-  it('syncs the whole file system once for all volumes of a dead owner, and again only for a later one', async () => {
+  it('runs one syncfs for all volumes of a dead owner, and another only for a later one', async () => {
     const wholes = () => syncs.log.filter((line) => line.startsWith('file system')).length;
     for (const volume of [1, 2, 3]) await written(await owner(store, volume, 1), volume);
     expect(wholes()).toBe(0);
     syncs.holding = /file system/;
     const volumes = await Promise.all([1, 2, 3].map((volume) => owner(store, volume, 2, false)));
     const flushes = Promise.all(volumes.map((volume) => volume.sync()));
-    // Each asks once its log has settled.
+    // Each volume requests the syncfs once its log has settled.
     await Promise.all(volumes.map((volume) => (volume as FileVolumeStore).settled));
     await until(() => syncs.heldCount > 0);
     await turns(20);
     expect(syncs.heldCount).toBe(1);
     syncs.resume();
     await flushes;
-    // Those that asked after the first had begun share the second.
+    // Requests made after the first syncfs has started share the second.
     expect(wholes()).toBe(2);
     const before = wholes();
     await volumes[0]?.sync();
@@ -338,7 +338,7 @@ describe('a sync', () => {
     expect(wholes()).toBe(before);
   });
 
-  it('of a later owner covers what an unclean one had not synced before it handed over', async () => {
+  it('by a later owner covers data that an owner inherited uncleanly and handed over unsynced', async () => {
     await written(await owner(store, 1, 1), 1);
     syncs.holding = /file system/;
     const unclean = await owner(store, 1, 2, false);
@@ -351,7 +351,7 @@ describe('a sync', () => {
     expect(syncs.log.some((line) => line.startsWith('file system'))).toBe(true);
   });
 
-  it('is not owed for what was left under an earlier boot', async () => {
+  it('is not needed for data left under an earlier boot', async () => {
     const first = await owner(store, 1, 1);
     await first.writeHeader(pattern(1, 10));
     await store.close();

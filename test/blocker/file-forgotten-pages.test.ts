@@ -1,6 +1,6 @@
 /**
- * A simulated disk that does not take what is in the page cache, which forgets it: somebody is told of each loss, and
- * what comes after it is safe again.
+ * Write-back failures on a simulated disk, after which the page cache drops the data. Every loss is reported, and later
+ * writes are safe again.
  */
 import { beforeEach, expect, it } from 'vitest';
 import { FileGround } from '../../chaos/sim/file/ground.ts';
@@ -12,9 +12,9 @@ import { openTaken } from '../../src/volume/index.ts';
 import { done, epochOf, expectBytes, expectCode, generationOf, pattern, volumeId } from '../contract/store-support.ts';
 
 const generation = generationOf(1);
-/** So much is never written at once. */
+/** A write of this size is never synchronous. */
 const LARGE = 1 << 17;
-/** Of what was not synced nothing is left, and the host was restarted. */
+/** The worst power failure: all unsynced data is lost, and the host reboots. */
 const WORST = { chance: () => false, below: () => 0 } as unknown as Prng;
 
 let ground: FileGround;
@@ -25,7 +25,7 @@ beforeEach(() => {
   store = ground.open(1);
 });
 
-/** Lets the process work until that is done. */
+/** Steps the simulated process until `work` settles. */
 async function now<Result>(work: Promise<Result>): Promise<Result> {
   let isUnderWay = true;
   const end = () => {
@@ -60,7 +60,7 @@ async function read(its: VolumeStore, index: number): Promise<Uint8Array> {
   return into;
 }
 
-it('is told to who has put a copy in the place of the file', async () => {
+it('reports a loss to the owner that fences the object', async () => {
   const { store: its } = await takeOver(1);
   await create(its, 1);
   loseWrites();
@@ -68,7 +68,7 @@ it('is told to who has put a copy in the place of the file', async () => {
   await expectCode(now(its.sync()), 'io-error');
 });
 
-it('is told to who has put a copy in the place of a file that was handed over', async () => {
+it('reports a loss to the owner that fences an adopted object', async () => {
   const { store: before } = await takeOver(1);
   await create(before, 1);
   const unsynced = before.unsynced();
@@ -80,7 +80,7 @@ it('is told to who has put a copy in the place of a file that was handed over', 
   await expectCode(claim(its, 1), 'io-error');
 });
 
-it('is told to the next owner, though the one before has closed what it left', async () => {
+it('reports a loss to the next owner, although the previous one has closed its files', async () => {
   const { store: before } = await takeOver(1);
   await create(before, 1);
   const unsynced = before.unsynced();
@@ -92,7 +92,7 @@ it('is told to the next owner, though the one before has closed what it left', a
   await expectCode(now(its.sync()), 'io-error');
 });
 
-it('is told to who has changed something meanwhile, of which the next owner would not know', async () => {
+it('fails a write that was in flight during the failed sync', async () => {
   const held: (() => void)[] = [];
   ground = new FileGround({
     losesWrites: true,
@@ -114,7 +114,7 @@ it('is told to who has changed something meanwhile, of which the next owner woul
   await expectCode(now(late), 'io-error');
 });
 
-it('is told to the next owner when the first log of a volume is gone with it', async () => {
+it("reports a loss to the next owner if it includes the volume's first log", async () => {
   const { store: its } = await takeOver(1);
   await now(done((waiter) => its.appendJournal(0, 0, pattern(1, 100), waiter)));
   loseWrites();
@@ -122,7 +122,7 @@ it('is told to the next owner when the first log of a volume is gone with it', a
   expect((await takeOver(2)).lost).toMatchObject({ epoch: 1 });
 });
 
-it('takes nothing along that was written after it was told', async () => {
+it('loses no data that was written after the loss was reported', async () => {
   const failed = await takeOver(1);
   await create(failed.store, 1);
   loseWrites();
@@ -137,7 +137,7 @@ it('takes nothing along that was written after it was told', async () => {
   expectBytes(await read((await takeOver(4)).store, 2), pattern(2, 512));
 });
 
-it('takes no record along that was appended after it was told', async () => {
+it('loses no record that was appended after the loss was reported', async () => {
   const openMap = async (number: number): Promise<OpenMap> => {
     const [epoch, naming] = [epochOf(number), { generation: generationOf(number) }];
     const takeover = await takeOver(number);
@@ -162,11 +162,11 @@ it('takes no record along that was appended after it was told', async () => {
   expect((await openMap(3)).pages.generationOf(7)).toBe(generation);
 });
 
-it('keeps what is seen of a write that has failed, once it was synced', async () => {
+it('keeps the visible part of a failed write once it has been synced', async () => {
   ground = new FileGround({
     plant: (calls) => {
       const { write } = calls;
-      // The first half is there, and then there is no more room.
+      // The first half is written, and then the disk is full.
       calls.write = (fd, data, offset, length, position, done) => {
         if (position === 0 && length === LARGE) write(fd, data, offset, LARGE / 2, position, done);
         else done(Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' }), 0);

@@ -1,4 +1,4 @@
-/** The `file` store on GlusterFS, as two hosts see it: each through a mount with caches of its own. */
+/** The `file` store on GlusterFS, used by two hosts, each through a mount with its own caches. */
 import { mkdtempSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -32,7 +32,7 @@ suite('GlusterFS', () => {
     return { first, second, end: async () => void (await Promise.all([first.close(), second.close()])) };
   };
 
-  it('tells a mount that shows what other hosts do from one that remembers', () => {
+  it('distinguishes a coherent mount from one that caches', () => {
     const staleAt = (host: string): string[] => {
       const look = lookAtShared(join(hosts, host), host);
       changeShared(join(hosts, 'there'), host);
@@ -42,7 +42,7 @@ suite('GlusterFS', () => {
     expect(staleAt('caching')).toContain('data');
   });
 
-  // What one of them leaves to the other.
+  // The state that one host leaves for the other.
   blockStoreClaimContract('file, on two hosts', open, { guardsObjects: false });
   blockStoreLogContract('file, on two hosts', open, { guardsObjects: false });
 });

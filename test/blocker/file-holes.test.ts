@@ -1,4 +1,4 @@
-/** What zeroing costs and gives back on a disk: it fills no hole, and what it cuts off at the end is free. */
+/** The space that zeroing uses and frees on a disk: it fills no hole, and it truncates at the end of the file. */
 import { statSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { objectPath } from '../../src/blocker/file/layout.ts';
@@ -8,7 +8,7 @@ import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 const KIB = 1024;
 const generation = generationOf(1);
 
-it('zeros fill no hole, whatever the range', async () => {
+it('zeroing fills no hole, for any range', async () => {
   const directory = freshDirectory();
   const store = await openFiles(directory);
   const volume = await owner(store);

@@ -1,4 +1,4 @@
-/** Notes of nodes in a directory: what a power failure leaves of one, and the room that they take. */
+/** Node status records in a directory: torn writes, and the space that they use. */
 import { closeSync, openSync, statSync, writeSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { NOTE_BYTES, type NodeStore } from '../../src/blocker/index.ts';
@@ -7,7 +7,7 @@ import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 
 const SLOT_BYTES = 512;
 
-describe('the note of a node', () => {
+describe('a node status record', () => {
   let directory: string;
   let store: NodeStore;
 
@@ -21,14 +21,14 @@ describe('the note of a node', () => {
     removeDirectory(directory);
   });
 
-  /** As a write that was cut off by a power failure would. */
+  /** Simulate a write that a power failure has torn. */
   function tear(slot: number): void {
     const fd = openSync(`${directory}/notes/n1`, 'r+');
     writeSync(fd, Buffer.alloc(100, 0xee), 0, 100, slot * SLOT_BYTES + 50);
     closeSync(fd);
   }
 
-  it.each([4, 5])('is the one before where the %i. was torn', async (count) => {
+  it.each([4, 5])('falls back to the previous one if write %i was torn', async (count) => {
     for (let seed = 1; seed <= count; seed++) await store.writeNote('n1', pattern(seed, NOTE_BYTES));
     tear(count % 2);
     expectBytes((await store.readNote('n1')) as Uint8Array, pattern(count - 1, NOTE_BYTES));
@@ -36,7 +36,7 @@ describe('the note of a node', () => {
     expectBytes((await store.readNote('n1')) as Uint8Array, pattern(99, NOTE_BYTES));
   });
 
-  it('takes no more room than the first one', async () => {
+  it('needs no more space than the first one', async () => {
     await store.writeNote('n1', pattern(1, NOTE_BYTES));
     const { size, blocks, ino } = statSync(`${directory}/notes/n1`);
     for (let seed = 2; seed <= 9; seed++) await store.writeNote('n1', pattern(seed, NOTE_BYTES));

@@ -1,4 +1,4 @@
-/** Opening a directory as a store: what is refused, and several processes at once. */
+/** Opening a directory as a store: refusals, and concurrent processes. */
 import { type ChildProcess, fork } from 'node:child_process';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -31,7 +31,7 @@ afterEach(() => {
   removeDirectory(directory);
 });
 
-/** Another process on the same directory; see there for what it does. */
+/** Starts another process on the same directory; see `other-process.ts`. */
 function other(...args: string[]): ChildProcess {
   const child = fork(`${import.meta.dirname}/other-process.ts`, [directory, ...args], { execArgv: [] });
   children.push(child);
@@ -79,18 +79,18 @@ describe('a directory', () => {
     }
   });
 
-  it('that holds something else is refused and left alone', async () => {
+  it('with foreign files is refused and left unchanged', async () => {
     mkdirSync(`${directory}/letters`);
     await expectCode(openFiles(directory), 'conflict');
     expect(readdirSync(directory)).toEqual(['letters']);
   });
 
-  it('that is missing is made', async () => {
+  it('that is missing is created', async () => {
     await (await openFiles(`${directory}/a/b`)).close();
     expect(readdirSync(`${directory}/a/b`).sort()).toEqual(['blocks', 'pages', 'superblock', 'syncs', 'volumes']);
   });
 
-  it('is made a store also when the server says at first that it is not there', async () => {
+  it('is initialized even if the server first reports it as missing', async () => {
     let refusals = 2;
     const mkdir = async (...args: Parameters<typeof systemFiles.promises.mkdir>) => {
       if (String(args[0]).endsWith('/pages') && refusals-- > 0)
@@ -102,11 +102,11 @@ describe('a directory', () => {
     expect(readdirSync(directory).sort()).toEqual(['blocks', 'pages', 'superblock', 'syncs', 'volumes']);
   });
 
-  it('that several processes make a store at once becomes one', async () => {
+  it('that several processes initialize concurrently becomes one store', async () => {
     const processes = [other('cluster', 'open'), other('cluster', 'open'), other('another', 'open')];
     const reports = await Promise.all(processes.map(report));
     const [ours, theirs] = [reports.slice(0, 2), reports.slice(2)].map((list) => list.map(({ error }) => error));
-    // Whoever came first, its cluster has it, and nobody else.
+    // The store belongs to the cluster of the first process only.
     const clusterId = (JSON.parse(readFileSync(`${directory}/superblock`, 'utf8')) as { clusterId: string }).clusterId;
     expect([ours, theirs]).toEqual(
       clusterId === 'cluster' ? [[null, null], ['conflict']] : [['conflict', 'conflict'], [null]],
@@ -114,7 +114,7 @@ describe('a directory', () => {
     expect(readdirSync(directory).sort()).toEqual(['blocks', 'pages', 'superblock', 'syncs', 'volumes']);
   });
 
-  it('keeps the remains of a takeover that did not end from the next', async () => {
+  it('hides the remains of an unfinished takeover from the next one', async () => {
     const store = await openFiles(directory);
     await (await owner(store, 1, 1)).writeHeader(pattern(1, 10));
     const remains = `${directory}/volumes/0000000000000001/0000000000000002.tmp`;
@@ -133,7 +133,7 @@ describe('a directory', () => {
 });
 
 describe('a process that was the owner', () => {
-  it('and was killed leaves all that it has answered', async () => {
+  it('and was killed leaves all acknowledged writes', async () => {
     const child = other('cluster', 'work');
     const { answered } = await report(child);
     child.kill('SIGKILL');
@@ -150,7 +150,7 @@ describe('a process that was the owner', () => {
     await store.close();
   });
 
-  it('and was only paused changes nothing that the next one reads, and learns that it is stale', async () => {
+  it('and was only paused cannot change what the next owner reads, and detects that it is stale', async () => {
     const child = other('cluster', 'work', 'on');
     await report(child);
     child.kill('SIGSTOP');
@@ -159,7 +159,7 @@ describe('a process that was the owner', () => {
     const number = segments.length + 10;
     await done((waiter) => volume.appendJournal(number, 0, pattern(5, 10), waiter));
     await volume.writeHeader(pattern(6, 100));
-    // The logs of before are gone, so the other will find out at its next segment or header.
+    // The old logs are gone, so the other process fails at its next segment or header.
     await volume.sync();
     while (existsSync(`${directory}/volumes/0000000000000001/0000000000000001`))
       await new Promise((resolve) => setImmediate(resolve));

@@ -1,6 +1,6 @@
 /**
- * A file system that goes away and comes back while the host runs on: what was not synced is gone, though the boot id
- * is the same.
+ * A file system that is remounted while the host keeps running: unsynced data is lost, although the boot id is
+ * unchanged.
  */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
@@ -13,7 +13,7 @@ import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 
 const IMAGE_BYTES = 64 << 20;
 
-// Only root may mount; for others the suite says so.
+// Only root may mount; for other users the suite reports that.
 const suite = requireTools(process.getuid?.() === 0 ? ['mount', 'umount', 'mke2fs'] : ['the right to mount']);
 
 function run(...[command, ...args]: [string, ...string[]]): void {
@@ -28,8 +28,8 @@ async function isCacheLost(store: BlockStore, epoch: number, record = false): Pr
   return takeover.isCacheLost;
 }
 
-suite('a file system that is mounted anew', () => {
-  it('is told from the one before, until the new owner has recorded its takeover', async () => {
+suite('a remounted file system', () => {
+  it('counts as a lost cache until the new owner has recorded its takeover', async () => {
     const directory = freshDirectory();
     const [image, place] = [`${directory}/image`, `${directory}/mounted`];
     mkdirSync(place);
@@ -43,7 +43,7 @@ suite('a file system that is mounted anew', () => {
       expect(await isCacheLost(first, 2, true)).toBe(false);
       const before = mountOf(place);
       await first.close();
-      // Descriptors are closed behind it.
+      // Descriptors are closed asynchronously.
       while (spawnSync('umount', [place]).status !== 0) await new Promise((resolve) => setImmediate(resolve));
       run('mount', '-o', 'loop', image, place);
       expect(mountOf(place)).not.toBe(before);
@@ -59,7 +59,7 @@ suite('a file system that is mounted anew', () => {
   });
 });
 
-it('a log of an earlier version, which names no mount, counts as before; one that has lost the name does not', async () => {
+it("accepts an earlier version's log without a mount id, but not a log that has lost the id", async () => {
   const directory = freshDirectory();
   const store = await openFiles(directory);
   try {

@@ -1,6 +1,6 @@
 /**
- * What has to be looked at once more, since others change it meanwhile: by a takeover, by whoever reads a log, and by
- * an owner whose sync ends.
+ * Races with other processes, which require a second check: in a takeover, in a reader of a log, and at the end of an
+ * owner's sync.
  */
 import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -51,7 +51,7 @@ async function until(condition: () => boolean): Promise<void> {
 }
 
 describe('a takeover', () => {
-  /** The parts of another process, which does something when its new log is about to be written. */
+  /** Returns the parts of another process, which runs `meanwhile` just before it writes its new log. */
   function interrupted(meanwhile: (parts: LogParts) => void, files: FileSystem = systemFiles): LogParts {
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
     const parts = {
@@ -73,22 +73,22 @@ describe('a takeover', () => {
     };
   }
 
-  it('is refused when a later owner has come meanwhile', async () => {
+  it('is refused if a later owner has taken over concurrently', async () => {
     await owner(store, 1, 1);
     const parts = interrupted((later) => void takeLogOver(later, ID, epochOf(4), false));
     expect(() => takeLogOver(parts, ID, epochOf(3), false)).toThrow(expect.objectContaining({ code: 'stale-epoch' }));
   });
 
-  it('that was told of no claims ends those of an owner who has come meanwhile', async () => {
+  it('that is clean still cancels the fences of an owner that took over concurrently', async () => {
     await owner(store, 1, 1);
     const parts = interrupted((earlier) => void takeLogOver(earlier, ID, epochOf(2), true));
     takeLogOver(parts, ID, epochOf(3), true);
     expect(existsSync(`${logOf(2)}/claims`)).toBe(false);
   });
 
-  // Counterexample: the former owner folds between the look at its header and the look at its journal, so that records
-  // are in neither.
-  it('takes a header and the journal that belongs to it', async () => {
+  // Counterexample: the previous owner checkpoints between the reads of its header and its journal, so that some
+  // records are in neither.
+  it('reads a header together with its matching journal', async () => {
     const first = await owner(store, 1, 1);
     await first.writeHeader(pattern(1, 100));
     await done((waiter) => first.appendJournal(1, 0, pattern(2, 50), waiter));
@@ -120,8 +120,8 @@ describe('a takeover', () => {
   });
 });
 
-describe('whoever reads a log', () => {
-  it('makes durable what its owner had not yet', async () => {
+describe('a reader of a log', () => {
+  it('settles a log that its owner has not settled yet', async () => {
     const standing = await openFiles(directory, { clock: new ManualClock() });
     await standing.takeOver(ID, epochOf(1), true);
     expect(existsSync(`${logOf(1)}/settled`)).toBe(false);
@@ -130,7 +130,7 @@ describe('whoever reads a log', () => {
     await standing.close();
   });
 
-  it('waits until a power failure cannot bring an older header back', async () => {
+  it('waits until a power failure cannot bring back an older header', async () => {
     const volume = await owner(store);
     await volume.writeHeader(pattern(1, 100));
     syncs.log.length = 0;
@@ -138,7 +138,7 @@ describe('whoever reads a log', () => {
     expect(syncs.log).toContainEqual(`directory ${logOf(1)}`);
   });
 
-  it('goes on to that of an owner who has come meanwhile', async () => {
+  it('switches to the log of an owner that took over concurrently', async () => {
     await (await owner(store)).sync();
     syncs.holding = new RegExp(`directory ${logOf(1)}$`);
     const reading = store.readLog(ID);
@@ -148,12 +148,12 @@ describe('whoever reads a log', () => {
     expect((await reading)?.epoch).toBe(2);
   });
 
-  it('is told when the disk did not take a copy that its owner has not looked after yet', async () => {
+  it('fails if write-back failed for a copy that its owner has not settled yet', async () => {
     const first = await owner(store, 1, 1);
     await first.writeHeader(pattern(1, 100));
     const standing = await openFiles(directory, { clock: new ManualClock() });
     await standing.takeOver(ID, epochOf(2), true);
-    // What the kernel could not write back reads as it was before.
+    // Data that failed write-back reads as the old content.
     syncs.doing = (what) => {
       if (what.startsWith(`data ${logOf(2)}/header`)) writeFileSync(`${logOf(2)}/header`, '');
     };
@@ -165,7 +165,7 @@ describe('whoever reads a log', () => {
 describe('an owner', () => {
   const wholes = () => syncs.log.filter((line) => line.startsWith('file system')).length;
 
-  it('leaves word of pages that are written while it syncs', async () => {
+  it('keeps the unsynced marker for pages that are written during a sync', async () => {
     const volume = await owner(store);
     await volume.sync();
     expect(existsSync(`${logOf(1)}/unsynced`)).toBe(false);
@@ -178,14 +178,14 @@ describe('an owner', () => {
     syncs.resume();
     await sync;
     expect(existsSync(`${logOf(1)}/unsynced`)).toBe(true);
-    // Whoever is handed the volume now makes them durable with his first sync.
+    // The next owner makes these pages durable with its first sync.
     const next = await owner(store, 1, 2, true);
     const before = wholes();
     await next.sync();
     expect(wholes()).toBe(before + 1);
   });
 
-  it('syncs the directories of what was handed over unsynced', async () => {
+  it('syncs the directories of adopted objects', async () => {
     const first = await owner(store, 1, 1);
     await done((waiter) => first.object(generation, 1).create(0, pattern(1, 512), waiter));
     const left = first.unsynced();
@@ -197,9 +197,8 @@ describe('an owner', () => {
       expect(syncs.log).toContain(`directory ${directory}/${place}`);
   });
 
-  // Counterexample: the kernel tells of an error once, and another process that syncs the same file system at that time
-  // is told.
-  it('waits for syncs of others that may have been told of an error in its place', async () => {
+  // Counterexample: the kernel reports an error once, to another process that syncs the same file system concurrently.
+  it('waits for concurrent syncs of other processes, which may have received its error', async () => {
     await owner(store, 1, 1);
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
     const { pidNamespace, pid, startTime } = thisProcess(bootId);
@@ -217,7 +216,7 @@ describe('an owner', () => {
     await sync;
   });
 
-  it('is closed when what it has under way has ended', async () => {
+  it('closes only after its operations in flight have completed', async () => {
     const volume = await owner(store);
     let isWritten = false;
     const write = done((waiter) => volume.object(generation, 1).create(0, pattern(1, 8 << 20), waiter)).then(() => {
@@ -229,7 +228,7 @@ describe('an owner', () => {
     await write;
   });
 
-  it('cuts off the journal what a failed append has left', async () => {
+  it('truncates the remains of a failed journal append', async () => {
     let isFailing = false;
     const writeSync = ((...args: Parameters<FileSystem['writeSync']>) => {
       const written = systemFiles.writeSync(...args);

@@ -1,4 +1,4 @@
-/** The `file` store in a directory that several hosts share, each host a store with a boot id of its own. */
+/** The `file` store in a directory that several hosts share. Each host is a store with its own boot id. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { FileGround } from '../../chaos/sim/file/ground.ts';
 import { nextTurn } from '../../chaos/sim/turns.ts';
@@ -30,7 +30,7 @@ afterEach(async () => {
   removeDirectory(directory);
 });
 
-it('what was answered outlives a power failure of the server, also right after a takeover', async () => {
+it('acknowledged writes survive a power failure of the server, even right after a takeover', async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const ground = new FileGround({ isShared: true });
     const during = async <Result>(store: WorldStore, work: Promise<Result>): Promise<Result> => {
@@ -60,7 +60,7 @@ it('what was answered outlives a power failure of the server, also right after a
 });
 
 describe('an owner on another host', () => {
-  it('is not taken for dead: what it writes late is seen by nobody', async () => {
+  it('is not assumed dead, and its late writes are never read', async () => {
     const before = await here.takeOver(VOLUME, 1 as Epoch, false);
     const late = before.store.object(GENERATION, 0);
     await storeCall((waiter) => late.create(0, old, waiter));
@@ -76,7 +76,7 @@ describe('an owner on another host', () => {
     expect(found.equals(young)).toBe(true);
   });
 
-  it('finds out that it was superseded when it opens an object, whatever its host remembers of the directory', async () => {
+  it('detects that it was superseded when it opens an object, despite a cached listing', async () => {
     const remembered = new Map<string, string[]>();
     const readdirSync = (path: string) => {
       const names = remembered.get(path) ?? sharedFiles.readdirSync(path);
@@ -95,7 +95,7 @@ describe('an owner on another host', () => {
     await forgetful.close();
   });
 
-  it('has left nothing that counts where the directory was not shared yet, but what was durable', async () => {
+  it('leaves only durable data valid from before the directory was shared', async () => {
     const alone = await openFiles(directory, { bootId: 'here', sharedDirectory: false });
     const before = await alone.takeOver(VOLUME, 1 as Epoch, false);
     await before.store.writeHeader(old);
@@ -107,7 +107,7 @@ describe('an owner on another host', () => {
     await alone.close();
   });
 
-  it('leaves a log that counts as a whole, though it was never synced', async () => {
+  it('leaves a fully valid log, although it was never synced', async () => {
     const before = await here.takeOver(VOLUME, 1 as Epoch, false);
     await storeCall((waiter) => before.store.appendJournal(0, 0, old, waiter));
     const after = await there.takeOver(VOLUME, 2 as Epoch, false);
@@ -115,7 +115,7 @@ describe('an owner on another host', () => {
     expect(after.segments.map(({ bytes }) => Buffer.compare(bytes, old))).toEqual([0]);
   });
 
-  it('has lost nothing that was answered when its server failed to sync', async () => {
+  it('loses no acknowledged write if a sync on its server fails', async () => {
     let fails = false;
     const fsync: FileSystem['fsync'] = (fd, done) =>
       fails ? done(Object.assign(new Error('EIO'), { code: 'EIO' })) : sharedFiles.fsync(fd, done);
@@ -133,7 +133,7 @@ describe('an owner on another host', () => {
     await unlucky.close();
   });
 
-  it('has failed for good when its header may have been replaced: the next one would write pages anew that the first one names', async () => {
+  it('fails permanently if its header may have been replaced, so that no retry overwrites its pages', async () => {
     let fails = false;
     const fsync: FileSystem['fsync'] = (fd, done) =>
       fails ? done(Object.assign(new Error('EIO'), { code: 'EIO' })) : systemFiles.fsync(fd, done);

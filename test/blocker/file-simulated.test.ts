@@ -1,7 +1,4 @@
-/**
- * The file driver over a simulated disk: that it keeps the contract of stores there, that its worlds replay, and a few
- * clean seeds.
- */
+/** The file driver on a simulated disk: the store contract, deterministic replay, and a few clean seeds. */
 import { describe, expect, it } from 'vitest';
 import { FileCalls } from '../../chaos/sim/file/calls.ts';
 import { FileDisk } from '../../chaos/sim/file/disk.ts';
@@ -13,7 +10,7 @@ import { openFiles } from './support.ts';
 
 const scenario = scenarioOf('file');
 
-/** Two daemons of one host, whose calls go on by themselves. */
+/** Two daemons on one host, whose calls complete without explicit steps. */
 async function openTwice(): Promise<StoreUnderTest> {
   const disk = new FileDisk();
   const processes = [new FileCalls(disk, 1), new FileCalls(disk, 2)] as const;
@@ -37,8 +34,8 @@ async function openTwice(): Promise<StoreUnderTest> {
 
 blockStoreContract('file, simulated disk', openTwice, { guardsObjects: false });
 
-describe('worlds of the file driver', () => {
-  it('live the same life again from their seed', async () => {
+describe('simulation runs of the file driver', () => {
+  it('replay identically from their seed', async () => {
     const first = await scenario.run(3, null);
     expect(await scenario.run(3, null)).toEqual(first);
     expect(first.totals.events).toBeGreaterThan(500);

@@ -1,4 +1,4 @@
-/** A file system that runs full, and gets room again. */
+/** A file system that fills up, and later has free space again. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
@@ -24,11 +24,11 @@ import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 const MIB = 1024 * 1024;
 const generation = generationOf(1);
 
-// Only root may mount; for others the suite says so.
+// Only root may mount; for other users the suite reports that.
 const suite = requireTools(process.getuid?.() === 0 ? ['mount', 'umount', 'mkfs.ext4'] : ['the right to mount']);
 
 suite('a full file system', () => {
-  it('is no-space for what needs room, and nothing else; all goes on once there is room', async () => {
+  it('fails only writes that need space, with no-space, and recovers once space is free', async () => {
     const directory = freshDirectory();
     expect(spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=4m', 'archipelago-test', directory]).status).toBe(0);
     try {
@@ -42,7 +42,7 @@ suite('a full file system', () => {
       await done((waiter) => volume.appendJournal(1, 0, pattern(1, 4000), waiter));
       await volume.sync();
       writeFileSync(ballast, Buffer.alloc(3 * MIB + 700 * 1024));
-      // Until nothing is left: large writes go through the pool, small ones are synchronous.
+      // Fill it completely. Large writes use the thread pool, and small ones are synchronous.
       await expectCode(
         done((waiter) => object.write(MIB, pattern(2, MIB), waiter)),
         'no-space',
@@ -57,7 +57,7 @@ suite('a full file system', () => {
       );
       await expectCode(volume.writePage(generation, 1, pattern(1, 4096)), 'no-space');
       await expectCode(volume.writeHeader(pattern(2, 4096)), 'no-space');
-      // This one begins in the page that is there, and is cut short.
+      // This append starts in the allocated page and ends in a short write.
       await expectCode(
         done((waiter) => volume.appendJournal(1, 4000, pattern(9, 8000), waiter)),
         'no-space',
@@ -80,7 +80,7 @@ suite('a full file system', () => {
       await volume.sync();
       const { header, segments, store: next } = await store.takeOver(volumeId(1), epochOf(2), true);
       expectBytes(header as Uint8Array, pattern(1, 100));
-      // Nothing of the records that were cut short, or the log would end in rubbish that looks like records.
+      // No part of the short records may remain, or the log would end in garbage that looks like records.
       expectBytes(segments[0]?.bytes as Uint8Array, new Uint8Array(Buffer.concat([pattern(1, 4000), pattern(4, 10)])));
       expectBytes(await readOf(next.object(generation, 1), MIB, MIB), pattern(5, MIB));
       await next.writeHeader(pattern(7, 100));
@@ -93,7 +93,7 @@ suite('a full file system', () => {
 });
 
 suite('the reserve', () => {
-  /** A store as a data process opens it. */
+  /** Opens a store as a data process does. */
   async function setUp(kind: 'tmpfs' | 'ext4', mountOptions = '', bytes = 64 * MIB) {
     const disk = mountSmall(kind, bytes, onTestFinished, mountOptions);
     const directory = `${disk}/store`;
@@ -238,7 +238,7 @@ suite('the reserve', () => {
   });
 
   it.each(['tmpfs', 'ext4'] as const)(
-    'lets a %s of 64 MiB take 40 MiB of uploads from three gateways, and a guest write after that',
+    'lets a %s of 64 MiB accept 40 MiB of uploads from three gateways, and then a guest write',
     async (kind) => {
       const { open } = await setUp(kind);
       const volume = await owner(await open());
@@ -256,7 +256,7 @@ suite('the reserve', () => {
     },
   );
 
-  it('is not needed to open a store of 0.1.0 that is full, and is created when there is space', async () => {
+  it('is not needed to open a full store of 0.1.0, and is created when there is space', async () => {
     const { directory, open, filler, pieces } = await setUp('ext4');
     const before = await openFiles(directory);
     await (await owner(before)).writeHeader(pattern(1, 100));
@@ -277,7 +277,7 @@ suite('the reserve', () => {
   });
 });
 
-/** Does it until it fails. */
+/** Repeats the operation until it fails. */
 async function fill(step: (at: number) => Promise<void>): Promise<void> {
   for (let at = 0; at < 10_000; at++) await step(at);
 }

@@ -1,4 +1,4 @@
-/** A sync of the whole file system whose process is killed, and all of its group. */
+/** A syncfs whose process is killed together with its process group. */
 import { spawn } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,10 +9,10 @@ import { freshDirectory, removeDirectory } from './support.ts';
 const directory = freshDirectory();
 afterEach(() => removeDirectory(directory));
 
-it('comes to its end all the same, and says so', async () => {
+it('still completes, and records its success', async () => {
   const at = (name: string) => join(directory, name);
   writeFileSync(at('note'), '');
-  // In place of the program, so that it takes as long as the test likes.
+  // A stub of the `sync` program, whose duration the test controls.
   writeFileSync(at('sync'), '#!/bin/sh\ntouch "$2/begun"\nwhile ! [ -e "$2/go" ]; do sleep 0.01; done\n', {
     mode: 0o755,
   });

@@ -1,6 +1,6 @@
 /**
- * Takeovers hold up nobody: neither the event loop while a log is slow to read, nor the flush of a volume that was
- * taken over before.
+ * Takeovers block neither the event loop while a log is slow to read, nor the flush of a volume that was taken over
+ * earlier.
  */
 import { execFileSync } from 'node:child_process';
 import { writeFile } from 'node:fs/promises';
@@ -19,7 +19,7 @@ let store: BlockStore;
 
 beforeEach(async () => {
   directory = freshDirectory();
-  // No second turn ever comes.
+  // The scheduler never runs a second takeover.
   takeovers = new Turns(() => undefined);
   store = await openFiles(directory, { takeovers });
 });
@@ -30,8 +30,7 @@ afterEach(async () => {
 });
 
 /**
- * Whoever reads the log of the first owner waits, at a pipe in the place of one of its files, until the result is
- * called.
+ * Replaces a file of the first owner's log with a pipe, which blocks its reader until the returned function is called.
  */
 function slowLog(): () => Promise<void> {
   const path = `${volumePath(directory, ID)}/${hex16(1)}/${LOST}`;
@@ -39,13 +38,13 @@ function slowLog(): () => Promise<void> {
   return () => writeFile(path, encodeLostWrites({ epoch: epochOf(1), objects: [] }));
 }
 
-it('answers a first flush while other volumes wait for their turns', async () => {
+it('completes a first flush while other volumes wait for their takeover', async () => {
   await takeovers.next();
   void takeovers.next();
   await expect((await owner(store)).sync()).resolves.toBeUndefined();
 });
 
-it('goes on while a log is read, and does not take an owner for quiet who has ended meanwhile', async () => {
+it('keeps running while a log is read, and does not report an owner that closed meanwhile as quiet', async () => {
   const first = await owner(store);
   await first.sync();
   const answer = slowLog();
@@ -55,7 +54,7 @@ it('goes on while a log is read, and does not take an owner for quiet who has en
   expect(await second).toMatchObject({ from: 1, quiet: false });
 });
 
-it('closes what was being taken over when the store was closed', async () => {
+it('closes a volume that was being taken over when the store was closed', async () => {
   await (await owner(store)).sync();
   const answer = slowLog();
   const second = store.takeOver(ID, epochOf(2), false);

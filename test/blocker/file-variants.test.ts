@@ -8,7 +8,7 @@ blockStoreContract('file, with a thread for logs', () => openTwice({ takeovers: 
   randomRuns: 2,
 });
 
-// All descriptors are wanted by somebody else all the time.
+// The descriptor cache is under constant pressure.
 blockStoreContract('file, 2 descriptors', () => openTwice({ maxDescriptors: 2 }), { guardsObjects: false });
 
 blockStoreContract('file, shared by several hosts', () => openTwice({ sharedDirectory: true }), {

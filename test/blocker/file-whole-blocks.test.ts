@@ -1,4 +1,4 @@
-/** Full blocks of uploads go past the page cache where the file system lets them. */
+/** Full blocks of uploads bypass the page cache if the file system supports O_DIRECT. */
 import { constants, readFileSync } from 'node:fs';
 import { expect, it, onTestFinished } from 'vitest';
 import { pageAlignedBytes } from '../../src/base/index.ts';
@@ -10,7 +10,7 @@ import { freshDirectory, openFiles, removeDirectory } from './support.ts';
 const generation = generationOf(7);
 const BYTES = pattern(1, 1 << 20);
 
-/** Direct writes fail with `errno`. `written` has the flags of each file that has taken a write. */
+/** Direct writes fail with `errno`. `written` collects the open flags of each file that accepted a write. */
 async function writeBlock(errno: string | null) {
   const directory = freshDirectory();
   const flags = new Map<number, number>();
@@ -39,14 +39,14 @@ async function writeBlock(errno: string | null) {
   return written;
 }
 
-it('writes one directly, and durably', async () => {
+it('writes a block with O_DIRECT and O_DSYNC', async () => {
   expect(await writeBlock(null)).toEqual([constants.O_DIRECT | constants.O_DSYNC]);
 });
 
-it('writes it through the page cache where that is refused', async () => {
+it('falls back to the page cache if O_DIRECT is refused', async () => {
   expect(await writeBlock('EINVAL')).toEqual([constants.O_DSYNC]);
 });
 
-it('does not try again what the disk has failed to take', async () => {
+it('does not retry after a disk error', async () => {
   await expectCode(writeBlock('EIO'), 'io-error');
 });

@@ -1,6 +1,6 @@
 /**
- * A disk that does not take what is in the page cache: the kernel counts it as clean then, tells of it once, and
- * forgets it when it likes.
+ * Write-back failures on a real disk. The kernel marks the pages clean, reports the error once, and may evict them at
+ * any time.
  */
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -16,7 +16,7 @@ const WRITTEN = 256 * BLOCK;
 
 const suite = requireTools(DISK_TOOLS);
 
-suite('a disk that takes no more', () => {
+suite('a write-back failure', () => {
   let directory: string;
   let disk: OvercommittedDisk;
   let stores: BlockStore[];
@@ -45,7 +45,7 @@ suite('a disk that takes no more', () => {
 
   const pathOf = (volume: number) => `${disk.path}/store/blocks/${volume.toString(16).padStart(16, '0')}/00000001`;
 
-  /** As under memory pressure. */
+  /** Evict the pages, as memory pressure would. */
   const forgetPages = (volume: number) => spawnSync('dd', [`if=${pathOf(volume)}`, 'iflag=nocache', 'count=0']);
 
   /** An owner whose object is durable. */
@@ -60,7 +60,7 @@ suite('a disk that takes no more', () => {
   const write = (its: VolumeStore, volume: number) =>
     done((waiter) => its.object(generationOf(volume), 1).write(0, pattern(volume, WRITTEN), waiter));
 
-  it('is told to every volume of an owner that died, whichever process asks, and whether there is room again', async () => {
+  it('is reported to every volume of a dead owner, in any process, with or without free space', async () => {
     const volumes = [1, 2, 3];
     const dying = await open();
     const owners: VolumeStore[] = [];
@@ -72,11 +72,11 @@ suite('a disk that takes no more', () => {
     disk.makeRoom();
     await expectCode((await owner(one, 2, 2, false)).sync(), 'io-error');
     await expectCode((await owner(other, 3, 2, false)).sync(), 'io-error');
-    // Once.
+    // It is reported only once.
     for (const volume of volumes) await (await owner(other, volume, 3, false)).sync();
   });
 
-  it('loses nothing that can still be read, once its owner was told and there is room again', async () => {
+  it('loses no readable data once it has been reported and space is free again', async () => {
     const store = await open();
     const its = await prepared(store, 1);
     disk.fill();
@@ -91,7 +91,7 @@ suite('a disk that takes no more', () => {
     expectBytes(readFileSync(pathOf(1)), pattern(1, WRITTEN));
   });
 
-  it('is told to an owner who asks after the kernel has written back by itself, and has forgotten what it could not', async () => {
+  it('is reported to an owner that syncs after background write-back and eviction', async () => {
     const store = await open();
     const its = await prepared(store, 1);
     disk.fill();

@@ -9,7 +9,7 @@ const open = async (store: ReturnType<typeof openMemoryStore>) => ({
 
 blockStoreContract('memory', () => open(openMemoryStore()), { guardsObjects: true });
 
-// As the simulator uses it: everything is answered later, in turns.
+// As in the simulator, every operation completes in a later event loop iteration.
 blockStoreContract('memory, deferred', () => open(openMemoryStore({ defer: (run) => void setImmediate(run) })), {
   guardsObjects: true,
 });

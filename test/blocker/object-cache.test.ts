@@ -1,4 +1,4 @@
-/** The cache of immutable objects: it is what the store has, read once, within its bytes. */
+/** The cache of immutable objects: correct content, one fetch per part, and the size limit. */
 import { setImmediate as turn } from 'node:timers/promises';
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError, type Generation } from '../../src/base/index.ts';
@@ -15,7 +15,7 @@ interface Asked {
   answer(error?: ArchipelagoError): void;
 }
 
-/** A store that answers when it is told to, or at once. Each byte tells where it is. */
+/** A store that completes reads on demand or synchronously. Each byte encodes its position. */
 function openStore({ atOnce = false } = {}) {
   const asked: Asked[] = [];
   const released: number[] = [];
@@ -54,7 +54,7 @@ async function read(object: BlockObject, offset: number, length: number): Promis
 }
 
 describe('the cache of immutable objects', () => {
-  it('gives what the store has, at any offset, and asks once', async () => {
+  it("returns the store's content at any offset, and fetches it once", async () => {
     const store = openStore({ atOnce: true });
     const object = new ObjectCache(64 * PART, store.open).object(generation, 1);
     for (let round = 0; round < 2; round++) {
@@ -72,7 +72,7 @@ describe('the cache of immutable objects', () => {
     expect(bytes).toBe(21 * PART);
   });
 
-  it('makes one read of misses that meet, and of neighbours', async () => {
+  it('merges concurrent and adjacent misses into one read', async () => {
     const store = openStore();
     const cache = new ObjectCache(64 * PART, store.open);
     const reads = Array.from({ length: 32 }, () => read(cache.object(generation, 1), 0, 4 * PART));
@@ -87,7 +87,7 @@ describe('the cache of immutable objects', () => {
     expect(Buffer.compare(await beyond, store.expected(1, 2 * PART, 4 * PART))).toBe(0);
   });
 
-  it('answers no call before it has returned', async () => {
+  it('never completes a call before it has returned', async () => {
     const store = openStore({ atOnce: true });
     const object = new ObjectCache(64 * PART, store.open).object(generation, 1);
     let answers = 0;
@@ -101,7 +101,7 @@ describe('the cache of immutable objects', () => {
     expect(answers).toBe(1);
   });
 
-  it('tells a failure to all who wait, once each, and asks again the next time', async () => {
+  it('reports a failure once to each waiter, and retries on the next read', async () => {
     const store = openStore();
     const object = new ObjectCache(64 * PART, store.open).object(generation, 1);
     const failing = [read(object, 0, 10), read(object, 5, 2 * PART)];
@@ -118,7 +118,7 @@ describe('the cache of immutable objects', () => {
     expect(store.asked).toHaveLength(3);
   });
 
-  it('stays within its bytes and drops what was used longest ago', async () => {
+  it('stays within its limit and evicts the least recently used part', async () => {
     const store = openStore({ atOnce: true });
     const cache = new ObjectCache(4 * PART, store.open);
     const object = cache.object(generation, 1);
@@ -135,7 +135,7 @@ describe('the cache of immutable objects', () => {
     expect(cache.bytes).toBe(4 * PART);
   });
 
-  it('lets go of an object that nobody holds and that has no parts', async () => {
+  it('releases an object that has no holders and no parts', async () => {
     const store = openStore({ atOnce: true });
     const cache = new ObjectCache(PART, store.open);
     const [first, again, second] = [
@@ -153,7 +153,7 @@ describe('the cache of immutable objects', () => {
     expect(store.released).toEqual([1]);
   });
 
-  it('asks the store again about an object that was removed', async () => {
+  it('reads from the store again after an object was removed', async () => {
     const store = openStore({ atOnce: true });
     const cache = new ObjectCache(4 * PART, store.open);
     const object = cache.object(generation, 1);
@@ -164,7 +164,7 @@ describe('the cache of immutable objects', () => {
     expect(store.asked).toHaveLength(2);
   });
 
-  it('leaves it to the store to say whether an object is there', async () => {
+  it('asks the store whether an object exists', async () => {
     const store = openStore({ atOnce: true });
     const object = new ObjectCache(PART, store.open).object(generation, 1);
     await read(object, 0, 0);

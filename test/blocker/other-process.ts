@@ -1,5 +1,5 @@
 /**
- * Another daemon on the store of a test: `other-process.ts DIRECTORY CLUSTER open|work [on]`. Reports to the test that
+ * A second daemon on a test's store: `other-process.ts DIRECTORY CLUSTER open|work [on]`. It reports to the test that
  * forked it.
  */
 import { done, generationOf, owner, pattern } from '../contract/store-support.ts';
@@ -7,7 +7,7 @@ import { openFiles } from './support.ts';
 
 export interface Report {
   readonly error: string | null;
-  /** How many objects and records have been answered. */
+  /** The number of acknowledged objects and records. */
   readonly answered: number;
 }
 
@@ -27,7 +27,7 @@ async function work(): Promise<void> {
     await done((waiter) => volume.appendJournal(1, count * 10, pattern(2, 10), waiter));
   }
   tell({ error: null, answered: 20 });
-  // Goes on as an owner that does not know that it was superseded; a new segment each time.
+  // Keep writing like an owner that has not detected its replacement, to a new segment each time.
   for (let segment = 2; on !== undefined; segment++) {
     await done((waiter) => volume.appendJournal(segment, 0, pattern(7, 10), waiter));
     if (segment % 100 === 0) await volume.writeHeader(pattern(8, 100));
@@ -35,7 +35,7 @@ async function work(): Promise<void> {
   await new Promise(() => {});
 }
 
-// Kept alive by its channel to the test.
+// The IPC channel to the test keeps the process alive.
 process.on('message', () => {});
 work().then(
   () => tell({ error: null, answered: 0 }),

@@ -1,4 +1,4 @@
-/** What the tests of the file driver share. */
+/** Helpers for the tests of the file driver. */
 import { mkdtempSync, readlinkSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -28,7 +28,7 @@ export function openFiles(directory: string, options: Partial<FileStoreOptions> 
   return openFileStore({ directory, clusterId: 'cluster', clock: realClock, sharedDirectory: false, ...options });
 }
 
-/** Two daemons of one host. */
+/** Two daemons on one host. */
 export async function openTwice(options: Partial<FileStoreOptions> = {}): Promise<StoreUnderTest> {
   const directory = freshDirectory();
   const [first, second] = await Promise.all([openFiles(directory, options), openFiles(directory, options)]);
@@ -43,8 +43,8 @@ export async function openTwice(options: Partial<FileStoreOptions> = {}): Promis
 }
 
 /**
- * The system's file calls, each sync through `by`, which is told what it is for: `data PATH`, `directory PATH` or `file
- * system PATH`.
+ * Returns the real file system calls with every sync routed through `by`, which receives a description: `data PATH`,
+ * `directory PATH` or `file system PATH`.
  */
 export function filesSyncing(by: (what: string, sync: () => Promise<void>) => Promise<void>): FileSystem {
   type Sync = FileSystem['fsync'];
@@ -63,14 +63,14 @@ export function filesSyncing(by: (what: string, sync: () => Promise<void>) => Pr
   };
 }
 
-/** Syncs that a test fails or holds up, chosen by what they are for. */
+/** Syncs that a test can fail or block, selected by their description. */
 export class FaultySyncs {
   readonly log: string[] = [];
   /** Fails every sync whose description matches. */
   failing: RegExp | null = null;
-  /** Holds up every sync whose description matches, until `resume`. */
+  /** Blocks every sync whose description matches, until `resume`. */
   holding: RegExp | null = null;
-  /** Told of every sync that has gone well. */
+  /** Called for every successful sync. */
   doing: (what: string) => void = () => undefined;
   private held: (() => void)[] = [];
 
@@ -89,7 +89,7 @@ export class FaultySyncs {
     this.log.push(what);
     if (this.holding?.test(what)) await new Promise<void>((resolve) => this.held.push(resolve));
     if (this.failing?.test(what)) throw Object.assign(new Error('EIO: i/o error, fdatasync'), { code: 'EIO' });
-    // The whole file system may be busy with what others have written.
+    // A real syncfs could take long, because other processes write to the same file system.
     if (!what.startsWith('file system')) await sync();
     this.doing(what);
   }

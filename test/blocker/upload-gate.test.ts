@@ -79,7 +79,7 @@ it('limits the writes in flight to a part of the spare space', async () => {
   expect(begun).toBe(8);
 });
 
-it('uses the last measurement while the store gives none', async () => {
+it('uses the last measurement while the store does not respond', async () => {
   const { clock, store, gate } = setUp(LAG_MS);
   await gate.refresh();
   store.measure = () => new Promise(() => undefined);
