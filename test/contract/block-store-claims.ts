@@ -1,6 +1,5 @@
 /**
- * The part of the contract of stores that keeps a paused owner from doing harm: claims, and what a takeover tells of
- * the owner before.
+ * The store contract for fencing a paused owner: object fences, and what a takeover reports about the previous owner.
  */
 import { describe, expect, it } from 'vitest';
 import type { VolumeStore } from '../../src/blocker/index.ts';
@@ -36,12 +35,12 @@ export function blockStoreClaimContract(
   open: () => Promise<StoreUnderTest>,
   promises: StorePromises,
 ): void {
-  describe(`${name}: claims`, () => claimContract(open));
+  describe(`${name}: fences`, () => claimContract(open));
   describe(`${name}: stale owners`, () => staleContract(open, promises));
-  describe(`${name}: what a takeover tells of the owner before`, () => quietContract(open));
+  describe(`${name}: a takeover reports`, () => quietContract(open));
 }
 
-/** A stale owner's change is refused, or in vain where the store cannot refuse it. */
+/** A stale owner's mutation is refused, or has no effect if the store cannot refuse it. */
 async function stale(change: Promise<void>, isRefused = false): Promise<void> {
   if (isRefused) return expectCode(change, 'stale-epoch');
   await change.catch((error: unknown) => expect(error).toMatchObject({ code: 'stale-epoch' }));
@@ -50,7 +49,7 @@ async function stale(change: Promise<void>, isRefused = false): Promise<void> {
 function claimContract(open: () => Promise<StoreUnderTest>): void {
   const at = eachTest(open);
 
-  it('leave an object as it was, holes included', async () => {
+  it('leave an object unchanged, including its holes', async () => {
     const old = await owner(at.store, 1, 1);
     const object = old.object(generation, 1);
     await done((waiter) => object.create(100_000, pattern(1, 70_000), waiter));
@@ -65,7 +64,7 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(await read(await owner(at.store, 1, 3), 1, expected.byteLength), expected);
   });
 
-  it('say not-found for what does not exist, and make nothing', async () => {
+  it('fail with not-found for a missing object, and create nothing', async () => {
     const volume = await owner(at.store);
     await expectCode(claim(volume, 1), 'not-found');
     expect(await at.store.objectExists({ generation, index: 1 })).toBe(false);
@@ -74,7 +73,7 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
     await expectCode(claim(volume, 1), 'not-found');
   });
 
-  it('are refused under an epoch lower than the last claim', async () => {
+  it('are refused under an epoch lower than the last fence', async () => {
     const first = await owner(at.store, 1, 1);
     await create(first, 1, pattern(1, 512));
     const second = await owner(at.other, 1, 2, false);
@@ -87,7 +86,7 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(await read(third, 1), pattern(3, 512));
   });
 
-  it('are not needed after a clean handover, and harm nobody there', async () => {
+  it('are unnecessary but harmless after a clean handover', async () => {
     const first = await owner(at.store, 1, 1);
     for (const index of [1, 2, 3]) await create(first, index, pattern(1, 512));
     const left = first.unsynced();
@@ -105,7 +104,7 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(await read(third, 3, 1024), joined(zeros(100), pattern(1, 512).slice(100), pattern(3, 512)));
   });
 
-  it("keep their order with the owner's own I/O, through all handles", async () => {
+  it("are ordered with the owner's own I/O, across all handles", async () => {
     await create(await owner(at.store, 1, 1), 1, pattern(1, 2 * MIB));
     const now = await owner(at.other, 1, 2, false);
     const [one, two] = [now.object(generation, 1), now.object(generation, 1)];
@@ -115,7 +114,7 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
     const claiming = done((waiter) => two.claim(waiter));
     const after = done((waiter) => one.write(MIB, pattern(3, 512), waiter));
     await Promise.all([before, claiming, after]);
-    // The write that was behind it or not.
+    // The write may have been ordered before or after the fence.
     expect([pattern(1, 2 * MIB).slice(MIB, MIB + 512), pattern(3, 512)]).toContainEqual((await reading).slice(0, 512));
     for (const handle of [one, two]) {
       expectBytes(await readOf(handle, 0, MIB), pattern(2, MIB));
@@ -129,12 +128,12 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
 function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromises): void {
   const at = eachTest(open);
 
-  it('change nothing that was claimed, with the object open or not', async () => {
+  it('cannot modify a fenced object, whether or not they have it open', async () => {
     const old = await owner(at.store, 1, 4);
     const handle = old.object(generation, 1);
     await done((waiter) => handle.create(0, pattern(1, 200_000), waiter));
     const now = await owner(at.other, 1, 5, false);
-    // Open before the claim, so that the driver has to let go of what that has opened.
+    // Open the object before the fence, so that the driver must drop its old descriptor.
     await read(now, 1);
     await claim(now, 1);
     for (const start of [
@@ -156,7 +155,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     expectBytes(await readOf(at.store.immutableObject(generation, 1), 0, 512), pattern(3, 512));
   });
 
-  it('change nothing that was claimed before they opened it', async () => {
+  it('cannot modify an object that was fenced before they opened it', async () => {
     await create(await owner(at.store, 1, 1), 1, pattern(1, 512));
     const old = await owner(at.store, 1, 2);
     const now = await owner(at.other, 1, 3, false);
@@ -166,7 +165,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     expectBytes(await read(now, 1), pattern(3, 512));
   });
 
-  it('have a write under way that lands before the claim or never', async () => {
+  it('have their writes in flight applied before the fence or never', async () => {
     for (let round = 1; round <= 5; round++) {
       const index = round;
       const old = await owner(at.store, 1, 2 * round);
@@ -181,7 +180,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     }
   });
 
-  it('stay without effect through a second failover', async () => {
+  it('still have no effect after a second failover', async () => {
     const first = await owner(at.store, 1, 1);
     const handle = first.object(generation, 1);
     await done((waiter) => handle.create(0, pattern(1, 4096), waiter));
@@ -198,7 +197,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     expectBytes(await read(third, 1, 4096), joined(pattern(2, 512), pattern(1, 4096).slice(512)));
   });
 
-  it('do not undo a later claim with one of their own', async () => {
+  it('cannot undo a later fence with their own', async () => {
     await create(await owner(at.store, 1, 1), 1, pattern(1, MIB));
     for (let epoch = 2; epoch < 8; epoch++) {
       const second = await owner(at.store, 1, 2 * epoch, false);
@@ -213,8 +212,8 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     expectBytes(await readOf(at.store.immutableObject(generation, 1), 0, 512), pattern(7, 512));
   });
 
-  it('are fenced off by their own later ownership too', async () => {
-    // A failover to an owner that does not touch the block, and a handover back.
+  it('are also fenced by a later epoch of the same node', async () => {
+    // Fail over to an owner that does not touch the block, then hand the volume back.
     const first = await owner(at.store, 1, 1);
     const handle = first.object(generation, 1);
     await done((waiter) => handle.create(0, pattern(1, 512), waiter));
@@ -232,7 +231,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     expectBytes(await read(again, 1), pattern(2, 512));
   });
 
-  it('make what they make under names that nobody looks for', async () => {
+  it('create objects only under names that no later owner uses', async () => {
     const old = await owner(at.store, 1, 1);
     await create(old, 1, pattern(1, 512));
     const now = await owner(at.other, 1, 2, false);
@@ -249,7 +248,7 @@ function quietContract(open: () => Promise<StoreUnderTest>): void {
     return [takeover.quiet, takeover.store];
   };
 
-  it('under which epoch it was the owner', async () => {
+  it("the previous owner's epoch", async () => {
     const from = async (epoch: number) => {
       const takeover = await at.store.takeOver(volumeId(1), epochOf(epoch), false);
       await takeover.store.close();
@@ -264,7 +263,7 @@ function quietContract(open: () => Promise<StoreUnderTest>): void {
       expect(await from(epoch)).toBe(before);
   });
 
-  it('of one that came in between as well', async () => {
+  it('an owner that took over concurrently', async () => {
     for (let round = 1; round <= 8; round++) {
       const [first, between, last] = [3 * round, 3 * round + 1, 3 * round + 2];
       const [, closed] = await quiet('store', first, true);
@@ -277,24 +276,24 @@ function quietContract(open: () => Promise<StoreUnderTest>): void {
         taking,
         at.store.takeOver(volumeId(1), epochOf(last), false),
       ]);
-      // The one between was refused before anybody saw it, or its changes may be under way as far as anybody knows.
+      // Either the intermediate owner was refused before it became visible, or its mutations may be in flight.
       expect([from, isQuiet]).toEqual(other === null && from === first ? [first, true] : [between, false]);
       await other?.store.close();
       await store.close();
     }
   });
 
-  it('nothing is under way where nobody was', async () => {
+  it('quiet if there was no previous owner', async () => {
     expect((await quiet('store', 5, false))[0]).toBe(true);
   });
 
-  it('something may be under way of one that lives', async () => {
+  it('not quiet if the previous owner is alive', async () => {
     await quiet('store', 1, false);
     expect((await quiet('other', 2, false))[0]).toBe(false);
     expect((await quiet('store', 3, false))[0]).toBe(false);
   });
 
-  it('nothing is under way after a clean handover', async () => {
+  it('quiet after a clean handover', async () => {
     const [, store] = await quiet('store', 1, false);
     await store.close();
     const [isQuiet] = await quiet('other', 2, true);
@@ -302,7 +301,7 @@ function quietContract(open: () => Promise<StoreUnderTest>): void {
     expect((await quiet('store', 3, false))[0]).toBe(false);
   });
 
-  it('nothing is under way of one that this store has closed', async () => {
+  it('quiet if this store has closed the previous owner', async () => {
     const [, store] = await quiet('store', 1, false);
     await create(store, 1, pattern(1, 512));
     const writing = write(store, 1, pattern(1, 2 * MIB));

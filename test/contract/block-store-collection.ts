@@ -1,6 +1,4 @@
-/**
- * The part of the contract of stores that collection relies on: listing, removal, and reading logs without owning them.
- */
+/** The store contract for GC: listing, removal, and reading logs without owning them. */
 import { describe, expect, it } from 'vitest';
 import { LIST_BATCH } from '../../src/blocker/batches.ts';
 import type { BlockStore, CollectedKind, ObjectName, VolumeStore } from '../../src/blocker/index.ts';
@@ -46,7 +44,7 @@ export function blockStoreCollectionContract(name: string, open: () => Promise<S
 function listingContract(open: () => Promise<StoreUnderTest>): void {
   const at = eachTest(open);
 
-  it('lists all objects and pages, of the generations that are wanted', async () => {
+  it('lists all objects and pages of the selected generations', async () => {
     const volume = await owner(at.store);
     expect(await listed(at.other, 'object')).toEqual([]);
     const expected: string[] = [];
@@ -62,7 +60,7 @@ function listingContract(open: () => Promise<StoreUnderTest>): void {
     expect(await listed(at.other, 'page', (generation) => generation !== 9)).toEqual([]);
   });
 
-  it('lists everything that is there all the while, whatever comes and goes', async () => {
+  it('lists every name that exists throughout, despite concurrent changes', async () => {
     const volume = await owner(at.store);
     const count = 3 * LIST_BATCH;
     for (let index = 0; index < count; index++) await create(volume, 7, index);
@@ -70,7 +68,7 @@ function listingContract(open: () => Promise<StoreUnderTest>): void {
     let next = count;
     for await (const batch of at.other.list('object', all)) {
       for (const { index } of batch) seen.add(index);
-      // Every third one goes, and as many come.
+      // Remove every third object, and create as many new ones.
       const gone = batch.filter(({ index }) => index % 3 === 0);
       await at.other.remove('object', gone);
       for (let i = 0; i < 50; i++) await create(volume, 7, next++);
@@ -79,7 +77,7 @@ function listingContract(open: () => Promise<StoreUnderTest>): void {
     for (let index = 0; index < count; index++) if (index % 3 !== 0) expect(seen.has(index)).toBe(true);
   });
 
-  it('removes objects, tells the room that they had, and minds none that are not there', async () => {
+  it('removes objects, reports the freed space, and ignores missing ones', async () => {
     const volume = await owner(at.store);
     await create(volume, 7, 1, 200 * KIB);
     await create(volume, 7, 2);
@@ -97,7 +95,7 @@ function listingContract(open: () => Promise<StoreUnderTest>): void {
     at.store.closeIdle();
     at.other.closeIdle();
     expectBytes(await readOf(at.other.immutableObject(generationOf(8), 1), 0, 512), pattern(1, 512));
-    // The owner goes on, in the same generation as well.
+    // The owner can keep writing, even in the same generation.
     await create(volume, 7, 4);
     await volume.sync();
     expect(await listed(at.other, 'object')).toEqual(['7/4', '8/1']);
@@ -123,7 +121,7 @@ function readLogContract(open: () => Promise<StoreUnderTest>): void {
     return volumes.sort();
   };
 
-  it('finds nothing where there is no log', async () => {
+  it('returns null if there is no log', async () => {
     expect(await at.store.readLog(volumeId(1))).toBeNull();
     expect(await logs()).toEqual([]);
     await owner(at.store, 3, 2);
@@ -134,7 +132,7 @@ function readLogContract(open: () => Promise<StoreUnderTest>): void {
     expect(await at.store.readLog(volumeId(3))).toBeNull();
   });
 
-  it('shows what the owner has written, and takes nothing from it', async () => {
+  it('returns what the owner has written, without superseding it', async () => {
     const volume = await owner(at.store, 1, 4);
     await volume.writeHeader(pattern(1, 300));
     await done((waiter) => volume.appendJournal(3, 0, pattern(2, 100), waiter));
@@ -155,7 +153,7 @@ function readLogContract(open: () => Promise<StoreUnderTest>): void {
     const first = await owner(at.store, 1, 1);
     await first.writeHeader(pattern(1, 300));
     const second = await at.other.takeOver(volumeId(1), epochOf(5), false);
-    // In vain, or refused.
+    // This has no effect, or is refused.
     await first
       .writeHeader(pattern(7, 300))
       .catch((error: unknown) => expect(error).toMatchObject({ code: 'stale-epoch' }));

@@ -1,14 +1,14 @@
-/** The part of the contract of stores that the worst day needs: they keep parts of copies of the registry. */
+/** The store contract for disaster recovery: storing the parts of the registry backup. */
 import { describe, expect, it } from 'vitest';
 import { eachTest, expectBytes, pattern, type StoreUnderTest } from './store-support.ts';
 
 const PART = { set: 2 ** 48 - 1, part: 0 };
 
 export function blockStoreCopyContract(name: string, open: () => Promise<StoreUnderTest>): void {
-  describe(`${name}: copies of the registry`, () => {
+  describe(`${name}: registry backup`, () => {
     const at = eachTest(open);
 
-    it('gives everybody the last content of each part, of any length', async () => {
+    it('returns the latest content of each part to every node, for any length', async () => {
       const other = { ...PART, part: 1 };
       expect(await at.store.copies.readPart(PART)).toBeNull();
       for (const [seed, length] of [3000, 700_000, 0, 5].entries()) {
@@ -19,7 +19,7 @@ export function blockStoreCopyContract(name: string, open: () => Promise<StoreUn
       expectBytes((await at.store.copies.readPart(other)) as Uint8Array, pattern(12, 100));
     });
 
-    it('lists what is there, and collection does not see it', async () => {
+    it('lists the existing parts, which GC does not see', async () => {
       const names = [PART, { set: 1, part: 0 }, { set: 1, part: 31 }];
       expect(await at.store.copies.listParts()).toEqual([]);
       for (const name of names) await at.store.copies.writePart(name, pattern(1, 10));

@@ -1,4 +1,4 @@
-/** The part of the contract of stores that is about logs, takeovers and durability. */
+/** The store contract for logs, takeovers and durability. */
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import {
@@ -46,7 +46,7 @@ const takeOver = (store: BlockStore, epoch: number, clean = true): Promise<Takeo
 function logContract(open: () => Promise<StoreUnderTest>): void {
   const at = eachTest(open);
 
-  it('finds nothing for a volume that never had an owner', async () => {
+  it('is empty for a volume that never had an owner', async () => {
     const { header, segments, store } = await takeOver(at.store, 1, false);
     expect(header).toBeNull();
     expect(segments).toEqual([]);
@@ -54,7 +54,7 @@ function logContract(open: () => Promise<StoreUnderTest>): void {
     await store.sync();
   });
 
-  it('gives the next owner the last header and all segments by number', async () => {
+  it('returns the latest header and all segments, in order, to the next owner', async () => {
     const volume = await owner(at.store, 1, 1);
     await volume.writeHeader(pattern(1, 500));
     await Promise.all([volume.writeHeader(pattern(2, 4096)), volume.writeHeader(pattern(3, 300))]);
@@ -70,12 +70,12 @@ function logContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(segments[2]?.bytes as Uint8Array, pattern(4, 1));
   });
 
-  it('replaces the header only after what it waits for, and not at all when that fails', async () => {
+  it('replaces the header only after `after` resolves, and not if it rejects', async () => {
     const volume = await owner(at.store, 1, 1);
     const header = async () => (await at.other.readHeader(volumeId(1)))?.byteLength;
     await volume.writeHeader(pattern(1, 10));
     const failed = Promise.reject(new ArchipelagoError('io-error', 'planted'));
-    failed.catch(() => undefined); // heard of through the call
+    failed.catch(() => undefined); // The call under test reports the rejection.
     await expectCode(volume.writeHeader(pattern(2, 20), failed), 'io-error');
     expect(await header()).toBe(10);
     let go = (): void => undefined;
@@ -94,13 +94,13 @@ function logContract(open: () => Promise<StoreUnderTest>): void {
     expect(await header()).toBe(30);
   });
 
-  it('cuts what lies beyond the position of an append', async () => {
+  it('truncates a segment at the position of an append', async () => {
     const volume = await owner(at.store, 1, 1);
     await append(volume, 1, 0, pattern(1, 1000));
     await append(volume, 1, 600, pattern(2, 10));
     const torn = await takeOver(at.other, 2);
     expectBytes(torn.segments[0]?.bytes as Uint8Array, joined(pattern(1, 600), pattern(2, 10)));
-    // The tail from the owner before is torn at 300: the new owner appends there.
+    // The previous owner's tail is torn at 300, so the new owner appends there.
     await append(torn.store, 1, 300, pattern(3, 20));
     await append(torn.store, 1, 320, pattern(4, 100_000));
     await append(torn.store, 1, 0, pattern(5, 5));
@@ -119,12 +119,12 @@ function logContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(segments[0]?.bytes as Uint8Array, joined(pattern(3, 10), pattern(9, 10)));
   });
 
-  it('keeps a segment that is begun while others are dropped, whichever of the two is quicker', async () => {
+  it('keeps a segment that is started while others are dropped, in either order', async () => {
     const volume = await owner(at.store, 1, 1);
     await append(volume, 1, 0, pattern(1, 10));
     for (let segment = 2; segment <= 20; segment++) {
       const dropping = volume.dropSegments(segment - 1);
-      // Also when the drop is half done.
+      // Also cover a drop that is half complete.
       for (let turns = segment % 5; turns > 0; turns--) await new Promise((resolve) => setImmediate(resolve));
       await append(volume, segment, 0, pattern(segment, 10));
       await dropping;
@@ -134,7 +134,7 @@ function logContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(segments[1]?.bytes as Uint8Array, pattern(20, 10));
   });
 
-  it('keeps nothing of the buffers that it was given, and gives its own away', async () => {
+  it("keeps no reference to the caller's buffers, and returns buffers that the caller owns", async () => {
     const volume = await owner(at.store, 1, 1);
     const [header, record] = [pattern(1, 100), pattern(2, 100)];
     await volume.writeHeader(header);
@@ -151,7 +151,7 @@ function logContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(third.segments[0]?.bytes as Uint8Array, pattern(2, 100));
   });
 
-  it('keeps the logs of volumes apart, and removes one', async () => {
+  it('keeps the logs of volumes separate, and removes one', async () => {
     await (await owner(at.store, 1, 1)).writeHeader(pattern(1, 10));
     await (await owner(at.store, 2, 5)).writeHeader(pattern(2, 10));
     await at.store.removeLog(volumeId(2));
@@ -172,7 +172,7 @@ function takeoverContract(open: () => Promise<StoreUnderTest>): void {
     await expectCode(takeOver(at.other, 16), 'stale-epoch');
   });
 
-  it('repeats under the same epoch', async () => {
+  it('can be repeated under the same epoch', async () => {
     const first = await owner(at.store, 1, 3);
     await first.writeHeader(pattern(1, 10));
     await append(first, 1, 0, pattern(2, 10));
@@ -184,13 +184,13 @@ function takeoverContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes((await takeOver(at.store, 4)).segments[0]?.bytes as Uint8Array, joined(pattern(2, 10), pattern(3, 10)));
   });
 
-  it('keeps what a stale owner does to the log from everybody', async () => {
+  it("hides a stale owner's changes to the log from every reader", async () => {
     const old = await owner(at.store, 1, 1);
     await old.writeHeader(pattern(1, 10));
     await append(old, 1, 0, pattern(1, 10));
     await append(old, 2, 0, pattern(2, 10));
     const now = await takeOver(at.other, 2, false);
-    // Refused or in vain, but nothing else.
+    // The call must be refused or have no effect.
     const attempts = [
       () => append(old, 2, 10, pattern(7, 10)),
       () => append(old, 2, 0, pattern(7, 100_000)),
@@ -208,7 +208,7 @@ function takeoverContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(segments[1]?.bytes as Uint8Array, joined(pattern(2, 10), pattern(3, 10)));
   });
 
-  it('finds what a stale owner has under way in its log, or nobody ever does', async () => {
+  it("sees a stale owner's append in flight, or no later owner ever does", async () => {
     let known: Takeover = await takeOver(at.store, 1);
     let length = 0;
     for (let round = 1; round <= 6; round++) {
@@ -219,7 +219,7 @@ function takeoverContract(open: () => Promise<StoreUnderTest>): void {
       ].map((attempt) => attempt.catch((error: unknown) => expect(error).toMatchObject({ code: 'stale-epoch' })));
       const now = await (round % 2 === 1 ? at.other : at.store).takeOver(volumeId(1), epochOf(3 * round), false);
       await Promise.all(attempts);
-      // A second failover, with nothing done in between.
+      // A second failover, with no I/O in between.
       known = await takeOver(at.store, 3 * round + 1, false);
       expect(known.header).toEqual(now.header);
       expect(known.segments.filter(({ bytes }) => bytes.byteLength > 0)).toEqual(
@@ -229,7 +229,7 @@ function takeoverContract(open: () => Promise<StoreUnderTest>): void {
     }
   });
 
-  it('lets the objects be used by the next owner, and by the first when it comes back', async () => {
+  it('lets the next owner use the objects, and the first owner when it returns', async () => {
     const first = await owner(at.store, 1, 1);
     await done((waiter) => first.object(generation, 1).create(0, pattern(1, 4096), waiter));
     const second = await owner(at.other, 1, 2);
@@ -247,7 +247,7 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
   const at = eachTest(open);
   const names = (list: readonly ObjectName[]) => list.map(({ generation: of, index }) => `${of}/${index}`).sort();
 
-  it('tells what completed changes have left unsynced, until a sync', async () => {
+  it('reports the objects with completed mutations until they are synced', async () => {
     const volume = await owner(at.store);
     expect(volume.unsynced()).toEqual([]);
     const [one, two, three] = [
@@ -271,7 +271,7 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
     expect(volume.unsynced()).toEqual([]);
   });
 
-  it('adopts what the owner before has left', async () => {
+  it("adopts the previous owner's unsynced objects", async () => {
     const first = await owner(at.store, 1, 1);
     for (const index of [1, 2])
       await done((waiter) => first.object(generation, index).create(0, pattern(index, 512), waiter));
@@ -288,7 +288,7 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
     expect(second.unsynced()).toEqual([]);
   });
 
-  it('tells bit by bit what is unsynced, and leaves nothing out', async () => {
+  it('reports unsynced objects incrementally, and omits none', async () => {
     const volume = await owner(at.store);
     const objects = [1, 2, 3].map((index) => volume.object(generation, index));
     for (const each of objects) await done((waiter) => each.create(0, pattern(1, 512), waiter));
@@ -300,7 +300,7 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
       done((waiter) => (objects[place] as WritableBlockObject).write(0, pattern(2, 512), waiter));
     await write(0);
     expect(names(watch.take())).toEqual(expect.arrayContaining(names(volume.unsynced())));
-    // Told before, and unsynced again since.
+    // This object was reported before, and has become unsynced again.
     const synced = volume.sync();
     await write(1);
     await synced;
@@ -311,7 +311,7 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
     volume.watchUnsynced().close();
   });
 
-  it('takes a set of names as it is, and leaves out what is written or removed here', async () => {
+  it('adopts a set of names, and drops those that this owner writes or removes', async () => {
     const first = await owner(at.store, 1, 1);
     for (const index of [1, 2, 3])
       await done((waiter) => first.object(generation, index).create(0, pattern(index, 512), waiter));
@@ -331,14 +331,14 @@ function syncContract(open: () => Promise<StoreUnderTest>): void {
     expect(await readOf(second.object(generation, 3), 0, 512)).toEqual(pattern(3, 512));
   });
 
-  it('syncs an adopted object that is gone without complaint', async () => {
+  it('ignores an adopted object that no longer exists', async () => {
     const volume = await owner(at.store);
     volume.adoptUnsynced([{ generation, index: 99 }]);
     await volume.sync();
     expect(volume.unsynced()).toEqual([]);
   });
 
-  it('syncs pages and journal, and after a dead owner whatever it left', async () => {
+  it('syncs pages, the journal, and all data that a dead owner left', async () => {
     const volume = await owner(at.store, 1, 1);
     await volume.writePage(generation, 1, pattern(1, 4096));
     await append(volume, 1, 0, pattern(2, 100));

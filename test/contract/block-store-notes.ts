@@ -1,17 +1,17 @@
-/** The part of the contract of stores that keeps a node from forgetting: its note. */
+/** The store contract for node status records and the cluster's incarnation. */
 import { describe, expect, it } from 'vitest';
 import { NOTE_BYTES } from '../../src/blocker/index.ts';
 import { eachTest, expectBytes, pattern, type StoreUnderTest } from './store-support.ts';
 
 export function blockStoreNoteContract(name: string, open: () => Promise<StoreUnderTest>): void {
-  describe(`${name}: notes of nodes and of the cluster`, () => {
+  describe(`${name}: node status records and incarnations`, () => {
     const at = eachTest(open);
 
-    it('has none of a node that never wrote one', async () => {
+    it('returns null for a node that never wrote a record', async () => {
       expect(await at.store.readNote('n1')).toBeNull();
     });
 
-    it('gives everybody the last note of each node', async () => {
+    it("returns each node's latest record to every node", async () => {
       for (let seed = 1; seed <= 5; seed++) {
         await at.store.writeNote('n1', pattern(seed, NOTE_BYTES));
         await at.other.writeNote('n1.', pattern(10 + seed, NOTE_BYTES));
@@ -21,14 +21,14 @@ export function blockStoreNoteContract(name: string, open: () => Promise<StoreUn
       expect(await at.store.readNote('n10')).toBeNull();
     });
 
-    it('lets a process that had the note before write it over', async () => {
+    it('lets an earlier writer of a record overwrite it', async () => {
       await at.store.writeNote('n1', pattern(1, NOTE_BYTES));
       await at.other.writeNote('n1', pattern(2, NOTE_BYTES));
       await at.store.writeNote('n1', pattern(3, NOTE_BYTES));
       expectBytes((await at.other.readNote('n1')) as Uint8Array, pattern(3, NOTE_BYTES));
     });
 
-    it('tells everybody the newest incarnation of its cluster', async () => {
+    it("returns the cluster's latest incarnation to every node", async () => {
       expect(await at.other.incarnation()).toBe(0);
       for (const incarnation of [1, 7]) {
         await at.store.beginIncarnation(incarnation);

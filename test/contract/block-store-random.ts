@@ -1,4 +1,4 @@
-/** Random operations on a store and on a naive twin: arrays in memory. They must agree after each step. */
+/** Random operations on a store and on a reference model of arrays in memory. They must agree after each step. */
 import fc from 'fast-check';
 import { describe, it } from 'vitest';
 import type { BlockStore, VolumeStore, WritableBlockObject } from '../../src/blocker/index.ts';
@@ -27,10 +27,10 @@ interface Operation {
   readonly seed: number;
 }
 
-/** Operations of one step are under way together; each touches an object of its own. */
+/** The operations of one step are in flight together, each on a different object. */
 type Step = { readonly together: readonly Operation[] } | { readonly next: 'sync' | 'take over' | 'fail over' };
 
-// The sizes at which drivers change their way: sectors, pages, the bound of what is small.
+// The sizes at which drivers switch code paths: sectors, pages, and the limit for small transfers.
 const length = fc.oneof(fc.constantFrom(0, 1, 512, 4096, 65_536, 65_537), fc.integer({ min: 0, max: 150_000 }));
 const offset = fc.oneof(fc.constantFrom(0, 512, 4096, 65_536), fc.integer({ min: 0, max: OBJECT_BYTES - 150_000 }));
 
@@ -74,7 +74,7 @@ export function blockStoreRandomContract(
   { randomRuns = 40 }: StorePromises,
 ): void {
   describe(`${name}: random operations`, () => {
-    it('agree with a naive twin', async () => {
+    it('agree with the reference model', async () => {
       const steps = fc.array(step, { minLength: 1, maxLength: 40 });
       await fc.assert(
         fc.asyncProperty(steps, async (list) => {

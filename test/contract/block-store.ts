@@ -1,4 +1,4 @@
-/** What every store promises to the layers above: each driver runs this suite. */
+/** The store contract of `src/blocker/store.ts`. Every driver runs this suite. */
 import { describe, expect, it } from 'vitest';
 import { blockStoreClaimContract } from './block-store-claims.ts';
 import { blockStoreCollectionContract } from './block-store-collection.ts';
@@ -21,13 +21,13 @@ import {
 } from './store-support.ts';
 
 export interface StorePromises {
-  /** True where the store itself refuses a stale owner's changes to objects; a file system cannot. */
+  /** True if the store itself refuses a stale owner's mutations of objects. A file system cannot. */
   readonly guardsObjects: boolean;
-  /** True where nothing is ever left to sync. */
+  /** True if the driver never has unsynced data. */
   readonly durableAtOnce?: boolean;
-  /** True where the store can say how much it holds; Ceph without a manager cannot. */
+  /** True if the store reports its usage. Ceph without a manager does not. */
   readonly tellsUsage?: boolean;
-  /** Fewer where an operation takes milliseconds. */
+  /** Lower for stores whose operations take milliseconds. */
   readonly randomRuns?: number;
 }
 
@@ -37,7 +37,7 @@ const generation = generationOf(7);
 
 export function blockStoreContract(name: string, open: () => Promise<StoreUnderTest>, promises: StorePromises): void {
   describe(`${name}: objects`, () => objectContract(open, promises));
-  describe(`${name}: sharing and order`, () => concurrencyContract(open));
+  describe(`${name}: concurrency and ordering`, () => concurrencyContract(open));
   blockStoreClaimContract(name, open, promises);
   blockStoreLogContract(name, open, promises);
   blockStoreCollectionContract(name, open);
@@ -49,7 +49,7 @@ export function blockStoreContract(name: string, open: () => Promise<StoreUnderT
 function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true }: StorePromises): void {
   const at = eachTest(open);
 
-  it('reads zeros wherever nothing was written, beyond the end as well', async () => {
+  it('reads zeros in holes and beyond the end', async () => {
     const object = (await owner(at.store)).object(generation, 3);
     const data = pattern(1, 4 * KIB);
     await done((waiter) => object.create(100 * KIB, data, waiter));
@@ -60,7 +60,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     expectBytes(await readOf(object, 0, 0), zeros(0));
   });
 
-  it('says not-found for what does not exist, never zeros', async () => {
+  it('fails with not-found for a missing object, and never returns zeros', async () => {
     const volume = await owner(at.store);
     const object = volume.object(generation, 1);
     await expectCode(readOf(object, 0, 512), 'not-found');
@@ -79,7 +79,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     expect(await at.other.objectExists({ generation, index: 1 })).toBe(true);
   });
 
-  it('refuses to create what exists, and leaves it as it was', async () => {
+  it('refuses to create an existing object, and leaves it unchanged', async () => {
     const volume = await owner(at.store);
     const object = volume.object(generation, 1);
     await done((waiter) => object.create(0, pattern(1, 4 * KIB), waiter));
@@ -94,7 +94,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     expectBytes(await readOf(object, 0, 8 * KIB), joined(pattern(1, 4 * KIB), zeros(4 * KIB)));
   });
 
-  it('makes a removed name anew without anything of the old', async () => {
+  it('recreates a removed object without any of its old data', async () => {
     const object = (await owner(at.store)).object(generation, 1);
     await done((waiter) => object.create(0, pattern(1, 256 * KIB), waiter));
     await done((waiter) => object.remove(waiter));
@@ -152,7 +152,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     expect(await at.store.objectExists({ generation, index: 1 })).toBe(true);
   });
 
-  it('keeps nothing of the buffers that it was given', async () => {
+  it("keeps no reference to the caller's buffers", async () => {
     const object = (await owner(at.store)).object(generation, 1);
     const data = pattern(1, 256 * KIB);
     await done((waiter) => object.create(0, data, waiter));
@@ -167,7 +167,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     expectBytes(await readOf(object, 0, 512), pattern(1, 512));
   });
 
-  it('takes views into larger buffers for what they are', async () => {
+  it('respects the bounds of views into larger buffers', async () => {
     const object = (await owner(at.store)).object(generation, 1);
     const large = pattern(1, 16 * KIB);
     await done((waiter) => object.create(0, large.subarray(1000, 5096), waiter));
@@ -178,7 +178,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     expect(into[2 * KIB]).toBe(0xee);
   });
 
-  it('lets others read what is closed to writing', async () => {
+  it('lets other nodes read an object that is closed to writes', async () => {
     const object = (await owner(at.store)).object(generation, 1);
     await done((waiter) => object.create(4 * KIB, pattern(1, 200 * KIB), waiter));
     object.release();
@@ -190,7 +190,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     reader.release();
   });
 
-  it('makes whole blocks once, for all to read', async () => {
+  it('creates an immutable block once, for all nodes to read', async () => {
     const whole = pattern(1, 4 * MIB);
     await at.store.writeBlock(generation, 1, whole.slice());
     await at.store.writeBlock(generation, 2, pattern(2, 100));
@@ -211,7 +211,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     await expectCode(readOf(at.store.immutableObject(generation, 1), 0, 1), 'not-found');
   });
 
-  it('keeps pages, and says not-found for those that are not there', async () => {
+  it('stores pages, and fails with not-found for missing ones', async () => {
     const volume = await owner(at.store);
     await expectCode(at.store.readPage(generation, 5), 'not-found');
     await volume.writePage(generation, 5, pattern(1, 4 * KIB));
@@ -226,7 +226,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
     await expectCode(at.store.readPage(generationOf(8), 5), 'not-found');
   });
 
-  it('tells its state', async () => {
+  it('reports its status', async () => {
     const object = (await owner(at.store)).object(generation, 1);
     await done((waiter) => object.create(0, pattern(1, MIB), waiter));
     const status = await at.store.status();
@@ -239,7 +239,7 @@ function objectContract(open: () => Promise<StoreUnderTest>, { tellsUsage = true
 function concurrencyContract(open: () => Promise<StoreUnderTest>): void {
   const at = eachTest(open);
 
-  it('makes one object of seven first writes at a time', async () => {
+  it('creates one object from seven concurrent first writes', async () => {
     const volume = await owner(at.store);
     for (const [index, length] of [4 * KIB, 256 * KIB].entries()) {
       const object = volume.object(generation, index);
@@ -254,7 +254,7 @@ function concurrencyContract(open: () => Promise<StoreUnderTest>): void {
     }
   });
 
-  it('zero to the end beside a large write beyond it loses nothing of the write', async () => {
+  it('zero to the end during a large write beyond the range loses none of the write', async () => {
     const object = (await owner(at.store)).object(generation, 1);
     await done((waiter) => object.create(0, pattern(1, MIB), waiter));
     await Promise.all([
@@ -275,14 +275,14 @@ function concurrencyContract(open: () => Promise<StoreUnderTest>): void {
     expectBytes(await readOf(object, MIB, 3 * MIB), zeros(3 * MIB));
   });
 
-  it('serves many operations at a time, on many objects and on one', async () => {
+  it('serves many concurrent operations, on many objects and on one', async () => {
     const volume = await owner(at.store);
     const objects = Array.from({ length: 40 }, (_, index) => volume.object(generation, index));
     await Promise.all(
       objects.map((object, index) => done((waiter) => object.create(0, pattern(index, 16 * KIB), waiter))),
     );
     for (const object of objects) object.release();
-    // New handles, so that each driver has to look them up again while many wait.
+    // Use new handles, so that each driver must look the objects up again while many operations wait.
     const again = objects.map((_, index) => volume.object(generation, index));
     await Promise.all(
       again.flatMap((object, index) =>
@@ -302,7 +302,7 @@ function concurrencyContract(open: () => Promise<StoreUnderTest>): void {
     );
   });
 
-  it('shows through one handle what was written through another', async () => {
+  it('reads through one handle what was written through another', async () => {
     const volume = await owner(at.store);
     const [one, two] = [volume.object(generation, 1), volume.object(generation, 1)];
     await done((waiter) => one.create(0, pattern(1, 512), waiter));
@@ -314,7 +314,7 @@ function concurrencyContract(open: () => Promise<StoreUnderTest>): void {
     await expectCode(readOf(volume.object(generation, 1), 0, 512), 'not-found');
   });
 
-  it('ends the use of a volume store, operations under way first', async () => {
+  it('closes a volume store only after its operations in flight', async () => {
     const volume = await owner(at.store);
     const object = volume.object(generation, 1);
     await done((waiter) => object.create(0, pattern(1, 512), waiter));

@@ -1,6 +1,6 @@
 /**
- * What every driver of host devices does: a keeper makes a device of a volume, and that goes on whatever happens to the
- * nodes.
+ * The contract of host device drivers: a device helper exposes a volume as a block device, which survives node
+ * failures.
  */
 import { expect, it } from 'vitest';
 import { type DeviceHost, DeviceWriter, keep, release, signal } from '../../chaos/process/devices.ts';
@@ -14,7 +14,7 @@ const MIB = 1024 ** 2;
 const FILES = 10;
 
 export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHost): void {
-  it('writes to the volume, reads from it, and frees what is discarded', { timeout: DEVICE_TIMEOUT_MS }, async () => {
+  it('writes to the volume, reads from it, and frees discarded ranges', { timeout: DEVICE_TIMEOUT_MS }, async () => {
     const { run } = host();
     await cluster().createVolume('plain', '16M');
     const device = await keep(host(), '1', 'plain');
@@ -35,7 +35,7 @@ export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHos
     await release(host(), '1');
   });
 
-  it('serves files while nodes die and restart, its owner moves, and the volume grows', {
+  it('serves files while nodes crash and restart, the owner moves, and the volume grows', {
     timeout: DEVICE_TIMEOUT_MS,
   }, async () => {
     await cluster().createVolume('busy', '32M');
@@ -58,7 +58,7 @@ export function describeHostDevice(cluster: () => Cluster, host: () => DeviceHos
     await cluster().terminate('n1');
     await cluster().start('n1');
     await writer.progress(FILES);
-    // As when the node closes its connection right before something is written to it.
+    // Simulate the node closing the connection just before a write to it.
     await signal('PIPE', host(), '2');
     await cluster().json('volume', 'resize', 'busy', '--size', '48M');
     const sectors = () => host().run(`cat /sys/block/${device.slice(5)}/size`);

@@ -1,16 +1,16 @@
-/** Words for tests of stores. */
+/** Helpers for store tests. */
 import { afterEach, beforeEach, expect } from 'vitest';
 import type { ArchipelagoError, Epoch, ErrorCode, Generation, VolumeId } from '../../src/base/index.ts';
 import type { BlockObject, BlockStore, NodeStore, StoreWaiter, VolumeStore } from '../../src/blocker/index.ts';
 
-/** A store as two nodes see it; the same object twice where there is only one node. */
+/** A store as two nodes see it. Both are the same object if the driver supports only one node. */
 export interface StoreUnderTest {
   readonly first: NodeStore;
   readonly second: NodeStore;
   end(): Promise<void>;
 }
 
-/** Opens the store anew for each test. */
+/** Opens a fresh store for each test. */
 export function eachTest(open: () => Promise<StoreUnderTest>): {
   readonly store: NodeStore;
   readonly other: NodeStore;
@@ -34,7 +34,9 @@ export const volumeId = (value: number): VolumeId => value as VolumeId;
 export const epochOf = (value: number): Epoch => value as Epoch;
 export const generationOf = (value: number): Generation => value as Generation;
 
-/** Runs a data-path call to its end; checks that its waiter is called exactly once, and never from within the call. */
+/**
+ * Runs a data-path call to completion. Checks that its waiter is called exactly once, and never from within the call.
+ */
 export function done(start: (waiter: StoreWaiter) => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
     let returned = false;
@@ -49,19 +51,19 @@ export function done(start: (waiter: StoreWaiter) => boolean): Promise<void> {
     };
     atOnce = start(waiter);
     returned = true;
-    // Given a turn, so that an answer too many is seen.
+    // Wait one event loop iteration, to detect a second completion.
     if (atOnce) setImmediate(resolve);
   });
 }
 
-/** `length` bytes that differ from place to place and from seed to seed, none of them zero. */
+/** Returns `length` non-zero bytes that vary with position and seed. */
 export function pattern(seed: number, length: number): Uint8Array {
   const bytes = new Uint8Array(length);
   for (let i = 0; i < length; i++) bytes[i] = 1 + ((i * 7 + seed * 31 + (i >>> 8)) % 255);
   return bytes;
 }
 
-/** Reads a range; the buffer is dirty before, so that zeros have been put there. */
+/** Reads a range into a dirty buffer, to prove that any zeros were written by the store. */
 export async function readOf(object: BlockObject, offset: number, length: number): Promise<Uint8Array> {
   const into = new Uint8Array(length).fill(0xee);
   await done((waiter) => object.read(offset, into, waiter));
