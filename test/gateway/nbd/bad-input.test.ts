@@ -1,5 +1,6 @@
 /**
- * What clients may do wrong, sent byte by byte: each gets its error or loses its connection, and nobody else notices.
+ * Malformed client input, built byte by byte. The client gets an error or is disconnected, and other clients are
+ * unaffected.
  */
 import { describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
@@ -31,7 +32,7 @@ describe('in the handshake', () => {
     expect(lines.filter(({ level }) => level === 'warn')).toHaveLength(1);
   });
 
-  it('an option that is too long is refused, and the next one is answered', async () => {
+  it('an oversized option is refused, and the next one is served', async () => {
     const { path } = await serveOne();
     const client = new RawClient(path);
     await client.greet();
@@ -79,7 +80,7 @@ describe('in the handshake', () => {
       Buffer.concat([lengthAnd('v'), uint32(0xffff_ffff)]),
       nbd.REP_ERR_INVALID,
     ],
-  ])('%s is answered with its error, and the next option is served', async (_what, option, data, expected) => {
+  ])('%s gets its error, and the next option is served', async (_what, option, data, expected) => {
     const { path, volume } = await serveOne();
     const client = new RawClient(path);
     await client.greet();
@@ -90,7 +91,7 @@ describe('in the handshake', () => {
     expect(volume.attached).toBe(1);
   });
 
-  it('EXPORT_NAME for an unknown name ends the connection, having no other answer', async () => {
+  it('EXPORT_NAME with an unknown name ends the connection, because it has no error reply', async () => {
     const { path } = await serveOne();
     const client = new RawClient(path);
     await client.greet();
@@ -98,7 +99,7 @@ describe('in the handshake', () => {
     expect(await client.closed()).toHaveLength(0);
   });
 
-  it('a directory that cannot attach now says so', async () => {
+  it('a temporary failure to attach is reported with its reason', async () => {
     const { path, directory } = await serveOne();
     directory.attach = async () => {
       throw new ArchipelagoError('unavailable', 'no owner in time');
@@ -143,7 +144,7 @@ describe('in the transmission phase', () => {
     ['far past the end', 2n ** 63n, 10, nbd.ENOSPC],
     ['longer than the limit', 0, 40 * MIB, nbd.EINVAL],
     ['of nothing', 0, 0, nbd.EINVAL],
-  ])('a write %s is refused without its payload being taken for requests', async (_what, offset, length, errno) => {
+  ])('a write %s is refused, and its payload is not parsed as requests', async (_what, offset, length, errno) => {
     const { path, volume } = await serveOne();
     const client = new RawClient(path);
     await client.attach('v');
@@ -156,7 +157,7 @@ describe('in the transmission phase', () => {
     expect(volume.submitted).toBe(1);
   });
 
-  it('a write of 4 GiB ends the connection, and no memory is set aside for it', async () => {
+  it('a write of 4 GiB ends the connection without allocating memory', async () => {
     const { path, volume, lines } = await serveOne();
     const client = new RawClient(path);
     await client.attach('v');
@@ -168,7 +169,7 @@ describe('in the transmission phase', () => {
     await until(() => volume.attached === 0);
   });
 
-  it('noise instead of a request ends the connection; what came before it is served', async () => {
+  it('garbage instead of a request ends the connection, and earlier requests are served', async () => {
     const { path, volume, lines } = await serveOne();
     const client = new RawClient(path);
     await client.attach('v');
@@ -198,7 +199,7 @@ describe('in the transmission phase', () => {
         Buffer.alloc(400_000, 1),
       ]),
     ],
-  ])('a client that goes away within a %s changes nothing', async (_what, bytes) => {
+  ])('a client that disconnects within a %s changes nothing', async (_what, bytes) => {
     const { path, volume, lines } = await serveOne();
     const client = new RawClient(path);
     await client.attach('v');
@@ -211,7 +212,7 @@ describe('in the transmission phase', () => {
     expect(lines.some(({ message }) => message.includes('in the middle of a message'))).toBe(true);
   });
 
-  it('changes of a snapshot are refused', async () => {
+  it('writes to a snapshot are refused', async () => {
     const volume = new RamVolume(MIB, { readOnly: true });
     const { path } = await serve({ snap: volume });
     const client = new RawClient(path);
@@ -233,7 +234,7 @@ describe('in the transmission phase', () => {
     ['corrupt', nbd.EIO],
     ['timeout', nbd.EIO],
     ['unavailable', nbd.EIO],
-  ] as const)('a device that fails with %s is heard, in both kinds of reply', async (code, errno) => {
+  ] as const)('a device error %s is reported in simple and structured replies', async (code, errno) => {
     const { path, volume } = await serveOne();
     const plain = new RawClient(path);
     await plain.attach('v');
@@ -258,7 +259,7 @@ describe('in the transmission phase', () => {
     expect((await structured.chunk()).type).toBe(nbd.REPLY_OFFSET_DATA);
   });
 
-  it('a client that asks for lists and reads none is answered as it reads', async () => {
+  it('a client that requests lists without reading them gets backpressure', async () => {
     const volumes = Object.fromEntries(
       Array.from({ length: 500 }, (_, i) => [`${'v'.repeat(200)}${i}`, new RamVolume(4096)]),
     );
@@ -281,7 +282,7 @@ describe('in the transmission phase', () => {
     for (let i = 0; i < lists; i++) expect((await client.optionReplies()).length).toBe(501);
   });
 
-  it('a client that sends many options at once lets others in between them', async () => {
+  it('a client that sends many options at once does not starve others', async () => {
     const { path, directory } = await serveOne();
     let [inTurn, most] = [0, 0];
     const names = directory.names.bind(directory);
@@ -300,7 +301,7 @@ describe('in the transmission phase', () => {
     expect(most).toBeLessThan(4);
   });
 
-  it('a long reason is cut, in whole characters, to what QEMU takes', async () => {
+  it("a long error message is truncated to QEMU's limit, at a character boundary", async () => {
     const { path, volume } = await serveOne();
     const client = new RawClient(path);
     await client.attach('v', { structured: true });

@@ -6,6 +6,6 @@ it.each([
   ['writing /srv/store/blocks/07/01: no space left', 'writing <store>: no space left'],
   ["opening /srv/store/a: EIO: i/o error, open '/srv/store/a'", "opening <store>: EIO: i/o error, open '<store>'"],
   ['object 0007/01 does not exist', 'object 0007/01 does not exist'],
-])('names no path of the host: %s', (message, sent) => {
+])('contains no host path: %s', (message, sent) => {
   expect(clientMessage(new ArchipelagoError('io-error', message))).toBe(sent);
 });

@@ -1,4 +1,4 @@
-/** Our client where servers misbehave; how it gets on with good ones is in clients.test.ts and random.test.ts. */
+/** Our client against misbehaving servers. clients.test.ts and random.test.ts cover correct ones. */
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
@@ -11,7 +11,7 @@ import { noise, scratchDirectory, serve, uint32, until } from './support.ts';
 const MIB = 1024 * 1024;
 const GREETING = Buffer.concat([Buffer.from('NBDMAGICIHAVEOPT'), Buffer.from([0, 3])]);
 
-/** A server of which the test writes every byte. `answers` are sent one by one, each when something has come in. */
+/** A scripted server. It sends the next of `answers` each time it receives data. */
 async function actor(answers: readonly Buffer[]): Promise<{ socket: string; exportName: string }> {
   const socket = join(scratchDirectory(), 's');
   const clients: Socket[] = [];
@@ -50,7 +50,8 @@ const EXPORT = optionReply(
   Buffer.concat([Buffer.alloc(2 + 4), uint32(MIB), Buffer.from([0, nbd.TRANSMIT_HAS_FLAGS])]),
 );
 const PLAIN = [
-  // The client's flags and its first option may come together or apart: this answers the option in both cases.
+  // The client's flags and its first option may arrive together or separately. This replies to the option in both
+  // cases.
   optionReply(nbd.OPT_STRUCTURED_REPLY, nbd.REP_ERR_UNSUP),
   Buffer.concat([EXPORT, optionReply(nbd.OPT_GO, nbd.REP_ACK)]),
 ];
@@ -63,7 +64,7 @@ it.each([
     'unsupported-version',
     /does not support fixed newstyle/,
   ],
-] as const)('%s is told apart', async (_what, greeting, code, message) => {
+] as const)('%s gets its own error', async (_what, greeting, code, message) => {
   const socket = join(scratchDirectory(), 's');
   const server = createServer((client) => client.end(greeting));
   await new Promise<void>((resolve) => server.listen(socket, resolve));
@@ -109,7 +110,7 @@ it.each([
   await client.close();
 });
 
-it('a server that goes away fails what is under way', async () => {
+it('requests in flight fail when the server disconnects', async () => {
   const client = await NbdClient.connect(await actor(PLAIN));
   await expect(client.read(0, 10)).rejects.toMatchObject({
     code: 'unavailable',
@@ -117,7 +118,7 @@ it('a server that goes away fails what is under way', async () => {
   });
 });
 
-it('nobody listening, and a signal that aborts, are clear', async () => {
+it('a missing listener and an aborted signal give clear errors', async () => {
   const socket = join(scratchDirectory(), 'none');
   await expect(NbdClient.connect({ socket, exportName: 'v' })).rejects.toMatchObject({ code: 'unavailable' });
   await expect(NbdClient.connect({ socket, exportName: 'v' }, { signal: AbortSignal.abort() })).rejects.toMatchObject({
@@ -139,7 +140,7 @@ it('nobody listening, and a signal that aborts, are clear', async () => {
   answer();
 });
 
-it('requests longer than the server takes are split', async () => {
+it("requests above the server's maximum size are split", async () => {
   const volume = new RamVolume(80 * MIB);
   const { uri } = await serve({ v: volume });
   const client = await NbdClient.connect(uri('v'));
@@ -149,7 +150,7 @@ it('requests longer than the server takes are split', async () => {
   expect(data.equals(await client.read(3, data.length))).toBe(true);
 });
 
-it('errors of the device come back with their code and its message', async () => {
+it('device errors are returned with their code and message', async () => {
   const volume = new RamVolume(MIB);
   const { uri } = await serve({ v: volume });
   const client = await NbdClient.connect(uri('v'));

@@ -10,7 +10,7 @@ import { requireTools } from '../../support/tools.ts';
 import { RamVolume } from './ram-device.ts';
 import { background, noise, run, scratchDirectory, serve, until } from './support.ts';
 
-// Debian's libnbd belongs to Debian's Python; another one may come first.
+// Debian's libnbd is installed for Debian's Python, which may not be the first in PATH.
 process.env['PATH'] = `/usr/bin:${process.env['PATH'] ?? ''}`;
 
 const MIB = 1024 * 1024;
@@ -22,7 +22,7 @@ function sparseImage(size: number): Buffer {
   return image;
 }
 
-/** A device that answers at the end of the turn, so that requests overlap. */
+/** A device that completes at the end of the event loop iteration, so that requests overlap. */
 const late = { schedule: (work: () => void) => void setImmediate(work) };
 
 requireTools(['nbdinfo', 'nbdcopy'])('libnbd', () => {
@@ -76,7 +76,7 @@ requireTools(['nbdinfo', 'nbdcopy'])('libnbd', () => {
 });
 
 requireTools(['python3-libnbd'])("libnbd's Python interface", () => {
-  it('sees each kind of request do its work, with and without structured replies', async () => {
+  it('runs every command, with and without structured replies', async () => {
     const volume = new RamVolume(MIB, late);
     const { uri } = await serve({ v: volume });
     const script = `
@@ -128,7 +128,7 @@ for structured in (True, False):
     await until(() => volume.attached === 0);
   });
 
-  it('sends each request in its own odd way over TLS-less, abandoned and repeated handshakes', async () => {
+  it('handles handshakes without TLS, aborted handshakes and repeated ones', async () => {
     const volume = new RamVolume(MIB);
     const { uri, path } = await serve({ v: volume });
     const script = `
@@ -166,7 +166,7 @@ assert f.pread(1, 0) == b"x"
 });
 
 requireTools(['qemu-io', 'qemu-img'])('QEMU', () => {
-  it('qemu-io writes patterns and sees them again', async () => {
+  it('qemu-io writes patterns and reads them back', async () => {
     const volume = new RamVolume(16 * MIB, late);
     const { uri } = await serve({ v: volume });
     const commands = [
@@ -201,7 +201,7 @@ requireTools(['qemu-io', 'qemu-img'])('QEMU', () => {
     expect(new Set(map.map((each: { data: boolean }) => each.data))).toEqual(new Set([true, false]));
   });
 
-  it('a snapshot opens for reading only', async () => {
+  it('a snapshot opens read-only', async () => {
     const { uri } = await serve({ s: new RamVolume(MIB, { readOnly: true }) });
     await expect(run('qemu-io', ['-f', 'raw', '-c', 'write 0 4k', uri('s')])).rejects.toThrow(
       /Permission denied|read.?only/i,
@@ -237,7 +237,7 @@ requireTools(['fio'])('fio', () => {
   });
 });
 
-/** What our client must do with any server of a volume of 8 MiB that reads as zeros. */
+/** Exercises our client against any server that exports a zeroed volume of 8 MiB. */
 async function exercise(client: NbdClient): Promise<void> {
   expect(client.sizeBytes).toBe(8 * MIB);
   const data = noise(3 * MIB, 1);
@@ -280,7 +280,7 @@ requireTools(['nbdkit'])('our client', () => {
       'nbdkit that takes small requests only',
       ['--filter=blocksize-policy', 'memory', '8M', 'blocksize-maximum=64k', 'blocksize-error-policy=error'],
     ],
-  ])('gets on with %s', async (_what, args) => {
+  ])('works with %s', async (_what, args) => {
     const socket = join(scratchDirectory(), 's');
     await background('nbdkit', ['-f', '-U', socket, ...args], socket);
     await exercise(await NbdClient.connect({ socket, exportName: '' }));
@@ -288,7 +288,7 @@ requireTools(['nbdkit'])('our client', () => {
 });
 
 requireTools(['qemu-nbd', 'qemu-img'])('our client', () => {
-  it('gets on with qemu-nbd', async () => {
+  it('works with qemu-nbd', async () => {
     const folder = scratchDirectory();
     const [socket, image] = [join(folder, 's'), join(folder, 'i')];
     await run('qemu-img', ['create', '-f', 'qcow2', image, '8M']);
@@ -299,8 +299,8 @@ requireTools(['qemu-nbd', 'qemu-img'])('our client', () => {
 });
 
 /**
- * Attaches as a client that knows old-style exports only, then closes its socket as a power failure does: nobody is
- * told (TCP_REPAIR).
+ * Attaches with the legacy EXPORT_NAME option, then closes its socket without a FIN or RST (TCP_REPAIR), as in a power
+ * failure.
  */
 const VANISHING_CLIENT = `
 import socket, struct, sys
@@ -314,7 +314,7 @@ client.close()`;
 requireTools(process.getuid?.() === 0 ? ['python3'] : ['the right to cut a connection without a word'])(
   'a client whose host loses power',
   () => {
-    it('is noticed', async () => {
+    it('is detected', async () => {
       const { directory, log } = await serve({ v: new RamVolume(MIB) });
       const server = await NbdServer.listen({ host: '127.0.0.1', port: 0 }, { directory, log });
       onTestFinished(() => server.close());

@@ -1,4 +1,4 @@
-/** Clients that are block devices of hosts: they come back for a new size, and wait for room in the store. */
+/** Host devices: they reconnect after a resize, and wait for free space in the store. */
 import { expect, it } from 'vitest';
 import { ArchipelagoError, type Clock } from '../../../src/base/index.ts';
 import * as nbd from '../../../src/gateway/nbd/protocol.ts';
@@ -8,7 +8,7 @@ import { noise, RawClient, requestHeader, serve, turns, until } from './support.
 const MIB = 1024 * 1024;
 const IO_TIMEOUT_MS = 2_000;
 
-/** Its timers run when they are told to. */
+/** A clock whose timers run on demand. */
 class HandClock implements Clock {
   now = 1;
   timers: { atMs: number; run: () => void }[] = [];
@@ -38,7 +38,7 @@ function grow(volume: RamVolume): void {
 
 const writes = (cookie: bigint) => [requestHeader({ command: nbd.CMD_WRITE, length: 512, cookie }), noise(512, 1)];
 
-it('a device has its answers before its connection ends for a new size, and other clients stay', async () => {
+it('a resize disconnects a host device after its replies, and no other client', async () => {
   const held: (() => void)[] = [];
   const volume = new RamVolume(MIB, { schedule: (run) => void held.push(run) });
   const { server, path } = await serve({ v: volume });
@@ -62,7 +62,7 @@ it('a device has its answers before its connection ends for a new size, and othe
   expect(await guest.simpleReply()).toEqual({ errno: 0, cookie: 3n });
 });
 
-it('a volume that grows while a device is on its way to the next process sends it back as well', async () => {
+it('a resize during a handover to the next process also disconnects the device', async () => {
   const [before, after] = [new RamVolume(MIB), new RamVolume(2 * MIB)];
   const [first, second] = [await serve({ v: before }), await serve({ v: after })];
   const device = new RawClient(first.path);
@@ -71,7 +71,7 @@ it('a volume that grows while a device is on its way to the next process sends i
   expect((await device.closed()).length).toBe(0);
 });
 
-it('a write waits for room as long as other I/O waits, and another client hears of it at once', async () => {
+it("a host device's write waits for free space until the I/O timeout; other clients fail at once", async () => {
   const clock = new HandClock();
   const volume = new RamVolume(MIB);
   const { path } = await serve({ v: volume }, { clock, ioTimeoutMs: IO_TIMEOUT_MS });
@@ -95,7 +95,7 @@ it('a write waits for room as long as other I/O waits, and another client hears 
   expect(await device.simpleReply()).toEqual({ errno: nbd.ENOSPC, cookie: 3n });
 });
 
-it('a device that waits for room keeps no server from closing, and what it waits for is not done', async () => {
+it('a write that waits for free space does not block shutdown, and is not executed', async () => {
   const clock = new HandClock();
   const volume = new RamVolume(MIB);
   const { server, path } = await serve({ v: volume }, { clock, ioTimeoutMs: IO_TIMEOUT_MS });

@@ -1,2 +1,2 @@
-/** A process that sends back what it gets, sockets too: how a connection comes to another process. */
+/** A process that echoes messages and sockets, to pass a connection through another process. */
 process.on('message', (message: object, handle: undefined) => process.send?.(message, handle));

@@ -1,6 +1,6 @@
 /**
- * A client goes from one server to another, as when its node restarts: it sees no end, no error, and one answer to each
- * request.
+ * A client is handed from one server to another, as in a node restart. It sees no disconnect, no error, and one reply
+ * per request.
  */
 import { type ChildProcess, fork, type SendHandle } from 'node:child_process';
 import { once } from 'node:events';
@@ -23,14 +23,14 @@ beforeAll(() => {
 });
 afterAll(() => void mirror.disconnect());
 
-/** Through another process, so that nothing is left of what the first one had made of it. */
+/** Passes the handle through another process, so that no state of the first server stays attached to it. */
 async function onItsWay([client, handle]: Moved): Promise<Moved> {
   const arrived = once(mirror, 'message') as Promise<Moved>;
   mirror.send(client, handle as unknown as SendHandle, () => handle.close());
   return arrived;
 }
 
-/** Two servers of the same volume, one after the other. */
+/** Two consecutive servers of the same volume. */
 async function twoServers(before: RamVolume, after = before, options: Partial<NbdServerOptions> = {}) {
   const first = await serve({ v: before }, { name: 'n1', ...options });
   const second = await serve({ v: after }, { name: 'n1', ...options });
@@ -51,7 +51,7 @@ async function twoServers(before: RamVolume, after = before, options: Partial<Nb
   };
 }
 
-/** Holds I/O back, and lets it go. */
+/** Blocks and releases I/O. */
 function gate() {
   const held: (() => void)[] = [];
   return {
@@ -61,7 +61,7 @@ function gate() {
   };
 }
 
-it('a client with nothing under way goes on with the options that it had negotiated', async () => {
+it('an idle client keeps its negotiated options', async () => {
   const { path, ...servers } = await twoServers(new RamVolume(MIB)).then((both) => ({
     ...both,
     path: both.first.path,
@@ -91,7 +91,7 @@ it('a client with nothing under way goes on with the options that it had negotia
   ]);
 });
 
-it('what is under way is answered before the client leaves, and nothing new is begun', async () => {
+it('requests in flight complete before the handover, and no new ones start', async () => {
   const { schedule, held, open } = gate();
   const volume = new RamVolume(MIB, { schedule });
   const servers = await twoServers(volume, new RamVolume(MIB));
@@ -111,14 +111,14 @@ it('what is under way is answered before the client leaves, and nothing new is b
   expect(volume.submitted).toBe(1);
 });
 
-it('what has no answer when there is no more time goes along, in its order, and is answered once', async () => {
+it('requests outstanding at the deadline move with the client, in order, and get one reply', async () => {
   const { schedule, held, open } = gate();
   const stuck = new RamVolume(4 * MIB, { schedule });
   const next = new RamVolume(4 * MIB);
   const servers = await twoServers(stuck, next);
   const client = new RawClient(servers.first.path);
   await client.attach('v');
-  // Objects of requests are used again, so the second round begins with the last of the first.
+  // Request objects are pooled, so the second batch starts with the last object of the first.
   client.send(...[1n, 2n, 3n].map((cookie) => requestHeader({ command: nbd.CMD_FLUSH, cookie })));
   await until(() => held.length === 3);
   open();
@@ -133,7 +133,7 @@ it('what has no answer when there is no more time goes along, in its order, and 
     }),
     noise(4096, seed),
   ]);
-  // And one large write, of which a part is there.
+  // Add one large write whose payload has partly arrived.
   const large = noise(2 * MIB, 9);
   client.send(
     ...writes,
@@ -145,7 +145,7 @@ it('what has no answer when there is no more time goes along, in its order, and 
   servers.hurry.abort();
   expect(servers.moved.length).toBe(1);
   await servers.arrive();
-  // The process before has not ended yet: what it still does is told to nobody.
+  // The previous process is still running, but sends no more replies.
   open();
   await left;
   client.send(large.subarray(MIB));
@@ -159,7 +159,7 @@ it('what has no answer when there is no more time goes along, in its order, and 
   expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 10n });
 });
 
-it('the rest of a payload that was refused is not taken for a request', async () => {
+it('the rest of a refused payload is not parsed as a request', async () => {
   const servers = await twoServers(new RamVolume(MIB));
   const client = new RawClient(servers.first.path);
   await client.attach('v');
@@ -171,7 +171,7 @@ it('the rest of a payload that was refused is not taken for a request', async ()
   expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 2n });
 });
 
-it('a client that is shaking hands does so first; one that has said goodbye, or is gone, does not travel', async () => {
+it('a client finishes its handshake first, and a disconnected one is not handed over', async () => {
   const servers = await twoServers(new RamVolume(MIB));
   const [late, polite, silent] = [
     new RawClient(servers.first.path),
@@ -191,7 +191,7 @@ it('a client that is shaking hands does so first; one that has said goodbye, or 
   expect(await late.simpleReply()).toEqual({ errno: 0, cookie: 5n });
 });
 
-it('a volume that is gone ends the connection', async () => {
+it('the connection ends if the volume no longer exists', async () => {
   const servers = await twoServers(new RamVolume(MIB));
   const client = new RawClient(servers.first.path);
   await client.attach('v');
@@ -200,7 +200,7 @@ it('a volume that is gone ends the connection', async () => {
   await expect(servers.arrive()).rejects.toThrow(ArchipelagoError);
 });
 
-it('a client that writes without pause between many servers loses nothing and hears everything once', async () => {
+it('a client that writes continuously across many handovers loses nothing and gets each reply once', async () => {
   const prng = new Prng(5);
   const volume = new RamVolume(MIB, {
     schedule: (run) => (prng.chance(0.5) ? run() : void setTimeout(run, prng.below(3))),
@@ -214,7 +214,7 @@ it('a client that writes without pause between many servers loses nothing and he
   const answered = new Set<bigint>();
   const sending = (async () => {
     while (!isOver) {
-      // Places that do not overlap while they are under way.
+      // Ranges that do not overlap while they are in flight.
       const length = prng.chance(0.1) ? 100_000 : 1 + prng.below(5000);
       const offset = prng.below(MIB - length);
       const bytes = noise(length, Number(sent));

@@ -1,4 +1,4 @@
-/** A device in memory: what the NBD gateway is tested and measured against. */
+/** A device in memory, for tests and benchmarks of the NBD gateway. */
 import { ArchipelagoError, type Epoch, type VolumeId } from '../../../src/base/index.ts';
 import {
   type Attachment,
@@ -13,28 +13,28 @@ import {
   type VolumeIo,
 } from '../../../src/volume/device.ts';
 
-/** Allocation is kept in pieces of this size. */
+/** Allocation is tracked at this granularity. */
 const PIECE_BYTES = 64 * 1024;
 
 export interface RamDeviceOptions {
   readonly readOnly?: boolean;
-  /** When an I/O is carried out and answered: within `submit`, or whenever this runs the callback it is given. */
+  /** Schedules the execution and completion of an I/O: within `submit`, or whenever this calls its callback. */
   readonly schedule?: (run: () => void) => void;
 }
 
-/** The bytes, shared by all clients that are attached to them. */
+/** The volume's data, shared by all attached clients. */
 export class RamVolume {
   bytes: Uint8Array;
   readonly readOnly: boolean;
   readonly schedule: ((run: () => void) => void) | null;
   attached = 0;
-  /** I/O that devices have and have not answered. */
+  /** The I/O in flight at the devices. */
   underWay = 0;
   /** All I/O ever submitted. */
   submitted = 0;
   flushes = 0;
   fuas = 0;
-  /** Set to let all I/O fail. */
+  /** Set to make all I/O fail. */
   failure: ArchipelagoError | null = null;
   private readonly allocated: Uint8Array;
 
@@ -124,7 +124,7 @@ class RamDevice implements Device {
     }
     this.underWay++;
     this.volume.underWay++;
-    // Data is looked at late, so that a front end that takes its buffer back too early is caught.
+    // The data is read late, to catch a server that reuses its buffer too early.
     this.volume.schedule(() => {
       this.underWay--;
       this.volume.underWay--;

@@ -1,6 +1,6 @@
 /**
- * Random requests of all kinds and sizes, many in flight, against a twin in plain memory: over a device that answers at
- * once, one that answers late and in any order, with what the client sends cut into odd pieces, and for a socket that
+ * Random requests of all kinds and sizes, many in flight, checked against a reference model in memory. The variants are
+ * a synchronous device, one that completes late and out of order, client data split into odd chunks, and a socket that
  * only has events.
  */
 import { createServer } from 'node:net';
@@ -15,13 +15,13 @@ import { RamDirectory, RamVolume } from './ram-device.ts';
 import { choppingRelay, noise, scratchDirectory, serve } from './support.ts';
 
 const SLOTS = 24;
-/** Not a multiple of anything. */
+/** Deliberately unaligned. */
 const SLOT_BYTES = 300_007;
 const SIZE = SLOTS * SLOT_BYTES;
-/** Bytes that payloads are cut from. */
+/** The source bytes for payloads. */
 const NOISE = noise(2 * SLOT_BYTES, 99);
 
-/** Carries out I/O in batches and in any order. */
+/** Executes I/O in batches and in random order. */
 function shuffledSchedule(prng: Prng): (run: () => void) => void {
   const waiting: (() => void)[] = [];
   let isDue = false;
@@ -34,7 +34,7 @@ function shuffledSchedule(prng: Prng): (run: () => void) => void {
     if (isDue) setImmediate(runSome);
   };
   return (run) => {
-    // Now and then at once, so that both ways mix.
+    // Sometimes complete synchronously, to mix both paths.
     if (prng.chance(0.2)) {
       run();
       return;
@@ -45,7 +45,7 @@ function shuffledSchedule(prng: Prng): (run: () => void) => void {
   };
 }
 
-/** One client: each slot has one request in flight at most, so the twin knows what every read must see. */
+/** Runs one client. Each slot has at most one request in flight, so the model determines the result of every read. */
 async function churn(client: NbdClient, volume: RamVolume, prng: Prng, operations: number): Promise<void> {
   const twin = Buffer.alloc(SIZE);
   let left = operations;
@@ -80,20 +80,20 @@ async function churn(client: NbdClient, volume: RamVolume, prng: Prng, operation
 }
 
 describe.each([1, 2, 3])('random requests, seed %i,', (seed) => {
-  it('to a device that answers at once', async () => {
+  it('to a synchronous device', async () => {
     const volume = new RamVolume(SIZE);
     const { uri } = await serve({ v: volume });
     await churn(await NbdClient.connect(uri('v')), volume, new Prng(seed), 3000);
   });
 
-  it('to a device that answers late and in any order', async () => {
+  it('to a device that completes late and out of order', async () => {
     const prng = new Prng(seed);
     const volume = new RamVolume(SIZE, { schedule: shuffledSchedule(prng.fork()) });
     const { uri } = await serve({ v: volume });
     await churn(await NbdClient.connect(uri('v')), volume, prng, 3000);
   });
 
-  it('in odd pieces, with tight limits', async () => {
+  it('in odd chunks, with tight limits', async () => {
     const prng = new Prng(seed);
     const volume = new RamVolume(SIZE, { schedule: shuffledSchedule(prng.fork()) });
     const { path } = await serve({ v: volume }, { limits: { maxRequests: 5, maxBytes: 500_000 } });
@@ -109,7 +109,7 @@ describe.each([1, 2, 3])('random requests, seed %i,', (seed) => {
   });
 });
 
-it('several connections to one volume, each in its own part', async () => {
+it('several connections to one volume, each in its own range', async () => {
   const prng = new Prng(7);
   const volumes = Object.fromEntries(
     ['a', 'b', 'c'].map((name) => [name, new RamVolume(SIZE, { schedule: shuffledSchedule(prng.fork()) })]),
@@ -121,7 +121,7 @@ it('several connections to one volume, each in its own part', async () => {
   await Promise.all(work);
 });
 
-/** Serves a volume without the accepted handle being adopted, as a TLS socket will be. */
+/** Serves a volume without adopting the accepted handle, as would be necessary for a TLS socket. */
 async function serveByEvents(volume: RamVolume, maxRequests: number): Promise<string> {
   const path = join(scratchDirectory(), 's');
   const pool = new BufferPool(1024 * 1024);

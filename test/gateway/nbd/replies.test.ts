@@ -1,4 +1,4 @@
-/** Replies on their way out: what leaves together, in which order, and that each buffer goes back. */
+/** The reply queue: batching, ordering, and the release of every buffer. */
 import type { Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { describe, expect, it } from 'vitest';
@@ -6,7 +6,7 @@ import { BufferPool, type PooledBuffer } from '../../../src/gateway/nbd/buffers.
 import { ReplyQueue } from '../../../src/gateway/nbd/replies.ts';
 import { noise, turns } from './support.ts';
 
-/** Keeps what it is given, each write apart; takes it only while `open`. */
+/** A socket that records each write separately, and completes writes only while `open`. */
 class SlowSocket extends Writable {
   readonly writes: Buffer[] = [];
   private isOpen = true;
@@ -23,7 +23,7 @@ class SlowSocket extends Writable {
     );
   }
 
-  /** The kernel has no room: what is written stays the queue's until `open`. */
+  /** Simulates a full socket buffer: written data stays in the queue's memory until `open`. */
   block(): void {
     this.isOpen = false;
   }
@@ -35,7 +35,7 @@ class SlowSocket extends Writable {
 
   private take(chunks: readonly Buffer[], done: () => void): void {
     const leave = () => {
-      // Copied only now, as the kernel does: whoever uses the memory for something else before then is caught.
+      // Copy only now, as the kernel does, to catch memory that is reused too early.
       for (const chunk of chunks) this.writes.push(Buffer.from(chunk));
       done();
     };
@@ -55,7 +55,7 @@ function queueTo(socket: SlowSocket): { queue: ReplyQueue; pool: BufferPool } {
   return { queue: new ReplyQueue(pool, socket as unknown as Socket, () => undefined), pool };
 }
 
-/** Regions of one length, reserved one after the other and filled. */
+/** Reserves and fills consecutive regions of one length. */
 function regions(queue: ReplyQueue, count: number, length: number): Region[] {
   return Array.from({ length: count }, (_, seed) => {
     queue.reserve(length);
@@ -79,7 +79,7 @@ async function returned(queue: ReplyQueue, pool: BufferPool): Promise<void> {
 }
 
 describe('replies', () => {
-  it('that are done in another order than they were reserved in leave in one write, in the order in which they were done', async () => {
+  it('that complete out of order are sent in one write, in completion order', async () => {
     const socket = new SlowSocket();
     const { queue, pool } = queueTo(socket);
     const made = regions(queue, 8, 4124);
@@ -90,20 +90,20 @@ describe('replies', () => {
     await returned(queue, pool);
   });
 
-  it('that are large together are not copied', async () => {
+  it('with a large total size are not copied', async () => {
     const socket = new SlowSocket();
     const { queue, pool } = queueTo(socket);
     const made = regions(queue, 3, 40_000);
     const done = [2, 0, 1].map((place) => commit(queue, made[place] as Region));
     queue.flush();
     await turns(2);
-    // The first two lie behind one another, and were done so.
+    // The first two are adjacent and completed in order.
     expect(socket.writes.map(({ length }) => length)).toEqual([40_000, 80_000]);
     expect(Buffer.concat(socket.writes).equals(Buffer.concat(done))).toBe(true);
     await returned(queue, pool);
   });
 
-  it('that were copied together stay as they are until the kernel has taken them', async () => {
+  it('that were copied together stay unchanged until the kernel has accepted them', async () => {
     const socket = new SlowSocket();
     const { queue, pool } = queueTo(socket);
     socket.block();

@@ -1,4 +1,4 @@
-/** The server's side of the protocol where nothing goes wrong, its bounds, and how it stops. */
+/** The server side of the protocol: normal operation, limits and shutdown. */
 import { once } from 'node:events';
 import { linkSync, statSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';
@@ -24,7 +24,7 @@ import {
 
 const MIB = 1024 * 1024;
 
-/** A schedule that holds every I/O back until it is told to go on. */
+/** A schedule that blocks every I/O until it is released. */
 function gate() {
   let held: (() => void)[] = [];
   let isOpen = false;
@@ -51,7 +51,7 @@ describe('the handshake', () => {
     expect(replies.map(({ data }) => data.toString('utf8', 4))).toEqual(['one', 'zwei ä', '']);
   });
 
-  it('describes an export, and INFO attaches nobody', async () => {
+  it('INFO describes an export without attaching it', async () => {
     const volume = new RamVolume(123_456);
     const { path, directory } = await serve({ v: volume });
     directory.attach = () => Promise.reject(new Error('somebody attaches'));
@@ -81,7 +81,7 @@ describe('the handshake', () => {
     }
   });
 
-  it('offers what a volume takes, and less for a snapshot', async () => {
+  it("advertises a volume's features, and fewer for a snapshot", async () => {
     const { path } = await serve({ v: new RamVolume(1), s: new RamVolume(1, { readOnly: true }) });
     const flagsOf = async (name: string, structured: boolean) => {
       const client = new RawClient(path);
@@ -97,7 +97,7 @@ describe('the handshake', () => {
     expect(await flagsOf('s', false)).toBe(both | nbd.TRANSMIT_READ_ONLY);
   });
 
-  it('a context holds for the export that it was chosen for only', async () => {
+  it('a metadata context applies only to the export for which it was negotiated', async () => {
     const { path } = await serve({ v: new RamVolume(MIB), w: new RamVolume(MIB) });
     const statusOf = async (name: string) => {
       const client = new RawClient(path);
@@ -116,7 +116,7 @@ describe('the handshake', () => {
     expect(await statusOf('w')).toBe(nbd.REPLY_ERROR);
   });
 
-  it('serves requests that were sent along with the options', async () => {
+  it('serves requests that were pipelined behind the options', async () => {
     const { path } = await serve({ v: new RamVolume(MIB) });
     const client = new RawClient(path);
     client.send(
@@ -145,7 +145,7 @@ describe('the handshake', () => {
     await client.closed();
   });
 
-  it('a client that leaves while its device is being attached leaves nothing behind', async () => {
+  it('a client that disconnects while its device is being attached leaks nothing', async () => {
     const volume = new RamVolume(MIB);
     const { path, directory, server } = await serve({ v: volume });
     const attach = directory.attach.bind(directory);
@@ -170,35 +170,32 @@ describe('the handshake', () => {
 });
 
 describe('requests', () => {
-  it.each(['end', 'destroy'] as const)(
-    'what a client has left behind is known as such: its socket %ss',
-    async (how) => {
-      const later: (() => void)[] = [];
-      const volume = new RamVolume(MIB, { schedule: (work) => later.push(work) });
-      const { path, directory, server } = await serve({ v: volume });
-      const attach = directory.attach.bind(directory);
-      const ios: VolumeIo[] = [];
-      directory.attach = async (name) => {
-        const device = await attach(name);
-        const submit = device.submit.bind(device);
-        device.submit = (io) => {
-          ios.push(io);
-          submit(io);
-        };
-        return device;
+  it.each(['end', 'destroy'] as const)("a client's requests count as abandoned when its socket %ss", async (how) => {
+    const later: (() => void)[] = [];
+    const volume = new RamVolume(MIB, { schedule: (work) => later.push(work) });
+    const { path, directory, server } = await serve({ v: volume });
+    const attach = directory.attach.bind(directory);
+    const ios: VolumeIo[] = [];
+    directory.attach = async (name) => {
+      const device = await attach(name);
+      const submit = device.submit.bind(device);
+      device.submit = (io) => {
+        ios.push(io);
+        submit(io);
       };
-      const client = new RawClient(path);
-      await client.attach('v');
-      client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1 }), Buffer.from('x'));
-      await until(() => ios.length > 0);
-      expect(ios[0]?.isAbandoned()).toBe(false);
-      client.socket[how]();
-      await until(() => ios[0]?.isAbandoned() === true);
-      for (const work of later.splice(0)) work();
-      await server.close();
-      expect(volume.attached).toBe(0);
-    },
-  );
+      return device;
+    };
+    const client = new RawClient(path);
+    await client.attach('v');
+    client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1 }), Buffer.from('x'));
+    await until(() => ios.length > 0);
+    expect(ios[0]?.isAbandoned()).toBe(false);
+    client.socket[how]();
+    await until(() => ios[0]?.isAbandoned() === true);
+    for (const work of later.splice(0)) work();
+    await server.close();
+    expect(volume.attached).toBe(0);
+  });
 
   it('FUA reaches the device with writes and zeros', async () => {
     const volume = new RamVolume(MIB);
@@ -217,7 +214,7 @@ describe('requests', () => {
     expect({ fuas: volume.fuas, flushes: volume.flushes }).toEqual({ fuas: 4, flushes: 1 });
   });
 
-  it('a structured read comes in one chunk with its offset', async () => {
+  it('a structured read is returned in one chunk with its offset', async () => {
     const volume = new RamVolume(MIB);
     volume.bytes.set(noise(MIB, 4));
     const { path } = await serve({ v: volume });
@@ -232,7 +229,7 @@ describe('requests', () => {
     expect(payload.subarray(8).equals(volume.bytes.subarray(777, 200_777))).toBe(true);
   });
 
-  it('a volume that grew takes I/O beyond its old end', async () => {
+  it('a grown volume accepts I/O beyond its old end', async () => {
     const directory = new RamDirectory({ v: new RamVolume(MIB) });
     const { path, directory: served } = await serve({ v: new RamVolume(MIB) });
     served.attach = async (name) => {
@@ -250,8 +247,8 @@ describe('requests', () => {
   });
 });
 
-describe('bounds', () => {
-  it('a client that has too many requests under way is not read from', async () => {
+describe('limits', () => {
+  it('a client with too many requests in flight gets backpressure', async () => {
     const { schedule, open } = gate();
     const volume = new RamVolume(MIB, { schedule });
     const { path } = await serve({ v: volume }, { limits: { maxRequests: 10 } });
@@ -271,7 +268,7 @@ describe('bounds', () => {
     }
   });
 
-  it('a client that has too many bytes under way is not read from', async () => {
+  it('a client with too many bytes in flight gets backpressure', async () => {
     const { schedule, open } = gate();
     const volume = new RamVolume(8 * MIB, { schedule });
     const { path } = await serve({ v: volume }, { limits: { maxBytes: 3 * MIB } });
@@ -290,7 +287,7 @@ describe('bounds', () => {
     for (let i = 0; i < 8; i++) expect(noise(MIB, i).equals(volume.bytes.subarray(i * MIB, (i + 1) * MIB))).toBe(true);
   });
 
-  it('a client that does not read its replies is not served more', async () => {
+  it('a client that does not read its replies gets backpressure', async () => {
     const volume = new RamVolume(MIB);
     volume.bytes.set(noise(MIB, 5));
     const { path } = await serve({ v: volume }, { limits: { maxBytes: 4 * MIB } });
@@ -311,7 +308,7 @@ describe('bounds', () => {
     }
   });
 
-  it('clients that read no answers have one request each when they hold too much together, and others are served', async () => {
+  it('above the shared limit, clients that read no replies get one request each; others are served', async () => {
     const volume = new RamVolume(4 * MIB);
     const { path } = await serve({ v: volume }, { limits: { maxSharedBytes: 16 * MIB } });
     const clients = 8;
@@ -333,7 +330,7 @@ describe('bounds', () => {
     }
   });
 
-  it('more connections than allowed are turned away', async () => {
+  it('connections above the limit are refused', async () => {
     const { path, lines } = await serve({ v: new RamVolume(MIB) }, { maxConnections: 2 });
     const clients = [new RawClient(path), new RawClient(path)];
     for (const client of clients) await client.attach('v');
@@ -345,7 +342,7 @@ describe('bounds', () => {
     await new RawClient(path).attach('v');
   });
 
-  it('as many as are allowed may connect before it has accepted one', async () => {
+  it('the backlog holds as many connections as are allowed', async () => {
     const maxConnections = 900;
     const { path } = await serve({ v: new RamVolume(MIB) }, { maxConnections });
     const sockets = Array.from({ length: maxConnections }, () => connect(path));
@@ -354,7 +351,7 @@ describe('bounds', () => {
     expect(greetings.filter(({ status }) => status === 'fulfilled')).toHaveLength(maxConnections);
   });
 
-  it('a client that does not finish its handshake in time is sent away', async () => {
+  it('a client whose handshake times out is disconnected', async () => {
     let expire: () => void = () => undefined;
     const clock = {
       nowMs: () => 0,
@@ -376,7 +373,7 @@ describe('bounds', () => {
     expect((await attached.simpleReply()).errno).toBe(0);
   });
 
-  it('two hundred clients at once each get their own bytes', async () => {
+  it('two hundred concurrent clients each get their own data', async () => {
     const volume = new RamVolume(MIB);
     volume.bytes.set(noise(MIB, 6));
     const { path, server } = await serve({ v: volume });
@@ -397,8 +394,8 @@ describe('bounds', () => {
   });
 });
 
-describe('the end', () => {
-  it('DISC waits for what is under way', async () => {
+describe('closing', () => {
+  it('DISC waits for requests in flight', async () => {
     const { schedule, open } = gate();
     const volume = new RamVolume(MIB, { schedule });
     const { path } = await serve({ v: volume });
@@ -415,7 +412,7 @@ describe('the end', () => {
     await until(() => volume.attached === 0);
   });
 
-  it('a client that is gone keeps its device until its I/O is done', async () => {
+  it('a disconnected client keeps its device until its I/O has completed', async () => {
     const { schedule, open } = gate();
     const volume = new RamVolume(MIB, { schedule });
     const { path, server } = await serve({ v: volume });
@@ -436,7 +433,7 @@ describe('the end', () => {
     expect(server.clients).toBe(0);
   });
 
-  it('close lets requests under way end, and begins no new ones', async () => {
+  it('close completes requests in flight, and starts no new ones', async () => {
     const { schedule, open } = gate();
     const volume = new RamVolume(MIB, { schedule });
     const { path, server } = await serve({ v: volume });
@@ -459,7 +456,7 @@ describe('the end', () => {
     expect({ attached: volume.attached, second: volume.bytes[1] }).toEqual({ attached: 0, second: 0 });
   });
 
-  it('a device that gives up while the server stops is reported as a shutdown', async () => {
+  it('a device that becomes unavailable while the server stops is reported as a shutdown', async () => {
     const { schedule, open } = gate();
     const volume = new RamVolume(MIB, { schedule });
     const { path, server } = await serve({ v: volume });
@@ -474,7 +471,7 @@ describe('the end', () => {
     await closing;
   });
 
-  it('an aborted close still waits for what the device has', async () => {
+  it("an aborted close still waits for the device's I/O", async () => {
     const { schedule, open } = gate();
     const volume = new RamVolume(MIB, { schedule });
     const { path, server } = await serve({ v: volume });
@@ -513,12 +510,12 @@ describe('the end', () => {
 });
 
 describe('listening', () => {
-  it('keeps the socket from others', async () => {
+  it('makes the socket inaccessible to other users', async () => {
     const { path } = await serve({});
     expect(statSync(path).mode & 0o777).toBe(0o660);
   });
 
-  it('replaces a socket file that nobody serves, and no other', async () => {
+  it('replaces a stale socket file, but no other file', async () => {
     const { path } = await serve({});
     const options = { directory: new RamDirectory(), log: silentLog };
     await expect(NbdServer.listen({ path }, options)).rejects.toMatchObject({ code: 'in-use' });
@@ -532,7 +529,7 @@ describe('listening', () => {
     await expect(NbdServer.listen({ path: '/dev/null/such' }, options)).rejects.toMatchObject({ code: 'io-error' });
   });
 
-  it('lets who comes early wait until it knows its volumes', async () => {
+  it('makes early clients wait until the volumes are loaded', async () => {
     const path = join(scratchDirectory(), 'nbd.sock');
     const directory = new RamDirectory();
     const server = await NbdServer.listen({ path }, { directory, log: silentLog, waits: true });
@@ -547,7 +544,7 @@ describe('listening', () => {
     expect(replies.map(({ data }) => data.toString('utf8', 4))).toEqual(['v', '']);
   });
 
-  it('serves TCP, and says which port', async () => {
+  it('serves TCP, and reports its port', async () => {
     const server = await NbdServer.listen(
       { host: '127.0.0.1', port: 0 },
       { directory: new RamDirectory({ v: new RamVolume(MIB) }), log: silentLog },
@@ -566,7 +563,7 @@ describe('listening', () => {
   });
 });
 
-/** Makes the file that a killed server leaves behind. */
+/** Creates the socket file that a killed server leaves behind. */
 async function leaveSocketFile(path: string): Promise<void> {
   const server = createServer((socket: Socket) => socket.destroy());
   await new Promise<void>((resolve) => server.listen(`${path}.first`, resolve));

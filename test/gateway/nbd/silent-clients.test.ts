@@ -1,4 +1,4 @@
-/** Clients on TCP that acknowledge nothing, beside others that are only slow. */
+/** TCP clients that acknowledge nothing, compared with clients that are only slow. */
 import { spawn } from 'node:child_process';
 import { expect, it, onTestFinished } from 'vitest';
 import type { Clock, VolumeId } from '../../../src/base/index.ts';
@@ -21,8 +21,8 @@ const hurried: Clock = {
 };
 
 /**
- * Attaches and asks for data that it does not read. If told so, it first drops every packet that comes, as a host
- * without power does.
+ * Attaches and requests data that it does not read. Optionally it first drops all incoming packets, like a host without
+ * power.
  */
 const CLIENT = `
 import ctypes, socket, struct, sys, time
@@ -43,7 +43,7 @@ function start(server: NbdServer, kind: 'slow' | 'silent'): void {
 }
 
 requireTools(['python3'])('a client that acknowledges nothing', () => {
-  it('is sent away, and one that only reads slowly is not', async () => {
+  it('is disconnected, but a slow reader is not', async () => {
     const { directory, log } = await serve({ v: new RamVolume(16 * MIB) });
     const server = await NbdServer.listen({ host: '127.0.0.1', port: 0 }, { directory, log, clock: hurried });
     onTestFinished(() => server.close({ signal: AbortSignal.abort() }));

@@ -1,4 +1,4 @@
-/** What the tests of the NBD gateway share: a server on a socket of its own, a raw client, children. */
+/** Helpers for the NBD gateway's tests: a server on its own socket, a raw client, and child processes. */
 import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
@@ -16,7 +16,7 @@ export interface LogLine {
   readonly message: string;
 }
 
-/** A log that keeps what it is told. */
+/** Creates a log that records its lines. */
 function keepingLog(): { log: Log; lines: LogLine[] } {
   const lines: LogLine[] = [];
   const keep = (level: LogLine['level']) => (_context: object, message: string) => {
@@ -32,7 +32,7 @@ function keepingLog(): { log: Log; lines: LogLine[] } {
   return { log, lines };
 }
 
-/** A directory that is removed after the test. */
+/** Creates a directory that is removed after the test. */
 export function scratchDirectory(): string {
   const path = mkdtempSync(join(tmpdir(), 'nbd-'));
   onTestFinished(() => rmSync(path, { recursive: true, force: true }));
@@ -59,7 +59,7 @@ export async function serve(
   const server = await NbdServer.listen({ path }, { directory, log, ...options });
   onTestFinished(async () => {
     await server.close({ signal: AbortSignal.abort() });
-    // Writes that the end has cut off report back a moment later.
+    // Writes that the close has interrupted complete a moment later.
     await turns(3);
     const error = lines.find(({ level }) => level === 'error');
     if (error !== undefined) throw new Error(error.message);
@@ -68,7 +68,7 @@ export async function serve(
   return { server, directory, path, log, lines, uri: (name) => unixNbdUri(path, name) };
 }
 
-/** A client that sends what it likes. */
+/** A client that sends arbitrary bytes. */
 export class RawClient {
   readonly socket: Socket;
   private received: Buffer = Buffer.alloc(0);
@@ -79,7 +79,7 @@ export class RawClient {
     this.socket = connect(path);
     if (options.paused !== true) this.resume();
     this.socket.on('error', () => {
-      // The server may close at any time; `closed` tells.
+      // The server may close at any time; `closed` reports that.
     });
     this.socket.on('close', () => {
       this.isClosed = true;
@@ -117,7 +117,7 @@ export class RawClient {
     return bytes;
   }
 
-  /** Resolves when the server has closed the connection, to what it sent last. */
+  /** Resolves to the remaining received bytes when the server has closed the connection. */
   async closed(): Promise<Buffer> {
     while (!this.isClosed) {
       await new Promise<void>((resolve) => {
@@ -127,7 +127,7 @@ export class RawClient {
     return this.received;
   }
 
-  /** Greeting and client flags. */
+  /** Reads the greeting and sends the client flags. */
   async greet(flags: number = nbd.FLAG_FIXED_NEWSTYLE | nbd.FLAG_NO_ZEROES): Promise<void> {
     await this.read(18);
     this.send(uint32(flags));
@@ -149,7 +149,7 @@ export class RawClient {
     }
   }
 
-  /** The whole handshake, without structured replies unless asked for. */
+  /** Runs the whole handshake, without structured replies by default. */
   async attach(name: string, options: { structured?: boolean } = {}): Promise<void> {
     await this.greet();
     if (options.structured === true) await this.ask(nbd.OPT_STRUCTURED_REPLY);
@@ -205,7 +205,7 @@ export function lengthAnd(text: string): Buffer {
   return Buffer.concat([uint32(Buffer.byteLength(text)), Buffer.from(text)]);
 }
 
-/** Bytes that differ from place to place and from seed to seed. */
+/** Returns bytes that vary with position and seed. */
 export function noise(length: number, seed: number): Buffer {
   const prng = new Prng(seed);
   const bytes = Buffer.alloc(length);
@@ -214,17 +214,17 @@ export function noise(length: number, seed: number): Buffer {
   return bytes;
 }
 
-/** Resolves when `condition` holds; it is looked at once a turn of the event loop. */
+/** Resolves when `condition` holds. It is checked once per event loop iteration. */
 export async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setTimeout(resolve, 1));
 }
 
-/** Lets the event loop turn, so that whatever is ready happens. */
+/** Runs event loop iterations, so that all ready work completes. */
 export async function turns(count: number): Promise<void> {
   for (let i = 0; i < count; i++) await new Promise((resolve) => setImmediate(resolve));
 }
 
-/** A relay in front of a server that passes what clients send on in pieces of random size. */
+/** A relay in front of a server that forwards client data in chunks of random size. */
 export async function choppingRelay(to: string, prng: Prng): Promise<string> {
   const path = join(scratchDirectory(), 'relay');
   const relay: Server = createServer((client) => {
@@ -251,7 +251,7 @@ export async function choppingRelay(to: string, prng: Prng): Promise<string> {
   return path;
 }
 
-/** Runs a program to its end; fails with its output unless it exits with 0. */
+/** Runs a program to completion. Fails with its output unless it exits with 0. */
 export async function run(program: string, args: readonly string[]): Promise<string> {
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
   let output = '';
@@ -269,7 +269,7 @@ export async function run(program: string, args: readonly string[]): Promise<str
   return output;
 }
 
-/** Starts a program that runs until the test ends; resolves when it listens on its socket. */
+/** Starts a program that runs until the test ends. Resolves when it listens on its socket. */
 export async function background(program: string, args: readonly string[], socket: string): Promise<void> {
   const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'] });
   let complaints = '';
@@ -291,7 +291,7 @@ export async function background(program: string, args: readonly string[], socke
   if (isOver) throw new Error(`${program} ended: ${complaints}`);
 }
 
-/** The name of a socket is there before anybody listens. */
+/** The socket file exists before the program listens on it. */
 function isListening(path: string): boolean {
   const sockets = readFileSync('/proc/net/unix', 'utf8').split('\n');
   return sockets.some((line) => line.endsWith(` ${path}`) && line.split(' ')[3] === '00010000');

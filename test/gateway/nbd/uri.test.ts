@@ -12,7 +12,7 @@ describe('NBD URIs', () => {
     ['nbd+unix:///?socket=/tmp/s', { socket: '/tmp/s', exportName: '' }],
     ['nbd+unix:///v+1?tls=off&socket=/tmp/a%20b+c', { socket: '/tmp/a b+c', exportName: 'v+1' }],
     ['nbd+unix://?socket=s', { socket: 's', exportName: '' }],
-  ])('%s is read', (uri, target) => {
+  ])('%s is parsed', (uri, target) => {
     expect(parseNbdUri(uri)).toEqual(target);
   });
 
@@ -25,11 +25,11 @@ describe('NBD URIs', () => {
     ['nbd://host:70000/x', /host or port/],
     ['nbd://ho[st/x', /host or port/],
     ['nbd://host/%zz', /percent-encoding/],
-  ])('%s is refused, saying why', (uri, reason) => {
+  ])('%s is refused with a reason', (uri, reason) => {
     expect(() => parseNbdUri(uri)).toThrow(reason);
   });
 
-  it('of any name and path come back as they were', () => {
+  it('round-trip any name and path', () => {
     for (const exportName of ['v', 'a b', 'ä/ö?&#%+', "it's"]) {
       for (const socket of ['/run/s', '/tmp/a b/ü?#&=%/s+'])
         expect(parseNbdUri(unixNbdUri(socket, exportName))).toEqual({ socket, exportName });
