@@ -1,4 +1,4 @@
-/** Links over a network that stalls, breaks and comes back. */
+/** Links over a network that stalls, breaks and recovers. */
 import { type AddressInfo, createServer } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { type ArchipelagoError, pause } from '../../src/base/index.ts';
@@ -15,7 +15,7 @@ afterEach(async () => {
   for (const proxy of proxies.splice(0)) await proxy.stop();
 });
 
-/** `a` reaches `b` through a proxy. Only one side dials, so that is all of their traffic. */
+/** `a` reaches `b` through a proxy. Only one side dials, so the proxy carries all their traffic. */
 async function pairThroughProxy(
   options: Partial<NetOptions> = {},
 ): Promise<{ a: Member; b: Member; proxy: FaultyWire }> {
@@ -37,7 +37,7 @@ async function bothUp(a: Member, b: Member): Promise<void> {
   }
 }
 
-/** Counts what becomes of a request. */
+/** Counts the outcomes of a request. */
 function counting(): Completion & { replies: number; failures: ArchipelagoError[] } {
   return {
     replies: 0,
@@ -51,7 +51,7 @@ function counting(): Completion & { replies: number; failures: ArchipelagoError[
   };
 }
 
-it('fails each outstanding request once when the connection breaks, reconnects, and serves new ones', async () => {
+it('fails each outstanding request once when the connection breaks, then reconnects', async () => {
   const { a, b, proxy } = await pairThroughProxy();
   const held: Responder[] = [];
   b.host.handle('bulk', {
@@ -71,7 +71,7 @@ it('fails each outstanding request once when the connection breaks, reconnects, 
   for (const request of requests) link.request(1, NONE, bytes(1000), request);
   await until('the requests are there', () => held.length === 20);
 
-  // Asking again from within the failure must not reach the dead connection, nor vanish.
+  // A retry from within the failure callback must neither use the dead connection nor be lost.
   const again = counting();
   requests[0]!.failed = (error) => {
     requests[0]!.failures.push(error);
@@ -82,14 +82,14 @@ it('fails each outstanding request once when the connection breaks, reconnects, 
   await until('the repeated request failed', () => again.failures.length === 1);
   for (const { failures, replies } of requests) {
     expect(replies).toBe(0);
-    // It may have been done: `unavailable` would say that it was not.
+    // The request may have been executed, and `unavailable` would mean that it was not.
     expect(failures.map(({ code }) => code)).toEqual(['timeout']);
   }
   expect(link.outstandingRequests).toBe(0);
 
   await bothUp(a, b);
   expect(link.incarnation).toBe(2);
-  // Answers to the old connection's requests go nowhere, not to requests of the new one with the same numbers.
+  // Responses for the old connection are discarded, and not matched to new requests with the same ids.
   const fresh = counting();
   link.request(1, NONE, null, fresh);
   for (const responder of held.splice(0, 20)) responder.reply(99, NONE);
@@ -98,10 +98,10 @@ it('fails each outstanding request once when the connection breaks, reconnects, 
   expect(order).toEqual(['down', 'up']);
 });
 
-it('notices a silent peer, not at once, on both sides, and comes back when it does', async () => {
+it('detects an unresponsive peer on both sides after the timeout, and reconnects', async () => {
   const { a, b, proxy } = await pairThroughProxy();
   await bothUp(a, b);
-  // Longer than the time after which silence counts: keep-alives hold an idle link up.
+  // Wait longer than the dead-peer timeout: keep-alives keep an idle link up.
   await new Promise((resolve) => setTimeout(resolve, 2500));
   expect([linkBetween(a, b).incarnation, linkBetween(b, a).incarnation]).toEqual([1, 1]);
   const reasons: string[] = [];
@@ -117,9 +117,8 @@ it('notices a silent peer, not at once, on both sides, and comes back when it do
   await bothUp(a, b);
 });
 
-it('does not take its own pauses for the peer’s silence', async () => {
-  // A paused process sees only that much time has passed when it looks again. Ten pauses of ten seconds meet the links
-  // in all phases.
+it('does not count its own pauses against the peer', async () => {
+  // A paused process only observes a jump in time. Ten pauses of ten seconds hit the links in all phases.
   let pausedMs = 0;
   const { a, b } = await pairThroughProxy({ clock: { ...realClock, nowMs: () => realClock.nowMs() + pausedMs } });
   await bothUp(a, b);
@@ -133,7 +132,7 @@ it('does not take its own pauses for the peer’s silence', async () => {
   }
 });
 
-it('bounds the memory of a sender whose peer does not read, drops messages there, and goes on afterwards', async () => {
+it("bounds a sender's memory by dropping messages while the peer does not read, then recovers", async () => {
   const limits = { maxQueuedBytes: 4 * MIB, maxPayloadBytes: 8 * MIB, maxOutstandingBytes: 16 * MIB };
   const { a, b, proxy } = await pairThroughProxy({ limits, timing: { deadPeerMs: 60_000 } });
   let received = 0;
@@ -142,7 +141,7 @@ it('bounds the memory of a sender whose peer does not read, drops messages there
   const link = linkBetween(a, b);
   proxy.freeze();
   let accepted = 0;
-  // Let the network's own buffers fill as well: until the queue has been full for a while.
+  // Fill the network's own buffers too, by sending until the queue has been full for a while.
   for (let refused = 0; refused < 20; ) {
     if (link.send(1, NONE, bytes(256 * 1024))) accepted += 1;
     else refused += 1;
@@ -168,14 +167,14 @@ it('bounds the memory of a sender whose peer does not read, drops messages there
   expect(link.incarnation).toBe(1);
 });
 
-it('closes the connection of a peer that asks for more than it was allowed', async () => {
+it('closes the connection of a peer that exceeds its request limit', async () => {
   const { a, b } = await pairThroughProxy({ limits: { maxOutstandingRequests: 4 } });
   b.host.handle('bulk', { message() {}, request() {} });
   await bothUp(a, b);
   const link = linkBetween(a, b);
   const reasons: string[] = [];
   linkBetween(b, a).onDown((_incarnation, error) => reasons.push(error.message));
-  // A sender that does not count.
+  // A sender that ignores its credit.
   const session = (link as unknown as { session: { maxRequests: number } }).session;
   session.maxRequests = 100;
   for (let i = 0; i < 5; i++) link.request(1, NONE, null, counting());
@@ -183,7 +182,7 @@ it('closes the connection of a peer that asks for more than it was allowed', asy
   expect(reasons[0]).toMatch(/exceeded the limit on outstanding requests/);
 });
 
-it('closes the connection of a peer that sends an oversize frame', async () => {
+it('closes the connection of a peer that sends an oversized frame', async () => {
   const limits = { maxPayloadBytes: MIB };
   const { a, b } = await pairThroughProxy({ limits });
   let received = 0;
@@ -200,22 +199,22 @@ it('closes the connection of a peer that sends an oversize frame', async () => {
   await bothUp(a, b);
 });
 
-it('backs off while the peer is away', async () => {
+it('backs off while the peer is down', async () => {
   const { a, b, proxy } = await pairThroughProxy({ timing: { minBackoffMs: 50, maxBackoffMs: 400 } });
   proxy.refuseNew(true);
   await until('a few attempts', () => proxy.accepted >= 3);
   const [before, beforeMs] = [proxy.accepted, realClock.nowMs()];
   await new Promise((resolve) => setTimeout(resolve, 1300));
-  // At the first pace there would be four times as many.
+  // Without backoff there would be four times as many.
   expect(proxy.accepted - before).toBeLessThanOrEqual((realClock.nowMs() - beforeMs) / 200);
   expect(linkBetween(a, b).state).toMatchObject({ status: 'connecting', error: { code: 'unavailable' } });
   proxy.refuseNew(false);
   await bothUp(a, b);
 });
 
-it.each(['first', 'last'])('reaches a peer of whose two addresses the %s one is dead', async (place) => {
+it.each(['first', 'last'])('reaches a peer with two addresses when the %s one is dead', async (place) => {
   const [a, b] = (await startMembers(2, { timing: { connectTimeoutMs: 1000 } })) as [Member, Member];
-  // Takes connections, and says nothing.
+  // This server accepts connections and never responds.
   const silent = createServer();
   await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
   const addresses = [`/ip4/127.0.0.1/tcp/${(silent.address() as AddressInfo).port}`, b.host.addresses[0]!];
@@ -227,7 +226,7 @@ it.each(['first', 'last'])('reaches a peer of whose two addresses the %s one is 
   silent.close();
 });
 
-it('is found by a peer that it does not find any more, and keeps that connection', async () => {
+it('is dialled by a peer that it can no longer reach, and keeps that connection', async () => {
   const timing = { patienceMs: 50 };
   const [a, b] = (await startMembers(2, { timing })) as [Member, Member];
   const peer = ({ host }: Member, addresses: string[]) => ({ peerId: host.peerId, name: 'peer', addresses });
@@ -243,7 +242,7 @@ it('is found by a peer that it does not find any more, and keeps that connection
   expect(links.map(({ connected, incarnation }) => [connected, incarnation])).toEqual(Array(4).fill([true, 1]));
 });
 
-it('agrees with its peer on one connection where both dial at the same time', async () => {
+it('agrees with its peer on one connection if both dial simultaneously', async () => {
   for (let round = 0; round < 10; round++) {
     const pair = (await startMembers(2, { timing: { patienceMs: 1 + round } })) as [Member, Member];
     await connectAll(pair);

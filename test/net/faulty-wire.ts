@@ -1,7 +1,4 @@
-/**
- * A TCP proxy that stands for the network between two hosts: it can stop carrying bytes, cut connections, and take no
- * new ones.
- */
+/** A TCP proxy that simulates the network between two hosts. It can stall, drop connections, and refuse new ones. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
 export class FaultyWire {
@@ -10,7 +7,7 @@ export class FaultyWire {
   private readonly sockets = new Set<Socket>();
   private frozen = false;
   private closedToNew = false;
-  /** Connections that were ever taken. */
+  /** The total number of accepted connections. */
   accepted = 0;
 
   private constructor(targetPort: number) {
@@ -18,7 +15,7 @@ export class FaultyWire {
     this.server = createServer((client) => this.carry(client));
   }
 
-  /** Stands before a host's multiaddr. */
+  /** Starts a proxy in front of a host's multiaddr. */
   static async before(address: string): Promise<FaultyWire> {
     const proxy = new FaultyWire(Number(address.split('/').at(-1)));
     await new Promise<void>((resolve) => proxy.server.listen(0, '127.0.0.1', resolve));
@@ -30,7 +27,7 @@ export class FaultyWire {
     return `/ip4/127.0.0.1/tcp/${typeof address === 'object' ? address?.port : 0}`;
   }
 
-  /** Nothing gets through, and nobody is told. */
+  /** Stops forwarding without notifying either side. */
   freeze(): void {
     this.frozen = true;
     for (const socket of this.sockets) socket.pause();
@@ -41,7 +38,7 @@ export class FaultyWire {
     for (const socket of this.sockets) socket.resume();
   }
 
-  /** Closes what is open. */
+  /** Closes all open connections. */
   cut(): void {
     for (const socket of this.sockets) socket.destroy();
   }

@@ -1,4 +1,4 @@
-/** What we do inside libp2p still reaches its goal: a later version may have moved what we look for. */
+/** Checks that our patches of libp2p internals still take effect, because a later version may move them. */
 import type { Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import { bytes, connectAll, echo, linkBetween, type Member, startMembers, stopAll, until } from './hosts.ts';
@@ -7,7 +7,7 @@ const NONE = new Uint8Array(0);
 
 afterEach(stopAll);
 
-/** Counts the system calls that write on the connection of a link. */
+/** Counts the write system calls on a link's connection. */
 function countWrites(from: Member, to: Member): { calls: number } {
   const link = linkBetween(from, to) as unknown as {
     session: { channel: { connection: { maConn: { socket: Socket } } } };
@@ -26,7 +26,7 @@ function countWrites(from: Member, to: Member): { calls: number } {
   return counter;
 }
 
-it('sends many small frames of one turn, and a large one, in few system calls', async () => {
+it('sends many small frames and a large one from one iteration in few system calls', async () => {
   const [a, b] = (await startMembers(2)) as [Member, Member];
   let received = 0;
   b.host.handle('bulk', { ...echo, message: () => (received += 1) });
@@ -40,7 +40,7 @@ it('sends many small frames of one turn, and a large one, in few system calls', 
   expect(ofSender.calls).toBeLessThanOrEqual(30);
 });
 
-it('writes at once what is flushed, and the rest at the end of the turn', async () => {
+it('writes flushed frames immediately, and the rest at the end of the iteration', async () => {
   const [a, b] = (await startMembers(2)) as [Member, Member];
   let received = 0;
   b.host.handle('bulk', { ...echo, message: () => (received += 1) });
@@ -55,11 +55,11 @@ it('writes at once what is flushed, and the rest at the end of the turn', async 
   for (let i = 0; i < 10; i++) link.send(1, NONE, bytes(100));
   expect(ofSender.calls).toBe(1);
   await until('all of them', () => received === 20);
-  // One more may be a keep-alive.
+  // One extra write may be a keep-alive.
   expect(ofSender.calls).toBeLessThanOrEqual(3);
 });
 
-it('announces window once in a while, not for every frame that comes', async () => {
+it('batches window updates instead of sending one per frame', async () => {
   const [a, b] = (await startMembers(2)) as [Member, Member];
   let received = 0;
   b.host.handle('bulk', { ...echo, message: () => (received += 1) });
@@ -69,11 +69,11 @@ it('announces window once in a while, not for every frame that comes', async () 
     linkBetween(a, b).send(1, NONE, bytes(60_000));
     await until('the frame', () => received === i);
   }
-  // One for each half mebibyte, which makes six. The rest are keep-alives.
+  // One update per half MiB makes six. The rest are keep-alives.
   expect(ofReceiver.calls).toBeLessThanOrEqual(20);
 });
 
-it('throws nothing for a message, and tells nobody who does not listen', async () => {
+it('throws no exception per message, and dispatches no event without a listener', async () => {
   const [a, b] = (await startMembers(2)) as [Member, Member];
   let received = 0;
   b.host.handle('bulk', { ...echo, message: () => (received += 1) });
@@ -97,7 +97,7 @@ it('throws nothing for a message, and tells nobody who does not listen', async (
   await until('the message', () => received === 1);
   expect(idle.filter((type) => type === 'idle')).toEqual([]);
 
-  // The end of a piece is found without one, wherever the pieces are cut.
+  // The decoder needs no exception, wherever the chunks are split.
   const { decoder } = secured(b, a);
   decoder.lengthDecoder = () => expect.unreachable('Noise cuts its input by itself again');
   const input = Uint8Array.of(0, 1, 7, 0, 0, 0, 2, 8, 9, 0);

@@ -1,4 +1,4 @@
-/** The frame reader against a stream that is cut anywhere, and against lengths that lie. */
+/** The frame reader with arbitrary chunk boundaries and invalid lengths. */
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/index.ts';
 import { emptyHeader, HEADER_BYTES, ProtocolError, writeHeader } from '../../src/net/frame.ts';
@@ -45,7 +45,7 @@ function collector(frames: Frame[], maxMetadataBytes = 1000, maxPayloadBytes = 5
   );
 }
 
-it('reads the same frames however the stream is cut', () => {
+it('reads the same frames however the stream is split', () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = new Prng(seed);
     const frames = Array.from({ length: 1 + random.below(8) }, (_, i) => ({
@@ -61,7 +61,7 @@ it('reads the same frames however the stream is cut', () => {
     const reader = collector(got);
     for (let at = 0; at < stream.byteLength; ) {
       const take = 1 + random.below(random.chance(0.5) ? 12 : 300);
-      // A copy, so that a reader which looked at a piece again later would see nonsense.
+      // Pass a copy, so that a reader that accessed the chunk later would see garbage.
       const piece = Uint8Array.from(stream.subarray(at, at + take));
       reader.push(piece);
       piece.fill(0xff);
@@ -71,7 +71,7 @@ it('reads the same frames however the stream is cut', () => {
   }
 });
 
-it('refuses a length beyond its bound before it allocates, and one that contradicts itself', () => {
+it('refuses an oversized or inconsistent length before it allocates', () => {
   const header = new Uint8Array(HEADER_BYTES);
   const refuses = (metadataBytes: number, payloadBytes: number) => {
     writeHeader(header, 0, { ...emptyHeader(), metadataBytes, payloadBytes });
@@ -88,7 +88,7 @@ it('refuses a length beyond its bound before it allocates, and one that contradi
   collector([]).push(header.slice());
 });
 
-it('delivers nothing after it was stopped in the middle of a piece', () => {
+it('delivers nothing after it is stopped in the middle of a chunk', () => {
   let seen = 0;
   const frame = encode({ kind: 0, requestId: 0, type: 1, replyBytes: 0, metadata: bytes(3), payload: bytes(3) });
   const reader = new FrameReader(100, 100, () => {

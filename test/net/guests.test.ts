@@ -1,4 +1,4 @@
-/** Hosts that are in no list: what they may ask, and that they can do nothing else. */
+/** Non-member peers: they can send one request, and do nothing else. */
 import { connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
@@ -20,7 +20,7 @@ afterEach(stopAll);
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 const bytesOf = (string: string) => Buffer.from(string);
 
-/** Echoes, and remembers who asked. */
+/** A service that echoes requests and records their senders. */
 class Door implements GuestService {
   open = true;
   readonly asked: string[] = [];
@@ -48,15 +48,15 @@ async function ask(
   return text(await askAsGuest(identity, 'control', asked, realClock));
 }
 
-describe('a stranger', () => {
-  it('gets an answer, and is known by its PeerId', async () => {
+describe('a non-member peer', () => {
+  it('gets a response, and is identified by its PeerId', async () => {
     const door = new Door();
     const identity = await ephemeralIdentity();
     expect(await ask(await member(door), 'hello', { identity })).toBe('hello to you');
     expect(door.asked).toEqual([identity.peerId]);
   });
 
-  it('is told the refusal as it was given', async () => {
+  it("receives the service's error unchanged", async () => {
     await expect(ask(await member(new Door()), 'refuse')).rejects.toMatchObject({
       code: 'exists',
       message: 'the name is taken',
@@ -64,7 +64,7 @@ describe('a stranger', () => {
     });
   });
 
-  it('is turned away while the door is closed, and where there is none', async () => {
+  it('is refused while the service does not admit it, and if there is no service', async () => {
     const door = new Door();
     door.open = false;
     await expect(ask(await member(door), 'hello')).rejects.toMatchObject({
@@ -75,14 +75,14 @@ describe('a stranger', () => {
     expect(door.asked).toEqual([]);
   });
 
-  it('tells nothing to a host with another identity than it expects', async () => {
+  it('sends nothing to a host with an unexpected identity', async () => {
     const door = new Door();
     const { peerId } = await ephemeralIdentity();
     await expect(ask(await member(door), 'a secret', { peerId })).rejects.toMatchObject({ code: 'unavailable' });
     expect(door.asked).toEqual([]);
   });
 
-  it('has no link, though the door is open', async () => {
+  it('gets no link, even while it is admitted', async () => {
     const host = await member(new Door());
     let stranger = await startMember({ purpose: 'control' });
     while (stranger.host.peerId > host.host.peerId) stranger = await startMember({ purpose: 'control' });
@@ -92,18 +92,18 @@ describe('a stranger', () => {
     expect(linkBetween(host, stranger, 'control').connected).toBe(false);
   });
 
-  it('asks no long question', async () => {
+  it('cannot send an oversized request', async () => {
     const door = new Door();
     await expect(ask(await member(door), 'x'.repeat(4097))).rejects.toMatchObject({ code: 'unavailable' });
     expect(door.asked).toEqual([]);
     expect(await ask(await member(door), 'x'.repeat(4096))).toHaveLength(4096 + ' to you'.length);
   });
 
-  it('waits no longer than it wants', async () => {
+  it('times out at its own deadline', async () => {
     await expect(ask(await member(new Door()), 'never', { timeoutMs: 300 })).rejects.toMatchObject({ code: 'timeout' });
   });
 
-  it('is one of four at a time', async () => {
+  it('is limited to four at a time', async () => {
     const door = new Door();
     const host = await member(door);
     const waiting = Array.from({ length: 4 }, () =>
@@ -113,11 +113,11 @@ describe('a stranger', () => {
     await expect(ask(host, 'hello')).rejects.toMatchObject({ code: expect.stringMatching(/forbidden|unavailable/) });
     expect(door.asked).toHaveLength(4);
     expect(await Promise.all(waiting)).toEqual(['timeout', 'timeout', 'timeout', 'timeout']);
-    // Their places are free again.
+    // Their slots are free again.
     expect(await ask(host, 'hello')).toBe('hello to you');
   });
 
-  it('that only connects is no reason to turn members away', async () => {
+  it('that only connects does not lock members out', async () => {
     const door = new Door();
     const [a, b] = (await startMembers(2, { guests: door, purpose: 'control' })) as [Member, Member];
     const sockets = Array.from({ length: 8 }, () =>
@@ -128,7 +128,7 @@ describe('a stranger', () => {
   });
 });
 
-it('a member asks beside its links, open door or not', async () => {
+it('a member can send a request alongside its links, whether or not non-members are admitted', async () => {
   const door = new Door();
   door.open = false;
   const [a, b] = (await startMembers(2, { guests: door, purpose: 'control' })) as [Member, Member];
@@ -145,10 +145,10 @@ it('a member asks beside its links, open door or not', async () => {
   expect(linkBetween(a, b, 'control').incarnation).toBe(1);
 });
 
-it('a member may ask while its link is being dialled: neither takes the other’s connection', async () => {
+it('a member can send a request while its link is being dialled, on a separate connection', async () => {
   const [a, b] = (await startMembers(2, { guests: new Door(), purpose: 'control' })) as [Member, Member];
   const asked = { peerId: b.host.peerId, addresses: b.host.addresses, question: bytesOf('hello'), timeoutMs: 5000 };
-  // One before the link's dial, one with it, one behind it.
+  // Send one request before the link's dial, one during it, and one after it.
   const answers = [a.host.ask(asked)];
   introduce([a, b]);
   answers.push(a.host.ask(asked), a.host.ask(asked));

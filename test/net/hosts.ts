@@ -1,4 +1,4 @@
-/** A small vocabulary for stories about real hosts on loopback. */
+/** Helpers for tests with real hosts on loopback. */
 import type { Clock, Log } from '../../src/base/index.ts';
 import {
   ephemeralIdentity,
@@ -25,7 +25,7 @@ export interface LogLine {
   context: Record<string, unknown>;
 }
 
-/** Keeps the lines, for tests about what an operator reads. */
+/** Records the log lines, for tests of operator-facing messages. */
 function recordingLog(lines: LogLine[], bindings: object = {}): Log {
   const at = (level: string) => (context: object, message: string) => {
     lines.push({ level, message, context: { ...bindings, ...context } });
@@ -63,14 +63,14 @@ export async function startMember(options: Partial<NetOptions> = {}): Promise<Me
   return { host, identity, lines };
 }
 
-/** Sorted by PeerId, so that each one dials those after it. */
+/** The hosts are sorted by PeerId, so each dials those after it. */
 export async function startMembers(count: number, options: Partial<NetOptions> = {}): Promise<Member[]> {
   const members: Member[] = [];
   for (let i = 0; i < count; i++) members.push(await startMember(options));
   return members.sort((a, b) => (a.host.peerId < b.host.peerId ? -1 : 1));
 }
 
-/** Puts all into everybody's list. */
+/** Adds every host to the peer list of every other. */
 export function introduce(members: readonly Member[]): void {
   const peers = members.map((member, i) => ({
     peerId: member.host.peerId,
@@ -94,7 +94,7 @@ export function linkBetween(from: Member, to: Member, traffic: Traffic = 'bulk')
   return from.host.link(to.host.peerId, traffic);
 }
 
-/** Answers each request with its own bytes and type. */
+/** Replies to each request with its own bytes and type. */
 export const echo: Handler = {
   message() {},
   request(_link, type, metadata, payload, responder) {

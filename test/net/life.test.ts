@@ -1,4 +1,4 @@
-/** Identity on disk, and a host's end. */
+/** The identity file, and stopping a host. */
 import { spawn } from 'node:child_process';
 import { chmod, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -20,7 +20,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
-it('keeps one identity in a file that only its owner reads', async () => {
+it('keeps one identity in a file that only its owner can read', async () => {
   const path = join(directory, 'deep', 'identity.key');
   const created = await loadOrCreateIdentity(path);
   expect((await stat(path)).mode & 0o777).toBe(0o600);
@@ -29,7 +29,7 @@ it('keeps one identity in a file that only its owner reads', async () => {
   expect(await readdir(join(directory, 'deep'))).toEqual(['identity.key']);
 });
 
-it('gives processes that start at the same time the same identity', async () => {
+it('gives concurrently starting processes the same identity', async () => {
   const path = join(directory, 'identity.key');
   const script = `
     const { loadOrCreateIdentity } = await import(${JSON.stringify(join(import.meta.dirname, '../../src/net/identity.ts'))});
@@ -39,7 +39,7 @@ it('gives processes that start at the same time the same identity', async () => 
   expect(outputs[0]!.output.trim()).toBe((await loadOrCreateIdentity(path)).peerId);
 });
 
-it('refuses a key that others may read, and a damaged one', async () => {
+it('refuses a key that other users can read, and a damaged one', async () => {
   const path = join(directory, 'identity.key');
   await loadOrCreateIdentity(path);
   await chmod(path, 0o640);
@@ -50,7 +50,7 @@ it('refuses a key that others may read, and a damaged one', async () => {
   await expect(loadOrCreateIdentity(path)).rejects.toMatchObject({ code: 'corrupt' });
 });
 
-it('fails what is outstanding when it stops, and is then quiet for ever', async () => {
+it('fails outstanding requests when it stops, and stays inactive afterwards', async () => {
   const [a, b] = (await startMembers(2)) as [Member, Member];
   b.host.handle('bulk', { message() {}, request() {} });
   await connectAll([a, b]);
@@ -82,8 +82,8 @@ it('leaves nothing behind that would keep a process alive', async () => {
     stranger.host.setPeers([{ peerId: members[0].host.peerId, name: 'x', addresses: members[0].host.addresses }]);
     await stopAll();
     console.log('stopped');`);
-  // Timers of libp2p (its rate limiter, its address book) run out within a second of their start; what stays for long
-  // is killed.
+  // libp2p's timers (its rate limiter and address book) expire within a second. A process that stays much longer is
+  // killed.
   expect({ code, output }).toEqual({ code: 0, output: 'stopped\n' });
 });
 

@@ -1,4 +1,4 @@
-/** Links between real hosts: what goes in at one end comes out at the other. */
+/** Links between real hosts deliver their frames intact. */
 import { afterEach, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import type { Completion, Handler, Responder } from '../../src/net/index.ts';
@@ -37,7 +37,7 @@ it('carries requests and replies in both directions between three hosts', async 
   }
 });
 
-it('answers thousands of small requests that were sent in one turn, each with its own reply', async () => {
+it('matches replies to thousands of small requests sent in one iteration', async () => {
   const [a, b] = await pair(echo);
   const link = linkBetween(a, b);
   const count = 5000;
@@ -79,7 +79,7 @@ it('carries 8 MiB payloads both ways at once, with small frames in between', asy
   expect(await Promise.all(calls)).toEqual(calls.map(() => true));
 });
 
-it('delivers messages in the order of sending, whatever their sizes', async () => {
+it('delivers messages in send order, regardless of size', async () => {
   const got: { type: number; size: number }[] = [];
   const [a, b] = await pair({
     ...echo,
@@ -93,7 +93,7 @@ it('delivers messages in the order of sending, whatever their sizes', async () =
   expect(got).toEqual(sizes.map((size, type) => ({ type, size })));
 });
 
-it('lets a handler answer later, in any order, and fail with a coded error', async () => {
+it('lets a handler respond later, in any order, and fail with a coded error', async () => {
   const waiting: Responder[] = [];
   const [a, b] = await pair({
     message() {},
@@ -116,7 +116,7 @@ it('lets a handler answer later, in any order, and fail with a coded error', asy
   });
 });
 
-it('turns a reply above what the requester allowed into an error, and goes on', async () => {
+it("turns a reply above the requester's limit into an error, and continues", async () => {
   const [a, b] = await pair({
     ...echo,
     request: (_link, type, _metadata, _payload, responder) => responder.reply(0, NONE, bytes(type)),
@@ -128,7 +128,7 @@ it('turns a reply above what the requester allowed into an error, and goes on', 
   expect((await link.call(100, NONE, null, { timeoutMs: 5000, replyBytes: 100 })).payload.byteLength).toBe(100);
 });
 
-it('times out a call whose outcome is then unknown, and ignores the late reply', async () => {
+it('times out a call with an unknown outcome, and ignores the late reply', async () => {
   const waiting: Responder[] = [];
   const [a, b] = await pair({
     message() {},
@@ -142,7 +142,7 @@ it('times out a call whose outcome is then unknown, and ignores the late reply',
   await until('the place is free', () => link.outstandingRequests === 0);
 });
 
-it('lets the receiver keep and change what it got: no later frame touches it', async () => {
+it('lets the receiver keep and modify its buffers, which no later frame overwrites', async () => {
   const kept: Uint8Array[] = [];
   const [a, b] = await pair({
     ...echo,
@@ -160,7 +160,7 @@ it('lets the receiver keep and change what it got: no later frame touches it', a
   }
 });
 
-it('refuses at the sender what the peer would not take', async () => {
+it("refuses at the sender a frame that exceeds the peer's limits", async () => {
   const [a, b] = await pair(echo);
   const link = linkBetween(a, b);
   expect(() => link.send(1, new Uint8Array(65 * 1024))).toThrow(/too large/);

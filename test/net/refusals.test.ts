@@ -1,4 +1,4 @@
-/** Who is not let in, and what an operator then reads. */
+/** Refused peers, and the messages that an operator sees. */
 import { connect } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
 import type { NetOptions } from '../../src/net/index.ts';
@@ -18,7 +18,7 @@ const NONE = new Uint8Array(0);
 
 afterEach(stopAll);
 
-/** Two hosts that differ, in an order in which the first dials. */
+/** Starts two hosts with different options, ordered so that the first one dials. */
 async function dialerAndListener(
   ofDialer: Partial<NetOptions>,
   ofListener: Partial<NetOptions>,
@@ -45,7 +45,7 @@ it('refuses a PeerId that is not in the list', async () => {
   );
 });
 
-it('refuses another cluster, and both sides say so', async () => {
+it('refuses another cluster, and both sides report it', async () => {
   const [a, b] = await dialerAndListener({ clusterId: 'red' }, { clusterId: 'blue' });
   introduce([a, b]);
   await until('both know', () =>
@@ -61,7 +61,7 @@ it('refuses another cluster, and both sides say so', async () => {
   expect(a.lines.some(({ level, message }) => level === 'warn' && message.includes("cluster 'blue'"))).toBe(true);
 });
 
-it('refuses a wire version that it does not speak, and takes the newest that both do', async () => {
+it('refuses an unsupported wire version, and picks the newest common one', async () => {
   const [a, b] = await dialerAndListener({ wireVersions: { oldest: 2, newest: 3 } }, {});
   introduce([a, b]);
   await until('refused', () => linkBetween(a, b, 'control').state.status === 'refused');
@@ -81,7 +81,7 @@ it('does not connect hosts of different purposes', async () => {
   expect(linkBetween(a, b, 'control').state.error?.message).toMatch(/another purpose/);
 });
 
-it('goes on when the list changes: the removed lose their links, the added connect', async () => {
+it('follows changes of the peer list: removed peers lose their links, added ones connect', async () => {
   const [a, b, c] = (await startMembers(3)) as [Member, Member, Member];
   for (const { host } of [a, b, c]) host.handle('bulk', echo);
   await connectAll([a, b]);
@@ -97,7 +97,7 @@ it('goes on when the list changes: the removed lose their links, the added conne
   expect((await linkBetween(a, b).call(4, NONE, null, { timeoutMs: 5000 })).status).toBe(4);
 });
 
-it('survives garbage on its port without a pause', async () => {
+it('survives garbage on its port without stalling', async () => {
   const [a, b] = (await startMembers(2)) as [Member, Member];
   b.host.handle('bulk', echo);
   await connectAll([a, b]);
@@ -113,7 +113,7 @@ it('survives garbage on its port without a pause', async () => {
     Buffer.alloc(0),
   ];
   const noiseOfNobody = Buffer.concat([greeting, Buffer.from('\x07/noise\n'), endless]);
-  // Of the processor, which a busy machine does not give to others in our name.
+  // Measure CPU time, which other load on the machine does not inflate.
   let longestMicroseconds = 0;
   let last = process.cpuUsage();
   const watch = setInterval(() => {
@@ -128,7 +128,7 @@ it('survives garbage on its port without a pause', async () => {
       .on('close', () => (closed += 1))
       .resume();
   });
-  // Whoever says nothing, or nothing more, is put out after three seconds; the others at once.
+  // An idle connection is dropped after three seconds, and the others immediately.
   await until('all are closed', () => closed === sockets.length);
   clearInterval(watch);
   expect(longestMicroseconds).toBeLessThan(1e6);
@@ -136,7 +136,7 @@ it('survives garbage on its port without a pause', async () => {
   expect(linkBetween(a, b).incarnation).toBe(1);
 });
 
-it('refuses a listening address that is none, and a port that is taken', async () => {
+it('refuses a malformed listen address, and a port that is in use', async () => {
   await expect(startMember({ listen: ['127.0.0.1:9100'] })).rejects.toMatchObject({ code: 'invalid-argument' });
   const a = await startMember();
   await expect(startMember({ listen: [a.host.addresses[0]!] })).rejects.toMatchObject({ code: 'unavailable' });
