@@ -2,16 +2,7 @@
  * The NBD server: accepts clients on a Unix socket or a TCP port, and serves them the devices of a `DeviceDirectory`.
  */
 import { createServer, type Server, type Socket } from 'node:net';
-import {
-  ArchipelagoError,
-  type Clock,
-  type Log,
-  type Metrics,
-  noMetrics,
-  Turns,
-  tcpAddress,
-  type VolumeId,
-} from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Log, Turns, tcpAddress, type VolumeId } from '../../base/index.ts';
 import type { DeviceDirectory } from '../../volume/index.ts';
 import { bindUnixSocket } from '../sockets/unix-socket.ts';
 import { adopt, handleOf, type SocketHandle } from './adopt.ts';
@@ -37,7 +28,6 @@ export type NbdAddress =
 export interface NbdServerOptions {
   readonly directory: DeviceDirectory;
   readonly log: Log;
-  readonly metrics?: Metrics;
   /** The prefix of the addresses of Unix socket clients, which is followed by a number. */
   readonly name?: string;
   /** If true, clients that connect wait until `begin` is called. */
@@ -235,18 +225,12 @@ export class NbdServer {
     });
     const unwatch = tcp === null ? null : this.silent?.watch(tcp, () => connection.disconnect());
     this.connections.add(connection);
-    this.gauge().set(this.connections.size);
     return connection;
   }
 
   private forget(connection: Connection): void {
     this.connections.delete(connection);
-    this.gauge().set(this.connections.size);
     if (this.connections.size === 0) this.whenEmpty?.();
-  }
-
-  private gauge() {
-    return (this.options.metrics ?? noMetrics).gauge('archipelago_nbd_connections', 'NBD clients that are connected');
   }
 }
 
