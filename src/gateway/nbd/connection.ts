@@ -320,6 +320,7 @@ export class Connection implements LateReader, NbdClient {
       intake: this.intake,
       replies: this.replies,
       log: this.log,
+      clock,
       room: waits ? new WaitingForRoom(clock, ioTimeoutMs, (request) => transmission.submitAgain(request)) : null,
       answered: () => this.answered(),
     });

@@ -3,7 +3,7 @@
  * replies are queued in completion order. A small request costs no promise, closure or allocation.
  */
 
-import { ArchipelagoError, assert, concatBytes, EMPTY, type Log } from '../../base/index.ts';
+import { ArchipelagoError, assert, type Clock, concatBytes, EMPTY, type Log } from '../../base/index.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, MAX_EXTENTS } from '../../volume/index.ts';
 import { clientMessage } from './client-message.ts';
 import type { WaitingForRoom } from './host-devices.ts';
@@ -12,11 +12,12 @@ import * as nbd from './protocol.ts';
 import type { ReplyQueue } from './replies.ts';
 import { NbdRequest } from './request.ts';
 
-/** The number of failures that one connection may log. A failing store would otherwise flood the log. */
+/** The number of refused or failed requests that one connection may log per `LOG_WINDOW_MS`. */
 const MAX_LOGGED_FAILURES = 10;
+const LOG_WINDOW_MS = 60_000;
 const BASE_ALLOCATION_ID = 1;
 
-/** The allowed flags, indexed by command. Every command accepts FUA. */
+/** The allowed flags, indexed by command. Every supported command accepts FUA, so 0 marks an unsupported one. */
 const ALLOWED_FLAGS: readonly number[] = [
   nbd.CMD_FLAG_FUA | nbd.CMD_FLAG_DF,
   nbd.CMD_FLAG_FUA,
@@ -27,6 +28,21 @@ const ALLOWED_FLAGS: readonly number[] = [
   nbd.CMD_FLAG_FUA | nbd.CMD_FLAG_NO_HOLE,
   nbd.CMD_FLAG_FUA | nbd.CMD_FLAG_REQ_ONE,
 ];
+
+/** Why a request is refused before it reaches the device. */
+interface Refusal {
+  readonly errno: number;
+  readonly reason: string;
+}
+
+const UNKNOWN_COMMAND: Refusal = { errno: nbd.EINVAL, reason: 'the command is not supported' };
+const UNSUPPORTED_FLAGS: Refusal = { errno: nbd.EINVAL, reason: 'the command does not support these flags' };
+const READ_ONLY: Refusal = { errno: nbd.EPERM, reason: 'the export is read-only' };
+const NO_CONTEXT: Refusal = { errno: nbd.EINVAL, reason: `${nbd.BASE_ALLOCATION} was not negotiated` };
+const ZERO_LENGTH: Refusal = { errno: nbd.EINVAL, reason: 'the length is zero' };
+const TOO_LONG: Refusal = { errno: nbd.EINVAL, reason: `the length exceeds ${nbd.MAX_PAYLOAD_BYTES} bytes` };
+const PAST_END: Refusal = { errno: nbd.EINVAL, reason: 'the range extends past the end of the export' };
+const WRITE_PAST_END: Refusal = { ...PAST_END, errno: nbd.ENOSPC };
 
 /** The limits on what one connection may have in flight. At a limit the server stops reading from the client. */
 export interface TransmissionLimits {
@@ -50,6 +66,8 @@ export interface TransmissionOptions {
   readonly intake: Intake;
   readonly replies: ReplyQueue;
   readonly log: Log;
+  /** Without a clock, the limit on logged failures is never reset. */
+  readonly clock: Clock | null;
   /** Set for a host device. */
   readonly room: WaitingForRoom | null;
   /** Called when a request has completed outside of `advance`. */
@@ -78,11 +96,13 @@ export class Transmission {
   private readonly intake: Intake;
   private readonly replies: ReplyQueue;
   private readonly log: Log;
+  private readonly clock: Clock | null;
   private readonly room: WaitingForRoom | null;
   private readonly answered: () => void;
   private bytesUnderWay = 0;
   private advancing = false;
   private failuresLogged = 0;
+  private logWindowStartMs = 0;
   private readonly free: NbdRequest[] = [];
   private readonly all: NbdRequest[] = [];
   private taken = 0;
@@ -98,6 +118,7 @@ export class Transmission {
     this.intake = options.intake;
     this.replies = options.replies;
     this.log = options.log;
+    this.clock = options.clock;
     this.room = options.room;
     this.answered = options.answered;
   }
@@ -218,7 +239,7 @@ export class Transmission {
     const offset = nbd.getUint64(view, at + 16);
     intake.start = at + nbd.REQUEST_BYTES;
     const refusal = this.refusal(command, flags, offset, length);
-    if (refusal !== 0) return this.refuse(command, length, cookieHigh, cookieLow, refusal);
+    if (refusal !== null) return this.refuse(command, offset, length, cookieHigh, cookieLow, refusal);
     if (command === nbd.CMD_DISC) {
       this.ended = true;
       return false;
@@ -236,37 +257,41 @@ export class Transmission {
     return true;
   }
 
-  /** Returns the errno for a request that must not reach the device, or 0. */
-  private refusal(command: number, flags: number, offset: number, length: number): number {
-    if (command >= ALLOWED_FLAGS.length || (flags & ~ALLOWED_FLAGS[command]!) !== 0) return nbd.EINVAL;
-    const pastEnd = offset + length > this.device.sizeBytes;
-    switch (command) {
-      case nbd.CMD_READ:
-        return length === 0 || length > nbd.MAX_PAYLOAD_BYTES || pastEnd ? nbd.EINVAL : 0;
-      case nbd.CMD_WRITE:
-        if (this.device.readOnly) return nbd.EPERM;
-        if (length === 0 || length > nbd.MAX_PAYLOAD_BYTES) return nbd.EINVAL;
-        return pastEnd ? nbd.ENOSPC : 0;
-      case nbd.CMD_TRIM:
-      case nbd.CMD_WRITE_ZEROES:
-        if (this.device.readOnly) return nbd.EPERM;
-        if (length === 0) return nbd.EINVAL;
-        if (pastEnd) return command === nbd.CMD_TRIM ? nbd.EINVAL : nbd.ENOSPC;
-        return 0;
-      case nbd.CMD_BLOCK_STATUS:
-        return !this.baseAllocation || length === 0 || pastEnd ? nbd.EINVAL : 0;
-      case nbd.CMD_FLUSH:
-      case nbd.CMD_DISC:
-        return 0;
-      default:
-        return nbd.EINVAL;
-    }
+  /** Returns why a request must not reach the device, or null if it is valid. */
+  private refusal(command: number, flags: number, offset: number, length: number): Refusal | null {
+    const allowedFlags = ALLOWED_FLAGS[command] ?? 0;
+    if (allowedFlags === 0) return UNKNOWN_COMMAND;
+    if ((flags & ~allowedFlags) !== 0) return UNSUPPORTED_FLAGS;
+    if (command === nbd.CMD_FLUSH || command === nbd.CMD_DISC) return null;
+    const allocates = command === nbd.CMD_WRITE || command === nbd.CMD_WRITE_ZEROES;
+    if ((allocates || command === nbd.CMD_TRIM) && this.device.readOnly) return READ_ONLY;
+    if (command === nbd.CMD_BLOCK_STATUS && !this.baseAllocation) return NO_CONTEXT;
+    if (length === 0) return ZERO_LENGTH;
+    if (length > nbd.MAX_PAYLOAD_BYTES && (command === nbd.CMD_READ || command === nbd.CMD_WRITE)) return TOO_LONG;
+    if (offset + length > this.device.sizeBytes) return allocates ? WRITE_PAST_END : PAST_END;
+    return null;
   }
 
-  /** Replies with an error and discards the payload. */
-  private refuse(command: number, length: number, cookieHigh: number, cookieLow: number, errno: number): boolean {
-    if (this.failuresLogged++ < MAX_LOGGED_FAILURES)
-      this.log.warn({ command, length, errno }, 'refused an NBD request');
+  /** Limits the log rate, because a failing store or a faulty client would otherwise flood the log. */
+  private mayLogFailure(): boolean {
+    const nowMs = this.clock?.nowMs() ?? 0;
+    if (this.failuresLogged === 0 || nowMs - this.logWindowStartMs >= LOG_WINDOW_MS) {
+      this.logWindowStartMs = nowMs;
+      this.failuresLogged = 0;
+    }
+    return this.failuresLogged++ < MAX_LOGGED_FAILURES;
+  }
+
+  /** Replies with an error and discards the payload. The client gets only the errno, so the log has the reason. */
+  private refuse(
+    command: number,
+    offset: number,
+    length: number,
+    cookieHigh: number,
+    cookieLow: number,
+    { errno, reason }: Refusal,
+  ): boolean {
+    if (this.mayLogFailure()) this.log.warn({ command, offset, length, errno, reason }, 'refused an NBD request');
     if (command === nbd.CMD_WRITE && length > 2 * nbd.MAX_PAYLOAD_BYTES) {
       // No client sends this deliberately, and reading gigabytes only to discard them is pointless.
       this.breakOff('an NBD write longer than twice the limit', { length });
@@ -370,7 +395,7 @@ export class Transmission {
   }
 
   private fail(request: NbdRequest, error: ArchipelagoError): void {
-    if (this.failuresLogged++ < MAX_LOGGED_FAILURES) {
+    if (this.mayLogFailure()) {
       const { command, offset, length } = request;
       this.log.warn({ command, offset, length, code: error.code, reason: error.message }, 'an NBD request failed');
     }

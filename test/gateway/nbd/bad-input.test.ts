@@ -3,6 +3,7 @@
  * unaffected.
  */
 import { describe, expect, it } from 'vitest';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import * as nbd from '../../../src/gateway/nbd/protocol.ts';
 import { RamVolume } from './ram-device.ts';
@@ -155,6 +156,44 @@ describe('in the transmission phase', () => {
     expect(await client.simpleReply()).toEqual({ errno, cookie: 1n });
     expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 2n });
     expect(volume.submitted).toBe(1);
+  });
+
+  it.each([
+    ['the command is not supported', 'v', { command: 5 }],
+    ['the command does not support these flags', 'v', { command: nbd.CMD_READ, length: 1, flags: 64 }],
+    ['the export is read-only', 'snap', { command: nbd.CMD_TRIM, length: 1 }],
+    ['base:allocation was not negotiated', 'v', { command: nbd.CMD_BLOCK_STATUS, length: 1 }],
+    ['the length is zero', 'v', { command: nbd.CMD_READ, length: 0 }],
+    ['the length exceeds 33554432 bytes', 'v', { command: nbd.CMD_READ, length: 33 * MIB }],
+    ['the range extends past the end of the export', 'v', { command: nbd.CMD_WRITE_ZEROES, offset: MIB, length: 1 }],
+  ])('a refusal is logged with its reason: %s', async (reason, name, request) => {
+    const { path, lines } = await serve({ v: new RamVolume(MIB), snap: new RamVolume(MIB, { readOnly: true }) });
+    const client = new RawClient(path);
+    await client.attach(name);
+    client.send(requestHeader(request));
+    const { errno } = await client.simpleReply();
+    expect(lines.filter(({ level }) => level === 'warn')).toMatchObject([
+      { message: 'refused an NBD request', context: { command: request.command, errno, reason } },
+    ]);
+  });
+
+  it('a connection logs at most ten refusals per minute', async () => {
+    const clock = new ManualClock();
+    const { path, lines } = await serve({ v: new RamVolume(MIB) }, { clock });
+    const client = new RawClient(path);
+    await client.attach('v');
+    const loggedAfterBurst = async () => {
+      for (let count = 0; count < 12; count++) {
+        client.send(requestHeader({ command: nbd.CMD_READ, length: 0 }));
+        await client.simpleReply();
+      }
+      return lines.filter(({ level }) => level === 'warn').length;
+    };
+    expect(await loggedAfterBurst()).toBe(10);
+    clock.advance(59_999);
+    expect(await loggedAfterBurst()).toBe(10);
+    clock.advance(1);
+    expect(await loggedAfterBurst()).toBe(20);
   });
 
   it('a write of 4 GiB ends the connection without allocating memory', async () => {

@@ -14,13 +14,14 @@ import { RamDirectory, type RamVolume } from './ram-device.ts';
 export interface LogLine {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
   readonly message: string;
+  readonly context: object;
 }
 
 /** Creates a log that records its lines. */
 function keepingLog(): { log: Log; lines: LogLine[] } {
   const lines: LogLine[] = [];
-  const keep = (level: LogLine['level']) => (_context: object, message: string) => {
-    lines.push({ level, message });
+  const keep = (level: LogLine['level']) => (context: object, message: string) => {
+    lines.push({ level, message, context });
   };
   const log: Log = {
     debug: keep('debug'),
