@@ -1,5 +1,5 @@
 /** Helpers for tests with real hosts on loopback. */
-import type { Clock, Log } from '../../src/base/index.ts';
+import { type Clock, type Log, retryUntil } from '../../src/base/index.ts';
 import {
   ephemeralIdentity,
   type Handler,
@@ -118,9 +118,6 @@ export function bytes(length: number, seed = 1): Uint8Array {
 }
 
 export async function until(what: string, condition: () => boolean, timeoutMs = 10_000): Promise<void> {
-  const deadline = performance.now() + timeoutMs;
-  while (!condition()) {
-    if (performance.now() > deadline) throw new Error(`never happened: ${what}`);
-    await new Promise((resolve) => setTimeout(resolve, 5));
-  }
+  if (!(await retryUntil({ clock: realClock, timeoutMs, intervalMs: 5 }, condition)))
+    throw new Error(`never happened: ${what}`);
 }
