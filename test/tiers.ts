@@ -48,7 +48,7 @@ export const SYSTEM = [
     'gateway/cli/{attaching-qemu,transfer-qcow2}',
     'integrations/ganeti/provider',
     'gateway/admin/tls',
-    'gateway/nbd/{clients,silent-clients}',
+    'gateway/nbd/{clients,unresponsive-clients}',
     'node/local/{process-threads,up-as-root}',
     'node/front/units',
     'registry/released',

@@ -1,4 +1,4 @@
-export type { CopyParts, PartName } from './copy-parts.ts';
+export type { CopyParts, PartName } from './backup-parts.ts';
 export { openFileStore } from './file/open.ts';
 export { changeShared, lookAtShared } from './file/shared-probe.ts';
 export type { FileStoreOptions } from './file/store.ts';

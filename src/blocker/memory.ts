@@ -4,9 +4,9 @@
  * refused. This allows simulating a paused owner.
  */
 import { type ArchipelagoError, assert, EMPTY, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
-import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './answers.ts';
 import { batches } from './batches.ts';
-import { copyPartsInMemory } from './memory-copy-parts.ts';
+import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './errors.ts';
+import { copyPartsInMemory } from './memory-backup-parts.ts';
 import { SparseBytes } from './memory-object.ts';
 import type {
   BlockObject,

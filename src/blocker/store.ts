@@ -20,7 +20,7 @@
  * Every driver must pass the suites in `test/contract`.
  */
 import type { ArchipelagoError, Epoch, Generation, VolumeId } from '../base/index.ts';
-import type { CopyParts } from './copy-parts.ts';
+import type { CopyParts } from './backup-parts.ts';
 import type { UploadGate } from './upload-gate.ts';
 
 /**

@@ -4,11 +4,11 @@
  */
 import type { Connection, Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface';
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
-import { cut } from './cut.ts';
-import { sparseWindowUpdates, writeGathered } from './fewer-writes.ts';
+import { cut } from './abort.ts';
 import { emptyHeader, type FrameHeader, ProtocolError } from './frame.ts';
 import { FrameReader, type OnFrame } from './frame-reader.ts';
 import { Outbox } from './outbox.ts';
+import { sparseWindowUpdates, writeGathered } from './write-coalescing.ts';
 
 /** A hello is a few hundred bytes of JSON. A peer gets no more memory until its hello has been checked. */
 const HELLO_METADATA_BYTES = 4096;

@@ -10,8 +10,8 @@
  */
 import type { Connection } from '@libp2p/interface';
 import { ArchipelagoError, type Clock, type Log } from '../base/index.ts';
+import { cut } from './abort.ts';
 import { Channel } from './channel.ts';
-import { cut } from './cut.ts';
 import { KIND_FAILURE, KIND_REPLY, KIND_REQUEST, ProtocolError } from './frame.ts';
 import { decodeError, encodeError } from './handshake.ts';
 import type { Identity } from './identity.ts';

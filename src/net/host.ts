@@ -2,8 +2,8 @@
  * The network endpoint of one process: the allow-list, one link per peer and traffic class, and the keep-alive timer.
  */
 import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../base/index.ts';
+import { cut } from './abort.ts';
 import { Channel } from './channel.ts';
-import { cut } from './cut.ts';
 import { Dialer, RefusedError } from './dialer.ts';
 import { ASK, type Asked, ask, Guests } from './guests.ts';
 import { type Agreement, OUR_WIRE_VERSIONS, type OurHello, shakeAsDialer, shakeAsListener } from './handshake.ts';

@@ -10,11 +10,11 @@ import { tcp } from '@libp2p/tcp';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { ArchipelagoError, type Clock, pause } from '../base/index.ts';
-import { cut } from './cut.ts';
-import { gatherWrites, WINDOW_BYTES } from './fewer-writes.ts';
+import { cut } from './abort.ts';
 import type { Identity } from './identity.ts';
 import { guardFirstBytes } from './inbound-guard.ts';
 import { noiseCrypto } from './noise-crypto.ts';
+import { gatherWrites, WINDOW_BYTES } from './write-coalescing.ts';
 
 /** Our streams are never paused, so this is only a safety limit. It must exceed the window. */
 const MAX_READ_BUFFER_BYTES = 4 * 1024 * 1024;

@@ -2,8 +2,8 @@
 import { readdirSync, readlinkSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/index.ts';
-import { Slowness } from '../../src/blocker/file/pace.ts';
 import { Residency } from '../../src/blocker/file/residency.ts';
+import { Slowness } from '../../src/blocker/file/stall-backoff.ts';
 import type {
   BlockObject,
   BlockStore,

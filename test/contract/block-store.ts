@@ -1,11 +1,11 @@
 /** The store contract of `src/blocker/store.ts`. Every driver runs this suite. */
 import { describe, expect, it } from 'vitest';
-import { blockStoreClaimContract } from './block-store-claims.ts';
-import { blockStoreCollectionContract } from './block-store-collection.ts';
-import { blockStoreCopyContract } from './block-store-copies.ts';
+import { blockStoreCopyContract } from './block-store-backup.ts';
+import { blockStoreClaimContract } from './block-store-fencing.ts';
+import { blockStoreCollectionContract } from './block-store-gc.ts';
 import { blockStoreLogContract } from './block-store-log.ts';
-import { blockStoreNoteContract } from './block-store-notes.ts';
 import { blockStoreRandomContract } from './block-store-random.ts';
+import { blockStoreNoteContract } from './block-store-status-records.ts';
 import {
   done,
   eachTest,

@@ -1,6 +1,6 @@
 /** An object, as its owner or a reader of a snapshot handles it. */
 import type { ArchipelagoError, Generation } from '../../../src/base/index.ts';
-import { objectExists, objectMissing } from '../../../src/blocker/answers.ts';
+import { objectExists, objectMissing } from '../../../src/blocker/errors.ts';
 import type { StoreWaiter, WritableBlockObject } from '../../../src/blocker/store.ts';
 import { SECTOR, SimFile } from './file.ts';
 import { NOTHING } from './operation.ts';

@@ -3,7 +3,7 @@
  * lands wholly, in part or not at all. Its disk survives it.
  */
 import { ArchipelagoError, type Epoch, type Generation, Prng, type VolumeId } from '../../../src/base/index.ts';
-import { objectExists, pageMissing, superseded } from '../../../src/blocker/answers.ts';
+import { objectExists, pageMissing, superseded } from '../../../src/blocker/errors.ts';
 import type {
   BlockObject,
   CollectedKind,

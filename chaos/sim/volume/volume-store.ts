@@ -1,6 +1,6 @@
 /** What the owner of a volume writes: its log and header, pages, and through `SimObject` the objects. */
 import { ArchipelagoError, type Epoch, type Generation, type VolumeId } from '../../../src/base/index.ts';
-import { storeClosed, superseded } from '../../../src/blocker/answers.ts';
+import { storeClosed, superseded } from '../../../src/blocker/errors.ts';
 import type {
   ObjectName,
   StoreWaiter,

@@ -1,7 +1,7 @@
 /** The journal of one volume under one epoch. Each segment is a file that is appended to in place. */
 import { constants } from 'node:fs';
 import { type ArchipelagoError, assert, SharedRounds } from '../../base/index.ts';
-import { refuse } from '../answers.ts';
+import { refuse } from '../errors.ts';
 import type { StoreWaiter } from '../store.ts';
 import { Descriptor } from './descriptors.ts';
 import { syncData, syncDirectory } from './durability.ts';

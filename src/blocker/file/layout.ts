@@ -27,7 +27,7 @@
  */
 import { join } from 'node:path';
 import { hex16 } from '../../base/index.ts';
-import { hex8 } from '../answers.ts';
+import { hex8 } from '../errors.ts';
 
 export const SUPERBLOCK = 'superblock';
 export const BLOCKS = 'blocks';

@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import { ArchipelagoError, assert, type Epoch, type ErrorBody, OneAtATime, type VolumeId } from '../../base/index.ts';
-import { storeClosed } from '../answers.ts';
+import { storeClosed } from '../errors.ts';
 import type { LogParts } from './parts.ts';
 import type { TakenLog } from './takeover.ts';
 

@@ -7,18 +7,18 @@
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, assert, type Generation } from '../../base/index.ts';
-import { objectExists, objectMissing, refuse } from '../answers.ts';
+import { objectExists, objectMissing, refuse } from '../errors.ts';
 import type { StoreWaiter, WritableBlockObject } from '../store.ts';
 import { storeFull } from '../upload-gate.ts';
 import { replaceByCopy } from './claim.ts';
 import { Descriptor, type DescriptorHolder } from './descriptors.ts';
 import { syncData, syncFile, unlessGone } from './durability.ts';
 import { claimPath, objectPath } from './layout.ts';
-import { Slowness } from './pace.ts';
 import { type ParkedOperation, performParked } from './parked.ts';
 import type { FileStoreParts } from './parts.ts';
 import type { Reserve } from './reserve.ts';
 import { PAGE_MASK, Residency } from './residency.ts';
+import { Slowness } from './stall-backoff.ts';
 import { isAllocated, readWhole, type TransferDone, writeWhole, writeWholeSync, ZEROS, zeroData } from './transfer.ts';
 import type { UnsyncedFile } from './unsynced-files.ts';
 

@@ -1,11 +1,11 @@
 /** Opens the file store for a node: volume data, plus the data that belongs to no volume. */
 import { silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../store.ts';
-import { copyPartsIn } from './copy-parts.ts';
+import { copyPartsIn } from './backup-parts.ts';
 import { systemFiles } from './file-system.ts';
-import { readNote, writeNote } from './notes.ts';
 import { Reserve } from './reserve.ts';
 import { usingReserve } from './reserve-files.ts';
+import { readNote, writeNote } from './status-records.ts';
 import { type FileStoreOptions, openFileStore as openVolumes } from './store.ts';
 import { readIncarnation, writeIncarnation } from './superblock.ts';
 

@@ -3,8 +3,8 @@
  * pool. So a few pages per event loop iteration are read synchronously, as long as no read blocks on the disk.
  */
 import { nextTurn } from '../../base/index.ts';
-import { Pace } from './pace.ts';
 import type { FileStoreParts } from './parts.ts';
+import { Pace } from './stall-backoff.ts';
 
 /** The time budget per event loop iteration. */
 const MOST_MS = 1;

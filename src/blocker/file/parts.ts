@@ -3,10 +3,10 @@ import type { Clock, Log, Turns } from '../../base/index.ts';
 import type { DescriptorCache } from './descriptors.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
-import type { Pace } from './pace.ts';
 import type { Reserve } from './reserve.ts';
+import type { Pace } from './stall-backoff.ts';
+import type { WholeSyncs } from './syncfs.ts';
 import type { UnsyncedFiles } from './unsynced-files.ts';
-import type { WholeSyncs } from './whole-syncs.ts';
 
 /** The subset that is needed to read logs and to take them over. */
 export interface LogParts {

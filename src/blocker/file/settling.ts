@@ -2,7 +2,7 @@
 
 import { dirname } from 'node:path';
 import { ArchipelagoError, forEachBounded, takeAll, type VolumeId } from '../../base/index.ts';
-import { volumeText } from '../answers.ts';
+import { volumeText } from '../errors.ts';
 import type { VolumeLog } from '../store.ts';
 import { closeFile, syncDirectory, syncFile, unlessGone } from './durability.ts';
 import type { FileSystem } from './file-system.ts';

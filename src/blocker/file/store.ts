@@ -17,7 +17,7 @@ import {
   Turns,
   type VolumeId,
 } from '../../base/index.ts';
-import { pageMissing, storeClosed } from '../answers.ts';
+import { pageMissing, storeClosed } from '../errors.ts';
 import type {
   BlockObject,
   BlockStore,
@@ -39,7 +39,6 @@ import { LogThread } from './log-thread.ts';
 import type { ObjectFile, ObjectOwner } from './object-file.ts';
 import { ObjectTable } from './object-table.ts';
 import { isDead, type OwnerProcess, thisProcess } from './owner-process.ts';
-import { Pace } from './pace.ts';
 import { PageReads } from './page-reads.ts';
 import type { FileStoreParts, SpaceParts } from './parts.ts';
 import { closeAll } from './pending-sync.ts';
@@ -47,14 +46,15 @@ import type { Reserve } from './reserve.ts';
 import { usingReserve } from './reserve-files.ts';
 import { readLogDurably } from './settling.ts';
 import { onServer } from './shared-files.ts';
+import { Pace } from './stall-backoff.ts';
 import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
+import { WholeSyncs } from './syncfs.ts';
 import { type TakenLog, takeLogOver } from './takeover.ts';
 import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
 import { UnsyncedFiles } from './unsynced-files.ts';
 import { FileVolumeStore, type VolumeStoreObserver } from './volume-store.ts';
 import { WholeBlocks } from './whole-blocks.ts';
-import { WholeSyncs } from './whole-syncs.ts';
 
 /** Up to this size, a transfer to or from the page cache is not worth a round trip through libuv's thread pool. */
 const SMALL_BYTES = 65_536;

@@ -1,5 +1,5 @@
 import { ArchipelagoError, crc32, EMPTY, type Epoch, type VolumeId } from '../../base/index.ts';
-import { hex8, volumeText } from '../answers.ts';
+import { hex8, volumeText } from '../errors.ts';
 import type { JournalSegment } from '../store.ts';
 import type { FileSystem } from './file-system.ts';
 import { BOOT, epochOf, HEADER, MOUNT, OWNER, SETTLED, segmentOf, UNSYNCED, volumePath } from './layout.ts';

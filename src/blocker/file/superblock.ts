@@ -5,7 +5,7 @@ import { decodeSuperblock, encodeSuperblock, type Superblock } from '../superblo
 import { syncDirectory, writeDurably } from './durability.ts';
 import { type FileSystem, systemFiles } from './file-system.ts';
 import { BLOCKS, PAGES, SUPERBLOCK, VOLUMES } from './layout.ts';
-import { SYNCS } from './whole-syncs.ts';
+import { SYNCS } from './syncfs.ts';
 
 const FORMAT = 'archipelago-store';
 const MAKING = 'making-';

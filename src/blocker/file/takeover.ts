@@ -24,7 +24,7 @@
  */
 import { constants } from 'node:fs';
 import { ArchipelagoError, type Epoch, hex16, type VolumeId } from '../../base/index.ts';
-import { superseded, volumeText } from '../answers.ts';
+import { superseded, volumeText } from '../errors.ts';
 import { closeFile } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import { BOOT, CLAIMS, epochOf, HEADER, MOUNT, OWNER, segmentName, TEMPORARY, UNSYNCED, volumePath } from './layout.ts';
@@ -44,9 +44,9 @@ import {
   sumOf,
   type TrustedLog,
 } from './stored-logs.ts';
+import { failedSyncs } from './syncfs.ts';
 import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
 import { writeWholeSync } from './transfer.ts';
-import { failedSyncs } from './whole-syncs.ts';
 
 interface NewLog extends LogContent {
   readonly mount: string;

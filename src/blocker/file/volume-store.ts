@@ -12,7 +12,7 @@ import {
   SharedRounds,
   type VolumeId,
 } from '../../base/index.ts';
-import { storeClosed, volumeText } from '../answers.ts';
+import { storeClosed, volumeText } from '../errors.ts';
 import { ObjectNames } from '../object-names.ts';
 import type { ObjectName, StoreWaiter, UnsyncedWatch, VolumeStore, WritableBlockObject } from '../store.ts';
 import { storeCall } from '../store-call.ts';
@@ -28,9 +28,9 @@ import type { FileStoreParts } from './parts.ts';
 import { closeKept, PendingSync, syncAndClose, syncPending } from './pending-sync.ts';
 import { discardCopy, settle } from './settling.ts';
 import { askServer } from './shared-fence.ts';
+import { failedSyncs } from './syncfs.ts';
 import { noteCache, noteFailures, noteOwner, successor, type TakenLog } from './takeover.ts';
 import { writeAll, writeWholeSync } from './transfer.ts';
-import { failedSyncs } from './whole-syncs.ts';
 
 /**
  * A log is settled as soon as an operation needs it to be durable. Otherwise settling starts this long after the

@@ -2,7 +2,7 @@
 import { constants } from 'node:fs';
 import { dirname } from 'node:path';
 import { ArchipelagoError, forEachBounded, type Generation, isPageAligned, SharedRounds } from '../../base/index.ts';
-import { objectExists } from '../answers.ts';
+import { objectExists } from '../errors.ts';
 import { closeFile, openFile, syncDirectory } from './durability.ts';
 import { BLOCKS, objectPath, unfinishedPath } from './layout.ts';
 import type { FileStoreParts } from './parts.ts';

@@ -1,7 +1,7 @@
 /** Translates librados error numbers for the layers above. */
 import { constants } from 'node:os';
 import { ArchipelagoError, type Epoch, type ErrorCode, type VolumeId } from '../../base/index.ts';
-import { volumeText } from '../answers.ts';
+import { volumeText } from '../errors.ts';
 
 const { errno } = constants;
 

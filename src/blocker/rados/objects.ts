@@ -1,6 +1,6 @@
 /** Block objects in RADOS. A handle holds only the object's name, because librados has no open objects. */
 import { type ArchipelagoError, assert, EMPTY, type Generation } from '../../base/index.ts';
-import { objectExists, objectMissing, refuse } from '../answers.ts';
+import { objectExists, objectMissing, refuse } from '../errors.ts';
 import type { BlockObject, StoreWaiter, WritableBlockObject } from '../store.ts';
 import { BLOCK, CREATE_EXCLUSIVE, GUARD, HINT, REMOVE, STAMP, WRITE, ZERO } from './binding.ts';
 import type { Operation, OperationTarget, RadosClient } from './client.ts';

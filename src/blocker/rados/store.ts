@@ -4,8 +4,8 @@
  * atomically that the stored epoch does not exceed its own.
  */
 import type { Clock, Epoch, Generation, Log, VolumeId } from '../../base/index.ts';
-import { pageMissing } from '../answers.ts';
-import type { CopyParts } from '../copy-parts.ts';
+import type { CopyParts } from '../backup-parts.ts';
+import { pageMissing } from '../errors.ts';
 import { ObjectCache } from '../object-cache.ts';
 import type {
   BlockObject,
@@ -18,15 +18,15 @@ import type {
   VolumeLog,
 } from '../store.ts';
 import { UploadGate } from '../upload-gate.ts';
+import { copyPartsIn } from './backup-parts.ts';
 import { BLOCK, PAGE } from './binding.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
-import { copyPartsIn } from './copy-parts.ts';
 import { MISSING, radosError } from './errors.ts';
 import { listLogs, listNames, removeNames } from './listing.ts';
-import { readNote, writeNote } from './notes.ts';
 import { immutableObject, writeBlock } from './objects.ts';
 import { type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
+import { readNote, writeNote } from './status-records.ts';
 import { Superblocks } from './superblock.ts';
 import { readHeader, readLog, readObject, removeLog, sealAndReadLog } from './volume-log.ts';
 import { RadosVolumeStore } from './volume-store.ts';

@@ -9,7 +9,7 @@
  * that a creation still in flight fails.
  */
 import { ArchipelagoError, type Epoch, type VolumeId, viewOf } from '../../base/index.ts';
-import { volumeText } from '../answers.ts';
+import { volumeText } from '../errors.ts';
 import type { JournalSegment } from '../store.ts';
 import {
   CREATE_EXCLUSIVE,

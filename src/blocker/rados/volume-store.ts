@@ -6,7 +6,7 @@
  * admitted, or they free space. New data does not have it.
  */
 import { type ArchipelagoError, assert, type Epoch, type Generation, type VolumeId } from '../../base/index.ts';
-import { refuse, storeClosed, volumeText } from '../answers.ts';
+import { refuse, storeClosed, volumeText } from '../errors.ts';
 import type { ObjectName, StoreWaiter, UnsyncedWatch, VolumeStore, WritableBlockObject } from '../store.ts';
 import {
   BLOCK,

@@ -8,8 +8,8 @@ import { bindUnixSocket } from '../sockets/unix-socket.ts';
 import { adopt, handleOf, type SocketHandle } from './adopt.ts';
 import { BufferPool } from './buffers.ts';
 import { Connection, type MovingClient, type NbdClient, type TakeClient } from './connection.ts';
-import { SilentClients } from './silent-clients.ts';
 import type { TransmissionLimits } from './transmission.ts';
+import { SilentClients } from './unresponsive-clients.ts';
 
 const MIB = 1024 * 1024;
 const MAX_FREE_BUFFER_BYTES = 32 * MIB;

@@ -2,7 +2,7 @@
  * The memory store, with the faults of a real one: it can be full, refuse registry backups, and lose or damage a log.
  */
 import { ArchipelagoError, type VolumeId } from '../../../../src/base/index.ts';
-import { refuse } from '../../../../src/blocker/answers.ts';
+import { refuse } from '../../../../src/blocker/errors.ts';
 import { type NodeStore, openMemoryStore, type VolumeStore } from '../../../../src/blocker/index.ts';
 
 /** The memory store's own record of a log. */

@@ -1,7 +1,7 @@
 /** The registry backup: one file `registry/<set>.<part>` per part. */
 import { ArchipelagoError, hex16 } from '../../base/index.ts';
-import { hex8 } from '../answers.ts';
-import type { CopyParts, PartName } from '../copy-parts.ts';
+import type { CopyParts, PartName } from '../backup-parts.ts';
+import { hex8 } from '../errors.ts';
 import { syncDirectory, writeDurably } from './durability.ts';
 import type { FileSystem } from './file-system.ts';
 import { REGISTRY } from './layout.ts';

@@ -1,5 +1,5 @@
 /** The registry backup: one object `copy.<set>.<part>` per part, in the maps pool. */
-import type { CopyParts, PartName } from '../copy-parts.ts';
+import type { CopyParts, PartName } from '../backup-parts.ts';
 import { COPY, EVEN_WHEN_FULL, MAPS_POOL, WRITE_FULL } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { radosError } from './errors.ts';

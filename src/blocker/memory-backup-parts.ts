@@ -1,5 +1,5 @@
 /** Creates the registry backup storage of the memory driver. Like the volumes, it is lost with the store. */
-import type { CopyParts, PartName } from './copy-parts.ts';
+import type { CopyParts, PartName } from './backup-parts.ts';
 
 export function copyPartsInMemory(): CopyParts {
   const parts = new Map<string, { readonly name: PartName; readonly bytes: Uint8Array }>();
