@@ -1,7 +1,7 @@
 /** Aborts a connection immediately, in any state. */
 import type { Connection } from '@libp2p/interface';
 
-export function cut(connection: Connection, error: Error): void {
+export function abortConnection(connection: Connection, error: Error): void {
   try {
     connection.abort(error);
   } catch {

@@ -4,11 +4,11 @@
  */
 import type { Connection, Stream, StreamCloseEvent, StreamMessageEvent } from '@libp2p/interface';
 import { ArchipelagoError, EMPTY } from '../base/index.ts';
-import { cut } from './abort.ts';
+import { abortConnection } from './abort.ts';
 import { emptyHeader, type FrameHeader, ProtocolError } from './frame.ts';
 import { FrameReader, type OnFrame } from './frame-reader.ts';
 import { Outbox } from './outbox.ts';
-import { sparseWindowUpdates, writeGathered } from './write-coalescing.ts';
+import { flushCoalesced, sparseWindowUpdates } from './write-coalescing.ts';
 
 /** A hello is a few hundred bytes of JSON. A peer gets no more memory until its hello has been checked. */
 const HELLO_METADATA_BYTES = 4096;
@@ -16,8 +16,8 @@ const HELLO_METADATA_BYTES = 4096;
 export class Channel {
   readonly outbox: Outbox;
   /** Whether anything was received or sent since the last `takeReceived` or `takeSent`. */
-  private heard = false;
-  private said = false;
+  private hasReceived = false;
+  private hasSent = false;
   private ended = false;
   private readonly stream: Stream;
   private readonly connection: Connection;
@@ -74,7 +74,7 @@ export class Channel {
     header.metadataBytes = metadata.byteLength;
     header.payloadBytes = payload.byteLength;
     header.replyBytes = replyBytes;
-    this.said = true;
+    this.hasSent = true;
     this.outbox.push(header, metadata, payload);
   }
 
@@ -82,21 +82,21 @@ export class Channel {
   flush(): void {
     if (this.outbox.queuedBytes === 0) return;
     this.outbox.flush();
-    writeGathered(this.connection);
+    flushCoalesced(this.connection);
   }
 
   /** Returns true if bytes were received since the last call. */
-  takeHeard(): boolean {
-    const heard = this.heard;
-    this.heard = false;
-    return heard;
+  takeReceived(): boolean {
+    const received = this.hasReceived;
+    this.hasReceived = false;
+    return received;
   }
 
   /** Returns true if a frame was queued since the last call. */
-  takeSaid(): boolean {
-    const said = this.said;
-    this.said = false;
-    return said;
+  takeSent(): boolean {
+    const sent = this.hasSent;
+    this.hasSent = false;
+    return sent;
   }
 
   /** Ends the channel and its connection: each connection carries one channel. */
@@ -111,12 +111,13 @@ export class Channel {
     this.stream.removeEventListener('close', this.onClose);
     this.stream.removeEventListener('remoteCloseWrite', this.onRemoteEnd);
     this.connection.removeEventListener('close', this.onClose);
-    if (this.connection.status !== 'closed' && this.connection.status !== 'aborted') cut(this.connection, error);
+    if (this.connection.status !== 'closed' && this.connection.status !== 'aborted')
+      abortConnection(this.connection, error);
     this.onEnd(error);
   }
 
   private readonly onMessage = (event: StreamMessageEvent): void => {
-    this.heard = true;
+    this.hasReceived = true;
     const { data } = event;
     this.countForWindow(data.byteLength);
     try {

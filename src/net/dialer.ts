@@ -21,9 +21,9 @@ export class Dialer {
   private readonly clock: Clock;
   private readonly timing: Timing;
   /** How long to wait for the peer to dial before each attempt. If non-zero, the peer reports connection errors. */
-  private readonly patienceMs: number;
+  private readonly dialGraceMs: number;
   /** The index of the next address. It stays at the last working address until that fails. */
-  private turn = 0;
+  private addressIndex = 0;
   /** The number of addresses that have failed since the last backoff. */
   private failed = 0;
   private readonly connectedAtMs = new Map<PeerLink, number>();
@@ -38,14 +38,14 @@ export class Dialer {
     connect: Connect,
     clock: Clock,
     timing: Timing,
-    patienceMs: number,
+    dialGraceMs: number,
   ) {
     this.links = links;
     this.addresses = addresses;
     this.connect = connect;
     this.clock = clock;
     this.timing = timing;
-    this.patienceMs = patienceMs;
+    this.dialGraceMs = dialGraceMs;
     this.pauseThenDial(0);
   }
 
@@ -53,7 +53,7 @@ export class Dialer {
   setAddresses(addresses: string[]): void {
     if (addresses.join() === this.addresses.join()) return;
     this.addresses = addresses;
-    this.turn = 0;
+    this.addressIndex = 0;
     this.failed = 0;
     this.backoffMs = 0;
     this.timer?.cancel();
@@ -87,10 +87,10 @@ export class Dialer {
     const { addresses } = this;
     const { connectTimeoutMs } = this.timing;
     const timer = this.clock.setTimer(connectTimeoutMs, () => attempt.abort());
-    if (this.patienceMs === 0) link.setState({ status: 'connecting', error: null });
+    if (this.dialGraceMs === 0) link.setState({ status: 'connecting', error: null });
     let pauseMs = 0;
     try {
-      await this.connect(link, addresses[this.turn % addresses.length]!, attempt.signal);
+      await this.connect(link, addresses[this.addressIndex % addresses.length]!, attempt.signal);
       this.connectedAtMs.set(link, this.clock.nowMs());
       this.failed = 0;
     } catch (error) {
@@ -98,7 +98,7 @@ export class Dialer {
       if (addresses === this.addresses) pauseMs = this.failedAt(error);
       // The peer's other links wait for this one, so they share its error.
       const state = stateAfter(link, error, attempt.signal.aborted, connectTimeoutMs);
-      if (!this.stopped && this.patienceMs === 0) for (const each of this.links) each.setState(state);
+      if (!this.stopped && this.dialGraceMs === 0) for (const each of this.links) each.setState(state);
     } finally {
       timer.cancel();
       this.attempt = null;
@@ -109,7 +109,7 @@ export class Dialer {
 
   /** Records a failed attempt and returns the delay before the next one. */
   private failedAt(error: unknown): number {
-    this.turn++;
+    this.addressIndex++;
     this.failed++;
     if (this.failed < this.addresses.length) return 0;
     this.failed = 0;
@@ -124,7 +124,7 @@ export class Dialer {
 
   private pauseThenDial(atLeastMs: number): void {
     if (this.stopped || this.timer !== null) return;
-    const pauseMs = Math.max(atLeastMs, this.patienceMs);
+    const pauseMs = Math.max(atLeastMs, this.dialGraceMs);
     if (pauseMs === 0) {
       this.dialNext();
       return;

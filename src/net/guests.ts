@@ -10,7 +10,7 @@
  */
 import type { Connection } from '@libp2p/interface';
 import { ArchipelagoError, type Clock, type Log } from '../base/index.ts';
-import { cut } from './abort.ts';
+import { abortConnection } from './abort.ts';
 import { Channel } from './channel.ts';
 import { KIND_FAILURE, KIND_REPLY, KIND_REQUEST, ProtocolError } from './frame.ts';
 import { decodeError, encodeError } from './handshake.ts';
@@ -18,22 +18,22 @@ import type { Identity } from './identity.ts';
 import type { Node, Opened } from './libp2p-node.ts';
 
 /** The last component of the protocol name, where links have their traffic class. */
-export const ASK = 'ask';
+export const ONE_SHOT = 'ask';
 /** Each non-member peer can open up to eight streams, and each stream uses some memory. */
-const MAX_STRANGERS = 4;
+const MAX_NON_MEMBERS = 4;
 /** The time limit from connecting to the end of the response. */
-const STRANGER_TIMEOUT_MS = 20_000;
-const MAX_ANSWER_BYTES = 256 * 1024;
+const NON_MEMBER_TIMEOUT_MS = 20_000;
+const MAX_RESPONSE_BYTES = 256 * 1024;
 const MAX_ERROR_BYTES = 4096;
 
 export interface GuestService {
   /** Returns true if a PeerId that is not in the peer list may send a request now. Members always may. */
   admits(peerId: string): boolean;
   /** Handles a request from the authenticated `peerId`. A rejection is sent to the peer as the error. */
-  answer(peerId: string, question: Uint8Array): Promise<Uint8Array>;
+  answer(peerId: string, body: Uint8Array): Promise<Uint8Array>;
 }
 
-export interface Asked {
+export interface OneShotRequest {
   readonly peerId: string;
   /** Tried in this order. */
   readonly addresses: readonly string[];
@@ -41,7 +41,7 @@ export interface Asked {
   readonly timeoutMs: number;
 }
 
-export interface GuestsOptions {
+export interface NonMemberServerOptions {
   readonly service: GuestService;
   readonly isMember: (peerId: string) => boolean;
   readonly clock: Clock;
@@ -49,11 +49,11 @@ export interface GuestsOptions {
 }
 
 /** The server side. */
-export class Guests {
-  private readonly options: GuestsOptions;
-  private readonly strangers = new Set<Connection>();
+export class NonMemberServer {
+  private readonly options: NonMemberServerOptions;
+  private readonly connections = new Set<Connection>();
 
-  constructor(options: GuestsOptions) {
+  constructor(options: NonMemberServerOptions) {
     this.options = options;
   }
 
@@ -66,37 +66,37 @@ export class Guests {
     const { clock, log, isMember } = this.options;
     const peerId = connection.remotePeer.toString();
     if (isMember(peerId)) return;
-    if (this.strangers.size >= MAX_STRANGERS) {
+    if (this.connections.size >= MAX_NON_MEMBERS) {
       log.warn({ peerId }, 'refused a non-member peer: too many are connected');
-      cut(connection, new Error('too many non-member peers'));
+      abortConnection(connection, new Error('too many non-member peers'));
       return;
     }
-    this.strangers.add(connection);
-    const timer = clock.setTimer(STRANGER_TIMEOUT_MS, () =>
-      cut(connection, new Error('a non-member peer exceeded its time limit')),
+    this.connections.add(connection);
+    const timer = clock.setTimer(NON_MEMBER_TIMEOUT_MS, () =>
+      abortConnection(connection, new Error('a non-member peer exceeded its time limit')),
     );
     connection.addEventListener('close', () => {
       timer.cancel();
-      this.strangers.delete(connection);
+      this.connections.delete(connection);
     });
   }
 
   accept({ stream, connection }: Opened): void {
     const peerId = connection.remotePeer.toString();
     if (!this.options.isMember(peerId) && !this.admits(peerId)) {
-      cut(connection, new Error('the peer is not admitted'));
+      abortConnection(connection, new Error('the peer is not admitted'));
       return;
     }
     const channel = new Channel(stream, connection);
-    let asked = false;
+    let hasRequest = false;
     let ended = false;
     channel.listen(
-      ({ kind }, question) => {
-        if (asked || kind !== KIND_REQUEST) throw new ProtocolError('only one request is allowed per connection');
-        asked = true;
-        this.options.service.answer(peerId, question).then(
-          (answer) => {
-            if (!ended) channel.send(KIND_REPLY, 1, 0, answer);
+      ({ kind }, body) => {
+        if (hasRequest || kind !== KIND_REQUEST) throw new ProtocolError('only one request is allowed per connection');
+        hasRequest = true;
+        this.options.service.answer(peerId, body).then(
+          (response) => {
+            if (!ended) channel.send(KIND_REPLY, 1, 0, response);
           },
           (error: unknown) => {
             if (!ended)
@@ -118,12 +118,17 @@ export class Guests {
 }
 
 /** The client side, for a process that has no host. It does not listen on any address. */
-export async function askAsGuest(identity: Identity, purpose: string, asked: Asked, clock: Clock): Promise<Uint8Array> {
+export async function askAsGuest(
+  identity: Identity,
+  purpose: string,
+  request: OneShotRequest,
+  clock: Clock,
+): Promise<Uint8Array> {
   const { startNode } = await import('./libp2p-node.ts');
-  const nobody = { isAllowed: () => false, denied: () => {}, opened: () => {}, protocols: [], accept: () => {} };
-  const node = await startNode({ identity, listen: [], clock, ...nobody });
+  const noInbound = { isAllowed: () => false, denied: () => {}, opened: () => {}, protocols: [], accept: () => {} };
+  const node = await startNode({ identity, listen: [], clock, ...noInbound });
   try {
-    return await ask(node, purpose, asked, clock);
+    return await sendOneShot(node, purpose, request, clock);
   } finally {
     await node.stop();
   }
@@ -134,8 +139,13 @@ export async function askAsGuest(identity: Identity, purpose: string, asked: Ask
  * with `unavailable` if it is unreachable or has another PeerId, or with `timeout`, in which case the request may have
  * been delivered.
  */
-export async function ask(node: Node, purpose: string, asked: Asked, clock: Clock): Promise<Uint8Array> {
-  const { peerId, addresses, question, timeoutMs } = asked;
+export async function sendOneShot(
+  node: Node,
+  purpose: string,
+  request: OneShotRequest,
+  clock: Clock,
+): Promise<Uint8Array> {
+  const { peerId, addresses, question: body, timeoutMs } = request;
   const attempt = new AbortController();
   const where = `${peerId} at ${addresses.join(', ')}`;
   const timer = clock.setTimer(timeoutMs, () =>
@@ -147,9 +157,9 @@ export async function ask(node: Node, purpose: string, asked: Asked, clock: Cloc
       throw new ArchipelagoError('unavailable', `cannot reach ${where}: ${(error as Error).message}`, { cause: error });
     });
     const stream = await connection
-      .newStream(`/archipelago/${purpose}/${ASK}`, { signal: attempt.signal })
+      .newStream(`/archipelago/${purpose}/${ONE_SHOT}`, { signal: attempt.signal })
       .catch((error: unknown) => {
-        cut(connection, error as Error);
+        abortConnection(connection, error as Error);
         if (attempt.signal.aborted) throw attempt.signal.reason;
         throw new ArchipelagoError(
           'forbidden',
@@ -159,17 +169,17 @@ export async function ask(node: Node, purpose: string, asked: Asked, clock: Cloc
           },
         );
       });
-    return await exchange(new Channel(stream, connection), question, attempt.signal);
+    return await exchange(new Channel(stream, connection), body, attempt.signal);
   } finally {
     timer.cancel();
   }
 }
 
-function exchange(channel: Channel, question: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+function exchange(channel: Channel, body: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
   const done = new ArchipelagoError('unavailable', 'the request has completed');
   return new Promise((resolve, reject) => {
     signal.addEventListener('abort', () => channel.end(signal.reason as ArchipelagoError));
-    channel.admit(MAX_ANSWER_BYTES, 0);
+    channel.admit(MAX_RESPONSE_BYTES, 0);
     channel.listen(
       ({ kind }, metadata) => {
         if (kind === KIND_REPLY) resolve(metadata);
@@ -181,6 +191,6 @@ function exchange(channel: Channel, question: Uint8Array, signal: AbortSignal): 
       (error) => reject(error),
       () => {},
     );
-    channel.send(KIND_REQUEST, 1, 0, question);
+    channel.send(KIND_REQUEST, 1, 0, body);
   });
 }

@@ -40,7 +40,7 @@ export interface Agreement {
 }
 
 /** The side that refused: `us` (the peer has yet to read the refusal), `them`, or `neither` if the connection broke. */
-export type RefusedBy = 'us' | 'them' | 'nobody';
+export type RefusedBy = 'us' | 'them' | 'neither';
 
 /**
  * Exactly one of these is called, once. The call is synchronous, because session frames may follow in the same chunk of
@@ -52,7 +52,7 @@ export interface HandshakeEnd {
 }
 
 /** Runs the dialer's side. The caller enforces the timeout by ending the channel. */
-export function shakeAsDialer(channel: Channel, ours: OurHello, end: HandshakeEnd): void {
+export function handshakeAsDialer(channel: Channel, ours: OurHello, end: HandshakeEnd): void {
   exchange(channel, end, (kind, metadata) => {
     const agreement = agree(ours, decodeHello(expect(KIND_HELLO, kind, metadata)));
     channel.send(KIND_READY, 0, 0, EMPTY);
@@ -62,7 +62,7 @@ export function shakeAsDialer(channel: Channel, ours: OurHello, end: HandshakeEn
 }
 
 /** Runs the listener's side. */
-export function shakeAsListener(channel: Channel, ours: OurHello, end: HandshakeEnd): void {
+export function handshakeAsListener(channel: Channel, ours: OurHello, end: HandshakeEnd): void {
   let agreement: Agreement | null = null;
   exchange(channel, end, (kind, metadata) => {
     if (agreement !== null) {
@@ -106,7 +106,7 @@ function exchange(
     (error) => {
       if (over) return;
       over = true;
-      end.failed(error, 'nobody');
+      end.failed(error, 'neither');
     },
     () => {},
   );

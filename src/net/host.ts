@@ -2,11 +2,17 @@
  * The network endpoint of one process: the allow-list, one link per peer and traffic class, and the keep-alive timer.
  */
 import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../base/index.ts';
-import { cut } from './abort.ts';
+import { abortConnection } from './abort.ts';
 import { Channel } from './channel.ts';
 import { Dialer, RefusedError } from './dialer.ts';
-import { ASK, type Asked, ask, Guests } from './guests.ts';
-import { type Agreement, OUR_WIRE_VERSIONS, type OurHello, shakeAsDialer, shakeAsListener } from './handshake.ts';
+import { NonMemberServer, ONE_SHOT, type OneShotRequest, sendOneShot } from './guests.ts';
+import {
+  type Agreement,
+  handshakeAsDialer,
+  handshakeAsListener,
+  OUR_WIRE_VERSIONS,
+  type OurHello,
+} from './handshake.ts';
 import type { Node, Opened } from './libp2p-node.ts';
 import { type LinkContext, PeerLink } from './link.ts';
 import {
@@ -43,7 +49,7 @@ export class NetHost implements LinkContext {
   private readonly protocolPrefix: string;
   private readonly hello: OurHello;
   private readonly purpose: string;
-  private readonly guests: Guests | null;
+  private readonly guests: NonMemberServer | null;
   private readonly handlers = new Map<Traffic, Handler>();
   /** Current and former peers, and any for which a link was requested. A link lives as long as the host. */
   private readonly known = new Map<string, KnownPeer>();
@@ -65,7 +71,7 @@ export class NetHost implements LinkContext {
     this.purpose = options.purpose;
     this.protocolPrefix = `/archipelago/${options.purpose}/`;
     this.guests = options.guests
-      ? new Guests({
+      ? new NonMemberServer({
           service: options.guests,
           isMember: (peerId) => this.isAllowed(peerId),
           clock: this.clock,
@@ -94,10 +100,12 @@ export class NetHost implements LinkContext {
         host.isAllowed(peerId) || (host.stopping === null && (host.guests?.admits(peerId) ?? false)),
       denied: (peerId) => host.log.warn({ peerId }, 'refused a connection: the PeerId is not in the list of peers'),
       opened: (connection) => host.guests?.opened(connection),
-      protocols: [...host.traffic, ...(host.guests === null ? [] : [ASK])].map((last) => host.protocolPrefix + last),
+      protocols: [...host.traffic, ...(host.guests === null ? [] : [ONE_SHOT])].map(
+        (last) => host.protocolPrefix + last,
+      ),
       accept: (protocol, opened) => {
         const last = protocol.slice(host.protocolPrefix.length);
-        if (last === ASK) host.guests?.accept(opened);
+        if (last === ONE_SHOT) host.guests?.accept(opened);
         else host.accept(last as Traffic, opened);
       },
     });
@@ -122,7 +130,7 @@ export class NetHost implements LinkContext {
       if (known.allowed && !wanted.has(peerId)) this.forget(peerId, known);
     }
     for (const peer of wanted.values()) {
-      const known = this.know(peer.peerId);
+      const known = this.peerFor(peer.peerId);
       known.allowed = true;
       for (const traffic of TRAFFIC_CLASSES) known.links[traffic].name = peer.name;
       if (known.dialer !== null) known.dialer.setAddresses(peer.addresses);
@@ -132,7 +140,7 @@ export class NetHost implements LinkContext {
 
   /** Returns the link to a peer. The same arguments give the same object, whether or not the peer is in the list. */
   link(peerId: string, traffic: Traffic): Link {
-    return this.know(peerId).links[traffic];
+    return this.peerFor(peerId).links[traffic];
   }
 
   /**
@@ -144,9 +152,9 @@ export class NetHost implements LinkContext {
   }
 
   /** Sends a one-shot request to a peer, which need not be in the list. See `non-members.ts` for the errors. */
-  ask(asked: Asked): Promise<Uint8Array> {
+  ask(request: OneShotRequest): Promise<Uint8Array> {
     assert(this.node !== null, 'a host that sends a request has been started');
-    return ask(this.node, this.purpose, asked, this.clock);
+    return sendOneShot(this.node, this.purpose, request, this.clock);
   }
 
   /** Closes all connections and fails outstanding requests. Link objects stay valid but never reconnect. */
@@ -175,7 +183,7 @@ export class NetHost implements LinkContext {
     return this.stopping === null && (this.known.get(peerId)?.allowed ?? false);
   }
 
-  private know(peerId: string): KnownPeer {
+  private peerFor(peerId: string): KnownPeer {
     let known = this.known.get(peerId);
     if (known === undefined) {
       const links = { control: new PeerLink(peerId, 'control', this), bulk: new PeerLink(peerId, 'bulk', this) };
@@ -202,14 +210,14 @@ export class NetHost implements LinkContext {
 
   private dialerFor(known: KnownPeer, { peerId, addresses }: Peer): Dialer {
     const links = this.traffic.map((traffic) => known.links[traffic]);
-    const patienceMs = this.peerId < peerId ? 0 : this.timing.patienceMs;
+    const dialGraceMs = this.peerId < peerId ? 0 : this.timing.dialGraceMs;
     return new Dialer(
       links,
       addresses,
       (link, to, signal) => this.connect(link, to, signal),
       this.clock,
       this.timing,
-      patienceMs,
+      dialGraceMs,
     );
   }
 
@@ -230,7 +238,7 @@ export class NetHost implements LinkContext {
     signal.addEventListener('abort', onAbort);
     try {
       await new Promise<void>((resolve, reject) => {
-        shakeAsDialer(channel, this.hello, {
+        handshakeAsDialer(channel, this.hello, {
           agreed: (agreement) => {
             this.attach(link, channel, agreement, this.peerId);
             resolve();
@@ -238,7 +246,7 @@ export class NetHost implements LinkContext {
           failed: (error, refusedBy) => {
             if (refusedBy === 'us') this.linger(channel, error);
             else channel.end(error);
-            reject(refusedBy === 'nobody' ? closedEarly(link, error) : new RefusedError(error));
+            reject(refusedBy === 'neither' ? closedEarly(link, error) : new RefusedError(error));
           },
         });
         if (signal.aborted) onAbort();
@@ -253,10 +261,10 @@ export class NetHost implements LinkContext {
   private accept(traffic: Traffic, opened: Opened): void {
     const peerId = opened.connection.remotePeer.toString();
     if (!this.isAllowed(peerId)) {
-      cut(opened.connection, new Error('the peer is not allowed'));
+      abortConnection(opened.connection, new Error('the peer is not allowed'));
       return;
     }
-    const link = this.know(peerId).links[traffic];
+    const link = this.peerFor(peerId).links[traffic];
     const channel = this.track(opened);
     const timer = this.clock.setTimer(this.timing.connectTimeoutMs, () => {
       channel.end(new ArchipelagoError('unavailable', `the handshake from ${link.name} timed out`));
@@ -265,7 +273,7 @@ export class NetHost implements LinkContext {
       timer.cancel();
       this.untrack(channel);
     };
-    shakeAsListener(channel, this.hello, {
+    handshakeAsListener(channel, this.hello, {
       agreed: (agreement) => {
         over();
         this.attach(link, channel, agreement, peerId);
@@ -274,7 +282,7 @@ export class NetHost implements LinkContext {
         over();
         if (refusedBy === 'us') this.linger(channel, error);
         else channel.end(error);
-        link.setState({ status: refusedBy === 'nobody' ? 'idle' : 'refused', error });
+        link.setState({ status: refusedBy === 'neither' ? 'idle' : 'refused', error });
       },
     });
   }

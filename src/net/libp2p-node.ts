@@ -10,11 +10,11 @@ import { tcp } from '@libp2p/tcp';
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { createLibp2p } from 'libp2p';
 import { ArchipelagoError, type Clock, pause } from '../base/index.ts';
-import { cut } from './abort.ts';
+import { abortConnection } from './abort.ts';
 import type { Identity } from './identity.ts';
 import { guardFirstBytes } from './inbound-guard.ts';
 import { noiseCrypto } from './noise-crypto.ts';
-import { gatherWrites, WINDOW_BYTES } from './write-coalescing.ts';
+import { coalesceWrites, WINDOW_BYTES } from './write-coalescing.ts';
 
 /** Our streams are never paused, so this is only a safety limit. It must exceed the window. */
 const MAX_READ_BUFFER_BYTES = 4 * 1024 * 1024;
@@ -69,7 +69,7 @@ export async function startNode(options: NodeOptions): Promise<Node> {
     logger: { forComponent: () => silentLogger },
     addresses: { listen: options.listen },
     transports: [tcp({ dialOpts: socketOptions(), listenOpts: socketOptions() })],
-    connectionEncrypters: [(components) => gatherWrites(noise({ crypto: noiseCrypto })(components))],
+    connectionEncrypters: [(components) => coalesceWrites(noise({ crypto: noiseCrypto })(components))],
     streamMuxers: [
       yamux({
         enableKeepAlive: false,
@@ -177,17 +177,18 @@ function wrap(libp2p: Awaited<ReturnType<typeof createLibp2p>>, clock: Clock): N
           throw new ArchipelagoError('internal', 'the dial returned a connection that is in use');
         return { connection, stream: await connection.newStream(protocol, { signal }) };
       } catch (error) {
-        if (connection.streams.length === 0) cut(connection, error as Error);
+        if (connection.streams.length === 0) abortConnection(connection, error as Error);
         throw error;
       }
     },
     drop(peerId) {
       for (const connection of libp2p.getConnections()) {
-        if (connection.remotePeer.toString() === peerId) cut(connection, new Error('the peer is no longer allowed'));
+        if (connection.remotePeer.toString() === peerId)
+          abortConnection(connection, new Error('the peer is no longer allowed'));
       }
     },
     async stop() {
-      for (const connection of libp2p.getConnections()) cut(connection, new Error('the node is stopping'));
+      for (const connection of libp2p.getConnections()) abortConnection(connection, new Error('the node is stopping'));
       await libp2p.stop();
     },
   };
@@ -201,7 +202,8 @@ function socketOptions(): { noDelay: boolean } {
 
 function closeIfUnused(connection: Connection, clock: Clock): void {
   const timer = clock.setTimer(IDLE_CONNECTION_MS, () => {
-    if (connection.streams.length === 0) cut(connection, new Error('no stream was opened on the connection'));
+    if (connection.streams.length === 0)
+      abortConnection(connection, new Error('no stream was opened on the connection'));
   });
   connection.addEventListener('close', () => timer.cancel());
 }

@@ -199,10 +199,10 @@ export class PeerLink implements Link, SessionOwner {
   /** Records the start or the result of a connection attempt. A new error is logged. */
   setState(state: LinkState): void {
     if (this.session !== null) return;
-    const news = state.error !== null && state.error.message !== this.state.error?.message;
+    const isNewError = state.error !== null && state.error.message !== this.state.error?.message;
     this.state =
       state.error === null && state.status === 'connecting' ? { status: 'connecting', error: this.state.error } : state;
-    if (!news) return;
+    if (!isNewError) return;
     const { code, message, hint } = state.error!;
     this.context.log.warn({ peer: this.name, traffic: this.traffic, code, hint }, `link ${state.status}: ${message}`);
   }

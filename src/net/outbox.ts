@@ -21,7 +21,7 @@ const GATHER_BYTES = 65_519 - 12;
 /** The most that is passed to the stream in one call. Encrypting it blocks the event loop. */
 const SEND_BYTES = 256 * 1024;
 /** The most that is sent per event loop iteration, even if the network accepts more, so that other work can run. */
-const TURN_BYTES = 1024 * 1024;
+const ITERATION_BYTES = 1024 * 1024;
 
 /** The subset of a libp2p stream that the outbox uses. */
 export interface ByteSink {
@@ -97,7 +97,7 @@ export class Outbox {
     let taken = 0;
     // A libp2p stream emits `drain` whenever the socket does, even if its window is exhausted and its buffer is full.
     while (!this.closed && this.queuedBytes > 0 && !this.sink.writableNeedsDrain && this.sink.writeBufferLength === 0) {
-      if (taken >= TURN_BYTES) {
+      if (taken >= ITERATION_BYTES) {
         this.scheduled = setImmediate(this.flush);
         break;
       }

@@ -58,8 +58,8 @@ export class Session {
   /** The peer's outstanding requests, counted as the peer counts them. */
   private inboundRequests = 0;
   private inboundBytes = 0;
-  private silentMs = 0;
-  private unsaidMs = 0;
+  private receiveIdleMs = 0;
+  private sendIdleMs = 0;
   private ended = false;
 
   constructor(channel: Channel, agreement: Agreement, owner: SessionOwner) {
@@ -126,18 +126,18 @@ export class Session {
   /** Called by the host's timer. `elapsedMs` is capped near the timer interval, so that our own pauses do not count. */
   tick(elapsedMs: number): void {
     const { keepAliveMs, deadPeerMs } = this.owner.timing;
-    this.silentMs = this.channel.takeHeard() ? 0 : this.silentMs + elapsedMs;
-    this.unsaidMs = this.channel.takeSaid() ? 0 : this.unsaidMs + elapsedMs;
-    if (this.silentMs >= deadPeerMs) {
+    this.receiveIdleMs = this.channel.takeReceived() ? 0 : this.receiveIdleMs + elapsedMs;
+    this.sendIdleMs = this.channel.takeSent() ? 0 : this.sendIdleMs + elapsedMs;
+    if (this.receiveIdleMs >= deadPeerMs) {
       this.end(
         new ArchipelagoError(
           'unavailable',
-          `${this.owner.link.name} was unresponsive for ${Math.round(this.silentMs)} ms`,
+          `${this.owner.link.name} was unresponsive for ${Math.round(this.receiveIdleMs)} ms`,
         ),
       );
-    } else if (this.unsaidMs >= keepAliveMs / 2) {
+    } else if (this.sendIdleMs >= keepAliveMs / 2) {
       this.channel.send(KIND_KEEP_ALIVE, 0, 0, EMPTY);
-      this.unsaidMs = 0;
+      this.sendIdleMs = 0;
     }
   }
 
@@ -155,7 +155,7 @@ export class Session {
   }
 
   /** Sends a response to the peer. `bytes` is the credit that its request consumed. */
-  answer(kind: number, id: number, status: number, metadata: Uint8Array, payload: Uint8Array, bytes: number): void {
+  respond(kind: number, id: number, status: number, metadata: Uint8Array, payload: Uint8Array, bytes: number): void {
     if (this.ended) return;
     this.inboundRequests -= 1;
     this.inboundBytes -= bytes;
@@ -211,17 +211,17 @@ export class Session {
     if (this.inboundRequests > limits.maxOutstandingRequests || this.inboundBytes > limits.maxOutstandingBytes) {
       throw new ProtocolError(`${link.name} exceeded the limit on outstanding requests`);
     }
-    const answer = new Answer(this, header.requestId, header.replyBytes, bytes);
+    const responder = new SessionResponder(this, header.requestId, header.replyBytes, bytes);
     const handler = this.owner.handler();
     if (handler === null) {
-      answer.fail(new ArchipelagoError('unavailable', 'the node is still starting'));
+      responder.fail(new ArchipelagoError('unavailable', 'the node is still starting'));
       return;
     }
     try {
-      handler.request(link, header.type, metadata, payload, answer);
+      handler.request(link, header.type, metadata, payload, responder);
     } catch (error) {
       if (!(error instanceof ArchipelagoError)) throw error;
-      answer.fail(error);
+      responder.fail(error);
     }
   }
 
@@ -242,12 +242,12 @@ export class Session {
 }
 
 /** The `Responder` that is passed to handlers. */
-class Answer implements Responder {
+class SessionResponder implements Responder {
   readonly replyBytes: number;
   private readonly session: Session;
   private readonly id: number;
   private readonly bytes: number;
-  private answered = false;
+  private responded = false;
 
   constructor(session: Session, id: number, replyBytes: number, bytes: number) {
     this.session = session;
@@ -276,8 +276,8 @@ class Answer implements Responder {
   }
 
   private send(kind: number, status: number, metadata: Uint8Array, payload: Uint8Array): void {
-    assert(!this.answered, 'a request gets one response');
-    this.answered = true;
-    this.session.answer(kind, this.id, status, metadata, payload, this.bytes);
+    assert(!this.responded, 'a request gets one response');
+    this.responded = true;
+    this.session.respond(kind, this.id, status, metadata, payload, this.bytes);
   }
 }

@@ -52,7 +52,7 @@ export interface Timing {
   /** The delay after a refused handshake: configuration rarely changes within seconds. */
   refusedBackoffMs: number;
   /** How long to wait for a peer that should dial before dialling it instead. It may have a stale address for us. */
-  patienceMs: number;
+  dialGraceMs: number;
 }
 
 export const DEFAULT_TIMING: Timing = {
@@ -62,7 +62,7 @@ export const DEFAULT_TIMING: Timing = {
   minBackoffMs: 50,
   maxBackoffMs: 1000,
   refusedBackoffMs: 3000,
-  patienceMs: 4000,
+  dialGraceMs: 4000,
 };
 
 export interface HostAgreement {

@@ -19,17 +19,19 @@ const uncorks = new WeakMap<object, () => void>();
 /**
  * Coalesces the writes of one tick on the connections that `encrypter` secures, and removes some per-message overhead.
  */
-export function gatherWrites<Encrypter extends ConnectionEncrypter>(encrypter: Encrypter): Encrypter {
+export function coalesceWrites<Encrypter extends ConnectionEncrypter>(encrypter: Encrypter): Encrypter {
   const secureInbound = encrypter.secureInbound.bind(encrypter);
   const secureOutbound = encrypter.secureOutbound.bind(encrypter);
-  encrypter.secureInbound = async (connection, options) => sparing(await secureInbound(corking(connection), options));
-  encrypter.secureOutbound = async (connection, options) => sparing(await secureOutbound(corking(connection), options));
+  encrypter.secureInbound = async (connection, options) =>
+    optimize(await secureInbound(corkPerTick(connection), options));
+  encrypter.secureOutbound = async (connection, options) =>
+    optimize(await secureOutbound(corkPerTick(connection), options));
   return encrypter;
 }
 
-function sparing<Secured extends { readonly connection: MessageStream }>(secured: Secured): Secured {
-  cutWithoutExceptions(secured.connection);
-  skipUnheardEvents(secured.connection);
+function optimize<Secured extends { readonly connection: MessageStream }>(secured: Secured): Secured {
+  decodeWithoutExceptions(secured.connection);
+  skipEventsWithoutListeners(secured.connection);
   return secured;
 }
 
@@ -49,7 +51,7 @@ interface ByteList {
  * Replaces Noise's message decoder, which detects the end of each chunk with an exception. That costs more than
  * decrypting the chunk.
  */
-function cutWithoutExceptions(secured: MessageStream): void {
+function decodeWithoutExceptions(secured: MessageStream): void {
   const { decoder } = secured as {
     decoder?: { buffer?: ByteList; decode?: (piece: Uint8Array) => Iterable<ByteList> };
   };
@@ -70,7 +72,7 @@ function cutWithoutExceptions(secured: MessageStream): void {
 /**
  * For each message, both layers below the stream allocate and dispatch an idle event, which usually has no listener.
  */
-function skipUnheardEvents(layer: MessageStream): void {
+function skipEventsWithoutListeners(layer: MessageStream): void {
   const emitter = layer as unknown as {
     safeDispatchEvent?: (type: string, detail?: object) => boolean;
     listenerCount?: (type: string) => number;
@@ -82,7 +84,7 @@ function skipUnheardEvents(layer: MessageStream): void {
 }
 
 /** Patches the connection so that its socket is corked from the first `send` of a tick until the end of that tick. */
-function corking<Raw extends MessageStream>(connection: Raw): Raw {
+function corkPerTick<Raw extends MessageStream>(connection: Raw): Raw {
   const { socket } = connection as { socket?: Partial<Socket> };
   if (typeof socket?.cork !== 'function' || typeof socket.uncork !== 'function') return connection;
   const send = connection.send.bind(connection);
@@ -93,7 +95,7 @@ function corking<Raw extends MessageStream>(connection: Raw): Raw {
     socket.uncork!();
   };
   uncorks.set(socket, uncork);
-  skipUnheardEvents(connection);
+  skipEventsWithoutListeners(connection);
   connection.send = (data) => {
     if (!corked) {
       corked = true;
@@ -106,7 +108,7 @@ function corking<Raw extends MessageStream>(connection: Raw): Raw {
 }
 
 /** Writes the data that has been corked on this connection so far. */
-export function writeGathered(connection: Connection): void {
+export function flushCoalesced(connection: Connection): void {
   const { maConn } = connection as Connection & { maConn?: { socket?: Socket } };
   if (maConn?.socket !== undefined) uncorks.get(maConn.socket)?.();
 }

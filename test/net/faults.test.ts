@@ -19,7 +19,7 @@ afterEach(async () => {
 async function pairThroughProxy(
   options: Partial<NetOptions> = {},
 ): Promise<{ a: Member; b: Member; proxy: FaultyWire }> {
-  const [a, b] = (await startMembers(2, { ...options, timing: { patienceMs: 3_600_000, ...options.timing } })) as [
+  const [a, b] = (await startMembers(2, { ...options, timing: { dialGraceMs: 3_600_000, ...options.timing } })) as [
     Member,
     Member,
   ];
@@ -160,7 +160,11 @@ it("bounds a sender's memory by dropping messages while the peer does not read, 
   let writable = 0;
   link.onWritable(() => (writable += 1));
   proxy.thaw();
-  await until('the requests are answered', () => requests.filter(({ replies }) => replies === 1).length === 8, 30_000);
+  await until(
+    'the requests have their replies',
+    () => requests.filter(({ replies }) => replies === 1).length === 8,
+    30_000,
+  );
   expect(received).toBe(accepted);
   expect(writable).toBeGreaterThan(0);
   expect(link.writable).toBe(true);
@@ -227,7 +231,7 @@ it.each(['first', 'last'])('reaches a peer with two addresses when the %s one is
 });
 
 it('is dialled by a peer that it can no longer reach, and keeps that connection', async () => {
-  const timing = { patienceMs: 50 };
+  const timing = { dialGraceMs: 50 };
   const [a, b] = (await startMembers(2, { timing })) as [Member, Member];
   const peer = ({ host }: Member, addresses: string[]) => ({ peerId: host.peerId, name: 'peer', addresses });
   a.host.setPeers([peer(b, ['/ip4/127.0.0.1/tcp/1'])]);
@@ -244,7 +248,7 @@ it('is dialled by a peer that it can no longer reach, and keeps that connection'
 
 it('agrees with its peer on one connection if both dial simultaneously', async () => {
   for (let round = 0; round < 10; round++) {
-    const pair = (await startMembers(2, { timing: { patienceMs: 1 + round } })) as [Member, Member];
+    const pair = (await startMembers(2, { timing: { dialGraceMs: 1 + round } })) as [Member, Member];
     await connectAll(pair);
     await pause(realClock, 100);
     const links = (['control', 'bulk'] as const).flatMap((traffic) => [

@@ -64,7 +64,7 @@ it('fails outstanding requests when it stops, and stays inactive afterwards', as
   await Promise.all([a.host.stop(), a.host.stop()]);
   expect(failures.map(({ code }) => code)).toEqual(Array(10).fill('timeout'));
   expect(link.connected || link.send(1, NONE)).toBe(false);
-  await until('the other side knows', () => !linkBetween(b, a).connected);
+  await until('the other side disconnects', () => !linkBetween(b, a).connected);
   a.host.setPeers([{ peerId: b.host.peerId, name: 'b', addresses: b.host.addresses }]);
   await new Promise((resolve) => setTimeout(resolve, 300));
   expect(link.connected).toBe(false);
@@ -78,8 +78,8 @@ it('leaves nothing behind that would keep a process alive', async () => {
     for (const { host } of members) host.handle('bulk', echo);
     await connectAll(members);
     await linkBetween(members[0], members[1]).call(1, new Uint8Array(3), null, { timeoutMs: 5000 });
-    const stranger = (await startMembers(1))[0];
-    stranger.host.setPeers([{ peerId: members[0].host.peerId, name: 'x', addresses: members[0].host.addresses }]);
+    const nonMember = (await startMembers(1))[0];
+    nonMember.host.setPeers([{ peerId: members[0].host.peerId, name: 'x', addresses: members[0].host.addresses }]);
     await stopAll();
     console.log('stopped');`);
   // libp2p's timers (its rate limiter and address book) expire within a second. A process that stays much longer is

@@ -33,15 +33,15 @@ async function dialerAndListener(
 }
 
 it('refuses a PeerId that is not in the list', async () => {
-  const [stranger, member] = await dialerAndListener({}, {});
-  stranger.host.setPeers([{ peerId: member.host.peerId, name: 'member', addresses: member.host.addresses }]);
+  const [nonMember, member] = await dialerAndListener({}, {});
+  nonMember.host.setPeers([{ peerId: member.host.peerId, name: 'member', addresses: member.host.addresses }]);
   await until('the member has refused', () => member.lines.some(({ message }) => message.includes('not in the list')));
-  await until('the stranger knows', () => linkBetween(stranger, member, 'control').state.error !== null);
-  expect(linkBetween(stranger, member, 'control').connected).toBe(false);
-  expect(linkBetween(member, stranger, 'control').connected).toBe(false);
-  expect(linkBetween(stranger, member, 'control').state.error?.code).toBe('unavailable');
+  await until('the non-member sees the error', () => linkBetween(nonMember, member, 'control').state.error !== null);
+  expect(linkBetween(nonMember, member, 'control').connected).toBe(false);
+  expect(linkBetween(member, nonMember, 'control').connected).toBe(false);
+  expect(linkBetween(nonMember, member, 'control').state.error?.code).toBe('unavailable');
   expect(member.lines.find(({ message }) => message.includes('not in the list'))?.context['peerId']).toBe(
-    stranger.host.peerId,
+    nonMember.host.peerId,
   );
 });
 
