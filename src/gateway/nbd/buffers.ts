@@ -7,7 +7,7 @@ import { assert } from '../../base/index.ts';
 /** The size of a buffer that holds many small requests or replies. */
 export const SMALL_BUFFER_BYTES = 256 * 1024;
 /** Added to each size, so that a power-of-two payload fits together with its header. */
-const HEADER_ROOM_BYTES = 4096;
+const HEADER_ALLOWANCE_BYTES = 4096;
 /** The maximum number of cached views per buffer, indexed by their position. */
 const REMEMBERED_VIEWS = 256;
 
@@ -40,10 +40,10 @@ export class PooledBuffer {
     if (slot >= REMEMBERED_VIEWS) return new Uint8Array(this.arrayBuffer, start, length);
     const known = this.views[slot];
     if (known !== undefined && known.byteOffset === start && known.length === length) return known;
-    const made = new Uint8Array(this.arrayBuffer, start, length);
+    const created = new Uint8Array(this.arrayBuffer, start, length);
     // Keep the array dense, so that V8 keeps its fast representation.
-    if (slot <= this.views.length) this.views[slot] = made;
-    return made;
+    if (slot <= this.views.length) this.views[slot] = created;
+    return created;
   }
 }
 
@@ -62,10 +62,10 @@ export class BufferPool {
 
   /** Returns a buffer of at least `size` bytes, with one reference. */
   take(size: number): PooledBuffer {
-    const power = 32 - Math.clz32(Math.max(size - HEADER_ROOM_BYTES, SMALL_BUFFER_BYTES) - 1);
+    const power = 32 - Math.clz32(Math.max(size - HEADER_ALLOWANCE_BYTES, SMALL_BUFFER_BYTES) - 1);
     const found = this.free[power]!.pop();
     if (found !== undefined) this.freeBytes -= found.size;
-    const buffer = found ?? new PooledBuffer(2 ** power + HEADER_ROOM_BYTES);
+    const buffer = found ?? new PooledBuffer(2 ** power + HEADER_ALLOWANCE_BYTES);
     buffer.references = 1;
     buffer.position = 0;
     this.taken++;
@@ -78,7 +78,7 @@ export class BufferPool {
     if (buffer.references > 0) return;
     this.taken--;
     if (this.freeBytes + buffer.size > this.maxFreeBytes) return;
-    this.free[31 - Math.clz32(buffer.size - HEADER_ROOM_BYTES)]!.push(buffer);
+    this.free[31 - Math.clz32(buffer.size - HEADER_ALLOWANCE_BYTES)]!.push(buffer);
     this.freeBytes += buffer.size;
   }
 }

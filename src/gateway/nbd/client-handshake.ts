@@ -27,7 +27,7 @@ interface OptionReply {
 }
 
 /** Runs the handshake up to the transmission phase. */
-export async function shakeHands(
+export async function negotiate(
   socket: Socket,
   reader: SocketReader,
   exportName: string,
@@ -41,12 +41,12 @@ export async function shakeHands(
   if (greeting.readUInt32BE(8) !== nbd.OPTION_MAGIC_HIGH || (flags & nbd.FLAG_FIXED_NEWSTYLE) === 0) {
     throw new ArchipelagoError('unsupported-version', `${where} does not support fixed newstyle NBD negotiation`);
   }
-  const answer = Buffer.alloc(4);
-  answer.writeUInt32BE(nbd.FLAG_FIXED_NEWSTYLE | (flags & nbd.FLAG_NO_ZEROES));
-  socket.write(answer);
+  const clientFlags = Buffer.alloc(4);
+  clientFlags.writeUInt32BE(nbd.FLAG_FIXED_NEWSTYLE | (flags & nbd.FLAG_NO_ZEROES));
+  socket.write(clientFlags);
 
   const negotiation = { socket, reader, where };
-  const [structured] = await ask(negotiation, nbd.OPT_STRUCTURED_REPLY, EMPTY);
+  const [structured] = await sendOption(negotiation, nbd.OPT_STRUCTURED_REPLY, EMPTY);
   const structuredReplies = structured?.type === nbd.REP_ACK;
   const allocationId = structuredReplies ? await chooseAllocation(negotiation, exportName) : null;
   return { ...(await go(negotiation, exportName)), structuredReplies, allocationId };
@@ -59,7 +59,7 @@ interface Negotiation {
 }
 
 async function chooseAllocation(negotiation: Negotiation, exportName: string): Promise<number | null> {
-  const replies = await ask(
+  const replies = await sendOption(
     negotiation,
     nbd.OPT_SET_META_CONTEXT,
     concatBytes([lengthAnd(exportName), uint32(1), lengthAnd(nbd.BASE_ALLOCATION)]),
@@ -75,7 +75,7 @@ async function go(
   exportName: string,
 ): Promise<Pick<ExportInfo, 'sizeBytes' | 'flags' | 'minBlockBytes' | 'maxPayloadBytes'>> {
   const request = concatBytes([lengthAnd(exportName), new Uint8Array([0, 1, 0, nbd.INFO_BLOCK_SIZE])]);
-  const replies = await ask(negotiation, nbd.OPT_GO, request);
+  const replies = await sendOption(negotiation, nbd.OPT_GO, request);
   const last = replies.at(-1)!;
   if (last.type !== nbd.REP_ACK) throw refusal(last, exportName, negotiation.where);
   let found: { sizeBytes: number; flags: number } | null = null;
@@ -101,7 +101,11 @@ async function go(
 }
 
 /** Sends an option and collects its replies. The last one is an ACK or an error. */
-async function ask({ socket, reader, where }: Negotiation, option: number, data: Uint8Array): Promise<OptionReply[]> {
+async function sendOption(
+  { socket, reader, where }: Negotiation,
+  option: number,
+  data: Uint8Array,
+): Promise<OptionReply[]> {
   socket.write(
     concatBytes([
       uint32(nbd.OPTION_MAGIC_HIGH),
@@ -126,22 +130,22 @@ async function ask({ socket, reader, where }: Negotiation, option: number, data:
 }
 
 function refusal(reply: OptionReply, exportName: string, where: string): ArchipelagoError {
-  const said = reply.data.length === 0 ? '' : `: ${reply.data.toString()}`;
+  const detail = reply.data.length === 0 ? '' : `: ${reply.data.toString()}`;
   switch (reply.type) {
     case nbd.REP_ERR_UNKNOWN:
-      return new ArchipelagoError('not-found', `${where} has no export '${exportName}'${said}`);
+      return new ArchipelagoError('not-found', `${where} has no export '${exportName}'${detail}`);
     case nbd.REP_ERR_TLS_REQD:
-      return new ArchipelagoError('forbidden', `${where} requires TLS${said}`);
+      return new ArchipelagoError('forbidden', `${where} requires TLS${detail}`);
     case nbd.REP_ERR_POLICY:
-      return new ArchipelagoError('forbidden', `${where} refused the export '${exportName}'${said}`);
+      return new ArchipelagoError('forbidden', `${where} refused the export '${exportName}'${detail}`);
     case nbd.REP_ERR_SHUTDOWN:
-      return new ArchipelagoError('unavailable', `${where} cannot serve the export '${exportName}' now${said}`);
+      return new ArchipelagoError('unavailable', `${where} cannot serve the export '${exportName}' now${detail}`);
     case nbd.REP_ERR_UNSUP:
-      return new ArchipelagoError('unsupported-version', `${where} does not support NBD_OPT_GO${said}`);
+      return new ArchipelagoError('unsupported-version', `${where} does not support NBD_OPT_GO${detail}`);
     default:
       return new ArchipelagoError(
         'io-error',
-        `${where} refused the export '${exportName}' with ${reply.type.toString(16)}${said}`,
+        `${where} refused the export '${exportName}' with ${reply.type.toString(16)}${detail}`,
       );
   }
 }

@@ -5,7 +5,7 @@
 import type { Socket } from 'node:net';
 import { ArchipelagoError, EMPTY } from '../../base/index.ts';
 import type { Extent } from '../../volume/index.ts';
-import { type ExportInfo, shakeHands } from './client-handshake.ts';
+import { type ExportInfo, negotiate } from './client-handshake.ts';
 import * as nbd from './protocol.ts';
 import { SocketReader } from './socket-reader.ts';
 import { type NbdTarget, parseNbdUri } from './uri.ts';
@@ -64,7 +64,7 @@ export class NbdClient {
     const reader = await open(parsed, where, options.signal);
     const { socket } = reader;
     try {
-      const info = await shakeHands(socket, reader, exportName, where);
+      const info = await negotiate(socket, reader, exportName, where);
       return new NbdClient(socket, reader, where, exportName, info);
     } catch (error) {
       socket.destroy();
@@ -133,7 +133,7 @@ export class NbdClient {
     const length = Math.min(lengthBytes, MAX_RANGE_BYTES);
     if (this.info.allocationId === null) return [{ lengthBytes: length, allocated: true }];
     const done = await this.request(nbd.CMD_BLOCK_STATUS, 0, offsetBytes, length, EMPTY);
-    return cut(done.extents, length);
+    return clip(done.extents, length);
   }
 
   /** Disconnects. Requests in flight fail, so the caller should wait for them first. */
@@ -373,7 +373,7 @@ function header(command: number, flags: number, cookie: number, offset: number, 
  * Clips extents to `length` bytes, because a server may describe more than was requested. Merges adjacent extents with
  * the same state.
  */
-function cut(extents: readonly Extent[], length: number): Extent[] {
+function clip(extents: readonly Extent[], length: number): Extent[] {
   const kept: { lengthBytes: number; allocated: boolean }[] = [];
   let rest = length;
   for (const { lengthBytes, allocated } of extents) {

@@ -14,7 +14,7 @@ import type { Attachment, Device, DeviceDirectory } from '../../volume/index.ts'
 import { adoptHandle, type LateReader, type SocketHandle, takeHandle } from './adopt.ts';
 import type { BufferPool } from './buffers.ts';
 import { Handshake, type HandshakeResult } from './handshake.ts';
-import { isHostDevice, openingIn, volumeOf, WaitingForRoom } from './host-devices.ts';
+import { isHostDevice, NoSpaceRetries, openingIn, volumeOf } from './host-devices.ts';
 import { Intake } from './intake.ts';
 import { ReplyQueue } from './replies.ts';
 import { type SharedMemory, Transmission, type TransmissionLimits } from './transmission.ts';
@@ -99,14 +99,14 @@ export class Connection implements LateReader, NbdClient {
   private earlier: Uint8Array = EMPTY;
   private gone = false;
   private released = false;
-  private turnIsDue = false;
+  private isFlushScheduled = false;
   private exportName = '';
   /** The export size that was announced to the client. */
   private sizeBytes = 0;
-  private readonly whenAnswered = (): void => {
-    if (this.transmission?.submittedRequests === 0) this.giveAway();
+  private readonly handOverIfIdle = (): void => {
+    if (this.transmission?.submittedRequests === 0) this.handOver();
   };
-  private readonly endTurn = (): void => this.turnEnded();
+  private readonly onDeferredFlush = (): void => this.flushCompleted();
   private readonly onSent = (): void => this.repliesSent();
 
   constructor(options: ConnectionOptions) {
@@ -144,7 +144,7 @@ export class Connection implements LateReader, NbdClient {
     this.use(socket);
     const { directory, turns } = this.options;
     const send = (bytes: Uint8Array): void => {
-      if (!socket.destroyed && !socket.write(bytes)) handshake.choked = true;
+      if (!socket.destroyed && !socket.write(bytes)) handshake.backpressured = true;
     };
     const handshake = new Handshake({
       directory,
@@ -152,12 +152,12 @@ export class Connection implements LateReader, NbdClient {
       log: this.log,
       turns,
       send,
-      goOn: () => this.goOn(),
+      proceed: () => this.proceed(),
     });
     this.handshake = handshake;
     socket.on('drain', () => {
-      if (!handshake.choked) return;
-      handshake.choked = false;
+      if (!handshake.backpressured) return;
+      handshake.backpressured = false;
       if (this.handshake !== null && !this.gone) this.resume();
     });
     this.armHandshakeTimer();
@@ -165,13 +165,13 @@ export class Connection implements LateReader, NbdClient {
   }
 
   /** Resumes a client of another process. That process must be dead, or have no request of the client in flight. */
-  goOnWith(client: MovingClient, handle: SocketHandle, device: Device): void {
+  resumeClient(client: MovingClient, handle: SocketHandle, device: Device): void {
     this.earlier = Buffer.from(client.unanswered, 'base64');
     this.intake.skipBytes = client.skipBytes;
     this.use(adoptHandle(handle, this));
     this.begin({ ...client, device });
     this.sizeBytes = client.sizeBytes ?? device.sizeBytes;
-    this.lookAtSize();
+    this.checkSize();
     this.resume();
   }
 
@@ -223,7 +223,7 @@ export class Connection implements LateReader, NbdClient {
   }
 
   /** Disconnects a host device whose size has changed. It reconnects immediately and gets the new size. */
-  lookAtSize(): void {
+  checkSize(): void {
     if (
       this.transmission === null ||
       !isHostDevice(this.exportName) ||
@@ -251,7 +251,7 @@ export class Connection implements LateReader, NbdClient {
    * not reading its replies is disconnected.
    */
   leaveNow(): void {
-    if (!this.gone && !this.giveAway()) this.destroy();
+    if (!this.gone && !this.handOver()) this.destroy();
   }
 
   /** Closes the socket without sending pending replies. The device's I/O in flight still completes first. */
@@ -284,10 +284,10 @@ export class Connection implements LateReader, NbdClient {
     const { handshake, transmission } = this;
     if (this.stopping) return true;
     if (transmission !== null) return this.next !== null || transmission.mustPause;
-    return handshake !== null && (handshake.busy || handshake.choked || handshake.ended);
+    return handshake !== null && (handshake.busy || handshake.backpressured || handshake.ended);
   }
 
-  private goOn(): void {
+  private proceed(): void {
     if (this.gone) {
       // The client disconnected while its device was being attached.
       this.beginAndRelease();
@@ -321,22 +321,24 @@ export class Connection implements LateReader, NbdClient {
       replies: this.replies,
       log: this.log,
       clock,
-      room: waits ? new WaitingForRoom(clock, ioTimeoutMs, (request) => transmission.submitAgain(request)) : null,
-      answered: () => this.answered(),
+      noSpaceRetries: waits
+        ? new NoSpaceRetries(clock, ioTimeoutMs, (request) => transmission.submitAgain(request))
+        : null,
+      requestCompleted: () => this.requestCompleted(),
     });
     this.transmission = transmission;
     this.log.info({ volumeId: result.device.volumeId, readOnly: result.device.readOnly }, 'an NBD client attached');
   }
 
   /** Called when the device completes a request asynchronously. */
-  private answered(): void {
-    if (this.turnIsDue) return;
-    this.turnIsDue = true;
-    this.options.defer(this.endTurn);
+  private requestCompleted(): void {
+    if (this.isFlushScheduled) return;
+    this.isFlushScheduled = true;
+    this.options.defer(this.onDeferredFlush);
   }
 
-  private turnEnded(): void {
-    this.turnIsDue = false;
+  private flushCompleted(): void {
+    this.isFlushScheduled = false;
     if (this.gone) {
       this.replies?.flush();
       this.release();
@@ -354,7 +356,7 @@ export class Connection implements LateReader, NbdClient {
   private repliesSent(): void {
     if (this.gone) return;
     this.transmission?.share();
-    if (this.paused) this.answered();
+    if (this.paused) this.requestCompleted();
     else if (this.finished || this.stopping || this.next !== null) this.closeWhenIdle();
   }
 
@@ -368,8 +370,8 @@ export class Connection implements LateReader, NbdClient {
   private ended(): void {
     this.finished = true;
     if (this.transmission !== null) this.transmission.clientGone = true;
-    const cut = this.intake.available > 0 || this.intake.midPayload;
-    if (cut && !this.paused) this.log.info({}, 'an NBD client disconnected in the middle of a message');
+    const isMidMessage = this.intake.available > 0 || this.intake.midPayload;
+    if (isMidMessage && !this.paused) this.log.info({}, 'an NBD client disconnected in the middle of a message');
     this.closeWhenIdle();
   }
 
@@ -394,7 +396,7 @@ export class Connection implements LateReader, NbdClient {
     const over = transmission?.ended ?? handshake?.ended ?? false;
     if (!this.finished && !this.stopping && !over) {
       // Do not hand over from within the event that delivered the last bytes.
-      if (this.next !== null && transmission?.submittedRequests === 0) this.options.defer(this.whenAnswered);
+      if (this.next !== null && transmission?.submittedRequests === 0) this.options.defer(this.handOverIfIdle);
       return;
     }
     if (handshake?.busy) return;
@@ -406,7 +408,7 @@ export class Connection implements LateReader, NbdClient {
   }
 
   /** Passes the client to the next process. Returns false if no client is attached or replies are still being sent. */
-  private giveAway(): boolean {
+  private handOver(): boolean {
     const { socket, transmission, replies, next } = this;
     if (socket === null || transmission === null || replies === null || next === null) return false;
     if (this.gone || this.closing || this.finished || transmission.ended) return false;
@@ -448,7 +450,7 @@ export class Connection implements LateReader, NbdClient {
   /** Releases all resources once the device has no request of this client in flight. */
   private release(): void {
     const { transmission } = this;
-    if (this.released || (transmission !== null && transmission.requestsUnderWay > 0)) return;
+    if (this.released || (transmission !== null && transmission.requestsInFlight > 0)) return;
     this.released = true;
     transmission?.share(true);
     this.intake.close();

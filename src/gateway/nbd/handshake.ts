@@ -38,7 +38,7 @@ export interface HandshakeOptions {
   readonly turns: Turns;
   readonly send: (bytes: Uint8Array) => void;
   /** Called after each option, to continue with the next option or, once there is a result, with requests. */
-  readonly goOn: () => void;
+  readonly proceed: () => void;
 }
 
 export class Handshake {
@@ -51,13 +51,13 @@ export class Handshake {
   /** True while an option is being handled. No other option is parsed meanwhile. */
   busy = false;
   /** True while the client is not reading its replies. No other option is parsed meanwhile. */
-  choked = false;
+  backpressured = false;
   private readonly directory: DeviceDirectory;
   private readonly intake: Intake;
   private readonly log: Log;
   private readonly turns: Turns;
   private readonly send: (bytes: Uint8Array) => void;
-  private readonly goOn: () => void;
+  private readonly proceed: () => void;
   private greeted = false;
   private padded = true;
   private structuredReplies = false;
@@ -70,7 +70,7 @@ export class Handshake {
     this.log = options.log;
     this.turns = options.turns;
     this.send = options.send;
-    this.goOn = options.goOn;
+    this.proceed = options.proceed;
   }
 
   /** Sends the server's greeting. */
@@ -86,7 +86,7 @@ export class Handshake {
 
   /** Handles the received options. */
   advance(): void {
-    while (!this.ended && !this.busy && !this.choked && this.result === null && this.takeNext());
+    while (!this.ended && !this.busy && !this.backpressured && this.result === null && this.takeNext());
   }
 
   private takeNext(): boolean {
@@ -102,7 +102,7 @@ export class Handshake {
     if (intake.available < nbd.OPTION_HEADER_BYTES) return false;
     const at = intake.start;
     if (view.getUint32(at) !== nbd.OPTION_MAGIC_HIGH || view.getUint32(at + 4) !== nbd.OPTION_MAGIC_LOW) {
-      return this.breakOff('invalid NBD option magic', {});
+      return this.abort('invalid NBD option magic', {});
     }
     const option = view.getUint32(at + 8);
     const length = view.getUint32(at + 12);
@@ -113,11 +113,11 @@ export class Handshake {
     const data = intake.buffer.bytes.subarray(start, start + length).slice() as Uint8Array;
     intake.start = start + length;
     this.busy = true;
-    void this.answer(option, Buffer.from(data))
-      .catch((error: Error) => this.breakOff(error.message, {}))
+    void this.handleOption(option, Buffer.from(data))
+      .catch((error: Error) => this.abort(error.message, {}))
       .then(() => {
         this.busy = false;
-        this.goOn();
+        this.proceed();
       });
     return true;
   }
@@ -125,14 +125,14 @@ export class Handshake {
   private takeClientFlags(flags: number): boolean {
     this.greeted = true;
     if ((flags & ~(nbd.FLAG_FIXED_NEWSTYLE | nbd.FLAG_NO_ZEROES)) !== 0) {
-      return this.breakOff('the client sent no NBD handshake, or unknown flags', { flags });
+      return this.abort('the client sent no NBD handshake, or unknown flags', { flags });
     }
     this.padded = (flags & nbd.FLAG_NO_ZEROES) === 0;
     return true;
   }
 
   private refuseOversize(option: number, length: number): boolean {
-    if (length > MAX_SKIPPED_OPTION_BYTES) return this.breakOff('an NBD option is far too long', { option, length });
+    if (length > MAX_SKIPPED_OPTION_BYTES) return this.abort('an NBD option is far too long', { option, length });
     this.log.warn({ option, length }, 'refused an NBD option that is too long');
     this.reply(option, nbd.REP_ERR_TOO_BIG, `options are limited to ${MAX_OPTION_BYTES} bytes`);
     this.intake.start += nbd.OPTION_HEADER_BYTES;
@@ -140,12 +140,12 @@ export class Handshake {
     return true;
   }
 
-  private async answer(option: number, data: Buffer): Promise<void> {
+  private async handleOption(option: number, data: Buffer): Promise<void> {
     await this.turns.next();
     switch (option) {
       case nbd.OPT_EXPORT_NAME:
         if (isUtf8(data)) await this.chooseByName(data.toString());
-        else this.breakOff('the export name is not valid UTF-8', {});
+        else this.abort('the export name is not valid UTF-8', {});
         return;
       case nbd.OPT_ABORT:
         this.reply(option, nbd.REP_ACK, '');
@@ -181,7 +181,7 @@ export class Handshake {
     try {
       device = await this.attach(name);
     } catch (error) {
-      this.breakOff(ArchipelagoError.from(error, 'attaching').message, { exportName: name });
+      this.abort(ArchipelagoError.from(error, 'attaching').message, { exportName: name });
       return;
     }
     const reply = new DataView(new ArrayBuffer(10 + (this.padded ? EXPORT_NAME_PADDING_BYTES : 0)));
@@ -299,7 +299,7 @@ export class Handshake {
     this.send(encodeReply(option, type, payload));
   }
 
-  private breakOff(reason: string, context: object): false {
+  private abort(reason: string, context: object): false {
     this.ended = true;
     this.log.warn(context, `closing the connection: ${reason}`);
     return false;

@@ -26,7 +26,7 @@ export function openingIn(exportName: string): number | null {
 }
 
 /** Retries writes that failed with `no-space`, until the store has free space or the I/O timeout expires. */
-export class WaitingForRoom {
+export class NoSpaceRetries {
   private readonly clock: Clock;
   private readonly waitMs: number;
   private readonly again: (request: NbdRequest) => void;
@@ -40,7 +40,7 @@ export class WaitingForRoom {
   }
 
   /** Schedules a retry. Returns false if the request has timed out. */
-  keeps(request: NbdRequest): boolean {
+  scheduleRetry(request: NbdRequest): boolean {
     const nowMs = this.clock.nowMs();
     if (request.refusedSinceMs === 0) request.refusedSinceMs = nowMs;
     if (nowMs - request.refusedSinceMs >= this.waitMs) return false;

@@ -60,7 +60,7 @@ export class Intake {
       this.start = 0;
       this.end = 0;
     }
-    if (SMALL_BUFFER_BYTES - this.end < MIN_TARGET_BYTES) this.turnOver();
+    if (SMALL_BUFFER_BYTES - this.end < MIN_TARGET_BYTES) this.compact();
     const { buffer, end } = this;
     if (this.expectLarge && this.start === end) return buffer.bytes.subarray(end, end + SHORT_TARGET_BYTES);
     // A socket that pauses with a buffer full of requests still asks for a target, and keeps it until it resumes. By
@@ -131,7 +131,7 @@ export class Intake {
   }
 
   /** Moves the unconsumed bytes to the front, or into a new buffer if a device still reads from this one. */
-  private turnOver(): void {
+  private compact(): void {
     const { start, end } = this;
     if (this.buffer.references === 1) {
       this.buffer.bytes.copyWithin(0, start, end);

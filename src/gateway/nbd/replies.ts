@@ -61,7 +61,7 @@ export class ReplyQueue {
       this.reservedStart = 0;
       return;
     }
-    const buffer = this.withRoom(this.current, length);
+    const buffer = this.withSpace(this.current, length);
     this.current = buffer;
     buffer.references++;
     this.reservedBuffer = buffer;
@@ -70,7 +70,7 @@ export class ReplyQueue {
   }
 
   /** Returns `buffer`, or a replacement for it, with `length` free bytes at its position. */
-  private withRoom(buffer: PooledBuffer, length: number): PooledBuffer {
+  private withSpace(buffer: PooledBuffer, length: number): PooledBuffer {
     // Only this queue references the buffer, so all its content has been sent.
     if (buffer.references === 1) buffer.position = 0;
     if (buffer.size - buffer.position >= length) return buffer;
@@ -121,7 +121,7 @@ export class ReplyQueue {
     let length = 0;
     for (const { start, end } of pieces) length += end - start;
     if (length > GATHERED_BYTES) return;
-    const buffer = this.withRoom(this.gathered ?? this.pool.take(SMALL_BUFFER_BYTES), length);
+    const buffer = this.withSpace(this.gathered ?? this.pool.take(SMALL_BUFFER_BYTES), length);
     this.gathered = buffer;
     buffer.references++;
     const start = buffer.position;

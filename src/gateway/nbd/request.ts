@@ -15,7 +15,7 @@ export class NbdRequest extends VolumeIo {
   /** The command flags as the client sent them. */
   flags = 0;
   /** True from parsing the header until the reply is queued. `order` is the arrival order. */
-  underWay = false;
+  inFlight = false;
   order = 0;
   /** The client's cookie as two signed 32-bit halves, which need no allocation. */
   cookieHigh = 0;

@@ -9,7 +9,7 @@ import { adopt, handleOf, type SocketHandle } from './adopt.ts';
 import { BufferPool } from './buffers.ts';
 import { Connection, type MovingClient, type NbdClient, type TakeClient } from './connection.ts';
 import type { TransmissionLimits } from './transmission.ts';
-import { SilentClients } from './unresponsive-clients.ts';
+import { UnresponsiveClients } from './unresponsive-clients.ts';
 
 const MIB = 1024 * 1024;
 const MAX_FREE_BUFFER_BYTES = 32 * MIB;
@@ -59,7 +59,7 @@ export class NbdServer {
   private readonly handshakes = new Turns();
   private nextConnection = 1;
   private whenEmpty: (() => void) | null = null;
-  private readonly silent: SilentClients | null;
+  private readonly unresponsive: UnresponsiveClients | null;
   /** The clients that connected before `begin`; null after it. */
   private early: Socket[] | null;
 
@@ -67,7 +67,7 @@ export class NbdServer {
   private constructor(options: NbdServerOptions) {
     this.options = options;
     this.limits = { maxRequests: 256, maxBytes: 64 * MIB, maxSharedBytes: 256 * MIB, ...options.limits };
-    this.silent = options.clock ? new SilentClients(options.clock, options.log) : null;
+    this.unresponsive = options.clock ? new UnresponsiveClients(options.clock, options.log) : null;
     this.early = options.waits === true ? [] : null;
     this.server = createServer({ pauseOnConnect: true }, (socket) => this.accept(socket));
   }
@@ -76,7 +76,7 @@ export class NbdServer {
   static async listen(address: NbdAddress, options: NbdServerOptions): Promise<NbdServer> {
     const server = new NbdServer(options);
     if ('path' in address) await bindUnixSocket(address.path, () => server.bind(address));
-    else await server.bind(address).catch((error: unknown) => Promise.reject(refused(error, address)));
+    else await server.bind(address).catch((error: unknown) => Promise.reject(listenError(error, address)));
     server.server.on('error', (error) =>
       options.log.error({ reason: error.message }, 'accepting an NBD client failed'),
     );
@@ -97,7 +97,7 @@ export class NbdServer {
 
   /** Must be called when the size of a volume may have changed. */
   lookAtSizes(): void {
-    for (const connection of this.connections) connection.lookAtSize();
+    for (const connection of this.connections) connection.checkSize();
   }
 
   /** The number of buffers that connections hold; 0 when no client is left. */
@@ -118,7 +118,7 @@ export class NbdServer {
   async close(options: { signal?: AbortSignal } = {}): Promise<void> {
     this.stopAccepting();
     for (const connection of this.connections) connection.stop();
-    await this.emptied(options.signal, (connection) => connection.destroy());
+    await this.waitUntilEmpty(options.signal, (connection) => connection.destroy());
   }
 
   /**
@@ -129,7 +129,7 @@ export class NbdServer {
   async leave(next: TakeClient, signal: AbortSignal): Promise<void> {
     this.stopAccepting();
     for (const connection of this.connections) connection.leave(next);
-    const left = this.emptied(signal, (connection) => connection.leaveNow());
+    const left = this.waitUntilEmpty(signal, (connection) => connection.leaveNow());
     // This listener runs after the one in `emptied`, so all clients have been handed over by then.
     const hurried = new Promise<void>((resolve) => signal.addEventListener('abort', () => resolve(), { once: true }));
     await Promise.race([left, hurried]);
@@ -140,7 +140,10 @@ export class NbdServer {
     for (const socket of this.early ?? []) socket.destroy();
   }
 
-  private async emptied(signal: AbortSignal | undefined, hurry: (connection: Connection) => void): Promise<void> {
+  private async waitUntilEmpty(
+    signal: AbortSignal | undefined,
+    hurry: (connection: Connection) => void,
+  ): Promise<void> {
     if (this.connections.size === 0) return;
     const hurryAll = (): void => {
       for (const connection of this.connections) hurry(connection);
@@ -179,7 +182,7 @@ export class NbdServer {
     const device = this.options.directory.reattach(client.attachment);
     const number = client.address.startsWith(`${this.options.name}/`) ? Number(client.address.split('/').at(-1)) : 0;
     this.nextConnection = Math.max(this.nextConnection, number + 1);
-    this.connect(client.address, number > 0 ? null : handle).goOnWith(client, handle, device);
+    this.connect(client.address, number > 0 ? null : handle).resumeClient(client, handle, device);
   }
 
   private accept(accepted: Socket): void {
@@ -223,7 +226,7 @@ export class NbdServer {
         this.forget(closed);
       },
     });
-    const unwatch = tcp === null ? null : this.silent?.watch(tcp, () => connection.disconnect());
+    const unwatch = tcp === null ? null : this.unresponsive?.watch(tcp, () => connection.disconnect());
     this.connections.add(connection);
     return connection;
   }
@@ -234,7 +237,7 @@ export class NbdServer {
   }
 }
 
-function refused(error: unknown, address: object): ArchipelagoError {
+function listenError(error: unknown, address: object): ArchipelagoError {
   const where = Object.values(address).join(':');
   if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
     return ArchipelagoError.from(error, `cannot serve NBD on ${where}`);

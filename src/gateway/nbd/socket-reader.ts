@@ -8,7 +8,7 @@ import { ArchipelagoError, EMPTY } from '../../base/index.ts';
 
 const BUFFER_BYTES = 512 * 1024;
 
-interface Wanted {
+interface PendingRead {
   readonly target: Uint8Array;
   filled: number;
   readonly resolve: () => void;
@@ -20,7 +20,7 @@ export class SocketReader {
   private readonly where: string;
   /** Bytes that have been received but not yet requested. */
   private waiting: Uint8Array = EMPTY;
-  private wanted: Wanted | null = null;
+  private pending: PendingRead | null = null;
   private broken: ArchipelagoError | null = null;
 
   /** Connects. `where` names the other end in errors. */
@@ -46,7 +46,7 @@ export class SocketReader {
     if (filled === target.length) return;
     if (this.broken !== null) return Promise.reject(this.broken);
     return new Promise((resolve, reject) => {
-      this.wanted = { target, filled, resolve, reject };
+      this.pending = { target, filled, resolve, reject };
       this.socket.resume();
     });
   }
@@ -54,12 +54,12 @@ export class SocketReader {
   /** Returns false if unrequested bytes remain: the buffer must not be overwritten until they have been read. */
   private take(bytes: Uint8Array): boolean {
     this.waiting = bytes;
-    const { wanted } = this;
-    if (wanted !== null) {
-      wanted.filled = this.fill(wanted.target, wanted.filled);
-      if (wanted.filled === wanted.target.length) {
-        this.wanted = null;
-        wanted.resolve();
+    const { pending } = this;
+    if (pending !== null) {
+      pending.filled = this.fill(pending.target, pending.filled);
+      if (pending.filled === pending.target.length) {
+        this.pending = null;
+        pending.resolve();
       }
     }
     return this.waiting.length === 0;
@@ -76,8 +76,8 @@ export class SocketReader {
 
   private fail(error: ArchipelagoError): void {
     this.broken ??= error;
-    this.wanted?.reject(this.broken);
-    this.wanted = null;
+    this.pending?.reject(this.broken);
+    this.pending = null;
   }
 
   private failure(error: Error): ArchipelagoError {

@@ -6,7 +6,7 @@
 import { ArchipelagoError, assert, type Clock, concatBytes, EMPTY, type Log } from '../../base/index.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO, MAX_EXTENTS } from '../../volume/index.ts';
 import { clientMessage } from './client-message.ts';
-import type { WaitingForRoom } from './host-devices.ts';
+import type { NoSpaceRetries } from './host-devices.ts';
 import { type Intake, LARGE_PAYLOAD_BYTES } from './intake.ts';
 import * as nbd from './protocol.ts';
 import type { ReplyQueue } from './replies.ts';
@@ -69,14 +69,14 @@ export interface TransmissionOptions {
   /** Without a clock, the limit on logged failures is never reset. */
   readonly clock: Clock | null;
   /** Set for a host device. */
-  readonly room: WaitingForRoom | null;
+  readonly noSpaceRetries: NoSpaceRetries | null;
   /** Called when a request has completed outside of `advance`. */
-  readonly answered: () => void;
+  readonly requestCompleted: () => void;
 }
 
 export class Transmission {
   /** The number of requests that are submitted to the device or are still receiving their payload. */
-  requestsUnderWay = 0;
+  requestsInFlight = 0;
   /** True once the client has sent NBD_CMD_DISC or violated the protocol. Nothing more is read. */
   ended = false;
   /**
@@ -97,9 +97,9 @@ export class Transmission {
   private readonly replies: ReplyQueue;
   private readonly log: Log;
   private readonly clock: Clock | null;
-  private readonly room: WaitingForRoom | null;
-  private readonly answered: () => void;
-  private bytesUnderWay = 0;
+  private readonly noSpaceRetries: NoSpaceRetries | null;
+  private readonly requestCompleted: () => void;
+  private bytesInFlight = 0;
   private advancing = false;
   private failuresLogged = 0;
   private logWindowStartMs = 0;
@@ -119,8 +119,8 @@ export class Transmission {
     this.replies = options.replies;
     this.log = options.log;
     this.clock = options.clock;
-    this.room = options.room;
-    this.answered = options.answered;
+    this.noSpaceRetries = options.noSpaceRetries;
+    this.requestCompleted = options.requestCompleted;
   }
 
   /**
@@ -132,14 +132,14 @@ export class Transmission {
   }
 
   private get isFull(): boolean {
-    const { requestsUnderWay, heldBytes, limits, shared } = this;
+    const { requestsInFlight: requestsUnderWay, heldBytes, limits, shared } = this;
     if (requestsUnderWay >= limits.maxRequests || heldBytes >= limits.maxBytes) return true;
     return heldBytes > 0 && shared.heldBytes - this.sharedBytes + heldBytes >= limits.maxSharedBytes;
   }
 
   /** The bytes of requests in flight and of replies that the kernel has not accepted. */
   private get heldBytes(): number {
-    return this.bytesUnderWay + this.replies.unsentBytes;
+    return this.bytesInFlight + this.replies.unsentBytes;
   }
 
   /** Updates this connection's contribution to the shared total, which is zero once the connection is over. */
@@ -151,12 +151,12 @@ export class Transmission {
 
   /** The number of requests that have been submitted to the device. */
   get submittedRequests(): number {
-    return this.requestsUnderWay - (this.collecting === null ? 0 : 1);
+    return this.requestsInFlight - (this.collecting === null ? 0 : 1);
   }
 
   /** True if the device is working on any submitted request. The others are waiting for free space in the store. */
   get worksOnRequests(): boolean {
-    return this.submittedRequests > (this.room?.waiting ?? 0);
+    return this.submittedRequests > (this.noSpaceRetries?.waiting ?? 0);
   }
 
   /** Serves the received requests, as far as the limits allow. */
@@ -181,23 +181,25 @@ export class Transmission {
    * may be incomplete.
    */
   unanswered(): Uint8Array {
-    const requests = this.all.filter(({ underWay }) => underWay).sort((one, other) => one.order - other.order);
+    const requests = this.all
+      .filter(({ inFlight: underWay }) => underWay)
+      .sort((one, other) => one.order - other.order);
     return concatBytes([...requests.map((request) => request.encode()), this.intake.unserved()]);
   }
 
   completed(request: NbdRequest, error: ArchipelagoError | null): void {
     assert(request.submitted, 'a device completes each request once');
     request.submitted = false;
-    if (error?.code === 'no-space' && !this.clientGone && this.room?.keeps(request)) {
+    if (error?.code === 'no-space' && !this.clientGone && this.noSpaceRetries?.scheduleRetry(request)) {
       // A closing connection must not wait for this request.
-      this.answered();
+      this.requestCompleted();
       return;
     }
     if (error !== null) this.fail(request, error);
     else if (request.command === nbd.CMD_READ) this.replyWithData(request);
     else this.replySimply(request.cookieHigh, request.cookieLow, 0);
     this.recycle(request);
-    if (!this.advancing) this.answered();
+    if (!this.advancing) this.requestCompleted();
   }
 
   /** Resubmits a request that failed with `no-space`. */
@@ -205,7 +207,7 @@ export class Transmission {
     // The client is disconnected without a reply, and will resend the request.
     if (this.clientGone || this.stopping) {
       this.recycle(request);
-      this.answered();
+      this.requestCompleted();
       return;
     }
     request.submitted = true;
@@ -225,7 +227,7 @@ export class Transmission {
     const view = intake.buffer.view;
     const at = intake.start;
     if (view.getUint32(at) !== nbd.REQUEST_MAGIC) {
-      this.breakOff('invalid NBD request magic', { magic: view.getUint32(at) });
+      this.abort('invalid NBD request magic', { magic: view.getUint32(at) });
       return false;
     }
     const flags = view.getUint16(at + 4);
@@ -294,7 +296,7 @@ export class Transmission {
     if (this.mayLogFailure()) this.log.warn({ command, offset, length, errno, reason }, 'refused an NBD request');
     if (command === nbd.CMD_WRITE && length > 2 * nbd.MAX_PAYLOAD_BYTES) {
       // No client sends this deliberately, and reading gigabytes only to discard them is pointless.
-      this.breakOff('an NBD write longer than twice the limit', { length });
+      this.abort('an NBD write longer than twice the limit', { length });
       return false;
     }
     this.replyWithError(command, cookieHigh, cookieLow, errno, '');
@@ -317,12 +319,12 @@ export class Transmission {
         request.hole = false;
         // A hole chunk must fit into the region that was reserved for the data.
         request.takesHoles = this.structuredReplies && length >= nbd.HOLE_CHUNK_BYTES - nbd.DATA_CHUNK_BYTES;
-        this.bytesUnderWay += length;
+        this.bytesInFlight += length;
         break;
       }
       case nbd.CMD_WRITE:
         request.kind = IO_WRITE;
-        this.bytesUnderWay += length;
+        this.bytesInFlight += length;
         if (this.intake.available < length) {
           this.intake.beginPayload(length);
           this.collecting = request;
@@ -384,12 +386,12 @@ export class Transmission {
         });
         this.replies.commit(buffer, at, nbd.CHUNK_HEADER_BYTES + length);
         this.recycle(request);
-        this.answered();
+        this.requestCompleted();
       },
       (error: unknown) => {
         this.fail(request, ArchipelagoError.from(error, 'describing extents'));
         this.recycle(request);
-        this.answered();
+        this.requestCompleted();
       },
     );
   }
@@ -491,34 +493,34 @@ export class Transmission {
     view.setUint32(at + 16, length);
   }
 
-  private breakOff(reason: string, context: object): void {
+  private abort(reason: string, context: object): void {
     this.ended = true;
     this.log.warn(context, `closing the connection: ${reason}`);
   }
 
   private acquire(): NbdRequest {
-    this.requestsUnderWay++;
-    const request = this.free.pop() ?? this.another();
-    request.underWay = true;
+    this.requestsInFlight++;
+    const request = this.free.pop() ?? this.allocate();
+    request.inFlight = true;
     return request;
   }
 
-  private another(): NbdRequest {
+  private allocate(): NbdRequest {
     const request = new NbdRequest(this);
     this.all.push(request);
     return request;
   }
 
   private recycle(request: NbdRequest): void {
-    if (request.command === nbd.CMD_READ || request.command === nbd.CMD_WRITE) this.bytesUnderWay -= request.length;
+    if (request.command === nbd.CMD_READ || request.command === nbd.CMD_WRITE) this.bytesInFlight -= request.length;
     if (request.input !== null) {
       this.replies.release(request.input);
       request.input = null;
     }
     request.data = EMPTY;
     request.refusedSinceMs = 0;
-    this.requestsUnderWay--;
-    request.underWay = false;
+    this.requestsInFlight--;
+    request.inFlight = false;
     this.free.push(request);
   }
 }

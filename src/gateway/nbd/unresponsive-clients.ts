@@ -9,8 +9,8 @@ import type { Clock, Log, Timer } from '../../base/index.ts';
 import type { SocketHandle } from './adopt.ts';
 
 /** The same time that keep-alive takes to drop a client. */
-const SILENCE_MS = 15_000;
-const LOOK_MS = 3_000;
+const TIMEOUT_MS = 15_000;
+const POLL_MS = 3_000;
 
 interface Watched {
   readonly disconnect: () => void;
@@ -19,7 +19,7 @@ interface Watched {
   sinceMs: number;
 }
 
-export class SilentClients {
+export class UnresponsiveClients {
   private readonly clock: Clock;
   private readonly log: Log;
   /** The watched clients, by socket inode. */
@@ -36,7 +36,7 @@ export class SilentClients {
     const inode = inodeOf(handle);
     if (inode === null) return () => undefined;
     this.watched.set(inode, { disconnect, attempts: 0, sinceMs: 0 });
-    this.lookLater();
+    this.schedulePoll();
     return () => {
       this.watched.delete(inode);
       if (this.watched.size > 0) return;
@@ -45,16 +45,16 @@ export class SilentClients {
     };
   }
 
-  private lookLater(): void {
-    this.timer ??= this.clock.setTimer(LOOK_MS, () => {
-      void this.look().finally(() => {
+  private schedulePoll(): void {
+    this.timer ??= this.clock.setTimer(POLL_MS, () => {
+      void this.poll().finally(() => {
         this.timer = null;
-        if (this.watched.size > 0) this.lookLater();
+        if (this.watched.size > 0) this.schedulePoll();
       });
     });
   }
 
-  private async look(): Promise<void> {
+  private async poll(): Promise<void> {
     // The second file is missing without IPv6.
     const tables = await Promise.all(
       ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'latin1').catch(() => '')),
@@ -66,7 +66,7 @@ export class SilentClients {
       // A lower count than before means that the client acknowledged something in between.
       if (attempts === 0 || client.attempts === 0 || attempts < client.attempts) client.sinceMs = nowMs;
       client.attempts = attempts;
-      if (nowMs - client.sinceMs < SILENCE_MS) continue;
+      if (nowMs - client.sinceMs < TIMEOUT_MS) continue;
       this.log.warn(
         { silentMs: nowMs - client.sinceMs },
         'an NBD client does not acknowledge TCP data: its host is gone',

@@ -21,7 +21,7 @@ describe('in the handshake', () => {
   it.each([
     ['words of another protocol', Buffer.from('GET / HTTP/1.1\r\nHost: x\r\n\r\n')],
     ['noise', noise(5000, 1)],
-    ['flags that nobody knows', uint32(0x8001)],
+    ['unknown flags', uint32(0x8001)],
     ['an option without its magic', Buffer.concat([uint32(3), noise(64, 2)])],
     ['an option of 4 GiB', Buffer.concat([uint32(3), optionHeader(nbd.OPT_GO, 0xffff_ffff)])],
   ])('%s ends the connection', async (_what, bytes) => {

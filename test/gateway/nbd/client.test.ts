@@ -11,15 +11,15 @@ import { noise, scratchDirectory, serve, uint32, until } from './support.ts';
 const MIB = 1024 * 1024;
 const GREETING = Buffer.concat([Buffer.from('NBDMAGICIHAVEOPT'), Buffer.from([0, 3])]);
 
-/** A scripted server. It sends the next of `answers` each time it receives data. */
-async function actor(answers: readonly Buffer[]): Promise<{ socket: string; exportName: string }> {
+/** A scripted server. It sends the next of `script` each time it receives data. */
+async function scriptedServer(script: readonly Buffer[]): Promise<{ socket: string; exportName: string }> {
   const socket = join(scratchDirectory(), 's');
   const clients: Socket[] = [];
   const server = createServer((client) => {
     clients.push(client);
     client.on('error', () => client.destroy());
     client.write(GREETING);
-    const left = [...answers];
+    const left = [...script];
     client.on('data', () => {
       const next = left.shift();
       if (next === undefined) client.end();
@@ -83,7 +83,7 @@ it.each([
   ['too old for GO', nbd.REP_ERR_UNSUP, 'unsupported-version'],
   ['failing otherwise', 0x8000_1234, 'io-error'],
 ])('an export that is %s gets its own error', async (_what, type, code) => {
-  const target = await actor([PLAIN[0]!, optionReply(nbd.OPT_GO, type, Buffer.from('said so'))]);
+  const target = await scriptedServer([PLAIN[0]!, optionReply(nbd.OPT_GO, type, Buffer.from('said so'))]);
   await expect(NbdClient.connect(target)).rejects.toMatchObject({ code, message: expect.stringContaining('said so') });
 });
 
@@ -95,12 +95,12 @@ it.each([
     /magic 668e33ef/,
   ],
   [
-    'an answer to nothing',
+    'a reply with an unknown cookie',
     Buffer.concat([uint32(nbd.SIMPLE_REPLY_MAGIC), Buffer.alloc(4), Buffer.alloc(8, 9)]),
     /unknown cookie/,
   ],
 ])('%s breaks the connection, and all requests fail', async (_what, reply, message) => {
-  const client = await NbdClient.connect(await actor([...PLAIN, reply]));
+  const client = await NbdClient.connect(await scriptedServer([...PLAIN, reply]));
   const failures = await Promise.all(
     [client.read(0, 10), client.read(10, 10)].map((each) => each.catch((error: unknown) => error)),
   );
@@ -111,7 +111,7 @@ it.each([
 });
 
 it('requests in flight fail when the server disconnects', async () => {
-  const client = await NbdClient.connect(await actor(PLAIN));
+  const client = await NbdClient.connect(await scriptedServer(PLAIN));
   await expect(client.read(0, 10)).rejects.toMatchObject({
     code: 'unavailable',
     message: expect.stringContaining('closed the connection'),
@@ -124,20 +124,20 @@ it('a missing listener and an aborted signal give clear errors', async () => {
   await expect(NbdClient.connect({ socket, exportName: 'v' }, { signal: AbortSignal.abort() })).rejects.toMatchObject({
     code: 'unavailable',
   });
-  let answer: () => void = () => undefined;
+  let complete: () => void = () => undefined;
   const volume = new RamVolume(MIB, {
     schedule: (work) => {
-      answer = work;
+      complete = work;
     },
   });
   const { uri } = await serve({ v: volume });
   const abort = new AbortController();
   const client = await NbdClient.connect(uri('v'), { signal: abort.signal });
   const reading = client.read(0, 10).catch((error: unknown) => error);
-  await until(() => volume.underWay === 1);
+  await until(() => volume.inFlight === 1);
   abort.abort();
   expect(await reading).toMatchObject({ code: 'unavailable', message: 'stopped' });
-  answer();
+  complete();
 });
 
 it("requests above the server's maximum size are split", async () => {

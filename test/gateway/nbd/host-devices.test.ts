@@ -9,7 +9,7 @@ const MIB = 1024 * 1024;
 const IO_TIMEOUT_MS = 2_000;
 
 /** A clock whose timers run on demand. */
-class HandClock implements Clock {
+class SteppedClock implements Clock {
   now = 1;
   timers: { atMs: number; run: () => void }[] = [];
   nowMs = () => this.now;
@@ -55,7 +55,7 @@ it('a resize disconnects a host device after its replies, and no other client', 
   expect(volume.submitted, 'nothing is begun any more').toBe(1);
   held.pop()?.();
   expect(await device.simpleReply()).toEqual({ errno: 0, cookie: 1n });
-  expect((await device.closed()).length, 'the second has no answer').toBe(0);
+  expect((await device.closed()).length, 'the second has no reply').toBe(0);
   guest.send(...writes(3n));
   await until(() => held.length === 1);
   held.pop()?.();
@@ -72,7 +72,7 @@ it('a resize during a handover to the next process also disconnects the device',
 });
 
 it("a host device's write waits for free space until the I/O timeout; other clients fail at once", async () => {
-  const clock = new HandClock();
+  const clock = new SteppedClock();
   const volume = new RamVolume(MIB);
   const { path } = await serve({ v: volume }, { clock, ioTimeoutMs: IO_TIMEOUT_MS });
   const [device, guest] = [new RawClient(path), new RawClient(path)];
@@ -96,7 +96,7 @@ it("a host device's write waits for free space until the I/O timeout; other clie
 });
 
 it('a write that waits for free space does not block shutdown, and is not executed', async () => {
-  const clock = new HandClock();
+  const clock = new SteppedClock();
   const volume = new RamVolume(MIB);
   const { server, path } = await serve({ v: volume }, { clock, ioTimeoutMs: IO_TIMEOUT_MS });
   const device = new RawClient(path);
@@ -105,7 +105,7 @@ it('a write that waits for free space does not block shutdown, and is not execut
   device.send(...writes(1n));
   await until(() => volume.submitted === 1);
   const closed = server.close();
-  expect((await device.closed()).length, 'it is not told of an error').toBe(0);
+  expect((await device.closed()).length, 'it gets no error').toBe(0);
   volume.failure = null;
   clock.pass(500);
   await closed;

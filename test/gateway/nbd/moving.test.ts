@@ -149,9 +149,9 @@ it('requests outstanding at the deadline move with the client, in order, and get
   open();
   await left;
   client.send(large.subarray(MIB));
-  const answers: bigint[] = [];
-  for (let i = 0; i < 5; i++) answers.push((await client.simpleReply()).cookie);
-  expect(answers).toEqual([1n, 2n, 3n, 4n, 9n]);
+  const cookies: bigint[] = [];
+  for (let i = 0; i < 5; i++) cookies.push((await client.simpleReply()).cookie);
+  expect(cookies).toEqual([1n, 2n, 3n, 4n, 9n]);
   expect([next.submitted, next.fuas]).toEqual([5, 2]);
   expect(Buffer.from(next.bytes.subarray(0, 4096)).equals(noise(4096, 4))).toBe(true);
   expect(Buffer.from(next.bytes.subarray(MIB, 3 * MIB)).equals(large)).toBe(true);
@@ -211,7 +211,7 @@ it('a client that writes continuously across many handovers loses nothing and ge
   const model = Buffer.alloc(MIB);
   let sent = 0n;
   let isOver = false;
-  const answered = new Set<bigint>();
+  const replied = new Set<bigint>();
   const sending = (async () => {
     while (!isOver) {
       // Ranges that do not overlap while they are in flight.
@@ -225,8 +225,8 @@ it('a client that writes continuously across many handovers loses nothing and ge
       await turns(prng.below(3));
       client.send(whole.subarray(cut));
       const { errno, cookie } = await client.simpleReply();
-      expect([errno, answered.has(cookie)]).toEqual([0, false]);
-      answered.add(cookie);
+      expect([errno, replied.has(cookie)]).toEqual([0, false]);
+      replied.add(cookie);
     }
   })();
   for (let move = 0; move < 50; move++) {
@@ -240,6 +240,6 @@ it('a client that writes continuously across many handovers loses nothing and ge
   }
   isOver = true;
   await sending;
-  expect([BigInt(answered.size), volume.submitted]).toEqual([sent, Number(sent)]);
+  expect([BigInt(replied.size), volume.submitted]).toEqual([sent, Number(sent)]);
   expect(Buffer.from(volume.bytes).equals(model)).toBe(true);
 });

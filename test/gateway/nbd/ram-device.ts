@@ -29,7 +29,7 @@ export class RamVolume {
   readonly schedule: ((run: () => void) => void) | null;
   attached = 0;
   /** The I/O in flight at the devices. */
-  underWay = 0;
+  inFlight = 0;
   /** All I/O ever submitted. */
   submitted = 0;
   flushes = 0;
@@ -94,7 +94,7 @@ class RamDevice implements Device {
   readonly volumeId: VolumeId;
   readonly blockSizeBytes = 4 * 1024 * 1024;
   closed = false;
-  underWay = 0;
+  inFlight = 0;
   private readonly volume: RamVolume;
 
   constructor(volume: RamVolume, volumeId: VolumeId) {
@@ -122,12 +122,12 @@ class RamDevice implements Device {
       io.done(this.volume.carryOut(io));
       return;
     }
-    this.underWay++;
-    this.volume.underWay++;
+    this.inFlight++;
+    this.volume.inFlight++;
     // The data is read late, to catch a server that reuses its buffer too early.
     this.volume.schedule(() => {
-      this.underWay--;
-      this.volume.underWay--;
+      this.inFlight--;
+      this.volume.inFlight--;
       io.done(this.volume.carryOut(io));
     });
   }
@@ -139,7 +139,7 @@ class RamDevice implements Device {
 
   async close(): Promise<void> {
     if (this.closed) throw new Error('closed twice');
-    if (this.underWay > 0) throw new Error('closed with I/O under way');
+    if (this.inFlight > 0) throw new Error('closed with I/O in flight');
     this.closed = true;
     this.volume.attached--;
   }

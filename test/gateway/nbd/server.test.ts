@@ -54,7 +54,7 @@ describe('the handshake', () => {
   it('INFO describes an export without attaching it', async () => {
     const volume = new RamVolume(123_456);
     const { path, directory } = await serve({ v: volume });
-    directory.attach = () => Promise.reject(new Error('somebody attaches'));
+    directory.attach = () => Promise.reject(new Error('unexpected attach'));
     const client = new RawClient(path);
     await client.greet();
     const request = Buffer.concat([lengthAnd('v'), Buffer.from([0, 1, 0, nbd.INFO_NAME])]);
@@ -150,16 +150,16 @@ describe('the handshake', () => {
     const { path, directory, server } = await serve({ v: volume });
     const attach = directory.attach.bind(directory);
     const allowed = Promise.withResolvers<void>();
-    let asked = false;
+    let isAttaching = false;
     directory.attach = async (name) => {
-      asked = true;
+      isAttaching = true;
       await allowed.promise;
       return attach(name);
     };
     const client = new RawClient(path);
     await client.greet();
     client.send(optionHeader(nbd.OPT_GO, 7), lengthAnd('v'), Buffer.alloc(2));
-    await until(() => asked);
+    await until(() => isAttaching);
     client.socket.destroy();
     await turns(3);
     const closing = server.close();
@@ -258,9 +258,9 @@ describe('limits', () => {
       requestHeader({ command: nbd.CMD_READ, length: 1, offset: i, cookie: BigInt(i) }),
     );
     client.send(...all);
-    await until(() => volume.underWay === 10);
+    await until(() => volume.inFlight === 10);
     await turns(20);
-    expect(volume.underWay).toBe(10);
+    expect(volume.inFlight).toBe(10);
     open();
     for (let i = 0n; i < 40_000n; i++) {
       const reply = await client.read(nbd.SIMPLE_REPLY_BYTES + 1);
@@ -279,9 +279,9 @@ describe('limits', () => {
         requestHeader({ command: nbd.CMD_WRITE, offset: i * MIB, length: MIB, cookie: BigInt(i) }),
         noise(MIB, i),
       );
-    await until(() => volume.underWay === 3);
+    await until(() => volume.inFlight === 3);
     await turns(20);
-    expect(volume.underWay).toBe(3);
+    expect(volume.inFlight).toBe(3);
     open();
     for (let i = 0n; i < 8n; i++) expect(await client.simpleReply()).toEqual({ errno: 0, cookie: i });
     for (let i = 0; i < 8; i++) expect(noise(MIB, i).equals(volume.bytes.subarray(i * MIB, (i + 1) * MIB))).toBe(true);
@@ -406,7 +406,7 @@ describe('closing', () => {
       Buffer.from('x'),
       requestHeader({ command: nbd.CMD_DISC }),
     );
-    await until(() => volume.underWay === 1);
+    await until(() => volume.inFlight === 1);
     open();
     expect((await client.closed()).length).toBe(nbd.SIMPLE_REPLY_BYTES);
     await until(() => volume.attached === 0);
@@ -423,7 +423,7 @@ describe('closing', () => {
       Buffer.from('x'),
       requestHeader({ command: nbd.CMD_READ, length: 9 }),
     );
-    await until(() => volume.underWay === 2);
+    await until(() => volume.inFlight === 2);
     client.socket.destroy();
     await turns(5);
     expect(volume.attached).toBe(1);
@@ -440,14 +440,14 @@ describe('closing', () => {
     const client = new RawClient(path);
     await client.attach('v');
     client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1, cookie: 1n }), Buffer.from('x'));
-    await until(() => volume.underWay === 1);
+    await until(() => volume.inFlight === 1);
     let isClosed = false;
     const closing = server.close().then(() => {
       isClosed = true;
     });
     client.send(requestHeader({ command: nbd.CMD_WRITE, length: 1, offset: 1, cookie: 2n }), Buffer.from('y'));
     await turns(5);
-    expect({ isClosed, underWay: volume.underWay }).toEqual({ isClosed: false, underWay: 1 });
+    expect({ isClosed, inFlight: volume.inFlight }).toEqual({ isClosed: false, inFlight: 1 });
     await expect(new RawClient(path).read(18)).rejects.toThrow();
     open();
     expect(await client.simpleReply()).toEqual({ errno: 0, cookie: 1n });
@@ -463,7 +463,7 @@ describe('closing', () => {
     const client = new RawClient(path);
     await client.attach('v');
     client.send(requestHeader({ command: nbd.CMD_FLUSH }));
-    await until(() => volume.underWay === 1);
+    await until(() => volume.inFlight === 1);
     const closing = server.close();
     volume.failure = new ArchipelagoError('unavailable', 'handed over');
     open();
@@ -482,11 +482,11 @@ describe('closing', () => {
       Buffer.from('x'),
       requestHeader({ command: nbd.CMD_READ, length: MIB }),
     );
-    await until(() => volume.underWay === 2);
+    await until(() => volume.inFlight === 2);
     const closing = server.close({ signal: AbortSignal.abort() });
     await client.closed();
     await turns(5);
-    expect({ attached: volume.attached, underWay: volume.underWay }).toEqual({ attached: 1, underWay: 2 });
+    expect({ attached: volume.attached, inFlight: volume.inFlight }).toEqual({ attached: 1, inFlight: 2 });
     open();
     await closing;
     expect({ attached: volume.attached, first: volume.bytes[0] }).toEqual({ attached: 0, first: 'x'.charCodeAt(0) });

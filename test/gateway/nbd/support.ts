@@ -18,7 +18,7 @@ export interface LogLine {
 }
 
 /** Creates a log that records its lines. */
-function keepingLog(): { log: Log; lines: LogLine[] } {
+function recordingLog(): { log: Log; lines: LogLine[] } {
   const lines: LogLine[] = [];
   const keep = (level: LogLine['level']) => (context: object, message: string) => {
     lines.push({ level, message, context });
@@ -56,7 +56,7 @@ export async function serve(
 ): Promise<Served> {
   const path = join(scratchDirectory(), 's');
   const directory = new RamDirectory(volumes);
-  const { log, lines } = keepingLog();
+  const { log, lines } = recordingLog();
   const server = await NbdServer.listen({ path }, { directory, log, ...options });
   onTestFinished(async () => {
     await server.close({ signal: AbortSignal.abort() });
