@@ -6,7 +6,7 @@
 import { type ArchipelagoError, assert, EMPTY, type Epoch, type Generation, type VolumeId } from '../base/index.ts';
 import { batches } from './batches.ts';
 import { objectExists, objectMissing, pageMissing, refuse, storeClosed, superseded } from './errors.ts';
-import { copyPartsInMemory } from './memory-backup-parts.ts';
+import { backupPartsInMemory } from './memory-backup-parts.ts';
 import { SparseBytes } from './memory-object.ts';
 import type {
   BlockObject,
@@ -14,7 +14,7 @@ import type {
   JournalSegment,
   NodeStore,
   ObjectName,
-  Removed,
+  RemovalResult,
   StoreStatus,
   StoreWaiter,
   Takeover,
@@ -48,7 +48,7 @@ interface StoredObject extends ObjectName {
 }
 
 /** The epoch of an object that was not created by an owner. */
-const NOBODY = 0;
+const NO_OWNER = 0;
 
 interface StoredSegment {
   bytes: Uint8Array;
@@ -69,9 +69,9 @@ class MemoryStore implements NodeStore {
   readonly objects: ByGeneration<StoredObject> = new Map();
   readonly pages: ByGeneration<Uint8Array> = new Map();
   readonly logs = new Map<VolumeId, StoredLog>();
-  private readonly notes = new Map<string, Uint8Array>();
+  private readonly statusRecords = new Map<string, Uint8Array>();
   private lastIncarnation = 0;
-  readonly copies = copyPartsInMemory();
+  readonly copies = backupPartsInMemory();
   usedBytes = 0;
 
   constructor(defer: ((run: () => void) => void) | null) {
@@ -94,11 +94,11 @@ class MemoryStore implements NodeStore {
   }
 
   readNote(node: string): Promise<Uint8Array | null> {
-    return this.promise(() => this.notes.get(node)?.slice() ?? null);
+    return this.promise(() => this.statusRecords.get(node)?.slice() ?? null);
   }
 
-  writeNote(node: string, note: Uint8Array): Promise<void> {
-    return this.promise(() => void this.notes.set(node, note.slice()));
+  writeNote(node: string, record: Uint8Array): Promise<void> {
+    return this.promise(() => void this.statusRecords.set(node, record.slice()));
   }
 
   incarnation(): Promise<number> {
@@ -134,9 +134,9 @@ class MemoryStore implements NodeStore {
 
   writeBlock(generation: Generation, index: number, bytes: Uint8Array): Promise<void> {
     return this.promise(() => {
-      const made = this.make(generation, index, NOBODY);
-      if (made === null) throw objectExists(generation, index);
-      this.usedBytes += made.bytes.write(0, bytes);
+      const created = this.createObject(generation, index, NO_OWNER);
+      if (created === null) throw objectExists(generation, index);
+      this.usedBytes += created.bytes.write(0, bytes);
     });
   }
 
@@ -174,7 +174,7 @@ class MemoryStore implements NodeStore {
     for (const volumes of batches(this.logs.keys())) yield await this.promise(() => volumes);
   }
 
-  remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<Removed> {
+  remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult> {
     return this.promise(() => {
       let count = 0;
       let bytes = 0;
@@ -228,7 +228,7 @@ class MemoryStore implements NodeStore {
   }
 
   /** Creates an empty object. Returns null if the object already exists. */
-  make(generation: Generation, index: number, epoch: number): StoredObject | null {
+  createObject(generation: Generation, index: number, epoch: number): StoredObject | null {
     let siblings = this.objects.get(generation);
     if (siblings === undefined) {
       siblings = new Map();
@@ -249,7 +249,7 @@ class MemoryVolumeStore implements VolumeStore {
   private readonly dirty = new Set<StoredObject>();
   private failure: ArchipelagoError | null = null;
   private closing: Promise<void> | null = null;
-  private underWay = 0;
+  private inFlight = 0;
   private whenIdle: (() => void) | null = null;
 
   constructor(store: MemoryStore, volume: VolumeId, epoch: Epoch, log: StoredLog) {
@@ -280,7 +280,7 @@ class MemoryVolumeStore implements VolumeStore {
       this.log.segments.set(segment, stored);
     }
     assert(position <= stored.length, 'a journal append leaves no gap');
-    stored.bytes = grown(stored.bytes, position + bytes.byteLength);
+    stored.bytes = grow(stored.bytes, position + bytes.byteLength);
     stored.bytes.set(bytes, position);
     stored.length = position + bytes.byteLength;
     return null;
@@ -348,7 +348,7 @@ class MemoryVolumeStore implements VolumeStore {
 
   private async closeOnce(): Promise<void> {
     this.failure ??= storeClosed('the volume store');
-    if (this.underWay > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
+    if (this.inFlight > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
     this.log.open.delete(this);
   }
 
@@ -356,7 +356,7 @@ class MemoryVolumeStore implements VolumeStore {
   submit(waiter: StoreWaiter, operation: () => ArchipelagoError | null): boolean {
     if (this.failure !== null) return refuse(waiter, this.failure);
     if (this.store.defer === null) return settle(waiter, operation());
-    this.underWay++;
+    this.inFlight++;
     this.store.defer(() => {
       const error = operation();
       this.ended();
@@ -367,7 +367,7 @@ class MemoryVolumeStore implements VolumeStore {
 
   private async promise(operation: () => void): Promise<void> {
     if (this.failure !== null) throw this.failure;
-    this.underWay++;
+    this.inFlight++;
     try {
       await this.store.promise(operation);
     } finally {
@@ -376,8 +376,8 @@ class MemoryVolumeStore implements VolumeStore {
   }
 
   private ended(): void {
-    this.underWay--;
-    if (this.underWay === 0) this.whenIdle?.();
+    this.inFlight--;
+    if (this.inFlight === 0) this.whenIdle?.();
   }
 
   private checkLog(): void {
@@ -453,7 +453,7 @@ class MemoryHandle implements WritableBlockObject {
 
   claim(waiter: StoreWaiter): boolean {
     const volume = this.writer();
-    return volume.submit(waiter, () => this.claimNow(volume));
+    return volume.submit(waiter, () => this.fenceNow(volume));
   }
 
   private readNow(offset: number, into: Uint8Array): ArchipelagoError | null {
@@ -466,7 +466,7 @@ class MemoryHandle implements WritableBlockObject {
 
   private createNow(volume: MemoryVolumeStore, offset: number, data: Uint8Array): ArchipelagoError | null {
     const { generation, index } = this;
-    const object = this.store.make(generation, index, volume.epoch);
+    const object = this.store.createObject(generation, index, volume.epoch);
     if (object === null) return objectExists(generation, index);
     this.known = object;
     this.store.usedBytes += object.bytes.write(offset, data);
@@ -508,7 +508,7 @@ class MemoryHandle implements WritableBlockObject {
     return null;
   }
 
-  private claimNow(volume: MemoryVolumeStore): ArchipelagoError | null {
+  private fenceNow(volume: MemoryVolumeStore): ArchipelagoError | null {
     const object = this.find();
     if (object === undefined) return objectMissing(this.generation, this.index);
     const refusal = volume.refusal(object);
@@ -539,7 +539,7 @@ function settle(waiter: StoreWaiter, error: ArchipelagoError | null): boolean {
 }
 
 /** Doubles the capacity, so that the amortized cost of an append is proportional to its length. */
-function grown(bytes: Uint8Array, length: number): Uint8Array {
+function grow(bytes: Uint8Array, length: number): Uint8Array {
   if (length <= bytes.byteLength) return bytes;
   const larger = new Uint8Array(Math.max(length, 2 * bytes.byteLength, 4096));
   larger.set(bytes);

@@ -158,7 +158,7 @@ export interface VolumeStore {
    * a copy, so the caller must not modify it afterwards.
    * @param release ends the `BlockStore.hold` on these objects. It is called once they are synced, or on `close`.
    */
-  adoptUnsynced(names: Iterable<ObjectName>, letGo?: () => void): void;
+  adoptUnsynced(names: Iterable<ObjectName>, release?: () => void): void;
   /**
    * Replaces `sync` and `close` for a log that the new owner has rejected as damaged and has never appended to. The log
    * stays where the takeover found it, so that an operator can restore a file there. Absent if a takeover does not move
@@ -223,7 +223,7 @@ export interface VolumeLog extends Pick<Takeover, 'isCacheLost' | 'lost'> {
 export type CollectedKind = 'object' | 'page';
 
 /** The result of a removal. */
-export interface Removed {
+export interface RemovalResult {
   /** The number of objects or pages that existed and were removed. */
   readonly count: number;
   /** The space that they occupied in the store. */
@@ -244,7 +244,7 @@ export type StoreKind = 'memory' | 'file' | 'rados';
 /** The fixed size of a node status record. It is overwritten in place, so that a full store accepts the write. */
 export const NOTE_BYTES = 256;
 
-export interface NodeNotes {
+export interface StatusRecordStore {
   /** Returns the node's latest status record, or null if it has never written one. */
   readNote(node: string): Promise<Uint8Array | null>;
   /**
@@ -252,11 +252,11 @@ export interface NodeNotes {
    * either the old or the new one. Writes are not fenced: if two processes write concurrently, the last writer wins. In
    * a full store only a node's first record can fail, with `no-space`.
    */
-  writeNote(node: string, note: Uint8Array): Promise<void>;
+  writeNote(node: string, record: Uint8Array): Promise<void>;
 }
 
 /** The store as a driver opens it for a node: volume data, plus the data that belongs to no volume. */
-export interface NodeStore extends BlockStore, NodeNotes {
+export interface NodeStore extends BlockStore, StatusRecordStore {
   /**
    * Returns how many times this store's cluster has been recovered from an incomplete registry. Nodes of an earlier
    * incarnation must not use the store.
@@ -329,7 +329,7 @@ export interface BlockStore {
    * Removes objects or pages that are unreferenced and that no writer can still create. A missing one is not an error.
    * This is for GC, not for owners.
    */
-  remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<Removed>;
+  remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult>;
   /**
    * Keeps open the objects that another process on this host has left unsynced, so that the next `sync` receives any
    * write-back error from now on. The next owner must call it before that process closes them. Returns a function that

@@ -131,11 +131,11 @@ export class UploadGate {
 
   private async measure(): Promise<void> {
     const { clock, lagMs, measure } = this.options;
-    const beganMs = clock.nowMs();
+    const startedMs = clock.nowMs();
     try {
       const measurement = await measure();
       const grownBytes = Math.max(0, measurement.usedBytes - this.latest.usedBytes);
-      this.recent = this.recent.filter(({ atMs }) => atMs > beganMs - lagMs);
+      this.recent = this.recent.filter(({ atMs }) => atMs > startedMs - lagMs);
       const recentBytes = this.recent.reduce((sum, { bytes }) => sum + bytes, 0);
       this.unmeasuredBytes = Math.max(0, Math.min(this.unmeasuredBytes - grownBytes, recentBytes));
       this.latest = measurement;
@@ -144,6 +144,6 @@ export class UploadGate {
       // If the store is failing, the writes report that themselves.
       this.isUnresponsive = true;
     }
-    this.measuredAtMs = beganMs;
+    this.measuredAtMs = startedMs;
   }
 }

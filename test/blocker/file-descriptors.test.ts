@@ -3,7 +3,7 @@ import { readdirSync, readlinkSync } from 'node:fs';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Clock } from '../../src/base/index.ts';
 import { Residency } from '../../src/blocker/file/residency.ts';
-import { Slowness } from '../../src/blocker/file/stall-backoff.ts';
+import { StallDetector } from '../../src/blocker/file/stall-backoff.ts';
 import type {
   BlockObject,
   BlockStore,
@@ -258,8 +258,8 @@ describe('residency', () => {
   });
 
   it('tolerates an occasional slow call', () => {
-    const slowness = new Slowness(1, 3);
-    const verdicts = [5, 0, 0, 0, 5, 0, 5, 5, 0].map((tookMs) => slowness.isVerdict(tookMs));
+    const slowness = new StallDetector(1, 3);
+    const verdicts = [5, 0, 0, 0, 5, 0, 5, 5, 0].map((tookMs) => slowness.detectsStall(tookMs));
     expect(verdicts).toEqual([false, false, false, false, false, false, true, false, false]);
   });
 });

@@ -68,18 +68,18 @@ it('a fence renames its copy only once the takeover is durable', async () => {
   await written(await owner(store), 1);
   syncs.holding = /directory .*volumes\/\w+\/\w+$/;
   const next = await owner(store, 1, 2, false);
-  let claimed = false;
-  const claim = done((waiter) => next.object(generation, 1).claim(waiter)).then(() => {
-    claimed = true;
+  let fenced = false;
+  const fence = done((waiter) => next.object(generation, 1).claim(waiter)).then(() => {
+    fenced = true;
   });
   await until(() => syncs.heldCount > 0);
   const object = () => statSync(`${directory}/blocks/0000000000000007/00000001`).ino;
   const before = object();
   await turns(100);
-  expect(claimed).toBe(false);
+  expect(fenced).toBe(false);
   expect(object()).toBe(before);
   syncs.resume();
-  await claim;
+  await fence;
   expect(object()).not.toBe(before);
 });
 

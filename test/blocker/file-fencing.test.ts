@@ -47,7 +47,7 @@ const objectFile = () => `${directory}/blocks/0000000000000007/00000001`;
 const logOf = (epoch: number) => `${directory}/volumes/0000000000000001/${epoch.toString(16).padStart(16, '0')}`;
 
 /** Blocks the syncs of the copies that a fence makes. */
-class PausedClaims {
+class PausedFences {
   readonly paused: Promise<void>;
   private tellPaused: () => void = () => undefined;
   resume: () => void = () => undefined;
@@ -106,50 +106,50 @@ describe('a fence', () => {
   });
 
   it('that is paused before its rename has no effect after a takeover, and leaves no file', async () => {
-    const claims = new PausedClaims();
-    const [a, b, c] = [await daemon(), await daemon({ files: claims.files }), await daemon()];
+    const fences = new PausedFences();
+    const [a, b, c] = [await daemon(), await daemon({ files: fences.files }), await daemon()];
     const first = await owner(a, 1, 1);
     await done((waiter) => first.object(generation, 1).create(0, pattern(1, 4096), waiter));
     const second = await owner(b, 1, 2, false);
-    const claiming = expectCode(
+    const fencing = expectCode(
       done((waiter) => second.object(generation, 1).claim(waiter)),
       'stale-epoch',
     );
-    await claims.paused;
+    await fences.paused;
     expect(readdirSync(`${logOf(2)}/claims`)).toHaveLength(1);
     const third = await owner(c, 1, 3, false);
     await done((waiter) => third.object(generation, 1).claim(waiter));
     await done((waiter) => third.object(generation, 1).write(0, pattern(3, 512), waiter));
-    claims.resume();
-    await claiming;
+    fences.resume();
+    await fencing;
     expectBytes(readFileSync(objectFile()), joined(pattern(3, 512), pattern(1, 4096).slice(512)));
     await expectCode(readOf(second.object(generation, 1), 0, 512), 'stale-epoch');
     expect(existsSync(`${logOf(2)}/claims`)).toBe(false);
   });
 
   it('that is still in flight has no effect even after a clean takeover', async () => {
-    const claims = new PausedClaims();
-    const [a, b, c] = [await daemon(), await daemon({ files: claims.files }), await daemon()];
+    const fences = new PausedFences();
+    const [a, b, c] = [await daemon(), await daemon({ files: fences.files }), await daemon()];
     const first = await owner(a, 1, 1);
     await done((waiter) => first.object(generation, 1).create(0, pattern(1, 4096), waiter));
     const second = await owner(b, 1, 2, false);
-    const claiming = expectCode(
+    const fencing = expectCode(
       done((waiter) => second.object(generation, 1).claim(waiter)),
       'stale-epoch',
     );
-    await claims.paused;
+    await fences.paused;
     const third = await owner(c, 1, 3, true);
     expect(existsSync(`${logOf(2)}/claims`)).toBe(false);
     await done((waiter) => third.object(generation, 1).write(0, pattern(3, 512), waiter));
-    claims.resume();
-    await claiming;
+    fences.resume();
+    await fencing;
     expectBytes(readFileSync(objectFile()), joined(pattern(3, 512), pattern(1, 4096).slice(512)));
   });
 
   it("directory of a drained owner stays until the next owner's log is durable", async () => {
     // With a stopped clock, the log settles only when the test syncs it.
-    const standing = await daemon({ clock: new ManualClock() });
-    const [first, second] = [await owner(await daemon(), 1, 1), await owner(standing, 1, 2, true)];
+    const stopped = await daemon({ clock: new ManualClock() });
+    const [first, second] = [await owner(await daemon(), 1, 1), await owner(stopped, 1, 2, true)];
     expect(existsSync(`${logOf(1)}/claims`)).toBe(true);
     await second.sync();
     expect(existsSync(logOf(1))).toBe(false);

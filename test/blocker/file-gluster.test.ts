@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Ending } from '../../chaos/process/ending.ts';
 import { startGluster } from '../../chaos/process/gluster.ts';
 import { changeShared, lookAtShared } from '../../src/blocker/index.ts';
-import { blockStoreClaimContract } from '../contract/block-store-fencing.ts';
+import { blockStoreFencingContract } from '../contract/block-store-fencing.ts';
 import { blockStoreLogContract } from '../contract/block-store-log.ts';
 import { requireTools } from '../support/tools.ts';
 import { freshDirectory, openFiles, removeDirectory } from './support.ts';
@@ -43,6 +43,6 @@ suite('GlusterFS', () => {
   });
 
   // The state that one host leaves for the other.
-  blockStoreClaimContract('file, on two hosts', open, { guardsObjects: false });
+  blockStoreFencingContract('file, on two hosts', open, { guardsObjects: false });
   blockStoreLogContract('file, on two hosts', open, { guardsObjects: false });
 });

@@ -13,11 +13,11 @@ it('zeroing fills no hole, for any range', async () => {
   const store = await openFiles(directory);
   const volume = await owner(store);
   const object = volume.object(generation, 1);
-  const room = () => statSync(objectPath(directory, generation, 1)).blocks * 512;
+  const allocatedBytes = () => statSync(objectPath(directory, generation, 1)).blocks * 512;
   await done((waiter) => object.create(4092 * KIB, pattern(1, 4 * KIB), waiter));
   await done((waiter) => object.write(2048 * KIB + 100, pattern(2, 64 * KIB), waiter));
   await volume.sync();
-  const before = room();
+  const before = allocatedBytes();
   expect(before).toBeLessThan(200 * KIB);
   for (const [from, to] of [
     [0, 2048 * KIB],
@@ -27,7 +27,7 @@ it('zeroing fills no hole, for any range', async () => {
   ] as const)
     await done((waiter) => object.zero(from, to - from, waiter));
   await volume.sync();
-  expect(room()).toBe(before);
+  expect(allocatedBytes()).toBe(before);
   const middle = joined(zeros(100), pattern(2, 64 * KIB));
   middle.fill(0, 7 * KIB, 9 * KIB + 1);
   expectBytes(await readOf(object, 2048 * KIB, middle.byteLength), middle);
@@ -35,7 +35,7 @@ it('zeroing fills no hole, for any range', async () => {
   expectBytes(await readOf(object, 4092 * KIB, 4 * KIB), pattern(1, 4 * KIB));
   await done((waiter) => object.zero(1024 * KIB, 3072 * KIB, waiter));
   await volume.sync();
-  expect(room()).toBe(0);
+  expect(allocatedBytes()).toBe(0);
   await store.close();
   removeDirectory(directory);
 });

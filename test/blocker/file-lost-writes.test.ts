@@ -27,12 +27,12 @@ beforeEach(() => {
 
 /** Steps the simulated process until `work` settles. */
 async function now<Result>(work: Promise<Result>): Promise<Result> {
-  let isUnderWay = true;
+  let isInFlight = true;
   const end = () => {
-    isUnderWay = false;
+    isInFlight = false;
   };
   work.then(end, end);
-  while (isUnderWay) {
+  while (isInFlight) {
     store.step();
     await nextTurn();
   }
@@ -52,7 +52,7 @@ const takeOver = (epoch: number, clean = false): Promise<Takeover> =>
   now(store.takeOver(volumeId(1), epochOf(epoch), clean));
 const create = (its: VolumeStore, index: number) =>
   now(done((waiter) => its.object(generation, index).create(0, pattern(index, 512), waiter)));
-const claim = (its: VolumeStore, index: number) => now(done((waiter) => its.object(generation, index).claim(waiter)));
+const fence = (its: VolumeStore, index: number) => now(done((waiter) => its.object(generation, index).claim(waiter)));
 
 async function read(its: VolumeStore, index: number): Promise<Uint8Array> {
   const into = new Uint8Array(512);
@@ -64,7 +64,7 @@ it('reports a loss to the owner that fences the object', async () => {
   const { store: its } = await takeOver(1);
   await create(its, 1);
   loseWrites();
-  await expectCode(claim(its, 1), 'io-error');
+  await expectCode(fence(its, 1), 'io-error');
   await expectCode(now(its.sync()), 'io-error');
 });
 
@@ -77,18 +77,18 @@ it('reports a loss to the owner that fences an adopted object', async () => {
   its.adoptUnsynced(unsynced);
   await read(its, 1);
   loseWrites();
-  await expectCode(claim(its, 1), 'io-error');
+  await expectCode(fence(its, 1), 'io-error');
 });
 
 it('reports a loss to the next owner, although the previous one has closed its files', async () => {
   const { store: before } = await takeOver(1);
   await create(before, 1);
   const unsynced = before.unsynced();
-  const letGo = store.hold?.(unsynced);
+  const release = store.hold?.(unsynced);
   await now(before.close());
   loseWrites();
   const { store: its } = await takeOver(2, true);
-  its.adoptUnsynced(unsynced, letGo);
+  its.adoptUnsynced(unsynced, release);
   await expectCode(now(its.sync()), 'io-error');
 });
 

@@ -135,16 +135,16 @@ describe('a directory', () => {
 describe('a process that was the owner', () => {
   it('and was killed leaves all acknowledged writes', async () => {
     const child = other('cluster', 'work');
-    const { answered } = await report(child);
+    const { acknowledged } = await report(child);
     child.kill('SIGKILL');
     const store = await openFiles(directory);
     const { header, segments, store: volume } = await store.takeOver(volumeId(1), epochOf(2), false);
     expectBytes(header as Uint8Array, pattern(1, 100));
     expectBytes(
-      segments[0]?.bytes.subarray(0, answered * 10) as Uint8Array,
-      new Uint8Array(Buffer.alloc(answered * 10, pattern(2, 10))),
+      segments[0]?.bytes.subarray(0, acknowledged * 10) as Uint8Array,
+      new Uint8Array(Buffer.alloc(acknowledged * 10, pattern(2, 10))),
     );
-    for (let index = 0; index < answered; index++)
+    for (let index = 0; index < acknowledged; index++)
       expectBytes(await readOf(volume.object(generationOf(1), index), 0, 512), pattern(index, 512));
     await volume.sync();
     await store.close();

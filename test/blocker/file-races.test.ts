@@ -92,12 +92,12 @@ describe('a takeover', () => {
     const first = await owner(store, 1, 1);
     await first.writeHeader(pattern(1, 100));
     await done((waiter) => first.appendJournal(1, 0, pattern(2, 50), waiter));
-    let isFolded = false;
+    let isCheckpointed = false;
     const readdirSync = (path: string) => {
-      if (path === logOf(1) && !isFolded && seen.header) {
-        isFolded = true;
-        writeFileSync(`${path}/folded`, pattern(3, 100));
-        renameSync(`${path}/folded`, `${path}/header`);
+      if (path === logOf(1) && !isCheckpointed && seen.header) {
+        isCheckpointed = true;
+        writeFileSync(`${path}/checkpointed`, pattern(3, 100));
+        renameSync(`${path}/checkpointed`, `${path}/header`);
         rmSync(`${path}/journal.00000001`);
       }
       return systemFiles.readdirSync(path);
@@ -114,7 +114,7 @@ describe('a takeover', () => {
       epochOf(2),
       false,
     );
-    expect(isFolded).toBe(true);
+    expect(isCheckpointed).toBe(true);
     expectBytes(header as Uint8Array, pattern(3, 100));
     expect(segments).toEqual([]);
   });
@@ -122,12 +122,12 @@ describe('a takeover', () => {
 
 describe('a reader of a log', () => {
   it('settles a log that its owner has not settled yet', async () => {
-    const standing = await openFiles(directory, { clock: new ManualClock() });
-    await standing.takeOver(ID, epochOf(1), true);
+    const stopped = await openFiles(directory, { clock: new ManualClock() });
+    await stopped.takeOver(ID, epochOf(1), true);
     expect(existsSync(`${logOf(1)}/settled`)).toBe(false);
     await store.readLog(ID);
     expect(existsSync(`${logOf(1)}/settled`)).toBe(true);
-    await standing.close();
+    await stopped.close();
   });
 
   it('waits until a power failure cannot bring back an older header', async () => {
@@ -151,14 +151,14 @@ describe('a reader of a log', () => {
   it('fails if write-back failed for a copy that its owner has not settled yet', async () => {
     const first = await owner(store, 1, 1);
     await first.writeHeader(pattern(1, 100));
-    const standing = await openFiles(directory, { clock: new ManualClock() });
-    await standing.takeOver(ID, epochOf(2), true);
+    const stopped = await openFiles(directory, { clock: new ManualClock() });
+    await stopped.takeOver(ID, epochOf(2), true);
     // Data that failed write-back reads as the old content.
     syncs.doing = (what) => {
       if (what.startsWith(`data ${logOf(2)}/header`)) writeFileSync(`${logOf(2)}/header`, '');
     };
     await expectCode(store.readLog(ID), 'io-error');
-    await standing.close();
+    await stopped.close();
   });
 });
 
@@ -202,8 +202,8 @@ describe('an owner', () => {
     await owner(store, 1, 1);
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
     const { pidNamespace, pid, startTime } = thisProcess(bootId);
-    const note = `${directory}/syncs/running.${[bootId, pidNamespace, pid, startTime, 'another', 1].join('.')}`;
-    writeFileSync(note, '');
+    const marker = `${directory}/syncs/running.${[bootId, pidNamespace, pid, startTime, 'another', 1].join('.')}`;
+    writeFileSync(marker, '');
     const next = await owner(store, 1, 2, false);
     let isDurable = false;
     const sync = next.sync().then(() => {
@@ -212,7 +212,7 @@ describe('an owner', () => {
     await until(() => syncs.log.some((what) => what.startsWith('file system')));
     await turns(100);
     expect(isDurable).toBe(false);
-    rmSync(note);
+    rmSync(marker);
     await sync;
   });
 

@@ -11,13 +11,13 @@ afterEach(() => removeDirectory(directory));
 
 it('still completes, and records its success', async () => {
   const at = (name: string) => join(directory, name);
-  writeFileSync(at('note'), '');
+  writeFileSync(at('marker'), '');
   // A stub of the `sync` program, whose duration the test controls.
   writeFileSync(at('sync'), '#!/bin/sh\ntouch "$2/begun"\nwhile ! [ -e "$2/go" ]; do sleep 0.01; done\n', {
     mode: 0o755,
   });
   const module = new URL('../../src/blocker/file/file-system.ts', import.meta.url).href;
-  const script = `const { systemFiles } = await import('${module}'); await systemFiles.syncfs('${directory}', '${at('note')}');`;
+  const script = `const { systemFiles } = await import('${module}'); await systemFiles.syncfs('${directory}', '${at('marker')}');`;
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` };
   const child = spawn(process.execPath, ['--input-type=module', '--eval', script], {
     env,
@@ -27,7 +27,7 @@ it('still completes, and records its success', async () => {
   await waitFor(() => expect(existsSync(at('begun'))).toBe(true));
   process.kill(-child.pid!, 'SIGKILL');
   await new Promise((resolve) => child.once('exit', resolve));
-  expect(existsSync(at('note'))).toBe(true);
+  expect(existsSync(at('marker'))).toBe(true);
   writeFileSync(at('go'), '');
-  await waitFor(() => expect(existsSync(at('note'))).toBe(false));
+  await waitFor(() => expect(existsSync(at('marker'))).toBe(false));
 });

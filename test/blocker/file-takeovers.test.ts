@@ -47,18 +47,18 @@ it('completes a first flush while other volumes wait for their takeover', async 
 it('keeps running while a log is read, and does not report an owner that closed meanwhile as quiet', async () => {
   const first = await owner(store);
   await first.sync();
-  const answer = slowLog();
+  const unblock = slowLog();
   const second = store.takeOver(ID, epochOf(2), false);
   await first.close();
-  await answer();
+  await unblock();
   expect(await second).toMatchObject({ from: 1, quiet: false });
 });
 
 it('closes a volume that was being taken over when the store was closed', async () => {
   await (await owner(store)).sync();
-  const answer = slowLog();
+  const unblock = slowLog();
   const second = store.takeOver(ID, epochOf(2), false);
-  await Promise.all([store.close(), answer()]);
+  await Promise.all([store.close(), unblock()]);
   await expect((await second).store.sync()).rejects.toThrow(/closed/);
   await expect(store.takeOver(ID, epochOf(3), false)).rejects.toThrow(/closed/);
 });

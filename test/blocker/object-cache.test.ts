@@ -8,16 +8,16 @@ import { ObjectCache } from '../../src/blocker/object-cache.ts';
 const KIB = 1024;
 const PART = 64 * KIB;
 
-interface Asked {
+interface StoreRead {
   readonly index: number;
   readonly offset: number;
   readonly length: number;
-  answer(error?: ArchipelagoError): void;
+  complete(error?: ArchipelagoError): void;
 }
 
 /** A store that completes reads on demand or synchronously. Each byte encodes its position. */
 function openStore({ atOnce = false } = {}) {
-  const asked: Asked[] = [];
+  const requests: StoreRead[] = [];
   const released: number[] = [];
   const byteAt = (index: number, position: number) => (index * 31 + Math.floor(position / 512) * 7 + position) & 0xff;
   const open = (generation: Generation, index: number): BlockObject => ({
@@ -28,11 +28,11 @@ function openStore({ atOnce = false } = {}) {
       const fill = () => {
         for (let at = 0; at < into.length; at++) into[at] = byteAt(index, offset + at);
       };
-      const answer = (error?: ArchipelagoError) => {
+      const complete = (error?: ArchipelagoError) => {
         if (error === undefined) fill();
         waiter.storeDone(error ?? null);
       };
-      asked.push({ index, offset, length: into.byteLength, answer });
+      requests.push({ index, offset, length: into.byteLength, complete });
       if (atOnce) fill();
       return atOnce;
     },
@@ -42,7 +42,7 @@ function openStore({ atOnce = false } = {}) {
     for (let at = 0; at < length; at++) bytes[at] = byteAt(index, offset + at);
     return bytes;
   };
-  return { asked, released, open, expected };
+  return { requests, released, open, expected };
 }
 
 const generation = 7 as Generation;
@@ -68,7 +68,7 @@ describe('the cache of immutable objects', () => {
         expect(Buffer.compare(await read(object, offset, length), store.expected(1, offset, length))).toBe(0);
       }
     }
-    const bytes = store.asked.reduce((sum, { length }) => sum + length, 0);
+    const bytes = store.requests.reduce((sum, { length }) => sum + length, 0);
     expect(bytes).toBe(21 * PART);
   });
 
@@ -77,11 +77,11 @@ describe('the cache of immutable objects', () => {
     const cache = new ObjectCache(64 * PART, store.open);
     const reads = Array.from({ length: 32 }, () => read(cache.object(generation, 1), 0, 4 * PART));
     const beyond = read(cache.object(generation, 1), 2 * PART, 4 * PART);
-    expect(store.asked.map(({ offset, length }) => [offset, length])).toEqual([
+    expect(store.requests.map(({ offset, length }) => [offset, length])).toEqual([
       [0, 4 * PART],
       [4 * PART, 2 * PART],
     ]);
-    for (const { answer } of store.asked) answer();
+    for (const { complete } of store.requests) complete();
     for (const result of await Promise.all(reads))
       expect(Buffer.compare(result, store.expected(1, 0, 4 * PART))).toBe(0);
     expect(Buffer.compare(await beyond, store.expected(1, 2 * PART, 4 * PART))).toBe(0);
@@ -90,15 +90,15 @@ describe('the cache of immutable objects', () => {
   it('never completes a call before it has returned', async () => {
     const store = openStore({ atOnce: true });
     const object = new ObjectCache(64 * PART, store.open).object(generation, 1);
-    let answers = 0;
+    let completions = 0;
     const into = new Uint8Array(10);
-    const waiter = { storeDone: () => void answers++ };
+    const waiter = { storeDone: () => void completions++ };
     expect(object.read(0, into, waiter)).toBe(false);
-    expect(answers).toBe(0);
+    expect(completions).toBe(0);
     await turn();
-    expect(answers).toBe(1);
+    expect(completions).toBe(1);
     expect(object.read(0, into, waiter)).toBe(true);
-    expect(answers).toBe(1);
+    expect(completions).toBe(1);
   });
 
   it('reports a failure once to each waiter, and retries on the next read', async () => {
@@ -106,16 +106,16 @@ describe('the cache of immutable objects', () => {
     const object = new ObjectCache(64 * PART, store.open).object(generation, 1);
     const failing = [read(object, 0, 10), read(object, 5, 2 * PART)];
     const missing = new ArchipelagoError('not-found', 'gone');
-    store.asked[0]!.answer(missing);
-    store.asked[1]!.answer();
+    store.requests[0]!.complete(missing);
+    store.requests[1]!.complete();
     expect(await Promise.allSettled(failing)).toEqual([
       { status: 'rejected', reason: missing },
       { status: 'rejected', reason: missing },
     ]);
     const again = read(object, 0, 10);
-    store.asked[2]!.answer();
+    store.requests[2]!.complete();
     expect(await again).toEqual(store.expected(1, 0, 10));
-    expect(store.asked).toHaveLength(3);
+    expect(store.requests).toHaveLength(3);
   });
 
   it('stays within its limit and evicts the least recently used part', async () => {
@@ -126,11 +126,11 @@ describe('the cache of immutable objects', () => {
     await read(object, 0, 1);
     await read(object, 4 * PART, 1);
     expect(cache.bytes).toBe(4 * PART);
-    store.asked.length = 0;
+    store.requests.length = 0;
     for (const number of [0, 2, 3, 4]) await read(object, number * PART, 1);
-    expect(store.asked).toEqual([]);
+    expect(store.requests).toEqual([]);
     await read(object, PART, 1);
-    expect(store.asked).toHaveLength(1);
+    expect(store.requests).toHaveLength(1);
     expect(Buffer.compare(await read(object, 0, 16 * PART), store.expected(1, 0, 16 * PART))).toBe(0);
     expect(cache.bytes).toBe(4 * PART);
   });
@@ -161,7 +161,7 @@ describe('the cache of immutable objects', () => {
     cache.forget(generation, 1);
     expect(cache.bytes).toBe(0);
     await read(object, 0, 1);
-    expect(store.asked).toHaveLength(2);
+    expect(store.requests).toHaveLength(2);
   });
 
   it('asks the store whether an object exists', async () => {
@@ -169,6 +169,6 @@ describe('the cache of immutable objects', () => {
     const object = new ObjectCache(PART, store.open).object(generation, 1);
     await read(object, 0, 0);
     await read(object, 0, 0);
-    expect(store.asked).toHaveLength(2);
+    expect(store.requests).toHaveLength(2);
   });
 });

@@ -8,12 +8,12 @@ import { openFiles } from './support.ts';
 export interface Report {
   readonly error: string | null;
   /** The number of acknowledged objects and records. */
-  readonly answered: number;
+  readonly acknowledged: number;
 }
 
 const [directory, clusterId, task, on] = process.argv.slice(2) as [string, string, string, string | undefined];
 
-function tell(report: Report): void {
+function sendReport(report: Report): void {
   process.send?.(report);
 }
 
@@ -26,7 +26,7 @@ async function work(): Promise<void> {
     await done((waiter) => volume.object(generationOf(1), count).create(0, pattern(count, 512), waiter));
     await done((waiter) => volume.appendJournal(1, count * 10, pattern(2, 10), waiter));
   }
-  tell({ error: null, answered: 20 });
+  sendReport({ error: null, acknowledged: 20 });
   // Keep writing like an owner that has not detected its replacement, to a new segment each time.
   for (let segment = 2; on !== undefined; segment++) {
     await done((waiter) => volume.appendJournal(segment, 0, pattern(7, 10), waiter));
@@ -38,6 +38,6 @@ async function work(): Promise<void> {
 // The IPC channel to the test keeps the process alive.
 process.on('message', () => {});
 work().then(
-  () => tell({ error: null, answered: 0 }),
-  (error: { code?: string }) => tell({ error: error.code ?? String(error), answered: 0 }),
+  () => sendReport({ error: null, acknowledged: 0 }),
+  (error: { code?: string }) => sendReport({ error: error.code ?? String(error), acknowledged: 0 }),
 );

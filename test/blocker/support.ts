@@ -59,7 +59,7 @@ export function filesSyncing(by: (what: string, sync: () => Promise<void>) => Pr
     ...systemFiles,
     fdatasync: through('data', systemFiles.fdatasync),
     fsync: through('directory', systemFiles.fsync),
-    syncfs: (path, note) => by(`file system ${path}`, () => systemFiles.syncfs(path, note)),
+    syncfs: (path, marker) => by(`file system ${path}`, () => systemFiles.syncfs(path, marker)),
   };
 }
 

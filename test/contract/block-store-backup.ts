@@ -4,7 +4,7 @@ import { eachTest, expectBytes, pattern, type StoreUnderTest } from './store-sup
 
 const PART = { set: 2 ** 48 - 1, part: 0 };
 
-export function blockStoreCopyContract(name: string, open: () => Promise<StoreUnderTest>): void {
+export function blockStoreBackupContract(name: string, open: () => Promise<StoreUnderTest>): void {
   describe(`${name}: registry backup`, () => {
     const at = eachTest(open);
 

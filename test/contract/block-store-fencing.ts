@@ -27,15 +27,15 @@ const create = (volume: VolumeStore, index: number, data: Uint8Array) =>
   done((waiter) => volume.object(generation, index).create(0, data, waiter));
 const write = (volume: VolumeStore, index: number, data: Uint8Array, offset = 0) =>
   done((waiter) => volume.object(generation, index).write(offset, data, waiter));
-const claim = (volume: VolumeStore, index: number) => done((waiter) => volume.object(generation, index).claim(waiter));
+const fence = (volume: VolumeStore, index: number) => done((waiter) => volume.object(generation, index).claim(waiter));
 const read = (volume: VolumeStore, index: number, length = 512) => readOf(volume.object(generation, index), 0, length);
 
-export function blockStoreClaimContract(
+export function blockStoreFencingContract(
   name: string,
   open: () => Promise<StoreUnderTest>,
   promises: StorePromises,
 ): void {
-  describe(`${name}: fences`, () => claimContract(open));
+  describe(`${name}: fences`, () => fenceContract(open));
   describe(`${name}: stale owners`, () => staleContract(open, promises));
   describe(`${name}: a takeover reports`, () => quietContract(open));
 }
@@ -46,7 +46,7 @@ async function stale(change: Promise<void>, isRefused = false): Promise<void> {
   await change.catch((error: unknown) => expect(error).toMatchObject({ code: 'stale-epoch' }));
 }
 
-function claimContract(open: () => Promise<StoreUnderTest>): void {
+function fenceContract(open: () => Promise<StoreUnderTest>): void {
   const at = eachTest(open);
 
   it('leave an object unchanged, including its holes', async () => {
@@ -57,7 +57,7 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
     const now = await owner(at.other, 1, 2, false);
     const expected = joined(zeros(100_000), pattern(1, 70_000), zeros(2 * MIB - 170_000), pattern(2, 512), zeros(MIB));
     for (let pass = 0; pass < 2; pass++) {
-      await claim(now, 1);
+      await fence(now, 1);
       expectBytes(await read(now, 1, expected.byteLength), expected);
     }
     await now.sync();
@@ -66,22 +66,22 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
 
   it('fail with not-found for a missing object, and create nothing', async () => {
     const volume = await owner(at.store);
-    await expectCode(claim(volume, 1), 'not-found');
+    await expectCode(fence(volume, 1), 'not-found');
     expect(await at.store.objectExists({ generation, index: 1 })).toBe(false);
     await create(volume, 1, pattern(1, 512));
     await done((waiter) => volume.object(generation, 1).remove(waiter));
-    await expectCode(claim(volume, 1), 'not-found');
+    await expectCode(fence(volume, 1), 'not-found');
   });
 
   it('are refused under an epoch lower than the last fence', async () => {
     const first = await owner(at.store, 1, 1);
     await create(first, 1, pattern(1, 512));
     const second = await owner(at.other, 1, 2, false);
-    await claim(second, 1);
-    await expectCode(claim(first, 1), 'stale-epoch');
+    await fence(second, 1);
+    await expectCode(fence(first, 1), 'stale-epoch');
     const third = await owner(at.store, 1, 3, false);
-    await claim(third, 1);
-    await expectCode(claim(second, 1), 'stale-epoch');
+    await fence(third, 1);
+    await expectCode(fence(second, 1), 'stale-epoch');
     await write(third, 1, pattern(3, 512));
     expectBytes(await read(third, 1), pattern(3, 512));
   });
@@ -94,7 +94,7 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
     const second = await owner(at.other, 1, 2);
     second.adoptUnsynced(left);
     await write(second, 1, pattern(2, 512));
-    await claim(second, 2);
+    await fence(second, 2);
     await done((waiter) => second.object(generation, 3).zero(0, 100, waiter));
     await second.close();
     const third = await owner(at.store, 1, 3);
@@ -111,9 +111,9 @@ function claimContract(open: () => Promise<StoreUnderTest>): void {
     await readOf(two, 0, 512);
     const before = done((waiter) => one.write(0, pattern(2, MIB), waiter));
     const reading = readOf(two, MIB, MIB);
-    const claiming = done((waiter) => two.claim(waiter));
+    const fencing = done((waiter) => two.claim(waiter));
     const after = done((waiter) => one.write(MIB, pattern(3, 512), waiter));
-    await Promise.all([before, claiming, after]);
+    await Promise.all([before, fencing, after]);
     // The write may have been ordered before or after the fence.
     expect([pattern(1, 2 * MIB).slice(MIB, MIB + 512), pattern(3, 512)]).toContainEqual((await reading).slice(0, 512));
     for (const handle of [one, two]) {
@@ -135,7 +135,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     const now = await owner(at.other, 1, 5, false);
     // Open the object before the fence, so that the driver must drop its old descriptor.
     await read(now, 1);
-    await claim(now, 1);
+    await fence(now, 1);
     for (const start of [
       () => done((waiter) => handle.write(0, pattern(2, 512), waiter)),
       () => done((waiter) => handle.write(4096, pattern(2, 150_000), waiter)),
@@ -159,7 +159,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     await create(await owner(at.store, 1, 1), 1, pattern(1, 512));
     const old = await owner(at.store, 1, 2);
     const now = await owner(at.other, 1, 3, false);
-    await claim(now, 1);
+    await fence(now, 1);
     await write(now, 1, pattern(3, 512));
     await expectCode(write(old, 1, pattern(2, 512)), 'stale-epoch');
     expectBytes(await read(now, 1), pattern(3, 512));
@@ -172,7 +172,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
       await create(old, index, pattern(1, 2 * MIB));
       const writing = stale(write(old, index, pattern(2, 2 * MIB)));
       const now = await owner(at.other, 1, 2 * round + 1, false);
-      await claim(now, index);
+      await fence(now, index);
       const seen = await read(now, index, 2 * MIB);
       await writing;
       expectBytes(await read(now, index, 2 * MIB), seen);
@@ -185,10 +185,10 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     const handle = first.object(generation, 1);
     await done((waiter) => handle.create(0, pattern(1, 4096), waiter));
     const second = await owner(at.other, 1, 2, false);
-    await claim(second, 1);
+    await fence(second, 1);
     await write(second, 1, pattern(2, 512));
     const third = await owner(at.store, 1, 3, false);
-    await claim(third, 1);
+    await fence(third, 1);
     await stale(
       done((waiter) => handle.write(0, pattern(8, 4096), waiter)),
       promises.guardsObjects,
@@ -201,11 +201,11 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     await create(await owner(at.store, 1, 1), 1, pattern(1, MIB));
     for (let epoch = 2; epoch < 8; epoch++) {
       const second = await owner(at.store, 1, 2 * epoch, false);
-      const claiming = stale(claim(second, 1));
+      const fencing = stale(fence(second, 1));
       const third = await owner(at.other, 1, 2 * epoch + 1, false);
-      await claim(third, 1);
+      await fence(third, 1);
       await write(third, 1, pattern(epoch, 512));
-      await claiming;
+      await fencing;
       expectBytes(await read(third, 1), pattern(epoch, 512));
       await third.close();
     }
@@ -222,7 +222,7 @@ function staleContract(open: () => Promise<StoreUnderTest>, promises: StorePromi
     await second.close();
     const again = await owner(at.store, 1, 3);
     again.adoptUnsynced(left);
-    await claim(again, 1);
+    await fence(again, 1);
     await write(again, 1, pattern(2, 512));
     await stale(
       done((waiter) => handle.write(0, pattern(9, 512), waiter)),

@@ -36,7 +36,7 @@ async function listed(
 const create = (volume: VolumeStore, generation: number, index: number, length = 512) =>
   done((waiter) => volume.object(generationOf(generation), index).create(0, pattern(index, length), waiter));
 
-export function blockStoreCollectionContract(name: string, open: () => Promise<StoreUnderTest>): void {
+export function blockStoreGcContract(name: string, open: () => Promise<StoreUnderTest>): void {
   describe(`${name}: listing and removal`, () => listingContract(open));
   describe(`${name}: reading a log`, () => readLogContract(open));
 }

@@ -17,7 +17,7 @@ import {
 const OBJECTS = 4;
 const OBJECT_BYTES = 400_000;
 
-type Kind = 'read' | 'write' | 'create' | 'zero' | 'remove' | 'release' | 'claim';
+type Kind = 'read' | 'write' | 'create' | 'zero' | 'remove' | 'release' | 'fence';
 
 interface Operation {
   readonly kind: Kind;
@@ -47,7 +47,7 @@ const operation: fc.Arbitrary<Operation> = fc.record({
     'zero',
     'remove',
     'release',
-    'claim',
+    'fence',
   ),
   object: fc.nat(OBJECTS - 1),
   offset,
@@ -164,9 +164,9 @@ async function perform(
       await done((waiter) => object.remove(waiter));
       twin.delete(one.object);
       return;
-    case 'claim': {
-      const claiming = done((waiter) => object.claim(waiter));
-      return bytes === undefined ? expectCode(claiming, 'not-found') : claiming;
+    case 'fence': {
+      const fencing = done((waiter) => object.claim(waiter));
+      return bytes === undefined ? expectCode(fencing, 'not-found') : fencing;
     }
     case 'release':
       object.release();

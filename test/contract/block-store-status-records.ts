@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { NOTE_BYTES } from '../../src/blocker/index.ts';
 import { eachTest, expectBytes, pattern, type StoreUnderTest } from './store-support.ts';
 
-export function blockStoreNoteContract(name: string, open: () => Promise<StoreUnderTest>): void {
+export function blockStoreStatusRecordContract(name: string, open: () => Promise<StoreUnderTest>): void {
   describe(`${name}: node status records and incarnations`, () => {
     const at = eachTest(open);
 

@@ -1,11 +1,11 @@
 /** The store contract of `src/blocker/store.ts`. Every driver runs this suite. */
 import { describe, expect, it } from 'vitest';
-import { blockStoreCopyContract } from './block-store-backup.ts';
-import { blockStoreClaimContract } from './block-store-fencing.ts';
-import { blockStoreCollectionContract } from './block-store-gc.ts';
+import { blockStoreBackupContract } from './block-store-backup.ts';
+import { blockStoreFencingContract } from './block-store-fencing.ts';
+import { blockStoreGcContract } from './block-store-gc.ts';
 import { blockStoreLogContract } from './block-store-log.ts';
 import { blockStoreRandomContract } from './block-store-random.ts';
-import { blockStoreNoteContract } from './block-store-status-records.ts';
+import { blockStoreStatusRecordContract } from './block-store-status-records.ts';
 import {
   done,
   eachTest,
@@ -38,11 +38,11 @@ const generation = generationOf(7);
 export function blockStoreContract(name: string, open: () => Promise<StoreUnderTest>, promises: StorePromises): void {
   describe(`${name}: objects`, () => objectContract(open, promises));
   describe(`${name}: concurrency and ordering`, () => concurrencyContract(open));
-  blockStoreClaimContract(name, open, promises);
+  blockStoreFencingContract(name, open, promises);
   blockStoreLogContract(name, open, promises);
-  blockStoreCollectionContract(name, open);
-  blockStoreNoteContract(name, open);
-  blockStoreCopyContract(name, open);
+  blockStoreGcContract(name, open);
+  blockStoreStatusRecordContract(name, open);
+  blockStoreBackupContract(name, open);
   blockStoreRandomContract(name, open, promises);
 }
 

@@ -8,7 +8,7 @@ import type {
   BlockObject,
   CollectedKind,
   ObjectName,
-  Removed,
+  RemovalResult,
   StoreStatus,
   Takeover,
   VolumeLog,
@@ -197,7 +197,7 @@ export class SimStore implements WorldStore {
     yield await this.promise(() => [...this.disk.logs.keys()]);
   }
 
-  remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<Removed> {
+  remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult> {
     return this.promise(() => {
       let count = 0;
       for (const { generation, index } of names) if (this.named(kind).delete(`${generation}/${index}`)) count++;

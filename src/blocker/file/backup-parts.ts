@@ -8,7 +8,7 @@ import { REGISTRY } from './layout.ts';
 
 const NAME = /^([0-9a-f]{16})\.([0-9a-f]{8})$/;
 
-export function copyPartsIn(files: FileSystem, directory: string): CopyParts {
+export function backupPartsIn(files: FileSystem, directory: string): CopyParts {
   const home = `${directory}/${REGISTRY}`;
   const pathOf = ({ set, part }: PartName) => `${home}/${hex16(set)}.${hex8(part)}`;
   return {
@@ -18,8 +18,8 @@ export function copyPartsIn(files: FileSystem, directory: string): CopyParts {
       // A set's single writer writes one part at a time. A file left by a dead writer is overwritten.
       const unfinished = `${path}.new`;
       try {
-        const made = await files.promises.mkdir(home, { recursive: true, mode: 0o700 });
-        if (made !== undefined) await syncDirectory(files, directory);
+        const created = await files.promises.mkdir(home, { recursive: true, mode: 0o700 });
+        if (created !== undefined) await syncDirectory(files, directory);
         await writeDurably(files, unfinished, bytes);
         await files.promises.rename(unfinished, path);
         await syncDirectory(files, home);

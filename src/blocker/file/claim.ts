@@ -49,7 +49,7 @@ export async function replaceByCopy(
   temporary: string,
   mayBeReplaced: () => Promise<void>,
 ): Promise<Copy> {
-  const { claimFiles: files } = parts;
+  const { fenceFiles: files } = parts;
   let fd: number | null = null;
   try {
     fd = await openCopy(parts, path, temporary);
@@ -68,7 +68,7 @@ export async function replaceByCopy(
 }
 
 async function openCopy(parts: FileStoreParts, path: string, temporary: string): Promise<number> {
-  const { claimFiles: files } = parts;
+  const { fenceFiles: files } = parts;
   if (parts.features.sharesExtents) {
     try {
       await files.promises.copyFile(path, temporary, constants.COPYFILE_FICLONE_FORCE);

@@ -56,7 +56,7 @@ export interface DescriptorHolder {
  * busy.
  */
 const CHANCES = 64;
-const LOOKS = 256;
+const MAX_SCANNED = 256;
 
 /** All holders of an open descriptor, in eviction order. Above `limit`, each insertion evicts a holder. */
 export class DescriptorCache {
@@ -91,11 +91,11 @@ export class DescriptorCache {
   }
 
   private evictOne(newest: DescriptorHolder): void {
-    let looks = 0;
+    let scanned = 0;
     for (const holder of this.holders) {
-      looks++;
-      if (looks > LOOKS) return;
-      if (holder === newest || holder.isBusy || (holder.recentlyUsed && looks <= CHANCES)) {
+      scanned++;
+      if (scanned > MAX_SCANNED) return;
+      if (holder === newest || holder.isBusy || (holder.recentlyUsed && scanned <= CHANCES)) {
         holder.recentlyUsed = false;
         this.holders.delete(holder);
         this.holders.add(holder);

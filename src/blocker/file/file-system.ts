@@ -16,7 +16,7 @@ interface WriteOptions {
   readonly flag?: number;
 }
 
-interface MakeOptions {
+interface MkdirOptions {
   readonly recursive?: boolean;
   readonly mode: number;
 }
@@ -33,7 +33,7 @@ export interface FileSystem {
   writeSync(fd: number, data: Uint8Array, offset: number, length: number, position: number): number;
   ftruncateSync(fd: number, length: number): void;
   fdatasyncSync(fd: number): void;
-  mkdirSync(path: string, options: MakeOptions): void;
+  mkdirSync(path: string, options: MkdirOptions): void;
   readdirSync(path: string): string[];
   readFileSync(path: string): Buffer;
   writeFileSync(path: string, data: string | Uint8Array, options: WriteOptions): void;
@@ -58,7 +58,7 @@ export interface FileSystem {
   readonly promises: {
     copyFile(from: string, to: string, mode: number): Promise<void>;
     link(existing: string, path: string): Promise<void>;
-    mkdir(path: string, options: MakeOptions): Promise<string | undefined>;
+    mkdir(path: string, options: MkdirOptions): Promise<string | undefined>;
     mkdtemp(prefix: string): Promise<string>;
     opendir(path: string, options: { readonly bufferSize: number }): Promise<AsyncIterable<{ readonly name: string }>>;
     readFile(path: string): Promise<Buffer>;
@@ -80,7 +80,7 @@ export interface FileSystem {
    * Makes durable everything that any process has written to the file system that holds `path`, and removes the file
    * `marker` on success. The sync continues if this process dies.
    */
-  syncfs(path: string, note: string): Promise<void>;
+  syncfs(path: string, marker: string): Promise<void>;
 }
 
 export const systemFiles: FileSystem = {
@@ -111,9 +111,9 @@ export const systemFiles: FileSystem = {
 
   // Node lacks syncfs(2), so this uses `sync -f` of coreutils. The new session and the ignored signals let it record
   // its outcome when the node's processes are killed or its service is stopped.
-  syncfs(path, note) {
+  syncfs(path, marker) {
     return new Promise((resolve, reject) => {
-      execFile('setsid', ['sh', '-c', 'trap "" HUP INT TERM; sync -f "$0" && rm -f "$1"', path, note], (error) => {
+      execFile('setsid', ['sh', '-c', 'trap "" HUP INT TERM; sync -f "$0" && rm -f "$1"', path, marker], (error) => {
         if (error === null) resolve();
         else reject(error);
       });

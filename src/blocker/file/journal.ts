@@ -67,15 +67,16 @@ export class Journal {
     try {
       segment = this.segment(number);
       descriptor = this.opened(segment);
-      if (segment.tailUnknown || position < segment.length) cut(this.owner.parts.files, segment, descriptor, position);
+      if (segment.tailUnknown || position < segment.length)
+        truncate(this.owner.parts.files, segment, descriptor, position);
     } catch (error) {
       return refuse(waiter, this.owner.logError(error, `opening ${segmentName(number)}`));
     }
     assert(position === segment.length, 'a journal append leaves no gap');
     segment.tailUnknown = true;
     this.owner.parts.reserve?.noteJournal(position + bytes.byteLength);
-    const beganMs = this.owner.parts.clock.nowMs();
-    if (bytes.byteLength > this.owner.parts.smallBytes || this.owner.parts.pace.isSlow(beganMs))
+    const startedMs = this.owner.parts.clock.nowMs();
+    if (bytes.byteLength > this.owner.parts.smallBytes || this.owner.parts.backoff.isSlow(startedMs))
       return this.appendLater(segment, descriptor, bytes, waiter);
     try {
       writeWholeSync(this.owner.parts.files, descriptor.fd, bytes, bytes.byteLength, position);
@@ -83,7 +84,7 @@ export class Journal {
     } catch (error) {
       return refuse(waiter, this.owner.logError(error, `appending to ${segmentName(number)}`));
     }
-    this.owner.parts.pace.took(beganMs, this.owner.parts.clock.nowMs());
+    this.owner.parts.backoff.took(startedMs, this.owner.parts.clock.nowMs());
     appended(segment, bytes.byteLength);
     return true;
   }
@@ -207,7 +208,7 @@ function appended(segment: Segment, length: number): void {
   segment.dirty = true;
 }
 
-function cut(files: FileSystem, segment: Segment, descriptor: Descriptor, position: number): void {
+function truncate(files: FileSystem, segment: Segment, descriptor: Descriptor, position: number): void {
   files.ftruncateSync(descriptor.fd, position);
   segment.length = Math.min(segment.length, position);
   segment.tailUnknown = false;

@@ -57,7 +57,7 @@ export function unfinishedPath(object: string): string {
 }
 
 /** The copy is inside the fencing owner's log, so that the next owner can cancel all its fences at once. */
-export function claimPath(logDirectory: string, generation: number, index: number): string {
+export function fenceCopyPath(logDirectory: string, generation: number, index: number): string {
   return `${logDirectory}/${CLAIMS}/${hex16(generation)}.${hex8(index)}`;
 }
 

@@ -1,7 +1,7 @@
 /** Lists and removes the objects and pages of a store directory, for GC. */
 import { ArchipelagoError, type Generation, hex16, type VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
-import type { CollectedKind, ObjectName, Removed } from '../store.ts';
+import type { CollectedKind, ObjectName, RemovalResult } from '../store.ts';
 import type { FileSystem } from './file-system.ts';
 import { BLOCKS, objectPath, PAGES, pagePath, unfinishedPath, VOLUMES } from './layout.ts';
 
@@ -43,17 +43,17 @@ export async function removeNames(
   directory: string,
   kind: CollectedKind,
   names: readonly ObjectName[],
-): Promise<Removed> {
+): Promise<RemovalResult> {
   let count = 0;
   let bytes = 0;
   const generations = new Set<number>();
   for (const { generation, index } of names) {
     const path = kind === 'object' ? objectPath(directory, generation, index) : pagePath(directory, generation, index);
-    const room =
+    const freedBytes =
       (await removeFile(files, path)) ?? (kind === 'object' ? await removeFile(files, unfinishedPath(path)) : null);
-    if (room === null) continue;
+    if (freedBytes === null) continue;
     count++;
-    bytes += room;
+    bytes += freedBytes;
     generations.add(generation);
   }
   for (const generation of generations)

@@ -2,7 +2,7 @@
 import { parentPort } from 'node:worker_threads';
 import { ArchipelagoError } from '../../base/index.ts';
 import { systemFiles } from './file-system.ts';
-import type { LogAnswer, LogRequest } from './log-thread.ts';
+import type { LogRequest, LogResponse } from './log-thread.ts';
 import { isDead } from './owner-process.ts';
 import type { LogParts } from './parts.ts';
 import { usingReserve } from './reserve-files.ts';
@@ -10,7 +10,7 @@ import { releasePiece } from './reserve-pieces.ts';
 import { onServer } from './shared-files.ts';
 import { takeLogOver } from './takeover.ts';
 
-function carryOut(request: LogRequest): unknown {
+function execute(request: LogRequest): unknown {
   if ('remove' in request) return systemFiles.rmSync(request.remove, { recursive: true, force: true });
   const { place, volume, epoch, clean } = request;
   const files = usingReserve(systemFiles, () => releasePiece(place.directory, 0));
@@ -22,13 +22,13 @@ function carryOut(request: LogRequest): unknown {
   return takeLogOver(parts, volume, epoch, clean);
 }
 
-function answer(request: LogRequest): LogAnswer {
+function respond(request: LogRequest): LogResponse {
   try {
-    return { value: carryOut(request) };
+    return { value: execute(request) };
   } catch (error) {
     return { error: ArchipelagoError.from(error, 'the log of a volume').toBody() };
   }
 }
 
-parentPort?.on('message', (request: LogRequest) => parentPort?.postMessage(answer(request)));
+parentPort?.on('message', (request: LogRequest) => parentPort?.postMessage(respond(request)));
 parentPort?.postMessage('ready');

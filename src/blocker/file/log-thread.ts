@@ -21,7 +21,7 @@ export type LogRequest =
     }
   | { readonly remove: string };
 
-export type LogAnswer = { readonly value: unknown } | { readonly error: ErrorBody };
+export type LogResponse = { readonly value: unknown } | { readonly error: ErrorBody };
 
 export class LogThread {
   private readonly worker: Worker;
@@ -34,11 +34,11 @@ export class LogThread {
   /** From here on the worker has no error listener: its errors are bugs and end the process. */
   private constructor(worker: Worker) {
     this.worker = worker;
-    worker.on('message', (answer: LogAnswer) => {
+    worker.on('message', (response: LogResponse) => {
       const waiter = this.waiting.shift();
       assert(waiter !== undefined, 'each response of the thread has a request');
-      if ('error' in answer) waiter.reject(ArchipelagoError.fromBody(answer.error));
-      else waiter.resolve(answer.value);
+      if ('error' in response) waiter.reject(ArchipelagoError.fromBody(response.error));
+      else waiter.resolve(response.value);
     });
   }
 
@@ -59,7 +59,7 @@ export class LogThread {
     epoch: Epoch,
     clean: boolean,
   ): Promise<TakenLog> {
-    return this.ask({
+    return this.send({
       place: { directory, bootId, process, isShared, isAlone },
       volume,
       epoch,
@@ -69,10 +69,10 @@ export class LogThread {
 
   /** Removes a directory recursively. Through libuv's thread pool that would take thirty calls for a log. */
   async remove(path: string): Promise<void> {
-    await this.removals.run(() => this.ask({ remove: path }));
+    await this.removals.run(() => this.send({ remove: path }));
   }
 
-  private ask(request: LogRequest): Promise<unknown> {
+  private send(request: LogRequest): Promise<unknown> {
     if (this.hasEnded) return Promise.reject(storeClosed('the store'));
     const waiter = Promise.withResolvers();
     this.waiting.push(waiter);

@@ -13,12 +13,12 @@ import { storeFull } from '../upload-gate.ts';
 import { replaceByCopy } from './claim.ts';
 import { Descriptor, type DescriptorHolder } from './descriptors.ts';
 import { syncData, syncFile, unlessGone } from './durability.ts';
-import { claimPath, objectPath } from './layout.ts';
+import { fenceCopyPath, objectPath } from './layout.ts';
 import { type ParkedOperation, performParked } from './parked.ts';
 import type { FileStoreParts } from './parts.ts';
 import type { Reserve } from './reserve.ts';
 import { PAGE_MASK, Residency } from './residency.ts';
-import { Slowness } from './stall-backoff.ts';
+import { StallDetector } from './stall-backoff.ts';
 import { isAllocated, readWhole, type TransferDone, writeWhole, writeWholeSync, ZEROS, zeroData } from './transfer.ts';
 import type { UnsyncedFile } from './unsynced-files.ts';
 
@@ -34,8 +34,8 @@ export interface ObjectOwner {
   /** Set once the owner must stop. Every later call fails with it. */
   readonly failure: ArchipelagoError | null;
   /**
-   * Set if `failure` is a failed sync. Mutations in flight then fail with it too, because the next owner is told only
-   * about the objects that were unsynced at the time of the failure.
+   * Set if `failure` is a failed sync. Mutations in flight then fail with it too, because the next owner receives only
+   * the objects that were unsynced at the time of the failure.
    */
   readonly syncFailure: ArchipelagoError | null;
   /** Creates the directory for the objects of a generation. */
@@ -51,7 +51,7 @@ export interface ObjectOwner {
   /** Returns true if the previous owner left the object unsynced and it has not been synced since. */
   hasAdopted(file: ObjectFile): boolean;
   /** Called when a fence has replaced the object with a new file. */
-  claimed(file: ObjectFile): void;
+  fenced(file: ObjectFile): void;
   changed(file: ObjectFile): void;
   /** Called when all completed writes to the object are durable. */
   synced(file: ObjectFile): void;
@@ -74,7 +74,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   handles = 0;
   private readonly parts: FileStoreParts;
   private readonly residency = new Residency();
-  private readonly slowReads = new Slowness(SLOW_READ_MS, 32);
+  private readonly slowReads = new StallDetector(SLOW_READ_MS, 32);
   private descriptor: Descriptor | null = null;
   /**
    * The file size, valid while the descriptor is open. It grows when a write *starts*, so that zeroing by truncation
@@ -159,14 +159,14 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     }
     if (present > this.parts.smallBytes || !this.residency.covers(offset, present))
       return this.readLater(descriptor, offset, into, present, waiter);
-    const beganMs = this.parts.clock.nowMs();
+    const startedMs = this.parts.clock.nowMs();
     let count: number;
     try {
       count = this.parts.files.readSync(descriptor.fd, into, 0, present, offset);
     } catch (error) {
       return refuse(waiter, this.failed('reading', error));
     }
-    if (this.slowReads.isVerdict(this.parts.clock.nowMs() - beganMs)) this.residency.clear();
+    if (this.slowReads.detectsStall(this.parts.clock.nowMs() - startedMs)) this.residency.clear();
     if (count < present) return this.readLater(descriptor, offset, into, present, waiter);
     if (present < length) into.fill(0, present);
     return true;
@@ -174,14 +174,14 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
 
   write(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
     const descriptor = this.descriptor;
-    if (descriptor === null || this.gated || this.owner.failure !== null || this.hasNoRoom)
+    if (descriptor === null || this.gated || this.owner.failure !== null || this.isAtUnsyncedLimit)
       return this.park('write', offset, data.byteLength, data, waiter);
     return this.put(descriptor, offset, data, data.byteLength, waiter);
   }
 
   zero(offset: number, length: number, waiter: StoreWaiter): boolean {
     const descriptor = this.descriptor;
-    if (descriptor === null || this.gated || this.owner.failure !== null || this.hasNoRoom)
+    if (descriptor === null || this.gated || this.owner.failure !== null || this.isAtUnsyncedLimit)
       return this.park('zero', offset, length, ZEROS, waiter);
     this.recentlyUsed = true;
     if (offset >= this.size || length === 0) return true;
@@ -197,7 +197,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   create(offset: number, data: Uint8Array, waiter: StoreWaiter): boolean {
-    if (this.gated || this.owner.failure !== null || this.hasNoRoom)
+    if (this.gated || this.owner.failure !== null || this.isAtUnsyncedLimit)
       return this.park('create', offset, data.byteLength, data, waiter);
     if (this.descriptor !== null) return refuse(waiter, objectExists(this.generation, this.index));
     if (this.parts.reserve?.lacksInodes) return refuse(waiter, storeFull());
@@ -239,7 +239,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   claim(waiter: StoreWaiter): boolean {
-    if (this.gated || this.owner.failure !== null) return this.park('claim', 0, 0, ZEROS, waiter);
+    if (this.gated || this.owner.failure !== null) return this.park('fence', 0, 0, ZEROS, waiter);
     this.gated = true;
     this.owner.operationStarted();
     // Wait for this owner's transfers, which could otherwise land in the old file after the copy has read that range.
@@ -252,19 +252,19 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     const { logDirectory } = this.owner;
     assert(logDirectory !== null, 'an immutable object is never fenced');
     try {
-      const temporary = claimPath(logDirectory, this.generation, this.index);
+      const temporary = fenceCopyPath(logDirectory, this.generation, this.index);
       const copy = () => replaceByCopy(this.parts, this.path, temporary, () => this.mayBeReplaced());
-      const { fd, sizeBytes } = await (this.parts.reserve?.claiming(copy) ?? copy());
+      const { fd, sizeBytes } = await (this.parts.reserve?.fencing(copy) ?? copy());
       this.detach();
       this.size = sizeBytes;
       this.residency.clear();
       this.descriptor = new Descriptor(fd, this.parts);
       this.parts.descriptors.add(this);
-      this.owner.claimed(this);
+      this.owner.fenced(this);
       this.finish(waiter, null);
     } catch (error) {
       // A later owner may have cancelled our fences or removed our log.
-      this.finish(waiter, this.owner.supersededNow() ?? this.claimFailed(error));
+      this.finish(waiter, this.owner.supersededNow() ?? this.fenceFailed(error));
     }
   }
 
@@ -283,15 +283,15 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     }
   }
 
-  private claimFailed(error: unknown): ArchipelagoError {
+  private fenceFailed(error: unknown): ArchipelagoError {
     const { code, path } = error as NodeJS.ErrnoException;
     return code === 'ENOENT' && path === this.path
       ? objectMissing(this.generation, this.index)
-      : this.failed('claiming', error);
+      : this.failed('fencing', error);
   }
 
-  private get hasNoRoom(): boolean {
-    return !this.dirty && this.parts.unsynced.hasNoRoomFor(this);
+  private get isAtUnsyncedLimit(): boolean {
+    return !this.dirty && this.parts.unsynced.isFullFor(this);
   }
 
   /** Writes that complete from now on belong to the next sync. */
@@ -344,13 +344,13 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   private put(descriptor: Descriptor, offset: number, data: Uint8Array, length: number, waiter: StoreWaiter): boolean {
     this.recentlyUsed = true;
     const end = offset + length;
-    const beganMs = this.parts.clock.nowMs();
+    const startedMs = this.parts.clock.nowMs();
     // A partial write to a page that is on disk but not cached makes the kernel read the page first.
     const fills = ((offset | length) & PAGE_MASK) !== 0 && offset < this.size && !this.residency.covers(offset, length);
     if (offset > this.size) this.residency.markHole(this.size, offset);
     if (end > this.size) this.size = end;
     const { reserve, dataFiles } = this.parts;
-    if (length > this.parts.smallBytes || fills || this.parts.pace.isSlow(beganMs) || reserve?.isTight) {
+    if (length > this.parts.smallBytes || fills || this.parts.backoff.isSlow(startedMs) || reserve?.isTight) {
       const whole = length === data.byteLength ? data : data.subarray(0, length);
       const done = this.later(descriptor, 'writing', offset, length, waiter);
       if (reserve?.isTight) this.writeIfAdmitted(reserve, descriptor.fd, whole, offset, done);
@@ -363,7 +363,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
       this.noteChange();
       return refuse(waiter, this.failed('writing', error));
     }
-    this.parts.pace.took(beganMs, this.parts.clock.nowMs());
+    this.parts.backoff.took(startedMs, this.parts.clock.nowMs());
     this.residency.mark(offset, length);
     this.noteChange();
     return true;
@@ -488,13 +488,13 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.owner.operationStarted();
     this.parked.push({ kind, offset, length, bytes, waiter });
     if (this.gated) return false;
-    if (kind === 'create' || this.descriptor !== null) this.waitForRoom();
+    if (kind === 'create' || this.descriptor !== null) this.waitForUnsyncedSlot();
     else this.open();
     return false;
   }
 
   /** Waits until syncs of other objects bring the number of unsynced objects below the limit. */
-  private waitForRoom(): void {
+  private waitForUnsyncedSlot(): void {
     this.gated = true;
     this.parts.unsynced.wait(() => this.openGate());
   }
@@ -524,8 +524,9 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
   }
 
   private openFailed(error: NodeJS.ErrnoException): void {
-    const answer = error.code === 'ENOENT' ? objectMissing(this.generation, this.index) : this.failed('opening', error);
-    this.openGate(answer);
+    const failure =
+      error.code === 'ENOENT' ? objectMissing(this.generation, this.index) : this.failed('opening', error);
+    this.openGate(failure);
   }
 
   /** Resumes the parked operations. If opening the file failed, those that need it open fail with `error`. */
@@ -535,7 +536,7 @@ export class ObjectFile implements WritableBlockObject, DescriptorHolder, Unsync
     this.parked = [];
     for (const operation of parked) {
       const { kind, waiter } = operation;
-      if (error !== null && kind !== 'create' && kind !== 'remove' && kind !== 'claim') waiter.storeDone(error);
+      if (error !== null && kind !== 'create' && kind !== 'remove' && kind !== 'fence') waiter.storeDone(error);
       else if (performParked(this, operation)) waiter.storeDone(null);
       this.owner.operationEnded();
     }

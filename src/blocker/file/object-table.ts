@@ -6,7 +6,7 @@ import { type Generation, nextTurn } from '../../base/index.ts';
 import { ObjectFile, type ObjectOwner } from './object-file.ts';
 
 /** Takes well under a millisecond, during which I/O of other volumes waits. */
-const CLOSED_A_TURN = 256;
+const CLOSES_PER_ITERATION = 256;
 
 export class ObjectTable {
   private readonly owner: ObjectOwner;
@@ -58,7 +58,7 @@ export class ObjectTable {
     for (const files of this.generations.values()) {
       for (const file of files.values()) {
         file.detach();
-        if (++looked % CLOSED_A_TURN === 0) await nextTurn();
+        if (++looked % CLOSES_PER_ITERATION === 0) await nextTurn();
       }
     }
   }

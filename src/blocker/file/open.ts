@@ -1,11 +1,11 @@
 /** Opens the file store for a node: volume data, plus the data that belongs to no volume. */
 import { silentLog } from '../../base/index.ts';
 import type { NodeStore } from '../store.ts';
-import { copyPartsIn } from './backup-parts.ts';
+import { backupPartsIn } from './backup-parts.ts';
 import { systemFiles } from './file-system.ts';
 import { Reserve } from './reserve.ts';
 import { usingReserve } from './reserve-files.ts';
-import { readNote, writeNote } from './status-records.ts';
+import { readStatusRecord, writeStatusRecord } from './status-records.ts';
 import { type FileStoreOptions, openFileStore as openVolumes } from './store.ts';
 import { readIncarnation, writeIncarnation } from './superblock.ts';
 
@@ -16,10 +16,10 @@ export async function openFileStore(options: FileStoreOptions): Promise<NodeStor
   // Garbage collection can do without the registry backup, which may be large.
   const backupFiles = options.files ?? usingReserve(systemFiles, () => reserve?.release('page') === true);
   return Object.assign(await openVolumes(options, reserve), {
-    readNote: (node: string) => readNote(files, directory, node),
-    writeNote: (node: string, note: Uint8Array) => writeNote(files, directory, node, note),
+    readNote: (node: string) => readStatusRecord(files, directory, node),
+    writeNote: (node: string, record: Uint8Array) => writeStatusRecord(files, directory, node, record),
     incarnation: () => readIncarnation(files, directory, clusterId),
     beginIncarnation: (incarnation: number) => writeIncarnation(files, directory, clusterId, incarnation),
-    copies: copyPartsIn(backupFiles, directory),
+    copies: backupPartsIn(backupFiles, directory),
   });
 }

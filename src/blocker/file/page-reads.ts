@@ -4,16 +4,16 @@
  */
 import { nextTurn } from '../../base/index.ts';
 import type { FileStoreParts } from './parts.ts';
-import { Pace } from './stall-backoff.ts';
+import { StallBackoff } from './stall-backoff.ts';
 
 /** The time budget per event loop iteration. */
-const MOST_MS = 1;
+const BUDGET_MS = 1;
 const SLOW_MS = 4;
 const BACK_OFF_MS = 200;
 
 export class PageReads {
   private readonly parts: Pick<FileStoreParts, 'clock' | 'files' | 'isShared'>;
-  private readonly pace = new Pace(SLOW_MS, BACK_OFF_MS);
+  private readonly backoff = new StallBackoff(SLOW_MS, BACK_OFF_MS);
   private spentMs = 0;
   /** Resolves at the end of the event loop iteration in which a page was read. */
   private turn: Promise<void> | null = null;
@@ -24,17 +24,17 @@ export class PageReads {
 
   async read(path: string): Promise<Uint8Array> {
     const { clock, files, isShared } = this.parts;
-    while (this.turn !== null && this.spentMs >= MOST_MS) await this.turn;
-    const beganMs = clock.nowMs();
-    if (isShared || this.pace.isSlow(beganMs)) return files.promises.readFile(path);
+    while (this.turn !== null && this.spentMs >= BUDGET_MS) await this.turn;
+    const startedMs = clock.nowMs();
+    if (isShared || this.backoff.isSlow(startedMs)) return files.promises.readFile(path);
     this.turn ??= nextTurn().then(() => {
       this.turn = null;
       this.spentMs = 0;
     });
     const bytes = files.readFileSync(path);
     const endedMs = clock.nowMs();
-    this.pace.took(beganMs, endedMs);
-    this.spentMs += endedMs - beganMs;
+    this.backoff.took(startedMs, endedMs);
+    this.spentMs += endedMs - startedMs;
     return bytes;
   }
 }

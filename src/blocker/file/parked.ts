@@ -3,7 +3,7 @@ import { unreachable } from '../../base/index.ts';
 import type { StoreWaiter, WritableBlockObject } from '../store.ts';
 
 export interface ParkedOperation {
-  readonly kind: 'read' | 'write' | 'create' | 'zero' | 'remove' | 'claim';
+  readonly kind: 'read' | 'write' | 'create' | 'zero' | 'remove' | 'fence';
   readonly offset: number;
   readonly length: number;
   readonly bytes: Uint8Array;
@@ -26,7 +26,7 @@ export function performParked(
       return object.zero(offset, length, waiter);
     case 'remove':
       return object.remove(waiter);
-    case 'claim':
+    case 'fence':
       return object.claim(waiter);
     default:
       return unreachable(kind, 'parked operation');

@@ -4,8 +4,8 @@ import type { DescriptorCache } from './descriptors.ts';
 import type { FileSystem } from './file-system.ts';
 import type { OwnerProcess } from './owner-process.ts';
 import type { Reserve } from './reserve.ts';
-import type { Pace } from './stall-backoff.ts';
-import type { WholeSyncs } from './syncfs.ts';
+import type { StallBackoff } from './stall-backoff.ts';
+import type { FileSystemSyncs } from './syncfs.ts';
 import type { UnsyncedFiles } from './unsynced-files.ts';
 
 /** The subset that is needed to read logs and to take them over. */
@@ -34,7 +34,7 @@ export interface SpaceParts {
   /** For the data of guests and uploads, which never uses the reserve. */
   readonly dataFiles: FileSystem;
   /** These two may use a part of the reserve. */
-  readonly claimFiles: FileSystem;
+  readonly fenceFiles: FileSystem;
   readonly pageFiles: FileSystem;
 }
 
@@ -46,11 +46,11 @@ export interface FileStoreParts extends LogParts, SpaceParts {
   readonly descriptors: DescriptorCache;
   readonly unsynced: UnsyncedFiles;
   /** Syncs the data that dead owners left in the page cache. */
-  readonly wholeSyncs: WholeSyncs;
+  readonly fileSystemSyncs: FileSystemSyncs;
   /** The number of files that each volume syncs concurrently. */
   readonly syncParallelism: number;
   /** The backoff for small writes, which block if the kernel throttles writers or a flush keeps the disk busy. */
-  readonly pace: Pace;
+  readonly backoff: StallBackoff;
   /** The scheduler of this process's takeovers. */
   readonly takeovers: Turns;
   /** File system features. Each is assumed to work until a call shows otherwise. */

@@ -49,7 +49,7 @@ export async function syncPending(parts: FileStoreParts, batch: PendingSync): Pr
 /** Closes the descriptors of a batch that has been synced or abandoned. */
 export function closeKept(files: FileSystem, { pages, held }: PendingSync): void {
   closeAll(files, pages);
-  for (const letGo of takeAll(held)) letGo();
+  for (const release of takeAll(held)) release();
 }
 
 /** Ignores errors: write-back errors have been collected already, or are another owner's responsibility. */

@@ -44,7 +44,7 @@ const START_WAIT_MS = 2000;
  * The kinds of write that can run out of space. Data releases no piece. Fences and pages must leave some pieces for
  * logs, without which no volume could be opened.
  */
-export type ReserveUse = 'log' | 'claim' | 'page' | 'data';
+export type ReserveUse = 'log' | 'fence' | 'page' | 'data';
 
 export interface FileSpace extends SpaceMeasurement {
   /** The space available to guests: free space beyond the deficit. */
@@ -71,7 +71,7 @@ export class Reserve implements IndexReserve {
   private state: ReserveState | null = null;
   private readonly measurements = new SharedRounds(() => this.measureNow());
   private readonly restores = new SharedRounds(() => this.restoreNow());
-  private readonly claims = new OneAtATime();
+  private readonly fences = new OneAtATime();
   private timer: Timer | null = null;
   private freedBytes = 0;
   private isMaintained = false;
@@ -103,8 +103,8 @@ export class Reserve implements IndexReserve {
     this.isTight = true;
     if (use === 'data') return false;
     const capacityBytes = this.state?.capacityBytes ?? 0;
-    const keptBytes = { log: 0, claim: capacityBytes / 128, page: capacityBytes / 24 }[use];
-    return releasePiece(this.directory, piecesFor(Math.min(keptBytes, leastReserveBytes(this.hasLongJournals) / 2)));
+    const keptBytes = { log: 0, fence: capacityBytes / 128, page: capacityBytes / 24 }[use];
+    return releasePiece(this.directory, piecesFor(Math.min(keptBytes, minReserveBytes(this.hasLongJournals) / 2)));
   }
 
   /** Records a journal length that a takeover would have to copy. */
@@ -140,8 +140,8 @@ export class Reserve implements IndexReserve {
   /**
    * A fence copies a block. When space is short, fences run one at a time, because the reserve may fit only one copy.
    */
-  claiming<Result>(claim: () => Promise<Result>): Promise<Result> {
-    return this.isTight ? this.claims.run(claim) : claim();
+  fencing<Result>(fence: () => Promise<Result>): Promise<Result> {
+    return this.isTight ? this.fences.run(fence) : fence();
   }
 
   /**
@@ -282,10 +282,10 @@ function reserveState(
  * and then up to 256 MiB.
  */
 function baseReserveBytes(capacityBytes: number, unusedBytes: number, hasLongJournals: boolean): number {
-  return Math.min(capacityBytes / 12, Math.max(leastReserveBytes(hasLongJournals), (4 * GIB - unusedBytes) / 16));
+  return Math.min(capacityBytes / 12, Math.max(minReserveBytes(hasLongJournals), (4 * GIB - unusedBytes) / 16));
 }
 
-function leastReserveBytes(hasLongJournals: boolean): number {
+function minReserveBytes(hasLongJournals: boolean): number {
   return hasLongJournals ? 8 * MIB : MIB / 2;
 }
 

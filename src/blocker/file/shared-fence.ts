@@ -8,11 +8,11 @@ import { constants } from 'node:os';
 import type { FileSystem } from './file-system.ts';
 import { CLAIMS } from './layout.ts';
 
-const QUESTION = 'question';
+const PROBE_FILE = 'question';
 
 /** Throws the system error, which is `ENOENT` if the directory is gone. */
-export function askServer(files: FileSystem, logDirectory: string): void {
-  const path = `${logDirectory}/${CLAIMS}/${QUESTION}`;
+export function checkFenceOnServer(files: FileSystem, logDirectory: string): void {
+  const path = `${logDirectory}/${CLAIMS}/${PROBE_FILE}`;
   try {
     files.writeFileSync(path, '', { mode: 0o600 });
     files.rmSync(path, { force: true });

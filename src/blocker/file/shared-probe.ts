@@ -23,7 +23,7 @@ const OLD = Buffer.alloc(4096, 1);
 const NEW = Buffer.alloc(4096, 2);
 
 /** The files of one probe, below the store directory. */
-class Place {
+class ProbeFiles {
   readonly directory: string;
 
   constructor(store: string, id: string) {
@@ -41,7 +41,7 @@ class Place {
   }
 
   /** Does not exist at first. */
-  get made(): string {
+  get created(): string {
     return `${this.directory}/made`;
   }
 }
@@ -51,7 +51,7 @@ class Place {
  * be called exactly once.
  */
 export function lookAtShared(store: string, id: string): { judge(): string[] } {
-  const place = new Place(store, id);
+  const place = new ProbeFiles(store, id);
   let fd: number | null = null;
   const found = Buffer.alloc(OLD.byteLength);
   const end = () => {
@@ -66,7 +66,7 @@ export function lookAtShared(store: string, id: string): { judge(): string[] } {
     readSync(fd, found, 0, found.byteLength, 0);
     readFileSync(place.replaced);
     readdirSync(place.directory);
-    statSync(place.made, { throwIfNoEntry: false });
+    statSync(place.created, { throwIfNoEntry: false });
   } catch (error) {
     end();
     throw ArchipelagoError.from(error, `probing the mount of ${store}`);
@@ -80,7 +80,7 @@ export function lookAtShared(store: string, id: string): { judge(): string[] } {
         if (fstatSync(fd!).size !== 2 * NEW.byteLength) old.push('sizes');
         if (!readFileSync(place.replaced).equals(NEW)) old.push('files that replace others');
         if (!readdirSync(place.directory).includes('made')) old.push('listings');
-        if (statSync(place.made, { throwIfNoEntry: false }) === undefined) old.push('names');
+        if (statSync(place.created, { throwIfNoEntry: false }) === undefined) old.push('names');
         return old;
       } catch (error) {
         throw ArchipelagoError.from(error, `probing the mount of ${store}`);
@@ -93,7 +93,7 @@ export function lookAtShared(store: string, id: string): { judge(): string[] } {
 
 /** Changes the probe files. Another host calls this between the two reads. */
 export function changeShared(store: string, id: string): void {
-  const place = new Place(store, id);
+  const place = new ProbeFiles(store, id);
   try {
     const fd = openSync(place.written, 'rs+');
     try {
@@ -104,7 +104,7 @@ export function changeShared(store: string, id: string): void {
     }
     writeFileSync(`${place.replaced}.new`, NEW, { mode: 0o600 });
     renameSync(`${place.replaced}.new`, place.replaced);
-    writeFileSync(place.made, '', { mode: 0o600 });
+    writeFileSync(place.created, '', { mode: 0o600 });
   } catch (error) {
     throw ArchipelagoError.from(error, `changing another host's probe files in ${store}`);
   }

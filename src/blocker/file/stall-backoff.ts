@@ -7,7 +7,7 @@
  * Distinguishes calls that block on the disk from a single one that was preempted: two slow calls within `window` calls
  * count as a stall. The state is one counter, which decays by itself.
  */
-export class Slowness {
+export class StallDetector {
   private readonly limitMs: number;
   private readonly window: number;
   private strikes = 0;
@@ -18,7 +18,7 @@ export class Slowness {
   }
 
   /** Records a call's duration. Returns true and resets the counter if it detects a stall. */
-  isVerdict(tookMs: number): boolean {
+  detectsStall(tookMs: number): boolean {
     if (tookMs <= this.limitMs) {
       if (this.strikes > 0) this.strikes--;
       return false;
@@ -31,21 +31,21 @@ export class Slowness {
 }
 
 /** After a stall, sends all calls through the thread pool for a while. */
-export class Pace {
+export class StallBackoff {
   private readonly backOffMs: number;
-  private readonly slowness: Slowness;
+  private readonly stalls: StallDetector;
   private slowUntilMs = 0;
 
   constructor(slowMs: number, backOffMs: number) {
     this.backOffMs = backOffMs;
-    this.slowness = new Slowness(slowMs, 64);
+    this.stalls = new StallDetector(slowMs, 64);
   }
 
   isSlow(nowMs: number): boolean {
     return nowMs < this.slowUntilMs;
   }
 
-  took(beganMs: number, endedMs: number): void {
-    if (this.slowness.isVerdict(endedMs - beganMs)) this.slowUntilMs = endedMs + this.backOffMs;
+  took(startedMs: number, endedMs: number): void {
+    if (this.stalls.detectsStall(endedMs - startedMs)) this.slowUntilMs = endedMs + this.backOffMs;
   }
 }

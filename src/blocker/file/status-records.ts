@@ -16,31 +16,36 @@ const SLOT_BYTES = 512;
 const HEAD_BYTES = 12;
 
 interface Slot {
-  readonly turn: number;
-  readonly note: Uint8Array;
+  readonly sequence: number;
+  readonly record: Uint8Array;
 }
 
-export async function readNote(files: FileSystem, directory: string, node: string): Promise<Uint8Array | null> {
+export async function readStatusRecord(files: FileSystem, directory: string, node: string): Promise<Uint8Array | null> {
   const path = `${directory}/${NOTES}/${node}`;
   try {
-    return (await readNewest(files, path))?.note ?? null;
+    return (await readNewest(files, path))?.record ?? null;
   } catch (error) {
     throw ArchipelagoError.from(error, `reading ${path}`);
   }
 }
 
-export async function writeNote(files: FileSystem, directory: string, node: string, note: Uint8Array): Promise<void> {
-  assert(note.byteLength === NOTE_BYTES, 'a status record has a fixed length');
+export async function writeStatusRecord(
+  files: FileSystem,
+  directory: string,
+  node: string,
+  record: Uint8Array,
+): Promise<void> {
+  assert(record.byteLength === NOTE_BYTES, 'a status record has a fixed length');
   const path = `${directory}/${NOTES}/${node}`;
   try {
     const newest = await readNewest(files, path);
-    const turn = (newest?.turn ?? 0) + 1;
+    const sequence = (newest?.sequence ?? 0) + 1;
     if (newest === null) await files.promises.mkdir(`${directory}/${NOTES}`, { recursive: true, mode: 0o700 });
     const fd = await openFile(files, path, constants.O_WRONLY | constants.O_CREAT);
     try {
       // Allocate both slots now, so that later writes need no free space.
       if (newest === null) await writeAll(files, fd, new Uint8Array(2 * SLOT_BYTES), 0);
-      await writeAll(files, fd, encode({ turn, note }), (turn % 2) * SLOT_BYTES);
+      await writeAll(files, fd, encode({ sequence, record }), (sequence % 2) * SLOT_BYTES);
       await syncData(files, fd);
     } finally {
       await closeFile(files, fd);
@@ -63,15 +68,15 @@ async function readNewest(files: FileSystem, path: string): Promise<Slot | null>
     .map((at) => decode(bytes.subarray(at, at + HEAD_BYTES + NOTE_BYTES)))
     .filter((slot) => slot !== null);
   return slots.reduce<Slot | null>(
-    (newest, slot) => (newest === null || slot.turn > newest.turn ? slot : newest),
+    (newest, slot) => (newest === null || slot.sequence > newest.sequence ? slot : newest),
     null,
   );
 }
 
-function encode({ turn, note }: Slot): Uint8Array {
+function encode({ sequence, record }: Slot): Uint8Array {
   const bytes = new Uint8Array(HEAD_BYTES + NOTE_BYTES);
-  writeCounter(viewOf(bytes), 4, turn);
-  bytes.set(note, HEAD_BYTES);
+  writeCounter(viewOf(bytes), 4, sequence);
+  bytes.set(record, HEAD_BYTES);
   viewOf(bytes).setUint32(0, crc32(bytes.subarray(4)));
   return bytes;
 }
@@ -80,6 +85,6 @@ function encode({ turn, note }: Slot): Uint8Array {
 function decode(bytes: Uint8Array): Slot | null {
   if (bytes.byteLength < HEAD_BYTES + NOTE_BYTES || viewOf(bytes).getUint32(0) !== crc32(bytes.subarray(4)))
     return null;
-  const turn = readCounter(viewOf(bytes), 4);
-  return turn === 0 ? null : { turn, note: bytes.slice(HEAD_BYTES) };
+  const sequence = readCounter(viewOf(bytes), 4);
+  return sequence === 0 ? null : { sequence, record: bytes.slice(HEAD_BYTES) };
 }

@@ -24,7 +24,7 @@ import type {
   CollectedKind,
   IndexReserve,
   ObjectName,
-  Removed,
+  RemovalResult,
   StoreStatus,
   Takeover,
   VolumeLog,
@@ -46,10 +46,10 @@ import type { Reserve } from './reserve.ts';
 import { usingReserve } from './reserve-files.ts';
 import { readLogDurably } from './settling.ts';
 import { onServer } from './shared-files.ts';
-import { Pace } from './stall-backoff.ts';
+import { StallBackoff } from './stall-backoff.ts';
 import { readNewestHeader } from './stored-logs.ts';
 import { prepareDirectory } from './superblock.ts';
-import { WholeSyncs } from './syncfs.ts';
+import { FileSystemSyncs } from './syncfs.ts';
 import { type TakenLog, takeLogOver } from './takeover.ts';
 import { noSpaceForTakeover, takeoverBytes } from './takeover-space.ts';
 import { UnsyncedFiles } from './unsynced-files.ts';
@@ -61,7 +61,7 @@ const SMALL_BYTES = 65_536;
 const SLOW_WRITE_MS = 4;
 const BACK_OFF_MS = 50;
 /** The minimum limit on unsynced objects, however low the descriptor limit is. */
-const LEAST_UNSYNCED = 4;
+const MIN_UNSYNCED_LIMIT = 4;
 
 export interface FileStoreOptions {
   /** Created if it is missing. */
@@ -115,7 +115,7 @@ export async function openFileStore(options: FileStoreOptions, reserve: Reserve 
   const space = {
     reserve,
     dataFiles: filesFor(() => reserve?.release('data') === true),
-    claimFiles: filesFor(() => reserve?.release('claim') === true),
+    fenceFiles: filesFor(() => reserve?.release('fence') === true),
     pageFiles: filesFor(() => reserve?.release('page') === true),
   };
   await prepareDirectory(files, directory, options.clusterId);
@@ -138,7 +138,7 @@ export function storeIn(
   const { directory, clock, sharedDirectory, syncParallelism = 4 } = options;
   const isShared = sharedDirectory === true;
   const descriptors = new DescriptorCache(options.maxDescriptors ?? defaultDescriptorLimit());
-  const { files, space = { reserve: null, dataFiles: files, claimFiles: files, pageFiles: files } } = host;
+  const { files, space = { reserve: null, dataFiles: files, fenceFiles: files, pageFiles: files } } = host;
   return new FileStore(thread, {
     ...host,
     ...space,
@@ -149,10 +149,10 @@ export function storeIn(
     smallBytes: isShared ? 0 : SMALL_BYTES,
     log: options.log ?? silentLog,
     descriptors,
-    unsynced: new UnsyncedFiles(Math.max(LEAST_UNSYNCED, descriptors.limit / 4), syncParallelism),
-    wholeSyncs: new WholeSyncs({ ...host, directory, clock }),
+    unsynced: new UnsyncedFiles(Math.max(MIN_UNSYNCED_LIMIT, descriptors.limit / 4), syncParallelism),
+    fileSystemSyncs: new FileSystemSyncs({ ...host, directory, clock }),
     syncParallelism,
-    pace: new Pace(SLOW_WRITE_MS, BACK_OFF_MS),
+    backoff: new StallBackoff(SLOW_WRITE_MS, BACK_OFF_MS),
     takeovers: options.takeovers ?? new Turns(),
     features: { sharesExtents: true },
   });
@@ -271,7 +271,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     return listLogNames(this.parts.files, this.parts.directory);
   }
 
-  async remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<Removed> {
+  async remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult> {
     const removed = await removeNames(this.parts.files, this.parts.directory, kind, names);
     if (kind === 'object') for (const name of names) this.readers.forget(name);
     // Restore the reserve before another program takes the space.
@@ -370,7 +370,7 @@ class ImmutableObjects implements ObjectOwner {
   failure: ArchipelagoError | null = null;
   readonly syncFailure = null;
   private readonly table: ObjectTable;
-  private underWay = 0;
+  private inFlight = 0;
   private whenIdle: (() => void) | null = null;
 
   constructor(parts: FileStoreParts) {
@@ -389,7 +389,7 @@ class ImmutableObjects implements ObjectOwner {
 
   async close(): Promise<void> {
     this.failure ??= storeClosed(`the store in ${this.parts.directory}`);
-    if (this.underWay > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
+    if (this.inFlight > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
     await this.table.close();
   }
 
@@ -405,7 +405,7 @@ class ImmutableObjects implements ObjectOwner {
     return false;
   }
 
-  claimed(): void {
+  fenced(): void {
     assert(false, 'an immutable object is never fenced');
   }
 
@@ -438,11 +438,11 @@ class ImmutableObjects implements ObjectOwner {
   }
 
   operationStarted(): void {
-    this.underWay++;
+    this.inFlight++;
   }
 
   operationEnded(): void {
-    this.underWay--;
-    if (this.underWay === 0) this.whenIdle?.();
+    this.inFlight--;
+    if (this.inFlight === 0) this.whenIdle?.();
   }
 }

@@ -64,21 +64,21 @@ export function findLogs(parts: LogParts, directory: string, names: readonly str
 }
 
 /** The last segment that an owner copied, and the checksum of the copied header and segments. */
-export interface Copied {
+export interface CopyChecksum {
   readonly upTo: number;
   readonly sum: number;
 }
 
-export function readCopied(files: FileSystem, path: string): Copied | null {
+export function readCopied(files: FileSystem, path: string): CopyChecksum | null {
   const { copied = null } = JSON.parse(readOrNull(files, `${path}/${OWNER}`)?.toString() ?? '{}') as {
-    copied?: Copied;
+    copied?: CopyChecksum;
   };
   return copied;
 }
 
 /** Returns true if a copied log still matches its checksum. Earlier versions recorded no checksum. */
 export function isIntact(files: FileSystem, path: string): boolean {
-  let copied: Copied | null;
+  let copied: CopyChecksum | null;
   try {
     copied = readCopied(files, path);
   } catch (error) {
@@ -88,10 +88,10 @@ export function isIntact(files: FileSystem, path: string): boolean {
   if (copied === null) return true;
   const { upTo, sum } = copied;
   const segments = readSegments(files, path)?.segments.filter(({ number }) => number <= upTo);
-  return segments !== undefined && sumOf({ header: readOrNull(files, `${path}/${HEADER}`), segments }) === sum;
+  return segments !== undefined && checksumOf({ header: readOrNull(files, `${path}/${HEADER}`), segments }) === sum;
 }
 
-export function sumOf({ header, segments }: Pick<LogContent, 'header' | 'segments'>): number {
+export function checksumOf({ header, segments }: Pick<LogContent, 'header' | 'segments'>): number {
   return segments.reduce((sum, { bytes }) => crc32(bytes, sum), crc32(header ?? EMPTY));
 }
 
@@ -133,8 +133,8 @@ function cacheOfLog(
  * its `mount` file is not mistaken for an earlier version's.
  */
 function mountOfLog(files: FileSystem, path: string, now: string): string {
-  const word = readOrNull(files, `${path}/${MOUNT}`)?.toString();
-  if (word !== undefined) return word;
+  const recorded = readOrNull(files, `${path}/${MOUNT}`)?.toString();
+  if (recorded !== undefined) return recorded;
   const owner = readOrNull(files, `${path}/${OWNER}`)?.toString() ?? null;
   return parseOwner(owner) === null || owner?.includes(`"${MOUNT}"`) ? 'unknown' : now;
 }

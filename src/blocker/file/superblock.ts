@@ -8,8 +8,8 @@ import { BLOCKS, PAGES, SUPERBLOCK, VOLUMES } from './layout.ts';
 import { SYNCS } from './syncfs.ts';
 
 const FORMAT = 'archipelago-store';
-const MAKING = 'making-';
-const MAKING_ATTEMPTS = 10;
+const TEMPORARY_PREFIX = 'making-';
+const MKDIR_ATTEMPTS = 10;
 const NOTHING = new Uint8Array();
 
 /**
@@ -18,17 +18,17 @@ const NOTHING = new Uint8Array();
  */
 export async function prepareDirectory(files: FileSystem, directory: string, clusterId: string): Promise<void> {
   try {
-    const made = await files.promises.mkdir(directory, { recursive: true, mode: 0o700 });
-    if (made !== undefined) await syncParents(files, resolve(directory), resolve(made));
+    const created = await files.promises.mkdir(directory, { recursive: true, mode: 0o700 });
+    if (created !== undefined) await syncParents(files, resolve(directory), resolve(created));
     let bytes = await readSuperblock(files, directory);
     if (bytes === null) {
       await refuseForeign(files, directory);
-      await makeSuperblock(files, directory, clusterId);
+      await createSuperblock(files, directory, clusterId);
       bytes = await readSuperblock(files, directory);
     }
     decodeSuperblock(bytes ?? NOTHING, FORMAT, `${directory}/${SUPERBLOCK}`, clusterId);
-    for (const name of [BLOCKS, PAGES, VOLUMES]) await makeDirectory(files, `${directory}/${name}`);
-    await makeDirectory(files, `${directory}/${SYNCS}`).catch((error: unknown) => {
+    for (const name of [BLOCKS, PAGES, VOLUMES]) await createDirectory(files, `${directory}/${name}`);
+    await createDirectory(files, `${directory}/${SYNCS}`).catch((error: unknown) => {
       // A store created by 0.1.0 lacks this directory, and must open even when full. The first sync that needs it
       // creates it.
       if (ArchipelagoError.from(error, SYNCS).code !== 'no-space') throw error;
@@ -41,13 +41,13 @@ export async function prepareDirectory(files: FileSystem, directory: string, clu
 }
 
 /** Retries ENOENT: on GlusterFS the parent may appear to be missing while another host creates the same directory. */
-async function makeDirectory(files: FileSystem, path: string): Promise<void> {
+async function createDirectory(files: FileSystem, path: string): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
       await files.promises.mkdir(path, { recursive: true, mode: 0o700 });
       return;
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || attempt === MAKING_ATTEMPTS) throw error;
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || attempt === MKDIR_ATTEMPTS) throw error;
     }
   }
 }
@@ -94,7 +94,9 @@ export async function writeIncarnation(
 ): Promise<void> {
   const path = `${directory}/${SUPERBLOCK}`;
   try {
-    await inWorkshop(files, directory, { clusterId, incarnation }, (made) => files.promises.rename(made, path));
+    await viaTemporaryDirectory(files, directory, { clusterId, incarnation }, (created) =>
+      files.promises.rename(created, path),
+    );
     await syncDirectory(files, directory);
   } catch (error) {
     throw ArchipelagoError.from(error, `writing ${path}`);
@@ -102,29 +104,29 @@ export async function writeIncarnation(
 }
 
 /** The first link(2) wins, and no reader sees a partial superblock. */
-async function makeSuperblock(files: FileSystem, directory: string, clusterId: string): Promise<void> {
-  await inWorkshop(files, directory, { clusterId, incarnation: 0 }, async (made) => {
+async function createSuperblock(files: FileSystem, directory: string, clusterId: string): Promise<void> {
+  await viaTemporaryDirectory(files, directory, { clusterId, incarnation: 0 }, async (created) => {
     try {
-      await files.promises.link(made, `${directory}/${SUPERBLOCK}`);
+      await files.promises.link(created, `${directory}/${SUPERBLOCK}`);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error;
     }
   });
 }
 
-async function inWorkshop(
+async function viaTemporaryDirectory(
   files: FileSystem,
   directory: string,
   superblock: Superblock,
-  place: (made: string) => Promise<void>,
+  place: (created: string) => Promise<void>,
 ): Promise<void> {
-  const workshop = await files.promises.mkdtemp(`${directory}/${MAKING}`);
+  const temporary = await files.promises.mkdtemp(`${directory}/${TEMPORARY_PREFIX}`);
   try {
-    const made = `${workshop}/${SUPERBLOCK}`;
-    await writeDurably(files, made, encodeSuperblock(FORMAT, superblock));
-    await place(made);
+    const created = `${temporary}/${SUPERBLOCK}`;
+    await writeDurably(files, created, encodeSuperblock(FORMAT, superblock));
+    await place(created);
   } finally {
-    await files.promises.rm(workshop, { recursive: true, force: true });
+    await files.promises.rm(temporary, { recursive: true, force: true });
   }
 }
 
@@ -140,7 +142,7 @@ async function readSuperblock(files: FileSystem, directory: string): Promise<Uin
 /** Refuses a non-empty directory without a superblock, such as a damaged store or a home directory. */
 async function refuseForeign(files: FileSystem, directory: string): Promise<void> {
   const foreign = (await files.promises.readdir(directory)).filter(
-    (name) => !name.startsWith(MAKING) && name !== SUPERBLOCK && name !== 'lost+found',
+    (name) => !name.startsWith(TEMPORARY_PREFIX) && name !== SUPERBLOCK && name !== 'lost+found',
   );
   // Read the superblock again: another process may have initialized the store meanwhile.
   if (foreign.length === 0 || (await readSuperblock(files, directory)) !== null) return;

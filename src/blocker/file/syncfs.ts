@@ -16,7 +16,7 @@ import type { OwnerProcess } from './owner-process.ts';
 /** The directory of the markers, below the store directory. */
 export const SYNCS = 'syncs';
 /** The polling interval for the syncs of other processes. */
-const LOOK_EVERY_MS = 20;
+const POLL_MS = 20;
 /**
  * How long to wait, after our own sync, for one that had the same data to write. A sync continues after its process has
  * died.
@@ -24,7 +24,7 @@ const LOOK_EVERY_MS = 20;
 const ORPHAN_WAIT_MS = 5000;
 const LONGEST_WAIT_MS = 60_000;
 
-export interface WholeSyncsOptions {
+export interface FileSystemSyncsOptions {
   readonly directory: string;
   readonly files: FileSystem;
   readonly clock: Clock;
@@ -33,7 +33,7 @@ export interface WholeSyncsOptions {
 }
 
 /** Returns the number of failed syncs of all processes. They cannot affect data that was durable when it was read. */
-export function failedSyncs({ files, directory }: Pick<WholeSyncsOptions, 'files' | 'directory'>): number {
+export function failedSyncs({ files, directory }: Pick<FileSystemSyncsOptions, 'files' | 'directory'>): number {
   try {
     return Math.max(0, ...files.readdirSync(`${directory}/${SYNCS}`).map((name) => countOf(name) ?? 0));
   } catch (error) {
@@ -43,15 +43,15 @@ export function failedSyncs({ files, directory }: Pick<WholeSyncsOptions, 'files
   }
 }
 
-export class WholeSyncs {
-  private readonly options: WholeSyncsOptions;
+export class FileSystemSyncs {
+  private readonly options: FileSystemSyncsOptions;
   private readonly directory: string;
   private readonly rounds = new SharedRounds(() => this.round());
   private begun = 0;
   /** The error of this process's last failed sync, for messages. */
   private reason: unknown = null;
 
-  constructor(options: WholeSyncsOptions) {
+  constructor(options: FileSystemSyncsOptions) {
     this.options = options;
     this.directory = `${options.directory}/${SYNCS}`;
   }
@@ -71,17 +71,17 @@ export class WholeSyncs {
 
   private async round(): Promise<void> {
     const { files, process, directory } = this.options;
-    const note = `${this.directory}/${noteName(process, ++this.begun)}`;
-    await files.promises.writeFile(note, '', { mode: 0o600 }).catch(async (error: NodeJS.ErrnoException) => {
+    const marker = `${this.directory}/${markerName(process, ++this.begun)}`;
+    await files.promises.writeFile(marker, '', { mode: 0o600 }).catch(async (error: NodeJS.ErrnoException) => {
       if (error.code !== 'ENOENT') throw error;
       await files.promises.mkdir(this.directory, { recursive: true, mode: 0o700 });
-      await files.promises.writeFile(note, '', { mode: 0o600 });
+      await files.promises.writeFile(marker, '', { mode: 0o600 });
     });
     try {
-      await files.syncfs(directory, note);
+      await files.syncfs(directory, marker);
     } catch (error) {
       this.reason = error;
-      await this.countAsFailed(note);
+      await this.countAsFailed(marker);
       return;
     }
     await this.othersEnded();
@@ -104,20 +104,20 @@ export class WholeSyncs {
         }
       }
       if (running.size === 0) return;
-      await pause(clock, LOOK_EVERY_MS);
+      await pause(clock, POLL_MS);
       const left = new Set(await files.promises.readdir(this.directory));
       for (const name of running) if (!left.has(name)) running.delete(name);
     }
   }
 
   /** Uses a hard link, which needs no space: lack of space may be the cause of the failure. */
-  private async countAsFailed(note: string): Promise<void> {
+  private async countAsFailed(marker: string): Promise<void> {
     const { promises } = this.options.files;
     const pathOf = (count: number) => `${this.directory}/${countName(count)}`;
     let count = failedSyncs(this.options) + 1;
     for (;;) {
       try {
-        await promises.link(note, pathOf(count));
+        await promises.link(marker, pathOf(count));
         if (failedSyncs(this.options) <= count) break;
         // Other processes have raised the count meanwhile, so the lower number would go unnoticed.
         await promises.rm(pathOf(count), { force: true });
@@ -130,7 +130,7 @@ export class WholeSyncs {
       count = Math.max(count, failedSyncs(this.options)) + 1;
     }
     if (count > 1) await promises.rm(pathOf(count - 1), { force: true });
-    await promises.rm(note, { force: true });
+    await promises.rm(marker, { force: true });
   }
 }
 
@@ -143,7 +143,7 @@ function countOf(name: string): number | null {
   return digits === undefined ? null : Number.parseInt(digits, 16);
 }
 
-function noteName({ bootId, pidNamespace, pid, startTime, store }: OwnerProcess, number: number): string {
+function markerName({ bootId, pidNamespace, pid, startTime, store }: OwnerProcess, number: number): string {
   return ['running', bootId, pidNamespace, pid, startTime, store, number].join('.');
 }
 

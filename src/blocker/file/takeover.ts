@@ -33,15 +33,15 @@ import { type OwnerProcess, parseOwner } from './owner-process.ts';
 import type { LogParts } from './parts.ts';
 import type { UnsettledLog } from './settling.ts';
 import {
-  type Copied,
+  type CopyChecksum,
   cacheName,
+  checksumOf,
   findLogs,
   type LogContent,
   readCopied,
   readLog,
   readLost,
   readOrNull,
-  sumOf,
   type TrustedLog,
 } from './stored-logs.ts';
 import { failedSyncs } from './syncfs.ts';
@@ -106,7 +106,7 @@ export function takeLogOver(parts: LogParts, volume: VolumeId, epoch: Epoch, cle
     // up.
     for (const name of namesNow) {
       if ((epochOf(name) ?? epoch) < epoch)
-        endClaims(files, `${directory}/${name}/${CLAIMS}`, clean && between === null);
+        cancelFences(files, `${directory}/${name}/${CLAIMS}`, clean && between === null);
     }
     const leftovers = names.filter((name) => isLeftover(name, epoch)).map((name) => `${directory}/${name}`);
     const newMount = source?.isCached === false ? mount : null;
@@ -142,18 +142,18 @@ function newLog(
   const content = readLog(files, source.path);
   const lost = lostLog ?? readLost(files, source);
   // If another owner has taken over since the loss, its log is treated like that of any other owner.
-  const isNews = lost !== null && lost.epoch >= source.epoch;
+  const isRecentLoss = lost !== null && lost.epoch >= source.epoch;
   // Data that is no longer in the page cache is either durable or lost.
   const isCached = source.isCached || damaged !== null;
   const unsynced =
-    !isShared && isCached && (isNews ? lost.objects === null : content.unsynced || (lost === null && !clean));
+    !isShared && isCached && (isRecentLoss ? lost.objects === null : content.unsynced || (lost === null && !clean));
   // A loss that has been reported once need not be reported again.
   const knownFailures =
-    unsynced && !isNews ? Number(readOrNull(files, `${source.path}/${FAILURES}`)?.toString()) || 0 : failures;
+    unsynced && !isRecentLoss ? Number(readOrNull(files, `${source.path}/${FAILURES}`)?.toString()) || 0 : failures;
   return { ...content, unsynced, mount: source.isCached ? mount : source.mount, knownFailures, lost };
 }
 
-export function noteFailures(files: FileSystem, logDirectory: string, count: number): void {
+export function recordFailures(files: FileSystem, logDirectory: string, count: number): void {
   files.writeFileSync(`${logDirectory}/${FAILURES}`, String(count), { mode: 0o600 });
 }
 
@@ -193,7 +193,7 @@ function predecessorOf(parts: LogParts, source: TrustedLog): TakenLog['predecess
  * `drained` owner fences nothing more and has already stopped its predecessors, so its empty directory is left to be
  * removed with its log: rmdir takes milliseconds while a disk is syncing.
  */
-function endClaims(files: FileSystem, directory: string, drained: boolean): void {
+function cancelFences(files: FileSystem, directory: string, drained: boolean): void {
   for (let attempt = 0; attempt < EMPTYING_ATTEMPTS; attempt++) {
     try {
       const names = files.readdirSync(directory);
@@ -227,7 +227,7 @@ function placeLog(parts: LogParts, place: string, content: NewLog, copies: Map<s
   for (const path of [temporary, place]) files.rmSync(path, { recursive: true, force: true });
   files.mkdirSync(temporary, { mode: 0o700 });
   files.writeFileSync(`${temporary}/${BOOT}`, parts.bootId, { mode: 0o600 });
-  noteCache(parts, temporary, content.mount);
+  recordCache(parts, temporary, content.mount);
   const copy = (name: string, bytes: Uint8Array) => {
     const fd = files.openSync(`${temporary}/${name}`, constants.O_WRONLY | constants.O_CREAT, 0o600);
     copies.set(name, fd);
@@ -238,24 +238,24 @@ function placeLog(parts: LogParts, place: string, content: NewLog, copies: Map<s
   if (content.unsynced) files.writeFileSync(`${temporary}/${UNSYNCED}`, '', { mode: 0o600 });
   if (content.lost !== null)
     files.writeFileSync(`${temporary}/${LOST}`, encodeLostWrites(content.lost), { mode: 0o600 });
-  if (content.knownFailures > 0) noteFailures(files, temporary, content.knownFailures);
-  setUp(parts, temporary, { upTo: content.segments.at(-1)?.number ?? -1, sum: sumOf(content) });
+  if (content.knownFailures > 0) recordFailures(files, temporary, content.knownFailures);
+  setUp(parts, temporary, { upTo: content.segments.at(-1)?.number ?? -1, sum: checksumOf(content) });
   files.renameSync(temporary, place);
 }
 
 /** Creates the parts of a log that are specific to this owner. */
-function setUp(parts: LogParts, logDirectory: string, copied: Copied | null): void {
-  noteOwner(parts, logDirectory, copied);
+function setUp(parts: LogParts, logDirectory: string, copied: CopyChecksum | null): void {
+  recordOwner(parts, logDirectory, copied);
   parts.files.mkdirSync(`${logDirectory}/${CLAIMS}`, { recursive: true, mode: 0o700 });
 }
 
-export function noteCache({ bootId, files }: LogParts, logDirectory: string, mount: string): void {
+export function recordCache({ bootId, files }: LogParts, logDirectory: string, mount: string): void {
   files.writeFileSync(`${logDirectory}/${MOUNT}`, mount, { mode: 0o600 });
   files.writeFileSync(`${logDirectory}/${cacheName(bootId, mount)}`, '', { mode: 0o600 });
 }
 
 /** `copied` is null once the owner modifies the copied files. */
-export function noteOwner({ files, process }: LogParts, logDirectory: string, copied: Copied | null): void {
+export function recordOwner({ files, process }: LogParts, logDirectory: string, copied: CopyChecksum | null): void {
   files.writeFileSync(`${logDirectory}/${OWNER}`, JSON.stringify({ ...process, [MOUNT]: true, copied }), {
     mode: 0o600,
   });

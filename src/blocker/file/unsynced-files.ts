@@ -25,7 +25,7 @@ export class UnsyncedFiles {
   }
 
   /** Returns true if a write to this file must wait. */
-  hasNoRoomFor(file: UnsyncedFile): boolean {
+  isFullFor(file: UnsyncedFile): boolean {
     return this.files.size >= this.limit && !this.files.has(file);
   }
 

@@ -27,9 +27,9 @@ import { ObjectTable } from './object-table.ts';
 import type { FileStoreParts } from './parts.ts';
 import { closeKept, PendingSync, syncAndClose, syncPending } from './pending-sync.ts';
 import { discardCopy, settle } from './settling.ts';
-import { askServer } from './shared-fence.ts';
+import { checkFenceOnServer } from './shared-fence.ts';
 import { failedSyncs } from './syncfs.ts';
-import { noteCache, noteFailures, noteOwner, successor, type TakenLog } from './takeover.ts';
+import { recordCache, recordFailures, recordOwner, successor, type TakenLog } from './takeover.ts';
 import { writeAll, writeWholeSync } from './transfer.ts';
 
 /**
@@ -81,7 +81,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   /** The lost writes that a previous owner recorded, until they have been copied. */
   private lost: LostWrites | null;
   /** True while the log has the `unsynced` marker, which makes the next owner sync the whole file system. */
-  private hasLeftWord: boolean;
+  private hasUnsyncedMarker: boolean;
   /** The objects that became unsynced since the watch last took them. */
   private unsyncedWatch: Set<ObjectName> | null = null;
   private pageWrites = 0;
@@ -91,7 +91,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   /** Header writes are serialized, because they share a temporary name. */
   private readonly headerWrites = new OneAtATime();
   private closing: Promise<void> | null = null;
-  private underWay = 0;
+  private inFlight = 0;
   private whenIdle: (() => void) | null = null;
   /**
    * The objects that were unsynced at any failure. A later failure rewrites the `lost` file, and by then the batch of
@@ -111,7 +111,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       log.segments.map(({ number, bytes }) => [number, bytes.byteLength]),
     );
     this.rounds = new SharedRounds(() => this.syncRound());
-    this.hasLeftWord = log.unsynced;
+    this.hasUnsyncedMarker = log.unsynced;
     this.knownFailures = log.knownFailures;
     this.lost = log.lost;
     this.newMount = log.newMount;
@@ -136,13 +136,13 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       (error: unknown) => {
         const failure = this.logError(error, 'settling');
         // The kernel has reported the error to us, and will not report it to any other process.
-        if (failure.code !== 'stale-epoch') this.leaveLost();
+        if (failure.code !== 'stale-epoch') this.recordLostWrites();
         return failure;
       },
     );
     // Start early, so that the first flush waits less, but not while a guest waits for the takeover: spawning a process
     // takes milliseconds. Any error is kept for that flush.
-    const syncAll = () => parts.wholeSyncs.cover(this.knownFailures).catch((error: unknown) => error);
+    const syncAll = () => parts.fileSystemSyncs.cover(this.knownFailures).catch((error: unknown) => error);
     this.inherited = log.unsynced ? this.settled.then(syncAll) : null;
   }
 
@@ -190,7 +190,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     return this.during(async () => {
       this.pageWrites++;
       try {
-        this.leaveWord();
+        this.markUnsynced();
         const path = pagePath(this.parts.directory, generation, sequence);
         const fd =
           this.writePageNow(generation, path, bytes) ?? (await writePageFile(this.parts.pageFiles, path, bytes));
@@ -208,9 +208,9 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
    * it, so they bypass libuv's thread pool. A large checkpoint is not urgent.
    */
   private writePageNow(generation: Generation, path: string, bytes: Uint8Array): number | null {
-    const { clock, pageFiles: files, isShared, pace } = this.parts;
-    const beganMs = clock.nowMs();
-    if (isShared || this.pending.pages.length >= PAGES_AT_ONCE || pace.isSlow(beganMs)) return null;
+    const { clock, pageFiles: files, isShared, backoff: pace } = this.parts;
+    const startedMs = clock.nowMs();
+    if (isShared || this.pending.pages.length >= PAGES_AT_ONCE || pace.isSlow(startedMs)) return null;
     let fd: number | null = null;
     try {
       if (this.pagesOf !== generation) files.mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
@@ -222,7 +222,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       if (fd !== null) void closeFile(files, fd);
       return null;
     }
-    pace.took(beganMs, clock.nowMs());
+    pace.took(startedMs, clock.nowMs());
     return fd;
   }
 
@@ -259,7 +259,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
       await this.copyLost();
       // Sync both concurrently: a record is not valid before its sync marker, which is appended once both are durable.
       await forEachBounded([() => syncPending(this.parts, batch), () => this.journal.sync()], 2, (sync) => sync());
-      this.withdrawWords(failures);
+      this.updateMarkers(failures);
     } catch (error) {
       throw this.fail(error, 'syncing');
     } finally {
@@ -302,29 +302,29 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   /** Marks the log for an owner that takes over before the next sync: `unsynced` does not list all unsynced data. */
-  private leaveWord(): void {
-    if (this.hasLeftWord) return;
+  private markUnsynced(): void {
+    if (this.hasUnsyncedMarker) return;
     try {
       this.parts.files.writeFileSync(`${this.logDirectory}/${UNSYNCED}`, '', { mode: 0o600 });
     } catch (error) {
       throw this.logError(error, 'writing the unsynced marker');
     }
-    this.hasLeftWord = true;
+    this.hasUnsyncedMarker = true;
   }
 
   /**
    * Updates the markers after a successful sync, which covers everything that existed at `failures` failed syncfs
    * calls.
    */
-  private withdrawWords(failures: number): void {
+  private updateMarkers(failures: number): void {
     const { files } = this.parts;
-    if (failures > this.knownFailures) noteFailures(files, this.logDirectory, failures);
+    if (failures > this.knownFailures) recordFailures(files, this.logDirectory, failures);
     this.knownFailures = Math.max(this.knownFailures, failures);
     if (this.lost !== null) files.rmSync(`${this.logDirectory}/${LOST}`, { force: true });
     this.lost = null;
-    if (!this.hasLeftWord || this.pageWrites > 0 || this.pending.pages.length > 0) return;
+    if (!this.hasUnsyncedMarker || this.pageWrites > 0 || this.pending.pages.length > 0) return;
     files.rmSync(`${this.logDirectory}/${UNSYNCED}`, { force: true });
-    this.hasLeftWord = false;
+    this.hasUnsyncedMarker = false;
   }
 
   unsynced(): ObjectName[] {
@@ -370,9 +370,9 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     };
   }
 
-  adoptUnsynced(names: Iterable<ObjectName>, letGo?: () => void): void {
+  adoptUnsynced(names: Iterable<ObjectName>, release?: () => void): void {
     const { pending } = this;
-    if (letGo !== undefined) pending.held.push(letGo);
+    if (release !== undefined) pending.held.push(release);
     if (names instanceof ObjectNames && pending.adopted.isEmpty) pending.adopted = names;
     else for (const name of names) pending.adopted.add(name);
     // Sync the directory entries too: the previous owner may have created the objects and their directories.
@@ -403,7 +403,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   private async closeOnce(): Promise<void> {
     this.failure ??= storeClosed(volumeText(this.volume));
     this.settleNow();
-    if (this.underWay > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
+    if (this.inFlight > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
     this.journal.close();
     this.giveUpUnsynced();
     closeKept(this.parts.files, this.pending);
@@ -428,7 +428,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   supersededNow(): ArchipelagoError | null {
     let refusal: ArchipelagoError | null;
     try {
-      if (this.parts.isShared) askServer(this.parts.files, this.logDirectory);
+      if (this.parts.isShared) checkFenceOnServer(this.parts.files, this.logDirectory);
       refusal = successor(
         this.parts.files.readdirSync(volumePath(this.parts.directory, this.volume)),
         this.volume,
@@ -442,7 +442,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   /** The path now refers to another file. That file is durable, but its directory entry is not. */
-  claimed(file: ObjectFile): void {
+  fenced(file: ObjectFile): void {
     this.created(file);
     // A running sync may sync the new file instead of the old one, so it must cover the directory entry too.
     if (this.syncing !== null) this.addEntry(this.syncing, file.generation);
@@ -472,12 +472,12 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.unsyncedWatch?.add(file);
     // Without the marker, a crash before the next sync would make the next owner take the earlier lost writes for all
     // unsynced data.
-    if (this.lost !== null) this.leaveWordOrFail();
+    if (this.lost !== null) this.markUnsyncedOrFail();
   }
 
-  private leaveWordOrFail(): void {
+  private markUnsyncedOrFail(): void {
     try {
-      this.leaveWord();
+      this.markUnsynced();
     } catch (error) {
       this.fail(error, 'recording unsynced objects');
     }
@@ -508,21 +508,21 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
   }
 
   changesCopy(): void {
-    noteOwner(this.parts, this.logDirectory, null);
+    recordOwner(this.parts, this.logDirectory, null);
   }
 
   recorded(): void {
-    if (this.newMount !== null) noteCache(this.parts, this.logDirectory, this.newMount);
+    if (this.newMount !== null) recordCache(this.parts, this.logDirectory, this.newMount);
     this.newMount = null;
   }
 
   operationStarted(): void {
-    this.underWay++;
+    this.inFlight++;
   }
 
   operationEnded(): void {
-    this.underWay--;
-    if (this.underWay === 0) this.whenIdle?.();
+    this.inFlight--;
+    if (this.inFlight === 0) this.whenIdle?.();
   }
 
   /** Translates a system error. A missing log means that a later owner has taken over and removed it. */
@@ -547,7 +547,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     // serves the flush.
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') this.failure ??= this.logError(error, what);
     if (this.failure?.code === 'stale-epoch') return this.failure;
-    this.leaveLost();
+    this.recordLostWrites();
     if (this.failure === null) {
       const reason = error instanceof Error ? error.message : String(error);
       this.failure = new ArchipelagoError(
@@ -569,7 +569,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
    * Records for the next owner which objects may have lost writes. A shared directory needs no record, because the
    * server has every acknowledged write.
    */
-  private leaveLost(): void {
+  private recordLostWrites(): void {
     if (this.parts.isShared) return;
     const isKnown = this.inherited === null && this.lost?.objects !== null;
     for (const name of this.unsynced()) this.lostObjects.add(name);

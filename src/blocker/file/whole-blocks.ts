@@ -8,7 +8,7 @@ import { BLOCKS, objectPath, unfinishedPath } from './layout.ts';
 import type { FileStoreParts } from './parts.ts';
 import { writeAll } from './transfer.ts';
 
-const MOST_LASTING = 64;
+const MAX_DURABLE_DIRECTORIES = 64;
 /** O_DSYNC makes each write durable on completion, which saves a separate sync. */
 const NEW = constants.O_WRONLY | constants.O_CREAT | constants.O_EXCL | constants.O_DSYNC;
 const DIRECT = constants.O_WRONLY | constants.O_DSYNC | constants.O_DIRECT;
@@ -18,7 +18,7 @@ export class WholeBlocks {
   /** The directories with new entries since the last sync. */
   private directories = new Set<string>();
   /** The directories whose own entries are durable. GC never removes one that may still receive objects. */
-  private readonly lasting = new Set<string>();
+  private readonly durableDirectories = new Set<string>();
   private readonly rounds = new SharedRounds(() => this.syncDirectories());
 
   constructor(parts: FileStoreParts) {
@@ -32,9 +32,9 @@ export class WholeBlocks {
     const unfinished = unfinishedPath(path);
     try {
       // The exclusive creation of the temporary file acts as a lock on the final name.
-      const fd = await this.make(unfinished);
+      const fd = await this.create(unfinished);
       try {
-        const [isTaken] = await Promise.all([this.isThere(path), this.fill(unfinished, fd, bytes)]);
+        const [isTaken] = await Promise.all([this.exists(path), this.fill(unfinished, fd, bytes)]);
         if (isTaken) throw objectExists(generation, index);
         await files.promises.rename(unfinished, path);
       } catch (error) {
@@ -42,24 +42,24 @@ export class WholeBlocks {
         throw error;
       }
       this.directories.add(parent);
-      if (!this.lasting.has(parent)) this.directories.add(`${directory}/${BLOCKS}`);
+      if (!this.durableDirectories.has(parent)) this.directories.add(`${directory}/${BLOCKS}`);
       await this.rounds.run();
-      if (this.lasting.size >= MOST_LASTING) this.lasting.clear();
-      this.lasting.add(parent);
+      if (this.durableDirectories.size >= MAX_DURABLE_DIRECTORIES) this.durableDirectories.clear();
+      this.durableDirectories.add(parent);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'EEXIST') throw objectExists(generation, index);
       throw ArchipelagoError.from(error, `writing ${path}`);
     }
   }
 
-  private async make(path: string): Promise<number> {
+  private async create(path: string): Promise<number> {
     const { dataFiles: files } = this.parts;
     try {
       return await openFile(files, path, NEW);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
       await files.promises.mkdir(dirname(path), { recursive: true, mode: 0o700 });
-      this.lasting.delete(dirname(path));
+      this.durableDirectories.delete(dirname(path));
       return openFile(files, path, NEW);
     }
   }
@@ -94,7 +94,7 @@ export class WholeBlocks {
   }
 
   /** Uses open(2), which is the cheapest call to fail. */
-  private async isThere(path: string): Promise<boolean> {
+  private async exists(path: string): Promise<boolean> {
     const { files } = this.parts;
     try {
       await closeFile(files, await openFile(files, path, constants.O_RDONLY));

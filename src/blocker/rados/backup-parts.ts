@@ -8,7 +8,7 @@ import { readObject, removeObject } from './volume-log.ts';
 
 const NAME = /^copy\.([0-9a-f]{16})\.([0-9a-f]{8})$/;
 
-export function copyPartsIn(client: RadosClient): CopyParts {
+export function backupPartsIn(client: RadosClient): CopyParts {
   return {
     readPart: ({ set, part }) => readObject(client, COPY, set, part),
     async writePart({ set, part }, bytes) {

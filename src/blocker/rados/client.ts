@@ -7,7 +7,7 @@
  */
 import { assert, type Clock, type Log, type Timer } from '../../base/index.ts';
 import { loadBinding, type NativeBinding, type NativeCluster } from './binding.ts';
-import { connectError, SHUT_OUT } from './errors.ts';
+import { BLOCKLISTED, connectError } from './errors.ts';
 
 /** The limits on operations in flight in librados and on their bytes, of which librados keeps copies. */
 const SLOTS = 1024;
@@ -29,7 +29,7 @@ export class Operation {
   /** An opaque value for the target. */
   tag = 0;
   waiter: unknown = null;
-  begunMs = 0;
+  startedMs = 0;
   /** The steps of a mutation; 0 for a read. */
   steps = 0;
   kind = 0;
@@ -75,7 +75,7 @@ export class RadosClient {
   private firstWaiting: Operation | null = null;
   private lastWaiting: Operation | null = null;
   private waiting = 0;
-  private bytesUnderWay = 0;
+  private bytesInFlight = 0;
   private readonly clock: Clock;
   private readonly log: Log;
   private timer: Timer | null = null;
@@ -112,7 +112,7 @@ export class RadosClient {
   }
 
   submit(operation: Operation): void {
-    operation.begunMs = this.clock.nowMs();
+    operation.startedMs = this.clock.nowMs();
     if (this.lastWaiting === null) this.firstWaiting = operation;
     else this.lastWaiting.next = operation;
     this.lastWaiting = operation;
@@ -124,7 +124,7 @@ export class RadosClient {
     for (let next = this.firstWaiting; next !== null; next = this.firstWaiting) {
       const size = next.bytes?.byteLength ?? 0;
       // An operation larger than the limit runs alone.
-      if (this.free.length === 0 || (this.bytesUnderWay > 0 && this.bytesUnderWay + size > MAX_BYTES)) return;
+      if (this.free.length === 0 || (this.bytesInFlight > 0 && this.bytesInFlight + size > MAX_BYTES)) return;
       this.firstWaiting = next.next;
       if (next.next === null) this.lastWaiting = null;
       next.next = null;
@@ -136,7 +136,7 @@ export class RadosClient {
   private start(slot: number, operation: Operation): void {
     this.slots[slot] = operation;
     const { kind, first, second, offset, bytes } = operation;
-    this.bytesUnderWay += bytes?.byteLength ?? 0;
+    this.bytesInFlight += bytes?.byteLength ?? 0;
     if (operation.steps === 0) {
       assert(bytes !== null, 'a read has a buffer');
       this.binding.read(this.cluster, slot, kind, first, second, offset, bytes);
@@ -151,12 +151,12 @@ export class RadosClient {
     for (let at = 0; at < count; at++) {
       const slot = results[2 * at] as number;
       const result = results[2 * at + 1] as number;
-      if (result === SHUT_OUT) this.shutOut();
+      if (result === BLOCKLISTED) this.shutOut();
       const operation = slots[slot];
       assert(operation != null, 'a completed operation was submitted');
       slots[slot] = null;
       if (slot < SLOTS) this.free.push(slot);
-      this.bytesUnderWay -= operation.bytes?.byteLength ?? 0;
+      this.bytesInFlight -= operation.bytes?.byteLength ?? 0;
       this.ended(operation, result);
       if (slot >= SLOTS) this.maintenanceEnded(slot);
     }
@@ -193,7 +193,7 @@ export class RadosClient {
       const operation = this.take({
         completed: (_, result) => resolve({ result, text: this.binding.takeText(this.cluster, slot) }),
       });
-      operation.begunMs = this.clock.nowMs();
+      operation.startedMs = this.clock.nowMs();
       this.slots[slot] = operation;
       start(this.cluster, slot, this.binding);
     });
@@ -212,7 +212,7 @@ export class RadosClient {
     this.timer = this.clock.setTimer(SLOW_CHECK_MS, () => {
       const nowMs = this.clock.nowMs();
       const slow = this.slots.reduce(
-        (count, operation) => count + (operation !== null && nowMs - operation.begunMs > SLOW_MS ? 1 : 0),
+        (count, operation) => count + (operation !== null && nowMs - operation.startedMs > SLOW_MS ? 1 : 0),
         0,
       );
       if (slow > 0 && !this.slowReported)

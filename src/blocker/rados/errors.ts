@@ -10,7 +10,7 @@ export const EXISTS = -errno.EEXIST;
 /** The attribute does not exist. */
 export const NO_DATA = -errno.ENODATA;
 /** The client is on the cluster's blocklist. This is Linux's ESHUTDOWN, for which Node has no constant. */
-export const SHUT_OUT = -108;
+export const BLOCKLISTED = -108;
 /** An epoch guard failed. */
 export const STALE = -errno.ECANCELED;
 
@@ -27,7 +27,7 @@ const CODES = new Map<number, { code: ErrorCode; what: string; hint?: string }>(
     },
   ],
   [
-    -SHUT_OUT,
+    -BLOCKLISTED,
     { code: 'io-error', what: 'failed, because this client is on the blocklist', hint: 'see `ceph osd blocklist ls`' },
   ],
   [

@@ -1,7 +1,7 @@
 /** Lists and removes objects in the pools, for GC. librados lists a pool in hash order, so names are unordered. */
 import type { Generation, VolumeId } from '../../base/index.ts';
 import { LIST_BATCH } from '../batches.ts';
-import type { CollectedKind, ObjectName, Removed } from '../store.ts';
+import type { CollectedKind, ObjectName, RemovalResult } from '../store.ts';
 import { BLOCK, BLOCKS_POOL, MAPS_POOL, PAGE } from './binding.ts';
 import type { RadosClient } from './client.ts';
 import { MISSING, radosError } from './errors.ts';
@@ -67,7 +67,7 @@ export async function removeNames(
   client: RadosClient,
   kind: CollectedKind,
   names: readonly ObjectName[],
-): Promise<Removed> {
+): Promise<RemovalResult> {
   const type = kind === 'object' ? BLOCK : PAGE;
   let count = 0;
   let bytes = 0;

@@ -11,17 +11,17 @@ function numbersOf(node: string): [number, number] {
   return [digest.readUIntBE(0, 6), digest.readUIntBE(6, 6)];
 }
 
-export function readNote(client: RadosClient, node: string): Promise<Uint8Array | null> {
+export function readStatusRecord(client: RadosClient, node: string): Promise<Uint8Array | null> {
   return readObject(client, NOTE, ...numbersOf(node));
 }
 
 /** Writes even in a full cluster, because a node cannot start without writing its status record. */
-export async function writeNote(client: RadosClient, node: string, note: Uint8Array): Promise<void> {
+export async function writeStatusRecord(client: RadosClient, node: string, record: Uint8Array): Promise<void> {
   const result = await client.run((operation) => {
     operation.kind = NOTE;
     [operation.first, operation.second] = numbersOf(node);
     operation.steps = WRITE_FULL | EVEN_WHEN_FULL;
-    operation.bytes = note;
+    operation.bytes = record;
   });
   if (result < 0) throw radosError(result, `the status record of node ${node}`);
 }

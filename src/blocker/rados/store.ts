@@ -12,13 +12,13 @@ import type {
   CollectedKind,
   NodeStore,
   ObjectName,
-  Removed,
+  RemovalResult,
   StoreStatus,
   Takeover,
   VolumeLog,
 } from '../store.ts';
 import { UploadGate } from '../upload-gate.ts';
-import { copyPartsIn } from './backup-parts.ts';
+import { backupPartsIn } from './backup-parts.ts';
 import { BLOCK, PAGE } from './binding.ts';
 import { RadosClient, type RadosConnection } from './client.ts';
 import { MISSING, radosError } from './errors.ts';
@@ -26,7 +26,7 @@ import { listLogs, listNames, removeNames } from './listing.ts';
 import { immutableObject, writeBlock } from './objects.ts';
 import { type PoolSpace, poolSpace, STATISTICS_LAG_MS } from './pool-space.ts';
 import { requireOverwrites } from './pools.ts';
-import { readNote, writeNote } from './status-records.ts';
+import { readStatusRecord, writeStatusRecord } from './status-records.ts';
 import { Superblocks } from './superblock.ts';
 import { readHeader, readLog, readObject, removeLog, sealAndReadLog } from './volume-log.ts';
 import { RadosVolumeStore } from './volume-store.ts';
@@ -76,7 +76,7 @@ class RadosStore implements NodeStore {
   ) {
     this.client = client;
     this.superblocks = superblocks;
-    this.copies = copyPartsIn(client);
+    this.copies = backupPartsIn(client);
     this.location = `${mapsPool} and ${blocksPool}, namespace '${namespace}'`;
     this.space = () => poolSpace(client, mapsPool, blocksPool);
     this.uploads = new UploadGate({ measure: this.space, lagMs: STATISTICS_LAG_MS, clock });
@@ -87,11 +87,11 @@ class RadosStore implements NodeStore {
   }
 
   readNote(node: string): Promise<Uint8Array | null> {
-    return readNote(this.client, node);
+    return readStatusRecord(this.client, node);
   }
 
-  writeNote(node: string, note: Uint8Array): Promise<void> {
-    return writeNote(this.client, node, note);
+  writeNote(node: string, record: Uint8Array): Promise<void> {
+    return writeStatusRecord(this.client, node, record);
   }
 
   incarnation(): Promise<number> {
@@ -148,7 +148,7 @@ class RadosStore implements NodeStore {
     return listLogs(this.client);
   }
 
-  remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<Removed> {
+  remove(kind: CollectedKind, names: readonly ObjectName[]): Promise<RemovalResult> {
     if (kind === 'object') for (const { generation, index } of names) this.cache?.forget(generation, index);
     return removeNames(this.client, kind, names);
   }

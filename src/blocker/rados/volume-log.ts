@@ -127,10 +127,10 @@ async function sealSegment(client: RadosClient, volume: VolumeId, segment: numbe
     if (sealed >= 0) return;
     if (sealed === STALE) throw staleEpoch(volume, epoch);
     if (sealed !== MISSING) throw radosError(sealed, `sealing the journal of ${volumeText(volume)}`);
-    const made = await mutateLog(client, JOURNAL, volume, segment, epoch, CREATE_EXCLUSIVE | STAMP);
-    if (made >= 0) return;
+    const created = await mutateLog(client, JOURNAL, volume, segment, epoch, CREATE_EXCLUSIVE | STAMP);
+    if (created >= 0) return;
     // If another owner created the segment first, the next iteration seals it like any other.
-    if (made !== EXISTS) throw radosError(made, `creating a journal segment of ${volumeText(volume)}`);
+    if (created !== EXISTS) throw radosError(created, `creating a journal segment of ${volumeText(volume)}`);
   }
 }
 

@@ -43,8 +43,8 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   /** The most recently started update of the segment list. */
   private listing: Promise<void> = Promise.resolve();
   /** The segments whose objects are known to exist. */
-  private readonly made: Set<number>;
-  private underWay = 0;
+  private readonly existing: Set<number>;
+  private inFlight = 0;
   private whenIdle: (() => void) | null = null;
   private closing: Promise<void> | null = null;
   private readonly ended: (store: RadosVolumeStore) => void;
@@ -60,7 +60,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     this.volume = volume;
     this.epoch = epoch;
     this.listed = [...log.listed];
-    this.made = new Set(log.listed);
+    this.existing = new Set(log.listed);
     this.ended = ended;
   }
 
@@ -76,8 +76,8 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
     evenWhenFull = false,
   ): boolean {
     if (this.failure !== null) return refuse(waiter, this.failure);
-    if (!this.made.has(segment)) {
-      this.makeSegment(segment).then(
+    if (!this.existing.has(segment)) {
+      this.createSegment(segment).then(
         () => this.append(segment, position, bytes, waiter, evenWhenFull),
         (error: unknown) => waiter.storeDone(error as ArchipelagoError),
       );
@@ -115,13 +115,13 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   }
 
   /** Adds the segment to the list first, then creates its object. */
-  private makeSegment(segment: number): Promise<void> {
+  private createSegment(segment: number): Promise<void> {
     return this.during(async () => {
       await this.changeList((listed) =>
         listed.includes(segment) ? listed : [...listed, segment].sort((a, b) => a - b),
       );
       await this.mutate(JOURNAL, segment, CREATE_EXCLUSIVE | STAMP, null, 'creating a journal segment', EXISTS);
-      this.made.add(segment);
+      this.existing.add(segment);
     });
   }
 
@@ -148,7 +148,7 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
         gone.map((number) => this.mutate(JOURNAL, number, GUARD | REMOVE, null, 'removing a journal segment', MISSING)),
       );
       await this.changeList((listed) => listed.filter((number) => !gone.includes(number)));
-      for (const number of gone) this.made.delete(number);
+      for (const number of gone) this.existing.delete(number);
     });
   }
 
@@ -174,14 +174,14 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
   expectRoom(generation: Generation): Promise<void> {
     return this.during(async () => {
       for (const kind of [BLOCK, PAGE]) {
-        const made = await this.client.run((operation) => {
+        const created = await this.client.run((operation) => {
           operation.kind = kind;
           operation.first = generation;
           operation.second = UNUSED_NUMBER;
           operation.steps = WRITE_FULL;
           operation.bytes = new Uint8Array(1);
         });
-        if (made < 0) throw radosError(made, `new data in the ${kind === BLOCK ? 'blocks' : 'maps'} pool`);
+        if (created < 0) throw radosError(created, `new data in the ${kind === BLOCK ? 'blocks' : 'maps'} pool`);
         await removeObject(this.client, kind, generation, UNUSED_NUMBER);
       }
     });
@@ -215,18 +215,18 @@ export class RadosVolumeStore implements VolumeStore, OperationTarget {
 
   private async closeOnce(): Promise<void> {
     this.failure ??= storeClosed(`the store of ${volumeText(this.volume)}`);
-    if (this.underWay > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
+    if (this.inFlight > 0) await new Promise<void>((resolve) => (this.whenIdle = resolve));
     this.ended(this);
   }
 
   operationStarted(): void {
-    this.underWay++;
+    this.inFlight++;
   }
 
   operationEnded(): void {
-    this.underWay--;
-    assert(this.underWay >= 0, 'a completed operation was started');
-    if (this.underWay === 0) this.whenIdle?.();
+    this.inFlight--;
+    assert(this.inFlight >= 0, 'a completed operation was started');
+    if (this.inFlight === 0) this.whenIdle?.();
   }
 
   private async during(work: () => Promise<void>): Promise<void> {
