@@ -61,10 +61,12 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
   protected async launch(): Promise<void> {
     const startedMs = this.clock.nowMs();
     const cache = module.getCompileCacheDir?.();
+    let spawned: typeof this.child = null;
     try {
       const env = { ...BYTES_ENVIRONMENT, ...process.env, ...(cache ? { NODE_COMPILE_CACHE: cache } : {}) };
       const { pid, port } = await this.spawn(env);
       const child = { pid, port, identity: identityOf(pid) };
+      spawned = child;
       this.child = child;
       port.on('disconnect', () => void this.exited(child, startedMs));
       const channel = new Channel<Local, Remote>(port, this.handlers, this.peer, this.clock);
@@ -72,8 +74,9 @@ export abstract class Supervisor<Local, Remote extends MethodTable, Port extends
       if (this.child === child) this.channel = channel;
     } catch (error) {
       this.log.error({ error: String(error) }, `${this.peer.name} could not be started`);
-      if (this.child === null) this.launchLater();
-      else this.kill();
+      // Once a child has been spawned, only its exit schedules the next one.
+      if (spawned === null) this.launchLater();
+      else if (this.child === spawned) this.kill();
       throw error;
     }
   }

@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { nextTurn, silentLog } from '../../../src/base/index.ts';
 import { Supervisor } from '../../../src/node/control/supervisor.ts';
-import { method, type None } from '../../../src/rpc/index.ts';
+import { type Channel, method, type None } from '../../../src/rpc/index.ts';
 
 const METHODS = { ping: method<None>({ timeoutMs: 100 }) };
 
@@ -19,13 +19,13 @@ class Sleeper extends Supervisor<None, typeof METHODS> {
   protected async spawn() {
     this.spawnedAtMs.push(this.clock.nowMs());
     if (!this.canSpawn) throw new Error('planted');
-    const child = { process: spawn('sleep', ['60']), port: new EventEmitter() };
+    const child = { process: spawn('sleep', ['60']), port: Object.assign(new EventEmitter(), { send: () => true }) };
     onTestFinished(() => void child.process.kill());
     this.children.push(child);
     return { pid: child.process.pid!, port: child.port };
   }
 
-  protected async initialize() {}
+  initialize = async (_channel: Channel<None, typeof METHODS>) => {};
 }
 
 function setUp() {
@@ -62,4 +62,17 @@ it('doubles the delay between failed starts up to five seconds', async () => {
   const { spawnedAtMs } = supervisor;
   const delays = spawnedAtMs.slice(1).map((ms, index) => ms - spawnedAtMs[index]!);
   expect(delays).toEqual([50, 100, 200, 400, 800, 1600, 3200, 5000, 5000]);
+});
+
+it('starts exactly one successor for a child that dies during its initialization', async () => {
+  const { supervisor, advance } = setUp();
+  supervisor.initialize = async (channel) => {
+    supervisor.initialize = async () => {};
+    const { process, port } = supervisor.children[0]!;
+    process.once('exit', () => port.emit('disconnect')).kill();
+    await channel.request('ping', {}, Number.POSITIVE_INFINITY);
+  };
+  await expect(supervisor['launch']()).rejects.toThrow();
+  await advance(1000);
+  expect(supervisor.children).toHaveLength(2);
 });
