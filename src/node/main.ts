@@ -1,5 +1,4 @@
 /** The executable: hands the CLI what starts and stops daemons. Each of those is imported only when it is asked for. */
-import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { CliHandlers } from '../gateway/cli/cluster.ts';
 import { runCli } from '../gateway/cli/run.ts';
@@ -8,10 +7,7 @@ import type { NodeConfig } from './config.ts';
 import { stopOnlyAtTerminalHangup } from './hangup.ts';
 import type { Executable } from './local/commands.ts';
 import { CONTROL_NODE_FLAGS } from './runtime.ts';
-
-const { version } = JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as {
-  version: string;
-};
+import { VERSION as version } from './version.ts';
 
 const executable: Executable = {
   clock: systemClock,

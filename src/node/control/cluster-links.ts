@@ -108,13 +108,8 @@ export class ClusterLinks implements Handler, RaftTransport {
   }
 
   /** One question outside of the links, which the other side may refuse to connect. */
-  ask(asked: {
-    peerId: string;
-    addresses: readonly string[];
-    question: Uint8Array;
-    timeoutMs: number;
-  }): Promise<Uint8Array> {
-    return this.net.ask(asked);
+  ask(request: Parameters<NetHost['ask']>[0]): Promise<Uint8Array> {
+    return this.net.ask(request);
   }
 
   isConnected(name: string): boolean {

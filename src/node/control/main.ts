@@ -3,16 +3,15 @@
  * and watches the data process. This is the one place where everything of a node is put together.
  */
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterView } from '../../api/admin.ts';
-import { ArchipelagoError, type Log, Prng, withTimeout } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, type Log, Prng, withTimeout } from '../../base/index.ts';
 import { type HttpServer, startHttpServer } from '../../gateway/admin/server.ts';
 import type { CliHandlers } from '../../gateway/cli/cluster.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import type { AskFiles } from '../../objects/index.ts';
 import { RaftNode } from '../../raft/index.ts';
-import { type Command, type CommandValues, Registry, type RegistryChange } from '../../registry/index.ts';
+import { Registry, type RegistryChange } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
 import { announced } from '../announced.ts';
 import { bootId } from '../boot-id.ts';
@@ -27,6 +26,7 @@ import type { NodeMethods, NodeStatus } from '../protocol.ts';
 import { CopyWriter } from '../recovery/registry-backup/writer.ts';
 import { notifyWhenReady } from '../service-manager.ts';
 import { DATA_PID_FILE, markRemoved, refuseRemoved, refuseWithoutLog, warnOfClosedWays } from '../start-checks.ts';
+import { VERSION } from '../version.ts';
 import { AccountList } from './admin/accounts.ts';
 import { NodeAdminService } from './admin/admin-service.ts';
 import { Diagnostics } from './admin/diagnostics.ts';
@@ -36,7 +36,7 @@ import { raiseDiskPriority } from './disk-priority.ts';
 import { CollectionSchedule } from './jobs/collection-schedule.ts';
 import { Draining } from './jobs/draining.ts';
 import { NodeLeases } from './leases/leases.ts';
-import { NodeLife } from './leases/life.ts';
+import { NodeLife, type NodeLifeOptions } from './leases/life.ts';
 import { Admission } from './membership/admission.ts';
 import { InitialLevel } from './membership/initial-level.ts';
 import { Invitations } from './membership/invitations.ts';
@@ -61,10 +61,6 @@ const STOP_STEP_TIMEOUT_MS = 5000;
 
 /** How long a collection waits for a quorum before it gives up. */
 const BARRIER_TIMEOUT_MS = 10_000;
-
-const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as {
-  version: string;
-};
 
 /** What a store may say of itself that no second attempt changes. */
 const HOPELESS: readonly string[] = ['unsupported-version', 'corrupt', 'conflict', 'not-found'];
@@ -94,6 +90,15 @@ class ControlProcess {
   private readonly config: NodeConfig;
   private readonly log: Log;
   private readonly registry = new Registry();
+  /** The options that most components take. */
+  private readonly shared: {
+    node: string;
+    version: string;
+    config: NodeConfig;
+    registry: Registry;
+    clock: Clock;
+    log: Log;
+  };
   private readonly child: DataChild;
   private links!: ClusterLinks;
   private readonly hosts: StoreHosts;
@@ -123,106 +128,52 @@ class ControlProcess {
   private constructor(config: NodeConfig, log: Log, keepLevel: boolean) {
     this.config = config;
     this.log = log;
+    const shared = { node: config.name, version: VERSION, config, registry: this.registry, clock: systemClock, log };
+    this.shared = shared;
+    const { propose } = this;
+    const [raft, links] = [() => this.raft, () => this.links];
+    const barrier = ({ timeoutMs = BARRIER_TIMEOUT_MS } = {}) => this.raft.readBarrier({ timeoutMs });
     this.counts = new ControlCounts(config.name);
-    this.diagnostics = new Diagnostics({
-      config,
-      registry: this.registry,
-      links: () => this.links,
-      dataPid: () => this.child.pid,
-      clock: systemClock,
-    });
+    this.diagnostics = new Diagnostics({ ...shared, links, dataPid: () => this.child.pid });
     this.addresses = new LastAddresses(config.dataDirectory, log);
-    this.hosts = new StoreHosts(config, { level: () => this.registry.level, clock: systemClock, log });
-    this.invitations = new Invitations({
-      config,
-      raft: () => this.raft ?? null,
-      registry: this.registry,
-      links: () => this.links,
-      membership: () => this.membership ?? null,
-      clock: systemClock,
-    });
-    this.admission = new Admission(
-      config,
-      log,
-      () => this.raft,
-      (error) => this.endRefused(error),
-    );
+    this.hosts = new StoreHosts(config, { ...shared, level: () => this.registry.level });
+    const membership = () => this.membership ?? null;
+    this.invitations = new Invitations({ ...shared, raft: () => this.raft ?? null, links, membership });
+    this.admission = new Admission(config, log, raft, (error) => this.endRefused(error));
     this.child = new DataChild({
+      ...shared,
       pidFile: join(config.dataDirectory, DATA_PID_FILE),
-      clock: systemClock,
-      log,
-      config,
       front: () => this.front,
-      handlers: {
-        propose: (command) => this.raftPropose(command),
-        barrier: ({ timeoutMs = BARRIER_TIMEOUT_MS }) => this.raft.readBarrier({ timeoutMs }),
-        copied: () => this.copy.settle(),
-      },
+      handlers: { propose, barrier, copied: () => this.copy.settle() },
       started: (channel) => this.activate(channel),
     });
-    const barrier = () => this.raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
+    const { request } = this.child;
     this.askFiles = new FileRequests(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
-    this.files = new ObjectChild({ config, registry: this.registry, barrier, clock: systemClock, log });
-    this.life = new NodeLife({
-      node: config.name,
-      registry: this.registry,
-      log,
-      leases: () => this.leases,
-      propose: (command) => this.raftPropose(command),
-      restartData: () => this.child.kill(),
-    });
+    this.files = new ObjectChild({ ...shared, barrier });
+    this.life = new NodeLife({ ...shared, leases: () => this.leases, propose, restartData: () => this.child.kill() });
     this.draining = new Draining({
+      ...shared,
       child: this.child,
       others: () => this.otherNodes(),
       stateOf: (name) => this.links.call(name, 'drainState', {}),
-      clock: systemClock,
-      log,
     });
-    this.collecting = this.makeSchedule();
-    this.copy = this.makeCopyWriter();
+    const livenessEpoch = () => this.life.livenessEpoch;
+    this.collecting = new CollectionSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose });
+    this.copy = new CopyWriter({
+      ...shared,
+      clusterId: config.clusterId,
+      raft,
+      store: {
+        writePart: (name, bytes) => request('writeCopy', { ...name, bytes: Buffer.from(bytes).toString('base64') }),
+        hasPart: (name) => request('hasCopy', name),
+        listSets: () => request('listCopies', {}),
+        removeSets: (sets) => request('removeCopies', { sets }),
+      },
+    });
     this.mountTrial = config.store.kind === 'file' && config.store.sharedDirectory ? this.makeMountTrial() : null;
-    this.initialLevel = keepLevel ? null : this.makeInitialLevel();
-  }
-
-  private makeInitialLevel(): InitialLevel {
-    const { config, registry, log } = this;
     const firstMembers = (config.bootstrap?.members ?? []).map(({ name }) => name);
     const raise = () => this.members.finishUpgrade();
-    return new InitialLevel({ node: config.name, firstMembers, version, registry, raise, clock: systemClock, log });
-  }
-
-  /** Runs in the data process of whichever node leads. */
-  private makeSchedule(): CollectionSchedule {
-    const { config, registry, child, log } = this;
-    return new CollectionSchedule({
-      node: config.name,
-      config: config.gc,
-      registry,
-      livenessEpoch: () => this.life.livenessEpoch,
-      request: child.request,
-      propose: (command) => this.raftPropose(command),
-      clock: systemClock,
-      log,
-    });
-  }
-
-  private makeCopyWriter(): CopyWriter {
-    const { config, registry, child, log } = this;
-    return new CopyWriter({
-      node: config.name,
-      clusterId: config.clusterId,
-      registry,
-      raft: () => this.raft,
-      store: {
-        writePart: (name, bytes) =>
-          child.request('writeCopy', { ...name, bytes: Buffer.from(bytes).toString('base64') }),
-        hasPart: (name) => child.request('hasCopy', name),
-        listSets: () => child.request('listCopies', {}),
-        removeSets: (sets) => child.request('removeCopies', { sets }),
-      },
-      clock: systemClock,
-      log,
-    });
+    this.initialLevel = keepLevel ? null : new InitialLevel({ ...shared, firstMembers, raise });
   }
 
   private makeMountTrial(): MountTrial {
@@ -252,10 +203,8 @@ class ControlProcess {
   private static async assemble(node: ControlProcess, config: NodeConfig, log: Log, front: boolean): Promise<void> {
     const identity = await loadOrCreateIdentity(config.identityFile);
     node.links = await ClusterLinks.start({
-      config,
+      ...node.shared,
       identity,
-      clock: systemClock,
-      log,
       raftFrame: (from, frame) => node.raft?.receive(from, frame),
       handlers: node.makeHandlers(),
       guests: node.invitations,
@@ -294,7 +243,7 @@ class ControlProcess {
         process.exit(1);
       },
     });
-    node.front = await FrontLink.open({ config, expected: front, clock: systemClock, log });
+    node.front = await FrontLink.open({ ...node.shared, expected: front });
     await node.front.listen(config.nbd);
     node.startMembership();
     node.leases = node.makeLeases();
@@ -379,19 +328,16 @@ class ControlProcess {
       metrics,
       isReady: () => this.ready,
       log,
-      version,
+      version: VERSION,
     });
     warnOfClosedWays(config, log);
     return service;
   }
 
   private makeMetrics(): NodeMetrics {
-    const { config, registry, raft, links, counts, child } = this;
+    const { registry, raft, links, counts, child } = this;
     return new NodeMetrics({
-      version,
-      node: config.name,
-      clock: systemClock,
-      registry,
+      ...this.shared,
       accounts: new AccountList({ registry, files: this.askFiles, clock: systemClock }),
       schedule: this.collecting,
       raft,
@@ -420,16 +366,12 @@ class ControlProcess {
   }
 
   private makeLeases(): NodeLeases {
-    const { config, log, raft, registry } = this;
-    const { durationMs, renewMs, driftMs } = config.lease;
+    const { durationMs, renewMs, driftMs } = this.config.lease;
     return new NodeLeases({
-      node: config.name,
+      ...this.shared,
       timing: { leaseMs: durationMs, driftMs },
       renewMs,
-      clock: systemClock,
-      log,
-      raft,
-      registry,
+      raft: this.raft,
       send: (leader, heartbeat) => this.links.call(leader, 'heartbeat', heartbeat, durationMs),
       askData: () => this.life.askData(),
       isDataStopped: () => this.child.isStopped,
@@ -470,7 +412,7 @@ class ControlProcess {
       peerId: this.links.ownPeerId,
       controlAddresses: announced(config, 'control', this.links.addresses),
       dataAddresses: announced(config, 'data', started.addresses),
-      version,
+      version: VERSION,
     });
     this.initialLevel?.registered(livenessEpoch);
   }
@@ -490,11 +432,8 @@ class ControlProcess {
     this.membership.kick();
   }
 
-  private raftPropose<Type extends Command['type']>(
-    command: Extract<Command, { type: Type }>,
-  ): Promise<CommandValues[Type]> {
-    return proposeUntilKnown<Type>(this.raft, systemClock, command);
-  }
+  private readonly propose: NodeLifeOptions['propose'] = (command) =>
+    proposeUntilKnown(this.raft, systemClock, command);
 
   // ---- requests, of this node's admin API and of other nodes ----
 
@@ -527,7 +466,7 @@ class ControlProcess {
     const figures = await this.child.request('figures', {}, CLIENTS_WITHIN_MS).catch(() => null);
     return {
       lease: this.ready,
-      version,
+      version: VERSION,
       control: process.pid,
       data: pid === null ? [] : [pid],
       nbdSocket: this.config.nbd.socket,

@@ -5,13 +5,7 @@ import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
 import { ACCOUNT_LABEL, type Registry, refuseDoubtful, type VolumeRecord } from '../../registry/index.ts';
 import type { Channel, Handlers, MessagePort } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
-import {
-  type LayoutRequest,
-  OBJECT_GATEWAY,
-  type ObjectOrders,
-  type ObjectQuestions,
-  type SnapshotRow,
-} from '../objects/questions.ts';
+import { type LayoutRequest, OBJECT_GATEWAY, type ObjectOrders, type ObjectQuestions } from '../objects/questions.ts';
 import { OBJECT_NODE_FLAGS } from '../runtime.ts';
 import { Supervisor } from './supervisor.ts';
 
@@ -81,32 +75,27 @@ export class ObjectChild extends Supervisor<ObjectQuestions, ObjectOrders> {
 
   protected readonly handlers: Handlers<ObjectQuestions> = {
     user: async ({ account, name }) => {
-      const { registry } = await this.current();
+      const registry = await this.current();
       const user = registry.user(account, name);
       return user === null || registry.tokenSecret === null ? null : { user, tokenSecret: registry.tokenSecret };
     },
-    hasUsers: async ({ account }) => (await this.current()).registry.users().some((user) => user.account === account),
-    tokenSecret: async () => (await this.current()).registry.tokenSecret,
+    hasUsers: async ({ account }) => (await this.current()).users().some((user) => user.account === account),
+    tokenSecret: async () => (await this.current()).tokenSecret,
     snapshots: async ({ account }) => {
-      const { registry } = await this.current();
-      const rows: SnapshotRow[] = [];
-      for (const record of registry.volumes()) {
-        if (isFileOf(record, account))
-          rows.push({ id: record.id, name: record.name, sizeBytes: record.sizeBytes, createdAt: record.createdAt });
-      }
-      return rows;
+      const records = [...(await this.current()).volumes()].filter((record) => isFileOf(record, account));
+      return records.map(({ id, name, sizeBytes, createdAt }) => ({ id, name, sizeBytes, createdAt }));
     },
     snapshot: async ({ account, name }) => {
-      const record = (await this.current()).registry.byName(name);
+      const record = (await this.current()).byName(name);
       if (record === null || !isFileOf(record, account)) return null;
       refuseDoubtful(record);
       return record;
     },
   };
 
-  private async current(): Promise<{ registry: Registry }> {
+  private async current(): Promise<Registry> {
     await this.options.barrier();
-    return this.options;
+    return this.options.registry;
   }
 }
 

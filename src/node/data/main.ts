@@ -16,6 +16,7 @@ import {
   type Activate,
   CONTROL_PROCESS,
   type ControlMethods,
+  type DataFigures,
   type DataMethods,
   type DataStarted,
   type StartData,
@@ -25,7 +26,6 @@ import { CONTROL_DESCRIPTOR, FIRST_NBD_DESCRIPTOR } from '../runtime.ts';
 import { ControlNotices } from './control-notices.ts';
 import { CurrentNames } from './current-names.ts';
 import { Disconnects } from './disconnects.ts';
-import { dataFigures } from './figures.ts';
 import { FrontPort } from './front-port.ts';
 import { KeptClients } from './kept-clients.ts';
 import { maxNbdClients } from './open-files.ts';
@@ -69,7 +69,7 @@ const handlers: Handlers<DataMethods> = {
   lookAtShared: ({ id }) => data().mount.look(id),
   judgeShared: ({ id }) => data().mount.judge(id),
   changeShared: ({ id }) => data().mount.change(id),
-  figures: () => dataFigures(data()),
+  figures,
   stopClients,
   close,
 };
@@ -144,15 +144,7 @@ function hasServer({ store }: NodeConfig): boolean {
 function serveNbd({ name, nbd, ioTimeoutMs }: NodeConfig, directory: DeviceDirectory, log: Log): Promise<NbdServer[]> {
   const sockets = nbd.listen === null ? [nbd.socket] : [nbd.socket, nbd.listen];
   const maxConnections = Math.ceil(maxNbdClients() / sockets.length);
-  const options = {
-    name,
-    directory,
-    log,
-    clock: systemClock,
-    maxConnections,
-    ioTimeoutMs,
-    waits: true,
-  };
+  const options = { name, directory, log, clock: systemClock, maxConnections, ioTimeoutMs, waits: true };
   return Promise.all(sockets.map((_, place) => NbdServer.listen({ fd: FIRST_NBD_DESCRIPTOR + place }, options)));
 }
 
@@ -164,6 +156,16 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   await kept.arrive();
   for (const server of servers) server.begin();
   await routes.begin();
+}
+
+function figures(): DataFigures {
+  const { meter, servers, peers } = data();
+  return {
+    ...meter.figures(),
+    clients: servers.reduce((sum, { clients }) => sum + clients, 0),
+    clientLimit: maxNbdClients(),
+    links: peers.links().map(({ name, connected }) => ({ peer: name, isUp: connected })),
+  };
 }
 
 /**

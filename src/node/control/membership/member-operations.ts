@@ -84,8 +84,7 @@ export class MemberOperations {
     if (registry.removedNodes().some((removed) => removed.name === name)) {
       throw new ArchipelagoError('not-found', `node '${name}' was removed before`, { hint });
     }
-    if (!links.memberNames().includes(name))
-      throw new ArchipelagoError('not-found', `there is no node '${name}'`, { hint });
+    links.member(name); // throws `not-found`
   }
 
   private async byAnother(name: string, force: boolean): Promise<MembersView> {
@@ -178,14 +177,7 @@ export class MemberOperations {
     if (links.isConnected(name)) return true;
     const others = links.memberNames().filter((each) => each !== self && each !== name && links.isConnected(each));
     const seen = await Promise.all(
-      others.map(async (other) => {
-        try {
-          return await links.call(other, 'reaches', { node: name });
-        } catch {
-          // Whoever does not answer does not help.
-          return false;
-        }
-      }),
+      others.map((other) => links.call(other, 'reaches', { node: name }).catch(() => false)),
     );
     const witness = others.find((_, place) => seen[place] === true);
     if (witness === undefined) return false;
@@ -251,9 +243,7 @@ export class MemberOperations {
     }
     if (hosts.lackKey) throw lackingKey();
     const command = { type: 'raiseLevel', level: LATEST_LEVEL } as const;
-    return {
-      level: await propose<'raiseLevel', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS }),
-    };
+    return { level: await propose<'raiseLevel', object>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS }) };
   }
 
   private view(node: string): MembersView {
