@@ -13,11 +13,11 @@ import {
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
 import type { VolumeInfoView, VolumeView } from '../../src/api/admin.ts';
+import type { AdminRequest } from '../../src/api/client.ts';
 import { AdminClient } from '../../src/api/client.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { format } from '../../src/integrations/host-device/formatting.ts';
 import { type MappedDevice, openHostDevices } from '../../src/integrations/host-device/host-devices.ts';
-import type { Ask } from '../../src/integrations/host-device/temporary-volumes.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';
 import { temporaryDirectory } from './support/clients.ts';
@@ -235,14 +235,14 @@ suite('a mapped volume', () => {
       atTestEnd(async () => closeSync(descriptor));
       writeSync(descriptor, 'cached', 2 * MIB);
       const admin = new AdminClient(cluster.node('n1').adminSocket, systemClock);
-      const ask: Ask = async <Value>(...request: Parameters<Ask>) => {
-        const response = await admin.call<Value>(...request);
-        if (request[1].endsWith('/snapshot')) await writeAt(cluster, 'disk', 3 * MIB, 'later');
+      const api: AdminRequest = async (id, ...rest) => {
+        const response = await admin.request(id, ...rest);
+        if (id === 'snapshotVolume') await writeAt(cluster, 'disk', 3 * MIB, 'later');
         return response;
       };
       const formatted = format(
-        ask,
-        openHostDevices({ admin, clock: systemClock }),
+        api,
+        openHostDevices({ api: admin.request, clock: systemClock }),
         { volume: await cluster.info('disk'), device },
         'ext4',
       );

@@ -2,7 +2,8 @@
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { type Command, Option } from 'commander';
-import type { AccountView, KeyView, PurgeView, UserView } from '../../api/admin.ts';
+import type { AccountView, KeyView, UserView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { type Result, sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
@@ -34,7 +35,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
       keyOption(),
     ],
     examples: ['account create demo', 'account create demo --user anna --json'],
-    async run({ args, options, ask }) {
+    async run({ args, options, api }) {
       const body = {
         account: args[0]!,
         user: options.user,
@@ -44,7 +45,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
         // Omitted unless set, because older nodes reject the field.
         reuse: options.reuse,
       };
-      const view = await ask<KeyView>('POST', '/v1/users', body);
+      const view = await api('addUser', { body });
       return { json: view, text: keySheet(view) };
     },
   });
@@ -56,8 +57,8 @@ export function addAccountCommands(account: Command, session: CliSession): void 
       'A count is shown as ? while the object index is unavailable.',
     options: [new Option('--all', 'with --json, include accounts without users, as the table does')],
     examples: ['account ls', 'account ls --json --all'],
-    async run({ options, ask }) {
-      const rows = await accountRows(ask);
+    async run({ options, api }) {
+      const rows = await accountRows(api);
       return { json: rows.filter(({ user }) => options.all || user !== null), text: accountTable(rows) };
     },
   });
@@ -69,9 +70,9 @@ export function addAccountCommands(account: Command, session: CliSession): void 
       'The old key and all tokens issued for it become invalid.',
     options: [userOption(), keyOption()],
     examples: ['account key demo:anna', 'account key demo --user anna'],
-    async run({ args, options, ask }) {
-      const path = await userPath(ask, args[0]!, options.user, FIRST_USER);
-      const view = await ask<KeyView>('POST', `${path}/key`, { key: keyFrom(options.keyFile) });
+    async run({ args, options, api }) {
+      const user = await findUser(api, args[0]!, options.user, FIRST_USER);
+      const view = await api('changeKey', { ...user, body: { key: keyFrom(options.keyFile) } });
       return { json: view, text: keySheet(view) };
     },
   });
@@ -90,9 +91,9 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     ],
     examples: ['account rm demo:anna', 'account rm demo --purge'],
     async run(call) {
-      const { args, options, ask } = call;
+      const { args, options, api } = call;
       if (options.purge) return purge(args[0]!, call);
-      const view = await ask<UserView>('DELETE', await userPath(ask, args[0]!, options.user, null));
+      const view = await api('removeUser', await findUser(api, args[0]!, options.user, null));
       return { json: view, text: `Removed user ${view.user} of account ${view.account}.` };
     },
   });
@@ -100,7 +101,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
 
 async function purge(
   account: string,
-  { ask, clock, asJson }: Pick<Call<unknown>, 'ask' | 'clock' | 'asJson'>,
+  { api, clock, asJson }: Pick<Call<unknown>, 'api' | 'clock' | 'asJson'>,
 ): Promise<Result> {
   if (account.includes(':')) {
     const hint = 'to remove only this user, omit --purge';
@@ -112,7 +113,7 @@ async function purge(
   const progress = progressOf(`Purging ${account}`, clock, asJson ? 'none' : 'bar');
   try {
     for (let resume = false, done = false; !done; resume = true) {
-      const step = await ask<PurgeView>('POST', `/v1/accounts/${encodeURIComponent(account)}/purge`, { resume });
+      const step = await api('purgeAccount', { account, body: { resume } });
       for (const count of Object.keys(total) as (keyof typeof total)[]) total[count] += step[count];
       progress.update(total.bytes, total.bytes + step.remainingBytes);
       done = step.done;
@@ -133,21 +134,19 @@ async function purge(
  * Resolves a name to a user. A single word is an account if one has that name, and otherwise a user. `usual` is the
  * default user of an account with several users.
  */
-async function userPath(
-  ask: Call<unknown>['ask'],
+async function findUser(
+  api: AdminRequest,
   named: string,
   option: string | undefined,
   usual: string | null,
-): Promise<string> {
-  const pathOf = (account: string, user: string) =>
-    `/v1/users/${encodeURIComponent(account)}/${encodeURIComponent(user)}`;
-  if (option !== undefined) return pathOf(named, option);
-  const users = await ask<UserView[]>('GET', '/v1/users');
+): Promise<Pick<UserView, 'account' | 'user'>> {
+  if (option !== undefined) return { account: named, user: option };
+  const users = await api('listUsers');
   const ofAccount = users.filter(({ account }) => account === named);
   const fitting =
     ofAccount.length > 0 ? ofAccount : users.filter((each) => each.user === named || fullName(each) === named);
   const meant = fitting.length === 1 ? fitting[0] : ofAccount.find(({ user }) => user === usual);
-  if (meant !== undefined) return pathOf(meant.account, meant.user);
+  if (meant !== undefined) return meant;
   if (fitting.length === 0)
     throw new ArchipelagoError('not-found', `there is no account or user '${named}'`, {
       hint: 'list them with `archipelago account ls`',
@@ -198,9 +197,9 @@ function keySheet({ account, user, key, authUrl }: KeyView): string {
 /** A user with the usage of the whole account, or an account without users. */
 type AccountRow = (UserView | { account: string; user: null }) & Partial<Omit<AccountView, 'account' | 'users'>>;
 
-async function accountRows(ask: Call<unknown>['ask']): Promise<AccountRow[]> {
-  const users = await ask<UserView[]>('GET', '/v1/users');
-  const accounts = await ask<AccountView[]>('GET', '/v1/accounts').catch((error: unknown) => {
+async function accountRows(api: AdminRequest): Promise<AccountRow[]> {
+  const users = await api('listUsers');
+  const accounts = await api('listAccounts').catch((error: unknown) => {
     // Older nodes do not have this route.
     if (ArchipelagoError.from(error, 'listing accounts').code === 'not-found') return null;
     throw error;

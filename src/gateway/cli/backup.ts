@@ -2,7 +2,6 @@
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { BackupView } from '../../api/admin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { descriptorOf } from '../../images/addresses.ts';
 import { visible } from '../../terminal/text.ts';
@@ -21,9 +20,9 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
       'cluster backup /mnt/backup/archipelago.gz',
       'archipelago cluster backup - | ssh backup "cat > archipelago.gz"',
     ],
-    async run({ args, ask }) {
+    async run({ args, api }) {
       const file = args[0]!;
-      const { content, ...view } = await ask<BackupView>('GET', '/v1/cluster/backup');
+      const { content, ...view } = await api('backup');
       const bytes = Buffer.from(content, 'base64');
       if (descriptorOf(file, 1) === 1) {
         process.stdout.write(bytes);

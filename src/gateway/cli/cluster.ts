@@ -3,7 +3,6 @@
  * the CLI must not import src/node.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { ClusterView } from '../../api/admin.ts';
 import type { Doctor } from './doctor.ts';
 import { parseTimeout } from './durations.ts';
 import { type CliOutput, outputFor } from './handler-output.ts';
@@ -107,8 +106,8 @@ export function addClusterCommands(program: Command, session: CliSession, handle
     summary: 'Show cluster health: nodes, leader, quorum and store',
     details: 'Also works without a quorum.',
     examples: ['cluster status', 'cluster status --node n2 --json'],
-    async run({ ask }) {
-      const view = await ask<ClusterView>('GET', '/v1/cluster');
+    async run({ api }) {
+      const view = await api('clusterStatus');
       return { json: view, text: clusterReport(view) };
     },
   });
@@ -157,8 +156,8 @@ export function addClusterCommands(program: Command, session: CliSession, handle
       'The object index moves too. ' +
       'Until the node restarts, it takes the index back only if all other nodes are drained or unreachable.',
     examples: ['node drain n2'],
-    async run({ args, ask }) {
-      const view = await ask<{ node: string; moved: number }>('POST', '/v1/node/drain', { node: args[0]! });
+    async run({ args, api }) {
+      const view = await api('drainNode', { body: { node: args[0]! } });
       return { json: view, text: `Moved ${view.moved} volume${view.moved === 1 ? '' : 's'} off ${view.node}.` };
     },
   });

@@ -1,12 +1,12 @@
 /** `archipelago gc …`: garbage collection of unreferenced objects in the store. */
 import { type Command, Option } from 'commander';
-import type { AdoptionView, CollectionView, FinishedCollectionView } from '../../api/admin.ts';
-import { condition } from '../../api/client.ts';
+import type { AdoptionView, CollectionView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import { sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
-import { addGroup, addLeaf, type Call, type CliSession } from './leaf.ts';
+import { addGroup, addLeaf, type CliSession } from './leaf.ts';
 import { interruptible, progressOf } from './progress.ts';
 
 const POLL_MS = 200;
@@ -26,10 +26,9 @@ export function addCollectionCommands(program: Command, session: CliSession): vo
       'for two hours, so that running downloads can finish.',
     options: [new Option('--now', 'also reclaim recently deleted objects; running downloads of them fail')],
     examples: ['gc run', 'gc run --now --json'],
-    async run({ options, ask, clock, asJson }) {
-      const path = `/v1/gc${condition('now', options.now)}`;
+    async run({ options, api, clock, asJson }) {
       const done = await interruptible('waiting for garbage collection', (signal) =>
-        waitForCycle(ask, path, clock, asJson, signal),
+        waitForCycle(api, options.now, clock, asJson, signal),
       );
       return { json: done, text: `Freed ${freedText(done)}.` };
     },
@@ -38,8 +37,8 @@ export function addCollectionCommands(program: Command, session: CliSession): vo
     usage: 'status',
     summary: 'Show the running and the last GC cycle, and the total space freed',
     examples: ['gc status', 'gc status --json'],
-    async run({ ask }) {
-      const view = await ask<CollectionView>('GET', '/v1/gc');
+    async run({ api }) {
+      const view = await api('collectionStatus');
       return { json: view, text: collectionReport(view) };
     },
   });
@@ -61,9 +60,9 @@ function addAdopt(gc: Command, session: CliSession): void {
       ),
     ],
     examples: ['gc adopt --dry-run', 'gc adopt'],
-    async run({ options, ask }) {
+    async run({ options, api }) {
       const { dryRun = false, iAcceptLoss: acceptLoss = false } = options;
-      const view = await ask<AdoptionView>('POST', '/v1/gc/adopt', { dryRun, acceptLoss });
+      const view = await api('adopt', { body: { dryRun, acceptLoss } });
       return { json: view, text: adoptionReport(view) };
     },
   });
@@ -114,18 +113,18 @@ function adoptionReport({
 }
 
 async function waitForCycle(
-  ask: Call<object>['ask'],
-  path: string,
+  api: AdminRequest,
+  now: true | undefined,
   clock: Clock,
   quiet: boolean,
   signal: AbortSignal,
-): Promise<FinishedCollectionView> {
-  const { cycle } = await ask<{ cycle: number }>('POST', path);
+): Promise<NonNullable<CollectionView['last']>> {
+  const { cycle } = await api('collect', { query: { now } });
   const progress = progressOf('Collecting', clock, quiet ? 'none' : 'bar');
   try {
     for (;;) {
       signal.throwIfAborted();
-      const { running, last } = await ask<CollectionView>('GET', '/v1/gc');
+      const { running, last } = await api('collectionStatus');
       if (last !== null && last.cycle >= cycle) {
         if (last.error === null) return last;
         throw ArchipelagoError.fromBody(last.error);

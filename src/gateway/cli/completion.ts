@@ -3,7 +3,8 @@
  * an update. The shell receives names as data and must not expand them: a volume may be called `$(reboot)`.
  */
 import type { Argument, Command } from 'commander';
-import type { ClusterView, VolumeView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
+import { lazyRequest } from '../../api/lazy-request.ts';
 import { connect, type LocateOptions, surroundings } from '../../api/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
@@ -128,20 +129,17 @@ async function namesFor(argument: Argument, options: LocateOptions, session: Cli
   if (name === 'shell') return Object.keys(SCRIPTS);
   if (name === 'node') return nodeNames(options, session);
   if (name !== 'volume' && name !== 'snapshot') return [];
-  const volumes = await ask<VolumeView[]>('/v1/volumes', options, session);
+  const volumes = await apiFor(options, session)('listVolumes').catch(ignore);
   return (volumes ?? []).filter(({ kind }) => name === 'volume' || kind === 'snapshot').map((volume) => volume.name);
 }
 
 async function nodeNames(options: LocateOptions, session: CliSession): Promise<string[]> {
-  return ((await ask<ClusterView>('/v1/cluster', options, session))?.nodes ?? []).map((node) => node.name);
+  return ((await apiFor(options, session)('clusterStatus').catch(ignore))?.nodes ?? []).map((node) => node.name);
 }
 
-async function ask<T>(path: string, options: LocateOptions, { clock }: CliSession): Promise<T | null> {
-  try {
-    const client = await connect({ socket: options.socket }, clock, surroundings());
-    return await client.call<T>('GET', path, undefined, { timeoutMs: 1_000 });
-  } catch {
-    // Completion must not print an error in the middle of the command line.
-    return null;
-  }
+function apiFor({ socket }: LocateOptions, { clock }: CliSession): AdminRequest {
+  return lazyRequest(() => connect({ socket }, clock, surroundings()), { timeoutMs: 1_000 });
 }
+
+/** Completion must not print an error in the middle of the command line. */
+const ignore = () => null;

@@ -1,11 +1,11 @@
 /** `archipelago volume diff`. The output is streamed, because the number of extents is unbounded. */
 import type { Command } from 'commander';
-import type { DiffView } from '../../api/admin.ts';
-import { volumePath } from '../../api/client.ts';
-import { addLeaf, type Call, type CliSession } from './leaf.ts';
+import type { Output } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
+import { addLeaf, type CliSession } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 
-type DiffExtent = DiffView['extents'][number];
+type DiffExtent = Output<'diffVolume'>['extents'][number];
 
 /** Width of the numeric columns: petabyte offsets have 16 digits. */
 const COLUMN_WIDTH = 18;
@@ -19,10 +19,10 @@ export function addDiffCommand(volume: Command, session: CliSession): void {
       'them may differ. Extents cover only the size of the second argument; if the first is smaller, it is ' +
       'padded with zeros. A volume is compared at a single point in time.',
     examples: ['volume diff disk1@monday disk1@tuesday', 'volume diff disk1@monday disk1 --json'],
-    async run({ args, ask, asJson }) {
+    async run({ args, api, asJson }) {
       const [from, to] = [checkedName(args[0]!, 'snapshot'), checkedName(args[1]!)];
       const print = asJson ? jsonPrinter() : tablePrinter();
-      for await (const extent of extentsOf(from, to, ask)) if (!(await write(print.extent(extent)))) return null;
+      for await (const extent of extentsOf(from, to, api)) if (!(await write(print.extent(extent)))) return null;
       await write(print.end());
       return null;
     },
@@ -30,15 +30,11 @@ export function addDiffCommand(volume: Command, session: CliSession): void {
 }
 
 /** Yields the extents of all pages, merging adjacent ones. */
-async function* extentsOf(from: string, to: string, ask: Call<object>['ask']): AsyncGenerator<DiffExtent> {
+async function* extentsOf(from: string, to: string, api: AdminRequest): AsyncGenerator<DiffExtent> {
   let open = null as DiffExtent | null;
-  let cursor: string | null = null;
+  let cursor: string | undefined;
   do {
-    const more: string = cursor === null ? '' : `&cursor=${encodeURIComponent(cursor)}`;
-    const page: DiffView = await ask<DiffView>(
-      'GET',
-      `${volumePath(from, 'diff')}?to=${encodeURIComponent(to)}${more}`,
-    );
+    const page = await api('diffVolume', { name: from, query: { to, cursor } });
     for (const extent of page.extents) {
       if (open !== null && open.zero === extent.zero && open.offset + open.length === extent.offset) {
         open = { ...open, length: open.length + extent.length };
@@ -47,8 +43,8 @@ async function* extentsOf(from: string, to: string, ask: Call<object>['ask']): A
       if (open !== null) yield open;
       open = extent;
     }
-    cursor = page.next;
-  } while (cursor !== null);
+    cursor = page.next ?? undefined;
+  } while (cursor !== undefined);
   if (open !== null) yield open;
 }
 

@@ -1,7 +1,7 @@
 /** `volume export`. A volume is read through a temporary snapshot, so I/O can continue during the export. */
 import { randomBytes } from 'node:crypto';
-import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
-import { type AdminClient, type KeptSession, volumePath } from '../../api/client.ts';
+import type { VolumeView } from '../../api/admin.ts';
+import type { AdminClient, AdminStream } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES } from '../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../images/copy.ts';
 import { type Destination, type DestinationOptions, openDestination } from '../../images/destination.ts';
@@ -25,17 +25,12 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
   const { name, destination } = request;
   return interruptible('the export', async (signal) => {
     // Drop the fields that only `volume info` reports: they do not describe the exported image.
-    const {
-      attached: _,
-      hold: __,
-      lostWritesAt: ___,
-      ...volume
-    } = await client.call<VolumeInfoView>('GET', volumePath(name));
+    const { attached: _, hold: __, lostWritesAt: ___, ...volume } = await client.request('volumeInfo', { name });
     if (volume.kind !== 'volume') {
       await copyOut(volume, volume.allocatedBytes, request, context, signal);
       return { ...volume, destination };
     }
-    const { volume: snapshot, lost, close } = await openSnapshot(name, client);
+    const { value: snapshot, lost, close } = await openSnapshot(name, client);
     try {
       await copyOut(snapshot, volume.allocatedBytes, request, context, AbortSignal.any([signal, lost]));
       return { ...volume, destination, size: snapshot.size };
@@ -54,14 +49,14 @@ export async function exportVolume(request: ExportRequest, context: TransferCont
  * Creates a snapshot that lives as long as the connection. Version 0.1.0 lacks this route, so it gets an ordinary
  * snapshot.
  */
-async function openSnapshot(volume: string, client: AdminClient): Promise<KeptSession<VolumeView>> {
+async function openSnapshot(volume: string, client: AdminClient): Promise<AdminStream<VolumeView>> {
   const name = snapshotName(volume);
   try {
-    return await client.openExport({ volume, name });
+    return await client.open('beginExport', { body: { volume, name } });
   } catch (error) {
     if (ArchipelagoError.from(error, 'the snapshot').code !== 'not-found') throw error;
-    const snapshot = await client.call<VolumeView>('POST', volumePath(volume, 'snapshot'), { name });
-    return { volume: snapshot, lost: new AbortController().signal, close: () => undefined };
+    const snapshot = await client.request('snapshotVolume', { name: volume, body: { name } });
+    return { value: snapshot, lost: new AbortController().signal, close: () => undefined };
   }
 }
 
@@ -74,7 +69,7 @@ async function copyOut(
 ): Promise<void> {
   signal.throwIfAborted();
   const dataBytes = Math.min(allocatedBytes ?? from.size, from.size);
-  const { uri } = await client.call<{ uri: string }>('GET', volumePath(from.name, 'uri'));
+  const { uri } = await client.request('volumeUri', { name: from.name });
   const progress = progressOf(`Exporting ${name}`, clock, form);
   const onProgress = ({ doneBytes, totalBytes }: CopyProgress) => progress.update(doneBytes, totalBytes);
   const source = { ...nbdSource(await NbdClient.connect(uri)), dataBytes };
@@ -127,7 +122,7 @@ async function removeSnapshot(name: string, client: AdminClient, clock: Clock): 
   const deadline = clock.nowMs() + REMOVE_TIMEOUT_MS;
   for (;;) {
     try {
-      await client.call('DELETE', volumePath(name));
+      await client.request('removeVolume', { name });
       return;
     } catch (error) {
       const { code, message } = ArchipelagoError.from(error, 'removing the snapshot');

@@ -15,7 +15,7 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
       'See docs/guides/systemd.md.',
     examples: ['node prepare-shutdown'],
     local: true,
-    async run({ ask, clock }) {
+    async run({ api, clock }) {
       const [{ isShuttingDown, waitForStopJobs }, { releaseDevices }, { openHostDevices }, { run }] = await Promise.all(
         [
           import('../../integrations/host-shutdown/stop-jobs.ts'),
@@ -28,7 +28,7 @@ export function addPrepareShutdown(node: Command, session: CliSession): void {
         return { json: { shuttingDown: false, failed: [] }, text: 'The host is not shutting down: nothing to do.' };
       await waitForStopJobs(clock, (line) => printDiagnostic(visible(line), 'info'));
       const report = (line: string) => printDiagnostic(visible(line), 'warn');
-      const devices = await openHostDevices({ admin: { call: ask }, clock }).list();
+      const devices = await openHostDevices({ api, clock }).list();
       const unmap = ({ device }: MappedDevice) => run(process.execPath, process.argv[1]!, 'volume', 'unmap', device);
       const failed = await releaseDevices(devices, { unmap, clock, report });
       return {

@@ -4,7 +4,7 @@
  */
 
 import type { VolumeView } from '../../api/admin.ts';
-import { type AdminClient, volumePath } from '../../api/client.ts';
+import type { AdminClient } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, SECTOR_BYTES } from '../../base/index.ts';
 import { type CopyOptions, type CopyProgress, copyImage, type ImageSource } from '../../images/copy.ts';
 import type { Disk } from '../../images/disk.ts';
@@ -52,14 +52,10 @@ async function importFrom(
 ): Promise<VolumeView> {
   const { name, blockSize } = request;
   const size = sizeOf(source, request);
-  const session = await client.openImport({
-    name,
-    size: size ?? PIPE_BYTES,
-    ...(blockSize === undefined ? {} : { blockSize }),
-  });
+  const session = await client.open('beginImport', { body: { name, size: size ?? PIPE_BYTES, blockSize } });
   try {
     const copied = await copyInto(
-      session.volume.uri,
+      session.value.uri,
       source,
       size,
       { title: `Importing ${name}`, clock, form: progress },
@@ -68,9 +64,9 @@ async function importFrom(
     signal.throwIfAborted();
     if (size === null) {
       if (copied === 0) throw emptySource(request.source);
-      await client.call('POST', volumePath(name, 'resize'), { size: padded(copied), shrink: true });
+      await client.request('resizeVolume', { name, body: { size: padded(copied), shrink: true } });
     }
-    return await client.call<VolumeView>('POST', `/v1/imports/${encodeURIComponent(name)}/finish`);
+    return await client.request('finishImport', { name });
   } catch (error) {
     if (session.lost.aborted) throw session.lost.reason;
     throw error;

@@ -1,6 +1,7 @@
 /** Declaration of commands: arguments, options, examples, the action, and the printing of its result. */
 import { type Command, Option } from 'commander';
-import type { AdminClient } from '../../api/client.ts';
+import type { AdminClient, AdminRequest } from '../../api/client.ts';
+import { lazyRequest } from '../../api/lazy-request.ts';
 import { connect, surroundings } from '../../api/locate.ts';
 import type { Clock } from '../../base/index.ts';
 import { printResult, type Result } from '../../terminal/output.ts';
@@ -20,7 +21,7 @@ export interface Call<O> {
   clock: Clock;
   asJson: boolean;
   /** Calls the admin API. The node is located only on use, so that argument errors are reported first. */
-  ask: AdminClient['call'];
+  api: AdminRequest;
   client(): Promise<AdminClient>;
 }
 
@@ -95,7 +96,7 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
       clock: session.clock,
       asJson: options.json === true,
       client,
-      ask: async (method, path, body) => (await client()).call(method, path, body),
+      api: lazyRequest(client),
     });
     if (result === null) return;
     printResult(result, options.json === true);

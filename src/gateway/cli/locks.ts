@@ -1,12 +1,11 @@
 /** `archipelago volume open`, `close`, `lock` and `unlock`. They apply to the node that receives the request. */
 import { type Command, Option } from 'commander';
-import type { LockView, OpenRequest } from '../../api/admin.ts';
-import { condition, volumePath } from '../../api/client.ts';
+import type { LockView } from '../../api/admin.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 
 export function addLockCommands(volume: Command, session: CliSession): void {
-  addLeaf<Partial<OpenRequest>>(volume, session, {
+  addLeaf<{ shared?: true; sticky?: true; force?: true }>(volume, session, {
     usage: 'open <volume>',
     summary: 'Open a volume for exclusive write access from one node',
     details:
@@ -24,11 +23,10 @@ export function addLockCommands(volume: Command, session: CliSession): void {
       'volume open disk1 --shared --node n1',
       'volume open disk1 --sticky --force --node n2',
     ],
-    async run({ args, options, ask }) {
+    async run({ args, options, api }) {
       const { shared = false, sticky, force } = options;
-      // Older nodes accept only `shared`.
-      const body = { shared, ...(sticky ? { sticky } : {}), ...(force ? { force } : {}) };
-      const view = await ask<LockView>('POST', volumePath(checkedName(args[0]!), 'open'), body);
+      // Older nodes accept only `shared`, so the other fields stay undefined unless they are set.
+      const view = await api('openVolume', { name: checkedName(args[0]!), body: { shared, sticky, force } });
       return { json: view, text: lockLine(view) };
     },
   });
@@ -37,11 +35,8 @@ export function addLockCommands(volume: Command, session: CliSession): void {
     summary: "Release a node's open of a volume",
     options: [new Option('--if-open', 'succeed if the node does not have the volume open')],
     examples: ['volume close disk1 --node n1'],
-    async run({ args, options, ask }) {
-      const view = await ask<LockView>(
-        'POST',
-        volumePath(checkedName(args[0]!), 'close') + condition('ifOpen', options.ifOpen),
-      );
+    async run({ args, options, api }) {
+      const view = await api('closeVolume', { name: checkedName(args[0]!), query: { ifOpen: options.ifOpen } });
       return { json: view, text: lockLine(view) };
     },
   });
@@ -52,8 +47,8 @@ export function addLockCommands(volume: Command, session: CliSession): void {
       'Like an exclusive open, but it also pins ownership: ' +
       'the volume cannot be migrated, and does not fail over if the node fails.',
     examples: ['volume lock disk1 --node n1'],
-    async run({ args, ask }) {
-      const view = await ask<LockView>('POST', volumePath(checkedName(args[0]!), 'lock'));
+    async run({ args, api }) {
+      const view = await api('lockVolume', { name: checkedName(args[0]!) });
       return { json: view, text: lockLine(view) };
     },
   });
@@ -62,10 +57,8 @@ export function addLockCommands(volume: Command, session: CliSession): void {
     summary: 'Release the lock on a volume',
     options: [new Option('--force', "break another node's lock; that node is fenced until it opens the volume again")],
     examples: ['volume unlock disk1 --node n1', 'volume unlock disk1 --force'],
-    async run({ args, options, ask }) {
-      const view = await ask<LockView>('POST', volumePath(checkedName(args[0]!), 'unlock'), {
-        force: options.force === true,
-      });
+    async run({ args, options, api }) {
+      const view = await api('unlockVolume', { name: checkedName(args[0]!), body: { force: options.force === true } });
       return { json: view, text: lockLine(view) };
     },
   });

@@ -1,13 +1,12 @@
 /** `archipelago volume map`, `unmap` and `mapped`: volumes as block devices and mounts on this host. */
 import { resolve } from 'node:path';
 import { type Command, Option } from 'commander';
-import type { VolumeInfoView } from '../../api/admin.ts';
-import { volumePath } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client.ts';
+import { lazyRequest } from '../../api/lazy-request.ts';
 import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystem } from '../../integrations/host-device/file-system-names.ts';
 import type { HostDevices, HostDevicesOptions, MappedDevice } from '../../integrations/host-device/host-devices.ts';
 import type { HostDeviceDriver } from '../../integrations/host-device/record.ts';
-import type { Ask } from '../../integrations/host-device/temporary-volumes.ts';
 import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type Call, type CliSession } from './leaf.ts';
@@ -51,13 +50,13 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
       const { mount: path, fs: fileSystem = null, driver: wanted } = options;
       if (path === undefined && fileSystem !== null)
         throw new ArchipelagoError('invalid-argument', '--fs requires --mount');
-      const volume = await call.ask<VolumeInfoView>('GET', volumePath(checkedName(args[0]!)));
+      const volume = await call.api('volumeInfo', { name: checkedName(args[0]!) });
       const { id, name } = volume;
       const readOnly = options.readOnly === true || volume.kind === 'snapshot';
       const devices = await hostDevices(call, { driver: wanted });
       if (path === undefined) {
         const { cleanUpFormatting } = await import('../../integrations/host-device/formatting.ts');
-        if (!readOnly) await cleanUpFormatting(call.ask, devices, volume);
+        if (!readOnly) await cleanUpFormatting(call.api, devices, volume);
         const { device, driver } = await devices.attach({ id, name, readOnly });
         return { json: { name, id, device, driver }, text: device };
       }
@@ -100,7 +99,7 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
 
 async function unmap(call: Call<object>): Promise<Result> {
   const { releaseMapped, unmountMapped } = await import('../../integrations/host-device/mounted-volumes.ts');
-  const devices = await hostDevices({ ask: briefly(call), clock: call.clock });
+  const devices = await hostDevices({ api: briefly(call), clock: call.clock });
   const wanted = call.args[0]!;
   const mapped = await devices.list();
   const target = await identify(briefly(call), wanted, mapped);
@@ -133,7 +132,7 @@ async function unmap(call: Call<object>): Promise<Result> {
  * if no node responds or the volume was removed.
  */
 async function identify(
-  ask: Ask,
+  api: AdminRequest,
   wanted: string,
   mapped: readonly MappedDevice[],
 ): Promise<{ id: string; name: string } | undefined> {
@@ -142,9 +141,9 @@ async function identify(
   const { findVolume } = await import('../../integrations/host-device/temporary-volumes.ts');
   const recorded = mapped.filter(({ name }) => name === wanted);
   try {
-    const volume = await findVolume(ask, wanted);
+    const volume = await findVolume(api, wanted);
     if (volume !== null && mapped.some(({ id }) => id === volume.id)) return volume;
-    for (const each of recorded) if ((await findVolume(ask, `id:${each.id}`)) === null) return each;
+    for (const each of recorded) if ((await findVolume(api, `id:${each.id}`)) === null) return each;
     return volume ?? undefined;
   } catch (error) {
     if (recorded.length <= 1) return recorded[0];
@@ -153,17 +152,17 @@ async function identify(
   }
 }
 
-function briefly({ client }: Pick<Call<object>, 'client'>): Ask {
-  return async (method, path, body) => (await client()).call(method, path, body, { timeoutMs: LOOKUP_TIMEOUT_MS });
+function briefly({ client }: Pick<Call<object>, 'client'>): AdminRequest {
+  return lazyRequest(client, { timeoutMs: LOOKUP_TIMEOUT_MS });
 }
 
 /** Imports the device code lazily, so that other commands start faster. */
 async function hostDevices(
-  { ask, clock }: Pick<Call<object>, 'ask' | 'clock'>,
+  { api, clock }: Pick<Call<object>, 'api' | 'clock'>,
   options: Partial<HostDevicesOptions> = {},
 ): Promise<HostDevices> {
   const { openHostDevices } = await import('../../integrations/host-device/host-devices.ts');
-  return openHostDevices({ admin: { call: ask }, clock, ...options });
+  return openHostDevices({ api, clock, ...options });
 }
 
 function deviceTable(devices: readonly MappedDevice[]): string {

@@ -1,7 +1,8 @@
 /** `archipelago cluster invite`, `invitations`, `revoke`, `join`, `remove`, `transfer-leader` and `upgrade`. */
 import { type Command, Option } from 'commander';
-import type { ClusterView, InvitationView, MembersView, OpenInvitation, TransferView } from '../../api/admin.ts';
-import { ArchipelagoError, HOST_DIRECTORY, hostPaths, installation, serviceNodes } from '../../base/index.ts';
+import type { Output } from '../../api/admin.ts';
+import { olderNode } from '../../api/client.ts';
+import { HOST_DIRECTORY, hostPaths, installation, serviceNodes } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
 import type { CliHandlers } from './cluster.ts';
 import { parseDuration } from './durations.ts';
@@ -28,11 +29,8 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
       "the new node first, then remove the failed one. A removed node's name cannot be reused.",
     options: [new Option('--force', 'remove a failed node; the volumes that it owns are recovered as after a crash')],
     examples: ['cluster remove n4', 'cluster remove n2 --force'],
-    async run({ args, options, ask }) {
-      const view = await ask<MembersView>(
-        'DELETE',
-        `/v1/nodes/${encodeURIComponent(args[0]!)}${options.force === true ? '?force=true' : ''}`,
-      );
+    async run({ args, options, api }) {
+      const view = await api('removeNode', { node: args[0]!, query: { force: options.force } });
       return { json: view, text: removalText(view) };
     },
   });
@@ -42,8 +40,8 @@ export function addMemberCommands(cluster: Command, session: CliSession, handler
     summary: 'Transfer Raft leadership to another voter',
     details: 'Volume ownership does not change.',
     examples: ['cluster transfer-leader n2'],
-    async run({ args, ask }) {
-      const view = await ask<TransferView>('POST', '/v1/cluster/leader', { to: args[0]! });
+    async run({ args, api }) {
+      const view = await api('transferLeader', { body: { to: args[0]! } });
       const text =
         view.from === view.to
           ? `${view.to} is already the leader, term ${view.term}.`
@@ -62,28 +60,19 @@ function addUpgrade(cluster: Command, session: CliSession): void {
       'Nodes of two consecutive versions work together, and the cluster can be downgraded until you run --finish.',
     options: [new Option('--finish', 'raise the feature level to enable new features; this cannot be undone')],
     examples: ['cluster upgrade', 'cluster upgrade --finish'],
-    async run({ options, ask }) {
+    async run({ options, api }) {
       if (options.finish === true) {
-        const view = await ask<{ level: number }>('POST', '/v1/cluster/upgrade').catch((error: unknown) => {
-          // Older nodes do not have this route.
-          throw error instanceof ArchipelagoError && error.code === 'not-found' ? olderNode() : error;
-        });
+        const view = await api('finishUpgrade');
         return {
           json: view,
           text: `The cluster is at feature level ${view.level}. It can no longer be downgraded.`,
         };
       }
-      const view = await ask<ClusterView>('GET', '/v1/cluster');
+      const view = await api('clusterStatus');
       if (view.level === undefined) throw olderNode();
       const nodes = view.nodes.map(({ name, up, version }) => ({ name, up, version }));
       return { json: { level: view.level, latestLevel: view.latestLevel, nodes }, text: upgradeReport(view) };
     },
-  });
-}
-
-function olderNode(): ArchipelagoError {
-  return new ArchipelagoError('conflict', 'the node runs an older version', {
-    hint: 'upgrade it, or select another node with --node NAME',
   });
 }
 
@@ -97,9 +86,9 @@ function addInvitations(cluster: Command, session: CliSession): void {
       'archipelago cluster invite | archipelago cluster join - --name n4',
       'cluster invite --expires 10m --json',
     ],
-    async run({ options, ask, asJson }) {
+    async run({ options, api, asJson }) {
       const expiresMs = options.expires === undefined ? null : parseDuration(options.expires, '--expires');
-      const view = await ask<InvitationView>('POST', '/v1/invitations', { expiresMs });
+      const view = await api('invite', { body: { expiresMs } });
       // Standard output has only the token, so that it can be piped.
       if (!asJson) {
         const join = `archipelago cluster join - --name NAME ${joinOptionsHint()}`;
@@ -115,8 +104,8 @@ function addInvitations(cluster: Command, session: CliSession): void {
     usage: 'invitations',
     summary: 'List pending invitations',
     examples: ['cluster invitations', 'cluster invitations --json'],
-    async run({ ask }) {
-      const open = await ask<OpenInvitation[]>('GET', '/v1/invitations');
+    async run({ api }) {
+      const open = await api('listInvitations');
       const rows = open.map(({ id, expiresAt }) => [id, expiresAt]);
       return { json: open, text: open.length === 0 ? 'No pending invitations.' : table(['ID', 'EXPIRES'], rows) };
     },
@@ -128,8 +117,8 @@ function addInvitations(cluster: Command, session: CliSession): void {
       'Its token becomes invalid. A node that has already joined with it remains a member; ' +
       'use `cluster remove` to remove it.',
     examples: ['cluster revoke 3q2-7wYx01Zk'],
-    async run({ args, ask }) {
-      const view = await ask<OpenInvitation>('DELETE', `/v1/invitations/${encodeURIComponent(args[0]!)}`);
+    async run({ args, api }) {
+      const view = await api('revokeInvitation', { id: args[0]! });
       return { json: view, text: `Revoked invitation ${view.id}.` };
     },
   });
@@ -194,7 +183,7 @@ function addJoin(cluster: Command, session: CliSession, handlers: CliHandlers): 
   });
 }
 
-function removalText({ node, voters, learners }: MembersView): string {
+function removalText({ node, voters, learners }: Output<'removeNode'>): string {
   const left = learners.length === 0 ? '' : `; learners: ${learners.join(', ')}`;
   const members = [...voters, ...learners];
   if (members.includes(node))

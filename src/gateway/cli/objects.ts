@@ -1,6 +1,6 @@
 /** `archipelago objects …`: checking and repairing the object index. */
 import { type Command, Option } from 'commander';
-import type { IndexCheckView, IndexProgressView } from '../../api/admin.ts';
+import type { IndexCheckView } from '../../api/admin.ts';
 import { pause } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
@@ -27,7 +27,7 @@ export function addObjectCommands(program: Command, session: CliSession): void {
       'damage it prints the lost key ranges and exits with status 1.',
     examples: ['objects check', 'objects check --json'],
     async run(call) {
-      const view = await withProgress('Checking', call, call.ask<IndexCheckView>('POST', '/v1/objects/check'));
+      const view = await withProgress('Checking', call, call.api('checkObjects'));
       return { json: view, text: report(view, false), exitStatus: view.ok ? 0 : 1 };
     },
   });
@@ -44,11 +44,7 @@ export function addObjectCommands(program: Command, session: CliSession): void {
     examples: ['objects repair', 'objects repair --i-accept-loss'],
     async run(call) {
       const acceptLoss = call.options.iAcceptLoss === true;
-      const view = await withProgress(
-        'Repairing',
-        call,
-        call.ask<IndexCheckView>('POST', '/v1/objects/repair', { acceptLoss }),
-      );
+      const view = await withProgress('Repairing', call, call.api('repairObjects', { body: { acceptLoss } }));
       return { json: view, text: report(view, acceptLoss), exitStatus: view.ok || view.repaired ? 0 : 1 };
     },
   });
@@ -56,7 +52,7 @@ export function addObjectCommands(program: Command, session: CliSession): void {
 
 async function withProgress<View>(
   title: string,
-  { ask, clock, asJson }: Call<object>,
+  { api, clock, asJson }: Call<object>,
   work: Promise<View>,
 ): Promise<View> {
   const progress = progressOf(title, clock, asJson ? 'none' : 'bar', (records) => `${records} records`);
@@ -64,7 +60,7 @@ async function withProgress<View>(
   const poll = async () => {
     for (await pause(clock, POLL_MS); isRunning; await pause(clock, POLL_MS)) {
       // Ignore errors here: the main request reports a node failure.
-      const view = await ask<IndexProgressView>('GET', '/v1/objects/progress').catch(() => null);
+      const view = await api('objectsProgress').catch(() => null);
       if (view !== null) progress.update(view.done, view.total);
     }
   };

@@ -1,12 +1,10 @@
 /** Human-readable rendering of admin API responses. */
 import type {
-  CheckView,
   ClientView,
   CloneView,
   ClusterView,
-  DisconnectView,
   HoldView,
-  MigrationView,
+  Output,
   VolumeInfoView,
   VolumeView,
 } from '../../api/admin.ts';
@@ -64,7 +62,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
   ]);
 }
 
-export function disconnectLine({ name, clients }: DisconnectView): string {
+export function disconnectLine({ name, clients }: Output<'disconnectClients'>): string {
   const who = clients.length === 0 ? 'No such client was attached to' : 'Disconnected from';
   const list = clients.length === 0 ? '' : `: ${clients.map(clientText).join(', ')}`;
   return `${who} '${visible(name)}'${list}. Writes from earlier connections can no longer reach the volume.`;
@@ -102,11 +100,11 @@ export function resizeLine(volume: VolumeView): string {
   return volumeLine('Resized', volume) + seen;
 }
 
-export function migrationLine({ name, from, to, epoch, pauseMs }: MigrationView): string {
+export function migrationLine({ name, from, to, epoch, pauseMs }: Output<'migrateVolume'>): string {
   return `'${visible(name)}' moved from ${from} to ${to}, epoch ${epoch}; I/O was paused for ${pauseMs.toFixed(1)} ms.`;
 }
 
-export function checkReport({ name, ok, blocks, pages, problems }: CheckView): string {
+export function checkReport({ name, ok, blocks, pages, problems }: Output<'checkVolume'>): string {
   const read = `${blocks} blocks and ${pages} pages read`;
   return ok
     ? `'${visible(name)}' passed the check: ${read}.`

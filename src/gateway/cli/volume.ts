@@ -1,15 +1,6 @@
 /** `archipelago volume …`, without import and export. */
 import { type Command, Option } from 'commander';
-import type {
-  CheckView,
-  CloneView,
-  DisconnectView,
-  MigrationView,
-  UriView,
-  VolumeInfoView,
-  VolumeView,
-} from '../../api/admin.ts';
-import { type AdminClient, condition, volumePath } from '../../api/client.ts';
+import type { AdminClient } from '../../api/client.ts';
 import { ArchipelagoError, labelKeyProblem, labelValueProblem, refuseProblem } from '../../base/index.ts';
 import { printDiagnostic } from '../../terminal/output.ts';
 import { parseBlockSize, parseSize } from '../../terminal/sizes.ts';
@@ -69,14 +60,14 @@ function addMaking(volume: Command, session: CliSession): void {
     details: 'Volumes are thin-provisioned: space is allocated only when data is written.',
     options: [sizeOption().makeOptionMandatory(), blockSizeOption(), accountOption(), ifMissingOption()],
     examples: ['volume create disk1 --size 10G', 'volume create scratch --size 512M --block-size 64K --json'],
-    async run({ args, options, ask, client, asJson }) {
+    async run({ args, options, api, client, asJson }) {
       const body = {
         name: checkedName(args[0]!),
         size: parseSizeOption(options.size),
         ...sizeField('blockSize', options.blockSize, parseBlockSize),
         account: options.account,
       };
-      const made = await ask<VolumeView>('POST', `/v1/volumes${condition('ifMissing', options.ifMissing)}`, body);
+      const made = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
       if (!asJson) await warnOfLookalike(made.name, await client());
       return { json: made, text: volumeLine(madeVerb(options), made) };
     },
@@ -106,25 +97,20 @@ function addMaking(volume: Command, session: CliSession): void {
       'volume clone object:/demo/images/debian.qcow2 vm1',
       'volume clone object:/public/images/debian.qcow2 vm2 --account demo',
     ],
-    async run({ args, options, ask, asJson }) {
+    async run({ args, options, api, asJson }) {
       const file = /^object:(.*)$/s.exec(args[0]!)?.[1];
       const body = {
         name: checkedName(args[1]!),
         ...sizeField('size', options.size, parseSizeOption),
         account: options.account,
       };
+      const { format, ifMissing } = options;
+      if (file === undefined && format !== undefined)
+        throw new ArchipelagoError('invalid-argument', '--format applies only to objects, not to snapshots');
       const made =
         file === undefined
-          ? await ask<CloneView>(
-              'POST',
-              `${snapshotPath(args[0]!, options)}${condition('ifMissing', options.ifMissing)}`,
-              body,
-            )
-          : await ask<CloneView>('POST', `/v1/files/clone${condition('ifMissing', options.ifMissing)}`, {
-              ...body,
-              file,
-              format: options.format,
-            });
+          ? await api('cloneSnapshot', { name: checkedName(args[0]!, 'snapshot'), query: { ifMissing }, body })
+          : await api('cloneFile', { query: { ifMissing }, body: { ...body, file, format } });
       // Older nodes send no warnings.
       if (!asJson) for (const warning of made.warnings ?? []) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
       return { json: made, text: cloneLine(madeVerb(options), made) };
@@ -138,20 +124,15 @@ function addMaking(volume: Command, session: CliSession): void {
       'No data is copied, and the volume stays online.',
     options: [new Option('--if-missing', 'succeed if the snapshot already exists for the same volume')],
     examples: ['volume snapshot disk1 disk1@clean'],
-    async run({ args, options, ask }) {
-      const path = volumePath(checkedName(args[0]!, 'volume'), 'snapshot');
-      const made = await ask<VolumeView>('POST', path + condition('ifMissing', options.ifMissing), {
-        name: checkedName(args[1]!),
+    async run({ args, options, api }) {
+      const made = await api('snapshotVolume', {
+        name: checkedName(args[0]!, 'volume'),
+        query: { ifMissing: options.ifMissing },
+        body: { name: checkedName(args[1]!) },
       });
       return { json: made, text: volumeLine(madeVerb(options), made) };
     },
   });
-}
-
-function snapshotPath(snapshot: string, { format }: { format?: string }): string {
-  if (format !== undefined)
-    throw new ArchipelagoError('invalid-argument', '--format applies only to objects, not to snapshots');
-  return `/v1/snapshots/${encodeURIComponent(checkedName(snapshot, 'snapshot'))}/clone`;
 }
 
 /** With --if-missing, the response does not indicate whether the volume already existed. */
@@ -161,13 +142,11 @@ function madeVerb({ ifMissing }: { ifMissing?: true }): string {
 
 /** Warns about a new name that differs from an existing one in its bytes, but looks the same. */
 async function warnOfLookalike(name: string, client: AdminClient): Promise<void> {
-  const volumes = await client
-    .call<VolumeView[]>('GET', '/v1/volumes', undefined, { timeoutMs: LOOK_TIMEOUT_MS })
-    .catch((error) => {
-      // The volume already exists: an optional warning must not fail or delay the command.
-      if (error instanceof ArchipelagoError) return [];
-      throw error;
-    });
+  const volumes = await client.request('listVolumes', {}, { timeoutMs: LOOK_TIMEOUT_MS }).catch((error) => {
+    // The volume already exists: an optional warning must not fail or delay the command.
+    if (error instanceof ArchipelagoError) return [];
+    throw error;
+  });
   const like = volumes.find((volume) => volume.name !== name && appearance(volume.name) === appearance(name));
   if (like !== undefined)
     printDiagnostic(
@@ -192,23 +171,20 @@ function addShowing(volume: Command, session: CliSession): void {
       'volume ls --origin disk1',
       'volume ls --limit 100 --after disk1',
     ],
-    async run({ options, ask }) {
+    async run({ options, api }) {
       if (options.label !== undefined) splitLabel(options.label);
       const { label, origin, limit, after } = options;
-      const given = Object.entries({ label, origin, limit, after }).filter(
-        (entry): entry is [string, string] => entry[1] !== undefined,
-      );
-      const query = given.length === 0 ? '' : `?${new URLSearchParams(given)}`;
-      const volumes = await ask<VolumeView[]>('GET', `/v1/volumes${query}`);
-      return { json: volumes, text: volumeTable(volumes, given.length > 0) };
+      const query = { label, origin, limit: limit === undefined ? undefined : Number(limit), after };
+      const volumes = await api('listVolumes', { query });
+      return { json: volumes, text: volumeTable(volumes, (label ?? origin ?? limit ?? after) !== undefined) };
     },
   });
   addLeaf(volume, session, {
     usage: 'info <volume>',
     summary: 'Show the details of a volume or snapshot',
     examples: ['volume info disk1', 'volume info disk1@clean --json'],
-    async run({ args, ask }) {
-      const view = await ask<VolumeInfoView>('GET', volumePath(checkedName(args[0]!)));
+    async run({ args, api }) {
+      const view = await api('volumeInfo', { name: checkedName(args[0]!) });
       return { json: view, text: volumeSheet(view) };
     },
   });
@@ -219,8 +195,8 @@ function addShowing(volume: Command, session: CliSession): void {
       'Blocks have no checksums, so corrupted data inside a block is not detected. ' +
       'Exits with status 1 if the volume is damaged.',
     examples: ['volume check disk1'],
-    async run({ args, ask }) {
-      const report = await ask<CheckView>('POST', volumePath(checkedName(args[0]!), 'check'));
+    async run({ args, api }) {
+      const report = await api('checkVolume', { name: checkedName(args[0]!) });
       return { json: report, text: checkReport(report), exitStatus: report.ok ? 0 : 1 };
     },
   });
@@ -238,10 +214,9 @@ function addShowing(volume: Command, session: CliSession): void {
       ),
     ],
     examples: ['volume accept found-42', 'volume accept disk1 --i-accept-loss'],
-    async run({ args, options, ask }) {
-      const view = await ask<VolumeView>('POST', volumePath(checkedName(args[0]!), 'accept'), {
-        acceptLoss: options.iAcceptLoss === true,
-      });
+    async run({ args, options, api }) {
+      const body = { acceptLoss: options.iAcceptLoss === true };
+      const view = await api('acceptVolume', { name: checkedName(args[0]!), body });
       return { json: view, text: volumeLine('Accepted', view) };
     },
   });
@@ -258,14 +233,10 @@ function addChanging(volume: Command, session: CliSession): void {
       new Option('--force', 'shrink even if clients are attached; their I/O beyond the new end fails'),
     ],
     examples: ['volume resize disk1 --size 20G', 'volume resize disk1 --size 5G --shrink'],
-    async run({ args, options, ask }) {
+    async run({ args, options, api }) {
       // Older nodes do not accept `force`, and shrink regardless of clients.
-      const body = {
-        size: parseSizeOption(options.size),
-        shrink: options.shrink === true,
-        ...(options.force ? { force: true } : {}),
-      };
-      const view = await ask<VolumeView>('POST', volumePath(checkedName(args[0]!), 'resize'), body);
+      const body = { size: parseSizeOption(options.size), shrink: options.shrink === true, force: options.force };
+      const view = await api('resizeVolume', { name: checkedName(args[0]!), body });
       return { json: view, text: resizeLine(view) };
     },
   });
@@ -277,9 +248,9 @@ function addChanging(volume: Command, session: CliSession): void {
       'copied, and the volume keeps its name, id and labels. It fails while clients are attached, so stop the VM ' +
       'first.',
     examples: ['volume revert disk1 disk1@clean'],
-    async run({ args, ask }) {
+    async run({ args, api }) {
       const body = { snapshot: checkedName(args[1]!, 'snapshot') };
-      const view = await ask<VolumeView>('POST', volumePath(checkedName(args[0]!, 'volume'), 'revert'), body);
+      const view = await api('revertVolume', { name: checkedName(args[0]!, 'volume'), body });
       return { json: view, text: `${volumeLine('Reverted', view).slice(0, -1)}, to '${visible(body.snapshot)}'.` };
     },
   });
@@ -287,9 +258,9 @@ function addChanging(volume: Command, session: CliSession): void {
     usage: 'rename <volume> <name>',
     summary: 'Rename a volume or snapshot',
     examples: ['volume rename disk1 database'],
-    async run({ args, ask }) {
-      const path = volumePath(checkedName(args[0]!, 'volume'), 'rename');
-      const view = await ask<VolumeView>('POST', path, { name: checkedName(args[1]!) });
+    async run({ args, api }) {
+      const name = checkedName(args[0]!, 'volume');
+      const view = await api('renameVolume', { name, body: { name: checkedName(args[1]!) } });
       return { json: view, text: volumeLine('Renamed', view) };
     },
   });
@@ -297,9 +268,9 @@ function addChanging(volume: Command, session: CliSession): void {
     usage: 'label <volume> <labels...>',
     summary: 'Set labels with KEY=VALUE, or remove them with KEY-',
     examples: ['volume label disk1 owner=web tier=fast', 'volume label disk1 tier-'],
-    async run({ args, rest, ask }) {
+    async run({ args, rest, api }) {
       const labels = Object.fromEntries(rest.map(labelChange));
-      const view = await ask<VolumeView>('POST', volumePath(checkedName(args[0]!), 'labels'), labels);
+      const view = await api('labelVolume', { name: checkedName(args[0]!), body: labels });
       return { json: view, text: volumeSheet(view) };
     },
   });
@@ -308,9 +279,9 @@ function addChanging(volume: Command, session: CliSession): void {
     summary: 'Remove a volume or snapshot that has no attached clients',
     options: [new Option('--if-exists', 'succeed if it does not exist')],
     examples: ['volume rm disk1'],
-    async run({ args, options, ask }) {
+    async run({ args, options, api }) {
       const name = checkedName(args[0]!);
-      const view = await ask<VolumeView | null>('DELETE', volumePath(name) + condition('ifExists', options.ifExists));
+      const view = await api('removeVolume', { name, query: { ifExists: options.ifExists } });
       return {
         json: view,
         text: view === null ? `There is no volume or snapshot '${visible(name)}'.` : volumeLine('Removed', view),
@@ -334,13 +305,10 @@ function addServing(volume: Command, session: CliSession): void {
     ],
     nodeIsAsked: true,
     examples: ['volume uri disk1', 'volume uri disk1 --node n2 --json', 'volume uri disk1 --format qemu'],
-    async run({ args, options, ask }) {
-      const query = options.node === undefined ? '' : `?node=${encodeURIComponent(options.node)}`;
+    async run({ args, options, api }) {
+      const input = { name: checkedName(args[0]!), query: { node: options.node } };
       // Older nodes do not report `reconnectSeconds`.
-      const { uri: plain, reconnectSeconds = 300 } = await ask<UriView>(
-        'GET',
-        `${volumePath(checkedName(args[0]!), 'uri')}${query}`,
-      );
+      const { uri: plain, reconnectSeconds = 300 } = await api('volumeUri', input);
       const uri = attachText(options.format, plain, reconnectSeconds);
       return { json: { uri }, text: uri };
     },
@@ -350,8 +318,8 @@ function addServing(volume: Command, session: CliSession): void {
     summary: "Move a volume's ownership to another node while it stays online",
     options: [new Option('--to <node>', 'node that becomes the owner').makeOptionMandatory()],
     examples: ['volume migrate disk1 --to n2'],
-    async run({ args, options, ask }) {
-      const view = await ask<MigrationView>('POST', volumePath(checkedName(args[0]!), 'migrate'), { to: options.to });
+    async run({ args, options, api }) {
+      const view = await api('migrateVolume', { name: checkedName(args[0]!), body: { to: options.to } });
       return { json: view, text: migrationLine(view) };
     },
   });
@@ -373,9 +341,9 @@ function addDisconnect(volume: Command, session: CliSession): void {
       ),
     ],
     examples: ['volume disconnect disk1', 'volume disconnect disk1 --client 10.0.0.7'],
-    async run({ args, options, ask }) {
+    async run({ args, options, api }) {
       const body = { client: options.client ?? null };
-      const view = await ask<DisconnectView>('POST', volumePath(checkedName(args[0]!), 'disconnect'), body);
+      const view = await api('disconnectClients', { name: checkedName(args[0]!), body });
       return { json: view, text: disconnectLine(view) };
     },
   });

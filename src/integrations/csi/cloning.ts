@@ -4,11 +4,10 @@
  */
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
-import { condition, volumePath } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
 import { Refusal } from './refusal.ts';
-import type { Ask } from './volume-ids.ts';
 
 const SOURCE_LABEL = 'kubernetes/clone-of';
 export const ACCOUNT_LABEL = 'archipelago/account';
@@ -20,11 +19,15 @@ export interface NewClone {
   readonly account: string | undefined;
 }
 
-export async function cloneVolume(ask: Ask, source: Pick<VolumeView, 'id'>, wanted: NewClone): Promise<VolumeView> {
+export async function cloneVolume(
+  api: AdminRequest,
+  source: Pick<VolumeView, 'id'>,
+  wanted: NewClone,
+): Promise<VolumeView> {
   const { name, size, account } = wanted;
   const snapshotName = `clone-${source.id}-${name}`;
-  const removeSnapshot = () => ask('DELETE', `${volumePath(snapshotName)}${condition('ifExists', true)}`);
-  const before = await findVolume(ask, name);
+  const removeSnapshot = () => api('removeVolume', { name: snapshotName, query: { ifExists: true } });
+  const before = await findVolume(api, name);
   if (before?.labels[SOURCE_LABEL] === source.id) {
     await removeSnapshot();
     if (account !== undefined && before.labels[ACCOUNT_LABEL] !== account)
@@ -35,30 +38,37 @@ export async function cloneVolume(ask: Ask, source: Pick<VolumeView, 'id'>, want
     if (before.size === size) return before;
     throw new Refusal(status.ALREADY_EXISTS, `volume '${name}' already exists with ${before.size} bytes`);
   }
-  const snapshotPath = `${volumePath(`id:${source.id}`, 'snapshot')}${condition('ifMissing', true)}`;
-  const snapshot = await ask<VolumeView>('POST', snapshotPath, { name: snapshotName });
-  const clone = await cloneSnapshot(ask, snapshot, wanted).catch(async (error: unknown) => {
+  const snapshot = await api('snapshotVolume', {
+    name: `id:${source.id}`,
+    query: { ifMissing: true },
+    body: { name: snapshotName },
+  });
+  const clone = await cloneSnapshot(api, snapshot, wanted).catch(async (error: unknown) => {
     // After any other failure the clone may exist, and the retry needs the snapshot to recognise it.
     if (ArchipelagoError.from(error, 'cloning').code === 'exists') await removeSnapshot();
     throw error;
   });
-  const labelled = await ask<VolumeView>('POST', volumePath(`id:${clone.id}`, 'labels'), { [SOURCE_LABEL]: source.id });
+  const labelled = await api('labelVolume', { name: `id:${clone.id}`, body: { [SOURCE_LABEL]: source.id } });
   await removeSnapshot();
   return labelled;
 }
 
-export function cloneSnapshot(ask: Ask, snapshot: Pick<VolumeView, 'id'>, wanted: NewClone): Promise<VolumeView> {
-  return ask<VolumeView>('POST', `/v1/snapshots/id:${snapshot.id}/clone${condition('ifMissing', true)}`, wanted);
+export function cloneSnapshot(
+  api: AdminRequest,
+  snapshot: Pick<VolumeView, 'id'>,
+  wanted: NewClone,
+): Promise<VolumeView> {
+  return api('cloneSnapshot', { name: `id:${snapshot.id}`, query: { ifMissing: true }, body: wanted });
 }
 
 /** Returns the clone that an earlier call created from a source that has since been deleted, or null. */
 export async function cloneOfDeleted(
-  ask: Ask,
+  api: AdminRequest,
   name: string,
   sourceId: string | null,
   kind: 'volume' | 'snapshot',
 ): Promise<VolumeView | null> {
-  const clone = sourceId === null ? null : await findVolume(ask, name);
+  const clone = sourceId === null ? null : await findVolume(api, name);
   return clone?.kind === 'volume' && (kind === 'snapshot' ? clone.originId : clone.labels[SOURCE_LABEL]) === sourceId
     ? clone
     : null;

@@ -6,8 +6,8 @@
  * the next. Late writes from the previous node, and a late stage call there, therefore find the volume closed.
  */
 import { status } from '@grpc/grpc-js';
-import type { ClusterView, VolumeView } from '../../api/admin.ts';
-import { condition, volumePath } from '../../api/client.ts';
+import type { VolumeView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import { capabilityProblem, checked, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
@@ -24,7 +24,7 @@ import {
 import { isForReaders, prepareForReaders } from './readers.ts';
 import { isFinal, need, Refusal } from './refusal.ts';
 import { sizeIn } from './sizes.ts';
-import { type Ask, find, get, numberOf, thisNode, topologyOf, volumeIdOf } from './volume-ids.ts';
+import { find, get, numberOf, topologyOf, volumeIdOf } from './volume-ids.ts';
 
 const USUAL_BYTES = 2 ** 30;
 /** mkfs.xfs refuses a smaller device. */
@@ -39,12 +39,12 @@ const UNFINISHED_LABEL = 'kubernetes/unfinished';
 
 type Controller = Methods<'Controller'>;
 
-export function controllerService(ask: Ask, devices: HostDevices): Controller {
-  return { ...volumeMethods(ask, devices), ...publishMethods(ask), ...snapshotMethods(ask), ...listMethods(ask) };
+export function controllerService(api: AdminRequest, devices: HostDevices): Controller {
+  return { ...volumeMethods(api, devices), ...publishMethods(api), ...snapshotMethods(api), ...listMethods(api) };
 }
 
 function volumeMethods(
-  ask: Ask,
+  api: AdminRequest,
   devices: HostDevices,
 ): Pick<Controller, 'CreateVolume' | 'DeleteVolume' | 'ControllerExpandVolume' | 'ValidateVolumeCapabilities'> {
   return {
@@ -53,23 +53,23 @@ function volumeMethods(
       const forReaders = volumeCapabilities.map(checked).find(isForReaders);
       const unknown = Object.keys(parameters).filter((key) => key !== 'account' && !key.startsWith(OF_KUBERNETES));
       if (unknown.length > 0) throw new Refusal(status.INVALID_ARGUMENT, `unknown parameter ${unknown.join(', ')}`);
-      const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(ask, name));
+      const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(api, name));
       const leastBytes = volumeCapabilities.some((each) => fileSystemOf(each) === 'xfs') ? MIN_XFS_BYTES : 0;
-      const made = await make(ask, { name, account: parameters.account }, capacityRange, contentSource, leastBytes);
-      const volume = { ...(await volumesOf(ask))(made), contentSource };
+      const made = await make(api, { name, account: parameters.account }, capacityRange, contentSource, leastBytes);
+      const volume = { ...(await volumesOf(api))(made), contentSource };
       const [namespace, claim] = [parameters[CLAIM.namespace], parameters[CLAIM.name]];
       const label = `${namespace}/${claim}`.slice(0, MAX_LABEL_LENGTH);
-      if (namespace && claim) await ask('POST', volumePath(`id:${made.id}`, 'labels'), { [CLAIM_LABEL]: label });
+      if (namespace && claim) await api('labelVolume', { name: `id:${made.id}`, body: { [CLAIM_LABEL]: label } });
       if (forReaders) {
-        const prepare = () => prepareForReaders(ask, devices, volume.volumeId, forReaders);
-        await (isUnfinished ? removingIfRefused(ask, made, prepare) : prepare());
+        const prepare = () => prepareForReaders(api, devices, volume.volumeId, forReaders);
+        await (isUnfinished ? removingIfRefused(api, made, prepare) : prepare());
       }
       return { volume };
     },
 
     async DeleteVolume({ volumeId }) {
       need({ volumeId });
-      const volume = await find(ask, volumeId, 'volume');
+      const volume = await find(api, volumeId, 'volume');
       if (volume === null) return {};
       const { nodes } = volume.hold;
       if (nodes.length > 0)
@@ -77,21 +77,21 @@ function volumeMethods(
           status.FAILED_PRECONDITION,
           `volume '${volume.name}' is still published to ${nodes.join(', ')}`,
         );
-      await ask('DELETE', `${volume.path()}${condition('ifExists', true)}`);
+      await api('removeVolume', { name: `id:${volume.id}`, query: { ifExists: true } });
       return {};
     },
 
     async ControllerExpandVolume({ volumeId, capacityRange, volumeCapability }) {
       need({ volumeId, capacityRange });
-      const { path, size } = await get(ask, volumeId, 'volume');
+      const { id, size } = await get(api, volumeId, 'volume');
       const wanted = sizeIn(capacityRange, size, size);
-      if (wanted > size) await ask('POST', path('resize'), { size: wanted });
+      if (wanted > size) await api('resizeVolume', { name: `id:${id}`, body: { size: wanted } });
       return { capacityBytes: wanted, nodeExpansionRequired: !volumeCapability?.block };
     },
 
     async ValidateVolumeCapabilities({ volumeId, volumeCapabilities, volumeContext, parameters }) {
       need({ volumeId, 'a volume capability': volumeCapabilities.length > 0 });
-      await get(ask, volumeId, 'volume');
+      await get(api, volumeId, 'volume');
       const problem = volumeCapabilities.map(capabilityProblem).find((each) => each !== null);
       return problem === undefined
         ? { confirmed: { volumeContext, volumeCapabilities, parameters } }
@@ -101,16 +101,16 @@ function volumeMethods(
 }
 
 /** A volume that existed before the claim has data of its own, and must survive a refusal. */
-async function isNewOrUnfinished(ask: Ask, name: string): Promise<boolean> {
-  const volume = await findVolume(ask, name);
+async function isNewOrUnfinished(api: AdminRequest, name: string): Promise<boolean> {
+  const volume = await findVolume(api, name);
   return volume === null || volume.labels[UNFINISHED_LABEL] === volume.id;
 }
 
-async function removingIfRefused(ask: Ask, { id }: VolumeView, prepare: () => Promise<void>): Promise<void> {
-  const mark = (value: string | null) => ask('POST', volumePath(`id:${id}`, 'labels'), { [UNFINISHED_LABEL]: value });
+async function removingIfRefused(api: AdminRequest, { id }: VolumeView, prepare: () => Promise<void>): Promise<void> {
+  const mark = (value: string | null) => api('labelVolume', { name: `id:${id}`, body: { [UNFINISHED_LABEL]: value } });
   await mark(id);
   await prepare().catch(async (error: unknown) => {
-    if (isFinal(error)) await removeTemporary(ask, `id:${id}`);
+    if (isFinal(error)) await removeTemporary(api, `id:${id}`);
     throw error;
   });
   await mark(null);
@@ -118,7 +118,7 @@ async function removingIfRefused(ask: Ask, { id }: VolumeView, prepare: () => Pr
 
 /** Creates or clones a volume. `leastBytes` applies only to an empty volume: a clone already has its file system. */
 async function make(
-  ask: Ask,
+  api: AdminRequest,
   wanted: Omit<NewClone, 'size'>,
   range: CapacityRange | null,
   source: ContentSource | null,
@@ -126,96 +126,90 @@ async function make(
 ): Promise<VolumeView> {
   const sourceId = source?.snapshot?.snapshotId ?? source?.volume?.volumeId;
   if (sourceId === undefined) {
-    return ask<VolumeView>('POST', `/v1/volumes${condition('ifMissing', true)}`, {
-      ...wanted,
-      size: sizeIn(range, USUAL_BYTES, leastBytes),
-    });
+    const body = { ...wanted, size: sizeIn(range, USUAL_BYTES, leastBytes) };
+    return api('createVolume', { query: { ifMissing: true }, body });
   }
   const kind = source?.snapshot ? 'snapshot' : 'volume';
-  const original = await find(ask, sourceId, kind);
+  const original = await find(api, sourceId, kind);
   if (original !== null) {
-    return (kind === 'snapshot' ? cloneSnapshot : cloneVolume)(ask, original, {
+    return (kind === 'snapshot' ? cloneSnapshot : cloneVolume)(api, original, {
       ...wanted,
       size: sizeIn(range, original.size, original.size),
     });
   }
-  const clone = await cloneOfDeleted(ask, wanted.name, await numberOf(ask, sourceId), kind);
+  const clone = await cloneOfDeleted(api, wanted.name, await numberOf(api, sourceId), kind);
   if (clone === null) throw new Refusal(status.NOT_FOUND, `there is no ${kind} ${sourceId}`);
   const fitsRange = clone.size >= (range?.requiredBytes ?? 0) && clone.size <= (range?.limitBytes || clone.size);
   if (fitsRange && (wanted.account === undefined || wanted.account === clone.labels[ACCOUNT_LABEL])) return clone;
   throw new Refusal(status.ALREADY_EXISTS, `volume '${clone.name}' already exists with a different size or account`);
 }
 
-function publishMethods(ask: Ask): Pick<Controller, 'ControllerPublishVolume' | 'ControllerUnpublishVolume'> {
+function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishVolume' | 'ControllerUnpublishVolume'> {
   return {
     async ControllerPublishVolume({ volumeId, nodeId, volumeCapability }) {
       need({ volumeId, nodeId });
       const shared = isForSeveralNodes(checked(volumeCapability));
-      const { path } = await get(ask, volumeId, 'volume');
+      const { id } = await get(api, volumeId, 'volume');
       // Sticky: the pod outlives a restart of the node's daemon.
-      await ask('POST', path('open'), { shared, sticky: true, node: nodeId });
+      await api('openVolume', { name: `id:${id}`, body: { shared, sticky: true, node: nodeId } });
       return {};
     },
 
     /** Returns once the node is fenced and can no longer write. An empty `nodeId` unpublishes from all nodes. */
     async ControllerUnpublishVolume({ volumeId, nodeId }) {
       need({ volumeId });
-      const volume = await find(ask, volumeId, 'volume');
-      for (const node of volume?.hold.nodes ?? []) {
+      const volume = await find(api, volumeId, 'volume');
+      if (volume === null) return {};
+      for (const node of volume.hold.nodes) {
         if (nodeId !== '' && node !== nodeId) continue;
-        await ask('POST', `${volume?.path('close')}?${new URLSearchParams({ ifOpen: 'true', node })}`);
+        await api('closeVolume', { name: `id:${volume.id}`, query: { ifOpen: true, node } });
       }
       return {};
     },
   };
 }
 
-function snapshotMethods(ask: Ask): Pick<Controller, 'CreateSnapshot' | 'DeleteSnapshot' | 'ListSnapshots'> {
+function snapshotMethods(api: AdminRequest): Pick<Controller, 'CreateSnapshot' | 'DeleteSnapshot' | 'ListSnapshots'> {
   return {
     async CreateSnapshot({ sourceVolumeId, name }) {
       need({ sourceVolumeId, name });
-      const { path } = await get(ask, sourceVolumeId, 'volume');
-      const snapshot = await ask<VolumeView>('POST', `${path('snapshot')}${condition('ifMissing', true)}`, { name });
-      return { snapshot: (await snapshotsOf(ask))(snapshot) };
+      const { id } = await get(api, sourceVolumeId, 'volume');
+      const snapshot = await api('snapshotVolume', { name: `id:${id}`, query: { ifMissing: true }, body: { name } });
+      return { snapshot: (await snapshotsOf(api))(snapshot) };
     },
 
     async DeleteSnapshot({ snapshotId }) {
       need({ snapshotId });
-      const snapshot = await find(ask, snapshotId, 'snapshot');
-      if (snapshot !== null) await ask('DELETE', `${snapshot.path()}${condition('ifExists', true)}`);
+      const snapshot = await find(api, snapshotId, 'snapshot');
+      if (snapshot !== null) await api('removeVolume', { name: `id:${snapshot.id}`, query: { ifExists: true } });
       return {};
     },
 
     async ListSnapshots({ snapshotId, sourceVolumeId, ...listing }) {
-      const shown = await snapshotsOf(ask);
+      const shown = await snapshotsOf(api);
       if (snapshotId !== '') {
-        const snapshot = await find(ask, snapshotId, 'snapshot');
+        const snapshot = await find(api, snapshotId, 'snapshot');
         return { entries: snapshot === null ? [] : [{ snapshot: shown(snapshot) }] };
       }
       // The volume may have been removed.
-      const source = sourceVolumeId === '' ? null : await numberOf(ask, sourceVolumeId);
+      const source = sourceVolumeId === '' ? null : await numberOf(api, sourceVolumeId);
       if (sourceVolumeId !== '' && source === null) return {};
-      const { found, nextToken } = await list(
-        ask,
-        'snapshot',
-        listing,
-        source === null ? {} : { origin: `id:${source}` },
-      );
+      const { found, nextToken } = await list(api, 'snapshot', listing, source === null ? undefined : `id:${source}`);
       return { entries: found.map((each) => ({ snapshot: shown(each) })), nextToken };
     },
   };
 }
 
-function listMethods(ask: Ask): Pick<Controller, 'ListVolumes' | 'GetCapacity' | 'ControllerGetCapabilities'> {
+function listMethods(api: AdminRequest): Pick<Controller, 'ListVolumes' | 'GetCapacity' | 'ControllerGetCapabilities'> {
   return {
     async ListVolumes(listing) {
-      const { found, nextToken } = await list(ask, 'volume', listing);
-      const shown = await volumesOf(ask);
+      const { found, nextToken } = await list(api, 'volume', listing);
+      const shown = await volumesOf(api);
       return { entries: found.map((each) => ({ volume: shown(each) })), nextToken };
     },
 
     async GetCapacity() {
-      const { store } = await ask<ClusterView>('GET', '/v1/cluster');
+      const { store } = await api('clusterStatus');
       return { availableCapacity: store.availableBytes ?? Number.MAX_SAFE_INTEGER };
     },
 
@@ -225,8 +219,8 @@ function listMethods(ask: Ask): Pick<Controller, 'ListVolumes' | 'GetCapacity' |
   };
 }
 
-async function volumesOf(ask: Ask): Promise<(view: VolumeView) => Volume> {
-  const node = await thisNode(ask);
+async function volumesOf(api: AdminRequest): Promise<(view: VolumeView) => Volume> {
+  const node = await api('identity');
   return ({ size, id, labels }) => ({
     capacityBytes: size,
     volumeId: volumeIdOf(node, id),
@@ -236,8 +230,8 @@ async function volumesOf(ask: Ask): Promise<(view: VolumeView) => Volume> {
   });
 }
 
-async function snapshotsOf(ask: Ask): Promise<(view: VolumeView) => Snapshot> {
-  const node = await thisNode(ask);
+async function snapshotsOf(api: AdminRequest): Promise<(view: VolumeView) => Snapshot> {
+  const node = await api('identity');
   return (view) => {
     const createdMs = Date.parse(view.createdAt);
     return {

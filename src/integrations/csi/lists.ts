@@ -1,8 +1,8 @@
 /** Paginates volumes or snapshots over the admin API's listing, which mixes both. */
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { Refusal } from './refusal.ts';
-import type { Ask } from './volume-ids.ts';
 
 /** The admin API's maximum page size. */
 const PAGE = 1000;
@@ -14,12 +14,12 @@ export interface Listing {
   readonly startingToken: string;
 }
 
-/** Returns one page. `query` has additional filters. */
+/** Returns one page. `origin` limits it to the children of one volume or snapshot. */
 export async function list(
-  ask: Ask,
+  api: AdminRequest,
   kind: VolumeView['kind'],
   { maxEntries, startingToken }: Listing,
-  query: Readonly<Record<string, string>> = {},
+  origin?: string,
 ): Promise<{ found: VolumeView[]; nextToken: string }> {
   if (startingToken !== '' && !startingToken.startsWith(TOKEN_MARK)) {
     throw new Refusal(
@@ -31,8 +31,7 @@ export async function list(
   const found: VolumeView[] = [];
   let after = startingToken.slice(TOKEN_MARK.length);
   for (;;) {
-    const search = new URLSearchParams({ ...query, limit: String(PAGE), ...(after !== '' && { after }) });
-    const page = await ask<VolumeView[]>('GET', `/v1/volumes?${search}`);
+    const page = await api('listVolumes', { query: { origin, limit: PAGE, after: after || undefined } });
     for (const each of page.filter((view) => view.kind === kind)) {
       if (found.length === wanted) return { found, nextToken: `${TOKEN_MARK}${found.at(-1)?.name}` };
       found.push(each);

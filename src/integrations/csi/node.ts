@@ -5,6 +5,8 @@
  */
 import { mkdir, stat, statfs } from 'node:fs/promises';
 import { status } from '@grpc/grpc-js';
+import type { VolumeInfoView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import { growFileSystem, mountVolume, sizeOf } from '../host-device/file-systems.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
@@ -14,13 +16,13 @@ import { checked, fileSystemOf, isForReading } from './capabilities.ts';
 import { ACCESS_MODE, type Methods, NODE_CAPABILITY, USAGE_UNIT, type VolumeCapability } from './messages.ts';
 import { alsoAt, publish, unpublish } from './places.ts';
 import { need, Refusal } from './refusal.ts';
-import { type Ask, type Found, get, numberIn, thisNode, topologyOf } from './volume-ids.ts';
+import { get, numberIn, topologyOf } from './volume-ids.ts';
 
 const GROWN_TIMEOUT_MS = 30_000;
 const POLL_MS = 100;
 
 export interface NodeServiceOptions {
-  readonly ask: Ask;
+  readonly api: AdminRequest;
   readonly devices: HostDevices;
   readonly clock: Clock;
 }
@@ -31,11 +33,11 @@ export function nodeService(options: NodeServiceOptions): Node {
   return { ...stagingMethods(options), ...publishMethods(options), ...volumeMethods(options) };
 }
 
-function stagingMethods({ ask, devices }: NodeServiceOptions): Pick<Node, 'NodeStageVolume' | 'NodeUnstageVolume'> {
+function stagingMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeStageVolume' | 'NodeUnstageVolume'> {
   return {
     async NodeStageVolume({ volumeId, stagingTargetPath: path, volumeCapability }) {
       need({ volumeId, 'the staging path': path });
-      await stage(ask, devices, volumeId, path, checked(volumeCapability));
+      await stage(api, devices, volumeId, path, checked(volumeCapability));
       return {};
     },
 
@@ -50,25 +52,25 @@ function stagingMethods({ ask, devices }: NodeServiceOptions): Pick<Node, 'NodeS
 }
 
 async function stage(
-  ask: Ask,
+  api: AdminRequest,
   devices: HostDevices,
   volumeId: string,
   path: string,
   capability: VolumeCapability,
 ): Promise<void> {
-  const { volume, device } = await attach(ask, devices, volumeId, capability).catch(async (error: unknown) => {
+  const { volume, device } = await attach(api, devices, volumeId, capability).catch(async (error: unknown) => {
     // The volume may still be staged from before this node was fenced, and the host's cached file system state is then
     // stale.
     if (ArchipelagoError.from(error, 'staging').code !== 'in-use') throw error;
     await unmount(path);
-    return attach(ask, devices, volumeId, capability);
+    return attach(api, devices, volumeId, capability);
   });
   if (capability.mount === null) return;
   await unmountIfBroken(path);
   if ((await mountAt(path)) === null) await mkdir(path, { recursive: true, mode: 0o750 });
   const options = capability.mount.mountFlags;
   await mountVolume(
-    ask,
+    api,
     { volume, device, path, fileSystem: fileSystemOf(capability), readOnly: isForReading(capability), options },
     devices,
   );
@@ -90,14 +92,14 @@ async function unmountIfBroken(path: string): Promise<void> {
 
 /** Maps the volume. A late call, after the volume was published to another node, creates no device. */
 async function attach(
-  ask: Ask,
+  api: AdminRequest,
   devices: HostDevices,
   volumeId: string,
   capability: VolumeCapability,
-): Promise<{ volume: Found; device: string }> {
-  const volume = await get(ask, volumeId, 'volume');
+): Promise<{ volume: VolumeInfoView; device: string }> {
+  const volume = await get(api, volumeId, 'volume');
   const { id, name, hold } = volume;
-  const node = (await thisNode(ask)).name;
+  const node = (await api('identity')).name;
   const opening = hold.openings[node];
   if (opening === undefined)
     throw new Refusal(status.FAILED_PRECONDITION, `volume '${name}' is not published to node ${node}`);
@@ -105,14 +107,14 @@ async function attach(
   return { volume, device };
 }
 
-function publishMethods({ ask, devices }: NodeServiceOptions): Pick<Node, 'NodePublishVolume' | 'NodeUnpublishVolume'> {
+function publishMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodePublishVolume' | 'NodeUnpublishVolume'> {
   return {
     async NodePublishVolume({ volumeId, stagingTargetPath, targetPath: path, volumeCapability, readonly: readOnly }) {
       need({ volumeId, 'the target path': path });
       const capability = checked(volumeCapability);
       const alone = capability.accessMode?.mode === ACCESS_MODE.singleNodeSingleWriter;
       if (capability.block !== null) {
-        const { volume, device } = await attach(ask, devices, volumeId, capability);
+        const { volume, device } = await attach(api, devices, volumeId, capability);
         const source = readOnly && !isForReading(capability) ? await devices.readOnlyView(volume.id, device) : device;
         await publish({ source, kind: 'device', path, readOnly, alone });
         return {};
@@ -126,9 +128,9 @@ function publishMethods({ ask, devices }: NodeServiceOptions): Pick<Node, 'NodeP
         );
       }
       // When a pod is replaced on the same host, kubelet neither unstages nor stages the volume.
-      const { device } = await attach(ask, devices, volumeId, capability);
+      const { device } = await attach(api, devices, volumeId, capability);
       if (staged.source !== device || (await probeMount(staged)) !== null)
-        await stage(ask, devices, volumeId, stagingTargetPath, capability);
+        await stage(api, devices, volumeId, stagingTargetPath, capability);
       await publish({ source: stagingTargetPath, kind: 'directory', path, readOnly, alone });
       return {};
     },
@@ -142,7 +144,7 @@ function publishMethods({ ask, devices }: NodeServiceOptions): Pick<Node, 'NodeP
 }
 
 function volumeMethods({
-  ask,
+  api,
   clock,
 }: NodeServiceOptions): Pick<Node, 'NodeGetVolumeStats' | 'NodeExpandVolume' | 'NodeGetCapabilities' | 'NodeGetInfo'> {
   return {
@@ -172,7 +174,7 @@ function volumeMethods({
       const { source, fileSystem } = await mountedAt(volumeId, path);
       const isDevice = (await stat(path)).isBlockDevice();
       const device = isDevice ? path : source;
-      const { name, size } = await get(ask, volumeId, 'volume');
+      const { name, size } = await get(api, volumeId, 'volume');
       if ((capacityRange?.requiredBytes ?? 0) > size) {
         throw new Refusal(
           status.OUT_OF_RANGE,
@@ -195,7 +197,7 @@ function volumeMethods({
       capabilities: Object.values(NODE_CAPABILITY).map((type) => ({ rpc: { type } })),
     }),
     async NodeGetInfo() {
-      const node = await thisNode(ask);
+      const node = await api('identity');
       return { nodeId: node.name, accessibleTopology: topologyOf(node) };
     },
   };

@@ -5,14 +5,14 @@
  */
 
 import { join } from 'node:path';
-import type { LockView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { mountVolume } from '../host-device/file-systems.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { makePrivateDirectory } from '../host-device/private-directory.ts';
 import { fileSystemOf, isForReading, isForSeveralNodes } from './capabilities.ts';
 import type { VolumeCapability } from './messages.ts';
 import { unpublish } from './places.ts';
-import { type Ask, get, thisNode } from './volume-ids.ts';
+import { get } from './volume-ids.ts';
 
 /** Parent directory of the temporary mounts. */
 export const PREPARING = '/run/archipelago/preparing';
@@ -22,17 +22,17 @@ export function isForReaders(capability: VolumeCapability): boolean {
 }
 
 export async function prepareForReaders(
-  ask: Ask,
+  api: AdminRequest,
   devices: HostDevices,
   volumeId: string,
   capability: VolumeCapability,
 ): Promise<void> {
-  const volume = await get(ask, volumeId, 'volume');
+  const volume = await get(api, volumeId, 'volume');
   const { id, name, hold } = volume;
   // The volume is already published to its readers.
   if (hold.mode === 'shared') return;
-  const node = (await thisNode(ask)).name;
-  const { openings } = await ask<LockView>('POST', volume.path('open'), { sticky: true, force: true, node });
+  const node = (await api('identity')).name;
+  const { openings } = await api('openVolume', { name: `id:${id}`, body: { sticky: true, force: true, node } });
   const path = join(PREPARING, volumeId);
   await unpublish(path);
   try {
@@ -40,13 +40,13 @@ export async function prepareForReaders(
     await makePrivateDirectory(PREPARING);
     await makePrivateDirectory(path);
     await mountVolume(
-      ask,
+      api,
       { volume, device, path, fileSystem: fileSystemOf(capability), readOnly: false, options: [] },
       devices,
     );
   } finally {
     await unpublish(path);
     await devices.detach(id);
-    await ask('POST', `${volume.path('close')}?${new URLSearchParams({ ifOpen: 'true', node })}`);
+    await api('closeVolume', { name: `id:${id}`, query: { ifOpen: true, node } });
   }
 }

@@ -2,6 +2,7 @@
 import { createServer } from 'node:net';
 import { Server, ServerCredentials, type ServiceDefinition, type UntypedServiceImplementation } from '@grpc/grpc-js';
 import type { AdminClient } from '../../api/client.ts';
+import { lazyRequest } from '../../api/lazy-request.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { bindUnixSocket } from '../../gateway/sockets/unix-socket.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';
@@ -48,9 +49,8 @@ type Handlers = Readonly<Record<string, (request: never) => Promise<object>>>;
 export async function startDriver(options: DriverOptions): Promise<() => Promise<void>> {
   const { mode, version, clock, client } = options;
   const path = socketPath(options.endpoint);
-  const ask: AdminClient['call'] = async (method, path, body) =>
-    (await client()).call(method, path, body, { timeoutMs: ASK_TIMEOUT_MS });
-  const devices = openHostDevices({ admin: { call: ask }, clock });
+  const api = lazyRequest(client, { timeoutMs: ASK_TIMEOUT_MS });
+  const devices = openHostDevices({ api, clock });
   const watch = new NodeWatch(
     async () => (await client()).call('GET', '/readyz', undefined, { timeoutMs: READY_TIMEOUT_MS }),
     clock,
@@ -60,8 +60,8 @@ export async function startDriver(options: DriverOptions): Promise<() => Promise
   const add = (service: keyof typeof SERVICES, handlers: Handlers) =>
     grpc.addService(definitionOf(service), implement(handlers, calls, options));
   add('Identity', identityService(watch, version));
-  if (mode !== 'node') add('Controller', controllerService(ask, devices));
-  if (mode !== 'controller') add('Node', nodeService({ ask, clock, devices }));
+  if (mode !== 'node') add('Controller', controllerService(api, devices));
+  if (mode !== 'controller') add('Node', nodeService({ api, clock, devices }));
   // grpc-js could listen itself, but it can neither create the socket with a private mode nor replace the stale socket
   // of a killed driver.
   const injector = grpc.createConnectionInjector(ServerCredentials.createInsecure());

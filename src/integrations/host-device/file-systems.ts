@@ -2,6 +2,8 @@
  * Mounts volumes on this host. A blank volume is formatted. A volume that has data but no known file system is
  * rejected.
  */
+
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { FILE_SYSTEMS, type FileSystem } from './file-system-names.ts';
 import { cleanUpFormatting, type FormatTarget, format } from './formatting.ts';
@@ -10,7 +12,6 @@ import { probeMount } from './mount-health.ts';
 import { mount, mountAt, unmount } from './mounts.ts';
 import { run, tryRun } from './programs.ts';
 import { attachReplayClone } from './replay.ts';
-import type { Ask } from './temporary-volumes.ts';
 import { isClaimed } from './users.ts';
 
 /** fsck exits with this status or higher if errors remain uncorrected. */
@@ -30,12 +31,12 @@ export interface FileSystemMount extends FormatTarget {
 }
 
 /** Mounts a volume's file system unless it is already mounted, and grows it to the volume's current size. */
-export async function mountVolume(ask: Ask, request: FileSystemMount, devices: HostDevices): Promise<void> {
+export async function mountVolume(api: AdminRequest, request: FileSystemMount, devices: HostDevices): Promise<void> {
   const { volume, device, path, readOnly } = request;
   if (!(await devices.isMountedAt(volume.id, path))) {
     // Remove a stale mount of a device whose helper has died.
     await unmount(path);
-    await mountAnew(ask, request, devices);
+    await mountAnew(api, request, devices);
   }
   const mounted = await mountAt(path);
   if (mounted === null) throw new ArchipelagoError('io-error', `${path} was unmounted by another program`);
@@ -48,9 +49,9 @@ export async function mountVolume(ask: Ask, request: FileSystemMount, devices: H
   if (!readOnly && !mounted.options.includes('ro')) await growFileSystem(device, path, mounted.fileSystem);
 }
 
-async function mountAnew(ask: Ask, request: FileSystemMount, devices: HostDevices): Promise<void> {
+async function mountAnew(api: AdminRequest, request: FileSystemMount, devices: HostDevices): Promise<void> {
   const { volume, device, path, readOnly, options } = request;
-  const fileSystem = await ensureFileSystem(ask, request, devices);
+  const fileSystem = await ensureFileSystem(api, request, devices);
   if (!readOnly && !(await isClaimed(device))) await check(device);
   // A clone has the UUID of its source, which may be mounted here as well.
   const all = [...options, ...(fileSystem === 'xfs' ? ['nouuid'] : []), ...(readOnly ? ['ro'] : [])];
@@ -60,7 +61,7 @@ async function mountAnew(ask: Ask, request: FileSystemMount, devices: HostDevice
     if (!readOnly) throw error;
     // The usual cause is a journal that needs a replay. Any other cause fails on the clone too, and is reported from
     // there.
-    await mount(await attachReplayClone(ask, devices, volume.id), path, all, fileSystem).catch(
+    await mount(await attachReplayClone(api, devices, volume.id), path, all, fileSystem).catch(
       async (again: unknown) => {
         await devices.detachStandIn(volume.id);
         throw again;
@@ -79,12 +80,16 @@ export async function sizeOf(device: string): Promise<number> {
   return Number(await run('blockdev', '--getsize64', device));
 }
 
-async function ensureFileSystem(ask: Ask, request: FileSystemMount, devices: HostDevices): Promise<FileSystem> {
+async function ensureFileSystem(
+  api: AdminRequest,
+  request: FileSystemMount,
+  devices: HostDevices,
+): Promise<FileSystem> {
   const { volume, device, fileSystem: wanted, readOnly } = request;
   const content = await contentOf(device);
   const known = FILE_SYSTEMS.find((each) => each === content);
   if (known !== undefined && (wanted ?? known) === known) {
-    if (!readOnly) await cleanUpFormatting(ask, devices, volume);
+    if (!readOnly) await cleanUpFormatting(api, devices, volume);
     return known;
   }
   if (content !== null) {
@@ -100,7 +105,7 @@ async function ensureFileSystem(ask: Ask, request: FileSystemMount, devices: Hos
     throw new ArchipelagoError('conflict', `volume '${volume.name}' has no file system yet`, {
       hint: 'mount it for writing first',
     });
-  await format(ask, devices, request, wanted ?? 'ext4');
+  await format(api, devices, request, wanted ?? 'ext4');
   return wanted ?? 'ext4';
 }
 

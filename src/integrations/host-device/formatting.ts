@@ -7,14 +7,14 @@
 import { randomUUID } from 'node:crypto';
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
-import type { UriView, VolumeInfoView, VolumeView } from '../../api/admin.ts';
-import { volumePath } from '../../api/client.ts';
+import type { VolumeInfoView, VolumeView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, SECTOR_BYTES } from '../../base/index.ts';
 import { NbdClient } from '../../gateway/nbd/client.ts';
 import type { FileSystem } from './file-system-names.ts';
 import type { HostDevices } from './host-devices.ts';
 import { run } from './programs.ts';
-import { type Ask, findVolume, removeTemporary } from './temporary-volumes.ts';
+import { findVolume, removeTemporary } from './temporary-volumes.ts';
 
 /** Version 0.3.0 ran mkfs on the volume itself, and set this label while it ran. */
 const OLD_ATTEMPT_LABEL = 'archipelago/formatting';
@@ -36,7 +36,7 @@ interface Page {
 
 /** Fails with `conflict` if the volume has any data other than that of an interrupted attempt. */
 export async function format(
-  ask: Ask,
+  api: AdminRequest,
   devices: HostDevices,
   target: FormatTarget,
   fileSystem: FileSystem,
@@ -51,37 +51,38 @@ export async function format(
     });
   });
   try {
-    await withClient(ask, volume.id, async (client) => {
-      await eraseInterruptedAttempt(ask, target, client, file);
-      await cleanUpFormatting(ask, devices, volume);
-      const template = await ask<VolumeView>('POST', '/v1/volumes', {
-        name: templateName(volume),
-        size: client.sizeBytes,
-      });
+    await withClient(api, volume.id, async (client) => {
+      await eraseInterruptedAttempt(api, target, client, file);
+      await cleanUpFormatting(api, devices, volume);
+      const template = await api('createVolume', { body: { name: templateName(volume), size: client.sizeBytes } });
       try {
         await makeFileSystem(devices, template, fileSystem);
         // An NBD client may have written while mkfs ran.
         await refuseData(volume, client, null);
       } catch (error) {
-        await cleanUpFormatting(ask, devices, volume);
+        await cleanUpFormatting(api, devices, volume);
         throw error;
       }
-      await withClient(ask, template.id, (source) => copy(source, file));
+      await withClient(api, template.id, (source) => copy(source, file));
     });
-    await cleanUpFormatting(ask, devices, volume);
+    await cleanUpFormatting(api, devices, volume);
   } finally {
     await file.close();
   }
 }
 
 /** Removes an attempt's template and label. Any data on the volume then counts as the user's. */
-export async function cleanUpFormatting(ask: Ask, devices: HostDevices, volume: FormatTarget['volume']): Promise<void> {
+export async function cleanUpFormatting(
+  api: AdminRequest,
+  devices: HostDevices,
+  volume: FormatTarget['volume'],
+): Promise<void> {
   if (volume.labels[OLD_ATTEMPT_LABEL] !== undefined)
-    await ask('POST', volumePath(`id:${volume.id}`, 'labels'), { [OLD_ATTEMPT_LABEL]: null });
-  const template = await findVolume(ask, templateName(volume));
+    await api('labelVolume', { name: `id:${volume.id}`, body: { [OLD_ATTEMPT_LABEL]: null } });
+  const template = await findVolume(api, templateName(volume));
   if (template === null) return;
   await devices.detach(template.id);
-  await removeTemporary(ask, template.name);
+  await removeTemporary(api, template.name);
 }
 
 function templateName({ id }: Pick<VolumeView, 'id'>): string {
@@ -89,16 +90,16 @@ function templateName({ id }: Pick<VolumeView, 'id'>): string {
 }
 
 async function eraseInterruptedAttempt(
-  ask: Ask,
+  api: AdminRequest,
   { volume }: FormatTarget,
   client: NbdClient,
   file: FileHandle,
 ): Promise<void> {
   // A program that has the device open may have data in the host's page cache.
   await file.sync();
-  const attempt = (await findVolume(ask, templateName(volume))) ?? (await snapshotOldAttempt(ask, volume, client));
+  const attempt = (await findVolume(api, templateName(volume))) ?? (await snapshotOldAttempt(api, volume, client));
   if (attempt === null) return refuseData(volume, client, null);
-  await withClient(ask, attempt.id, async (source) => {
+  await withClient(api, attempt.id, async (source) => {
     await refuseData(volume, client, source);
     // Erase only the attempt's pages: data that a client writes elsewhere in the meantime survives, and aborts the
     // formatting.
@@ -113,14 +114,13 @@ async function eraseInterruptedAttempt(
  * wrote. Returns null if the data cannot be from such an attempt.
  */
 async function snapshotOldAttempt(
-  ask: Ask,
+  api: AdminRequest,
   volume: FormatTarget['volume'],
   client: NbdClient,
 ): Promise<VolumeView | null> {
   if (!(await mayBeOldAttempt(volume, client))) return null;
-  return ask<VolumeView>('POST', volumePath(`id:${volume.id}`, 'snapshot'), {
-    name: `before-format-${volume.id}-${randomUUID().slice(0, 8)}`,
-  });
+  const name = `before-format-${volume.id}-${randomUUID().slice(0, 8)}`;
+  return api('snapshotVolume', { name: `id:${volume.id}`, body: { name } });
 }
 
 /** mkfs.ext4 writes the first page last, so data in that page is not from an interrupted run. */
@@ -200,8 +200,8 @@ function isZero(data: Buffer): boolean {
   return data.equals(ZEROS.subarray(0, data.length));
 }
 
-async function withClient(ask: Ask, id: string, work: (client: NbdClient) => Promise<void>): Promise<void> {
-  const { uri } = await ask<UriView>('GET', volumePath(`id:${id}`, 'uri'));
+async function withClient(api: AdminRequest, id: string, work: (client: NbdClient) => Promise<void>): Promise<void> {
+  const { uri } = await api('volumeUri', { name: `id:${id}` });
   const client = await NbdClient.connect(uri);
   await work(client).finally(() => client.close());
 }

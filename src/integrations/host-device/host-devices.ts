@@ -1,10 +1,4 @@
-/**
- * Volumes as block devices on this host. Each device has a device helper, a process that outlives all daemons. This
- * module starts and stops the helpers, and reads their records.
- */
-
-import type { UriView } from '../../api/admin.ts';
-import { type AdminClient, volumePath } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import { parseNbdUri } from '../../gateway/nbd/uri.ts';
 import { startKeeper } from './keeper.ts';
@@ -72,8 +66,8 @@ export interface HostDevices {
 }
 
 export interface HostDevicesOptions {
-  /** A node of this host. */
-  readonly admin: Pick<AdminClient, 'call'>;
+  /** The admin API of a node on this host. */
+  readonly api: AdminRequest;
   readonly clock: Clock;
   /** Directory of the device records. Defaults to $ARCHIPELAGO_MAPPED, then /run/archipelago/mapped. */
   readonly directory?: string;
@@ -142,7 +136,7 @@ class KeptDevices implements HostDevices {
       if (clone.standsInFor !== id) continue;
       await this.detach(clone.id);
       // A detach must work while the node is down. The next read-only mount on this host removes the clone then.
-      await removeTemporary((...call) => this.options.admin.call(...call), clone.name).catch(() => undefined);
+      await removeTemporary(this.options.api, clone.name).catch(() => undefined);
     }
   }
 
@@ -180,10 +174,7 @@ class KeptDevices implements HostDevices {
 
   private async valuesFor({ id, name, readOnly, opening, standsInFor }: Attaching): Promise<Record<string, string>> {
     // Address the volume by id: when the helper reconnects, the name may belong to another volume.
-    const { uri, reconnectSeconds = 300 } = await this.options.admin.call<UriView>(
-      'GET',
-      volumePath(`id:${id}`, 'uri'),
-    );
+    const { uri, reconnectSeconds = 300 } = await this.options.api('volumeUri', { name: `id:${id}` });
     const target = parseNbdUri(uri);
     const server = 'socket' in target ? target.socket : `${target.host}:${target.port}`;
     return {

@@ -4,10 +4,9 @@
  * an operator or a platform took.
  */
 
-import type { HoldView, IdentityView, LockView, VolumeInfoView } from '../../api/admin.ts';
-import { condition, volumePath } from '../../api/client.ts';
+import type { HoldView, VolumeInfoView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
-import type { Ask } from './temporary-volumes.ts';
 
 /** The value is `VOLUME NODE OPENING EARLIER`. A clone or a later open does not match it. */
 const LABEL = 'archipelago/mounted';
@@ -31,12 +30,12 @@ export interface MountHold {
 }
 
 /**
- * Opens the volume exclusively for the node behind `ask`. `isMounted` means that the host already has the volume
+ * Opens the volume exclusively for the node behind `api`. `isMounted` means that the host already has the volume
  * mounted.
  */
-export async function takeHold(ask: Ask, volume: HeldVolume, isMounted: boolean): Promise<MountHold> {
+export async function takeHold(api: AdminRequest, volume: HeldVolume, isMounted: boolean): Promise<MountHold> {
   const { id, name, hold } = volume;
-  const node = await nodeName(ask);
+  const { name: node } = await api('identity');
   if (isMounted && hold.fenced.includes(node)) {
     const hint = 'run `archipelago volume unmap` first: the mounted file system is stale';
     throw new ArchipelagoError('in-use', `volume '${name}' was taken from node ${node} by force while it was mounted`, {
@@ -45,7 +44,7 @@ export async function takeHold(ask: Ask, volume: HeldVolume, isMounted: boolean)
   }
   if (hold.holder === node && (hold.mode === 'locked' || hold.sticky.includes(node)))
     return { opening: hold.openings[node], isNew: false };
-  const opened = await ask<LockView>('POST', volumePath(`id:${id}`, 'open'), { shared: false, sticky: true }).catch(
+  const opened = await api('openVolume', { name: `id:${id}`, body: { shared: false, sticky: true } }).catch(
     (error: unknown) => {
       const { code, message } = ArchipelagoError.from(error, 'opening the volume');
       // Sticky opens do not exist below feature level 3, and mounts must keep working during an upgrade.
@@ -62,24 +61,23 @@ export async function takeHold(ask: Ask, volume: HeldVolume, isMounted: boolean)
   );
   if (opened === null) return { opening: undefined, isNew: false };
   const earlier = earlierOpen(hold, node);
-  await ask('POST', volumePath(`id:${id}`, 'labels'), {
-    [LABEL]: `${id} ${node} ${opened.openings[node]} ${earlier}`,
-  }).catch(async (error: unknown) => {
-    await restore(ask, id, earlier);
+  const body = { [LABEL]: `${id} ${node} ${opened.openings[node]} ${earlier}` };
+  await api('labelVolume', { name: `id:${id}`, body }).catch(async (error: unknown) => {
+    await restore(api, id, earlier);
     throw error;
   });
   return { opening: opened.openings[node], isNew: true };
 }
 
-/** Releases the open, but only if `takeHold` took the current one for the node behind `ask`. */
-export async function releaseHold(ask: Ask, { id, labels, hold }: HeldVolume): Promise<void> {
+/** Releases the open, but only if `takeHold` took the current one for the node behind `api`. */
+export async function releaseHold(api: AdminRequest, { id, labels, hold }: HeldVolume): Promise<void> {
   const [volumeId, node, opening, earlier = ''] = labels[LABEL]?.split(' ') ?? [];
-  if (volumeId !== id || node !== (await nodeName(ask))) return;
+  if (volumeId !== id || node !== (await api('identity')).name) return;
   const isCurrent = hold.mode === 'exclusive' && String(hold.openings[node]) === opening;
-  if (isCurrent && Object.hasOwn(EARLIER, earlier)) await restore(ask, id, earlier as Earlier);
+  if (isCurrent && Object.hasOwn(EARLIER, earlier)) await restore(api, id, earlier as Earlier);
   // Another host may have taken the volume and replaced the label since the close.
-  const now = await ask<VolumeInfoView>('GET', volumePath(`id:${id}`));
-  if (now.labels[LABEL] === labels[LABEL]) await ask('POST', volumePath(`id:${id}`, 'labels'), { [LABEL]: null });
+  const now = await api('volumeInfo', { name: `id:${id}` });
+  if (now.labels[LABEL] === labels[LABEL]) await api('labelVolume', { name: `id:${id}`, body: { [LABEL]: null } });
 }
 
 function earlierOpen({ mode, nodes, sticky }: HoldView, node: string): Earlier {
@@ -88,12 +86,8 @@ function earlierOpen({ mode, nodes, sticky }: HoldView, node: string): Earlier {
   return sticky.includes(node) ? 'shared-sticky' : 'shared';
 }
 
-async function restore(ask: Ask, id: string, earlier: Earlier): Promise<void> {
+async function restore(api: AdminRequest, id: string, earlier: Earlier): Promise<void> {
   // Only a close ends stickiness.
-  if (earlier !== 'shared-sticky') await ask('POST', `${volumePath(`id:${id}`, 'close')}${condition('ifOpen', true)}`);
-  if (earlier !== 'none') await ask('POST', volumePath(`id:${id}`, 'open'), EARLIER[earlier]);
-}
-
-async function nodeName(ask: Ask): Promise<string> {
-  return (await ask<IdentityView>('GET', '/v1/node')).name;
+  if (earlier !== 'shared-sticky') await api('closeVolume', { name: `id:${id}`, query: { ifOpen: true } });
+  if (earlier !== 'none') await api('openVolume', { name: `id:${id}`, body: EARLIER[earlier] });
 }

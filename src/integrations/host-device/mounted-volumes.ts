@@ -2,7 +2,9 @@
 import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { VolumeInfoView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { AdminClient } from '../../api/client.ts';
+import { lazyRequest } from '../../api/lazy-request.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { FileSystem } from './file-system-names.ts';
 import { mountVolume } from './file-systems.ts';
@@ -11,7 +13,7 @@ import { releaseHold, takeHold } from './mount-holds.ts';
 import { mountAt, realPath, unmount } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
 import { readIfPresent, readRecord } from './record.ts';
-import { type Ask, findVolume } from './temporary-volumes.ts';
+import { findVolume } from './temporary-volumes.ts';
 
 /** A cluster without a quorum must not delay an unmap for long. */
 const RELEASE_TIMEOUT_MS = 20_000;
@@ -30,14 +32,14 @@ export async function mountMapped(
   devices: HostDevices,
   request: MountRequest,
 ): Promise<{ device: string; driver: string }> {
-  const ask: Ask = (...call) => admin.call(...call);
+  const api = admin.request;
   const { volume, readOnly } = request;
   const { id, name } = volume;
   if ((await mountAt(request.path)) === null) await mkdir(request.path, { recursive: true });
   const path = await realPath(request.path);
   const before = (await devices.list()).find((each) => each.id === id);
   await refuseUsed(devices, path, request, before);
-  const hold = readOnly ? null : await takeHold(ask, volume, (before?.mounts.length ?? 0) > 0);
+  const hold = readOnly ? null : await takeHold(api, volume, (before?.mounts.length ?? 0) > 0);
   try {
     await makePrivateDirectory(devices.directory);
     // A device that is tied to the open fails permanently once the open is broken. A device from a plain `map` stays
@@ -47,7 +49,7 @@ export async function mountMapped(
     // Write the state files first, so that every mount is recorded.
     if (hold !== null) await writeFile(noteOf(devices, id, 'node'), admin.socketPath);
     await writeFile(noteOf(devices, id, 'mount'), path);
-    await mountVolume(ask, { ...request, path, device: attached.device, options: [] }, devices);
+    await mountVolume(api, { ...request, path, device: attached.device, options: [] }, devices);
     return attached;
   } catch (error) {
     const now = (await devices.list()).find((each) => each.id === id);
@@ -55,35 +57,40 @@ export async function mountMapped(
       await unmountMapped(devices, now);
       await devices.detach(id);
     }
-    if (hold?.isNew) await release(ask, devices, id);
+    if (hold?.isNew) await release(api, devices, id);
     throw error;
   }
 }
 
 /**
  * Releases the open that `mountMapped` took, once the device is gone. The request goes to the node that took it. After
- * a reboot no state file names that node, so `ask` is used; if that is null, nothing is released.
+ * a reboot no state file names that node, so `api` is used; if that is null, nothing is released.
  */
-export async function releaseMapped(devices: HostDevices, id: string, clock: Clock, ask: Ask | null): Promise<void> {
+export async function releaseMapped(
+  devices: HostDevices,
+  id: string,
+  clock: Clock,
+  api: AdminRequest | null,
+): Promise<void> {
   const socketPath = await readIfPresent(noteOf(devices, id, 'node'));
   if (socketPath !== null) {
     const admin = new AdminClient(socketPath, clock);
     await release(
-      (method, path, body) => admin.call(method, path, body, { timeoutMs: RELEASE_TIMEOUT_MS }),
+      lazyRequest(() => admin, { timeoutMs: RELEASE_TIMEOUT_MS }),
       devices,
       id,
     );
-  } else if (ask !== null) {
-    const volume = await findVolume(ask, `id:${id}`);
+  } else if (api !== null) {
+    const volume = await findVolume(api, `id:${id}`);
     // A client on the holder's node may be a mount that this record directory does not list.
     if (volume !== null && !volume.attached.some(({ node }) => node === volume.hold.holder))
-      await releaseHold(ask, volume);
+      await releaseHold(api, volume);
   }
 }
 
-async function release(ask: Ask, devices: HostDevices, id: string): Promise<void> {
-  const volume = await findVolume(ask, `id:${id}`);
-  if (volume !== null) await releaseHold(ask, volume);
+async function release(api: AdminRequest, devices: HostDevices, id: string): Promise<void> {
+  const volume = await findVolume(api, `id:${id}`);
+  if (volume !== null) await releaseHold(api, volume);
   await rm(noteOf(devices, id, 'node'), { force: true });
 }
 

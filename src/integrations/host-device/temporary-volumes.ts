@@ -4,15 +4,13 @@
  */
 
 import type { VolumeInfoView } from '../../api/admin.ts';
-import { type AdminClient, condition, volumePath } from '../../api/client.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 
-export type Ask = AdminClient['call'];
-
 /** Returns null if the volume does not exist. */
-export async function findVolume(ask: Ask, name: string): Promise<VolumeInfoView | null> {
+export async function findVolume(api: AdminRequest, name: string): Promise<VolumeInfoView | null> {
   try {
-    return await ask<VolumeInfoView>('GET', volumePath(name));
+    return await api('volumeInfo', { name });
   } catch (error) {
     if (ArchipelagoError.from(error, 'looking up a volume').code !== 'not-found') throw error;
     return null;
@@ -20,12 +18,12 @@ export async function findVolume(ask: Ask, name: string): Promise<VolumeInfoView
 }
 
 /** Removes a temporary volume. Succeeds if it does not exist. */
-export async function removeTemporary(ask: Ask, name: string): Promise<void> {
-  const remove = () => ask('DELETE', `${volumePath(name)}${condition('ifExists', true)}`);
+export async function removeTemporary(api: AdminRequest, name: string): Promise<void> {
+  const remove = () => api('removeVolume', { name, query: { ifExists: true } });
   await remove().catch(async (error: unknown) => {
     if (ArchipelagoError.from(error, 'removing a temporary volume').code !== 'in-use') throw error;
     // The node may not have noticed yet that the last connection was closed.
-    await ask('POST', volumePath(name, 'disconnect'), {});
+    await api('disconnectClients', { name, body: {} });
     await remove();
   });
 }

@@ -2,8 +2,8 @@
  * The `vlmc` commands. Their output and error messages match the original's word for word, because scripts parse them.
  */
 
-import type { CloneView, LockView, UriView, VolumeInfoView, VolumeView } from '../../api/admin.ts';
-import { type AdminClient, condition, volumePath } from '../../api/client.ts';
+import type { CloneView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { NbdClient } from '../../gateway/nbd/client.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
@@ -16,7 +16,7 @@ const MIN_NAME_LENGTH = 6;
 const RESERVED = /^archip_|_lock$|_[\da-f]{16}/;
 
 export interface Tools {
-  readonly ask: AdminClient['call'];
+  readonly api: AdminRequest;
   readonly devices: HostDevices;
   readonly warn: (text: string) => void;
 }
@@ -25,32 +25,36 @@ export interface Tools {
 type Command = (given: Given, tools: Tools) => Promise<string>;
 
 export const COMMANDS: Readonly<Record<string, Command>> = {
-  async create({ name, size, snap, account }, { ask, warn }) {
+  async create({ name, size, snap, account }, { api, warn }) {
     checkLength(name);
     if (size === undefined && snap === undefined) throw refusal('At least one of the size/snap args must be provided');
     checkName(name);
-    const body = { name, account, ...(size ? { size: size * MIB } : {}) };
-    const path = snap ? `/v1/snapshots/${encodeURIComponent(snap)}/clone` : '/v1/volumes';
-    const made = await doing('creation', ask<Partial<CloneView>>('POST', path, body));
+    const body = { name, account, size: size ? size * MIB : undefined };
+    // The node rejects a missing size, as after `--size 0`.
+    const create = () => api('createVolume', { body: body as typeof body & { size: number } });
+    const made: Partial<CloneView> = await doing(
+      'creation',
+      snap ? api('cloneSnapshot', { name: snap, body }) : create(),
+    );
     if (made.accountInherited) warn(`${name} belongs to account ${made.account}, as its snapshot does\n`);
     return '';
   },
 
-  async snapshot({ name, snap_name: snapshot }, { ask }) {
+  async snapshot({ name, snap_name: snapshot }, { api }) {
     checkLength(name);
     checkName(name);
     checkName(snapshot, 'snapshot');
-    await doing('snapshot', ask('POST', volumePath(name, 'snapshot'), { name: snapshot }));
+    await doing('snapshot', api('snapshotVolume', { name, body: { name: snapshot } }));
     return `Snapshot name: ${snapshot}\n`;
   },
 
-  async rename({ name, newname }, { ask, devices }) {
+  async rename({ name, newname }, { api, devices }) {
     checkLength(name);
     checkLength(newname, 'New name');
     if ((await deviceOf(devices, name)) !== null) throw refusal('Cannot rename a mapped resource');
     checkName(name);
     checkName(newname, 'new');
-    await doing('rename', ask('POST', volumePath(name, 'rename'), { name: newname }));
+    await doing('rename', api('renameVolume', { name, body: { name: newname } }));
     return `Renamed ${name} to ${newname}\n`;
   },
 
@@ -59,25 +63,25 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
   remove,
   rm: remove,
 
-  async resize({ name, size }, { ask }) {
+  async resize({ name, size }, { api }) {
     if (size === undefined) throw refusal('The new size must be provided');
-    await doing('resize', ask('POST', volumePath(name, 'resize'), { size: size * MIB }));
+    await doing('resize', api('resizeVolume', { name, body: { size: size * MIB } }));
     return '';
   },
 
-  async info({ name }, { ask }) {
+  async info({ name }, { api }) {
     checkLength(name);
     checkName(name);
-    const { size } = await doing('info', ask<VolumeView>('GET', volumePath(name)));
+    const { size } = await doing('info', api('volumeInfo', { name }));
     return `Volume ${name}: size: ${size}\n`;
   },
 
-  async map({ name, readonly: readOnly }, { ask, devices, warn }) {
+  async map({ name, readonly: readOnly }, { api, devices, warn }) {
     checkName(name);
     const known = await deviceOf(devices, name);
     if (known !== null) throw refusal(`Volume ${name} already mapped on device ${known}`);
     const attached = async () => {
-      const { id, kind } = await ask<VolumeView>('GET', volumePath(name));
+      const { id, kind } = await api('volumeInfo', { name });
       return devices.attach({ id, name, readOnly: readOnly || kind === 'snapshot' });
     };
     const { device } = await attached().catch((error: unknown) =>
@@ -105,27 +109,24 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     return `id\timage\t\tdevice\n${lines.join('')}`;
   },
 
-  open: holding('open', { shared: false, sticky: true }, 'Volume opened'),
-  close: holding('close', undefined, 'Volume closed'),
-  lock: holding('lock', undefined, 'Volume locked'),
+  open: holding('open', 'Volume opened', (api, name) =>
+    api('openVolume', { name, body: { shared: false, sticky: true } }),
+  ),
+  close: holding('close', 'Volume closed', (api, name) => api('closeVolume', { name })),
+  lock: holding('lock', 'Volume locked', (api, name) => api('lockVolume', { name })),
 
-  async unlock({ name, force }, { ask }) {
-    checkLength(name);
-    checkName(name);
-    await doing('unlock', unlock(ask, name, force));
-    return 'Volume unlocked\n';
-  },
+  unlock: holding('unlock', 'Volume unlocked', unlock),
 
-  async hash({ name }, { ask }) {
+  async hash({ name }, { api }) {
     checkLength(name);
     checkName(name);
     const hashed = async () => {
-      const { kind } = await ask<VolumeView>('GET', volumePath(name));
+      const { kind } = await api('volumeInfo', { name });
       if (kind !== 'snapshot')
         throw new ArchipelagoError('conflict', `'${name}' is a volume, whose hash may change`, {
           hint: 'take a snapshot of it',
         });
-      const { uri } = await ask<UriView>('GET', volumePath(name, 'uri'));
+      const { uri } = await api('volumeUri', { name });
       const client = await NbdClient.connect(uri);
       return hashOf(client).finally(() => client.close());
     };
@@ -133,36 +134,40 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
   },
 };
 
-async function list(_given: Given, { ask }: Tools): Promise<string> {
-  return (await ask<VolumeView[]>('GET', '/v1/volumes')).map(({ name }) => `${name}\n`).join('');
+async function list(_given: Given, { api }: Tools): Promise<string> {
+  return (await api('listVolumes')).map(({ name }) => `${name}\n`).join('');
 }
 
-async function remove({ name }: Given, { ask, devices }: Tools): Promise<string> {
+async function remove({ name }: Given, { api, devices }: Tools): Promise<string> {
   checkName(name);
   const device = await deviceOf(devices, name);
   if (device !== null) throw refusal(`Volume ${name} mapped on device ${device}`);
-  await doing('removal', ask('DELETE', volumePath(name)));
+  await doing('removal', api('removeVolume', { name }));
   return '';
 }
 
 /** Opens and locks belong to the local node, as the original's belonged to a host. */
-function holding(operation: string, body: object | undefined, done: string): Command {
-  return async ({ name }, { ask }) => {
+function holding(
+  operation: string,
+  done: string,
+  send: (api: AdminRequest, name: string, force: boolean) => Promise<unknown>,
+): Command {
+  return async ({ name, force }, { api }) => {
     checkLength(name);
     checkName(name);
-    await doing(operation, ask('POST', volumePath(name, operation), body));
+    await doing(operation, send(api, name, force));
     return `${done}\n`;
   };
 }
 
 /** In the original an open volume was also locked, so this releases both. */
-async function unlock(ask: Tools['ask'], name: string, force: boolean): Promise<void> {
-  const { hold } = await ask<VolumeInfoView>('GET', volumePath(name));
+async function unlock(api: AdminRequest, name: string, force: boolean): Promise<void> {
+  const { hold } = await api('volumeInfo', { name });
   if (hold.mode === 'exclusive' || hold.mode === 'shared') {
-    const { mode } = await ask<LockView>('POST', volumePath(name, 'close') + condition('ifOpen', force || undefined));
+    const { mode } = await api('closeVolume', { name, query: { ifOpen: force } });
     if (!force || mode === null) return;
   }
-  await ask('POST', volumePath(name, 'unlock'), { force });
+  await api('unlockVolume', { name, body: { force } });
 }
 
 async function deviceOf(devices: HostDevices, volume: string): Promise<string | null> {

@@ -3,7 +3,7 @@
  * original; their cause, which the original omitted, goes to standard error.
  */
 
-import type { AdminClient } from '../../api/client.ts';
+import { lazyRequest } from '../../api/lazy-request.ts';
 import { connect, surroundings } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { printError, watchOutput } from '../../terminal/output.ts';
@@ -18,10 +18,10 @@ const FAILED = 255;
 export async function runVlmc(words: readonly string[], clock: Clock): Promise<number> {
   const allPrinted = watchOutput();
   const given = parseArguments(words);
-  const ask: AdminClient['call'] = async (...question) => (await connect({}, clock, surroundings())).call(...question);
+  const api = lazyRequest(() => connect({}, clock, surroundings()));
   const tools: Tools = {
-    ask,
-    devices: openHostDevices({ admin: { call: ask }, clock }),
+    api,
+    devices: openHostDevices({ api, clock }),
     warn: (text) => void process.stderr.write(text),
   };
   try {

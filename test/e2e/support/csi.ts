@@ -40,7 +40,7 @@ export class Driver {
     this.directory = directory;
     this.command = [...command, '--socket', socketPath];
     this.devices = openHostDevices({
-      admin: new AdminClient(socketPath, systemClock),
+      api: new AdminClient(socketPath, systemClock).request,
       clock: systemClock,
       directory: this.path('mapped'),
     });

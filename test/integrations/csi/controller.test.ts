@@ -1,10 +1,9 @@
 /** The CSI controller service over gRPC, against a real daemon. */
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { ClusterView, UriView, VolumeView } from '../../../src/api/admin.ts';
+import type { AdminRequest } from '../../../src/api/client.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
-import type { Ask } from '../../../src/integrations/csi/volume-ids.ts';
 import { block, type Driver, fileSystem, MIB, MODE, range, serveDriver, shareDriver } from './driver.ts';
 
 type CreateRequest = Parameters<Driver['controller']['CreateVolume']>[0];
@@ -25,13 +24,13 @@ const ofVolume = (volumeId: string) => ({ volumeContentSource: { snapshot: null,
 const publish = (volumeId: string, volumeCapability = fileSystem(), nodeId = 'n1') =>
   csi.controller.ControllerPublishVolume({ volumeId, nodeId, volumeCapability });
 const names = async (part: string) =>
-  (await csi.ask<VolumeView[]>('GET', '/v1/volumes')).map(({ name }) => name).filter((name) => name.includes(part));
+  (await csi.api('listVolumes')).map(({ name }) => name).filter((name) => name.includes(part));
 const missingId = () => `${csi.clusterId}-999999`;
 const fails = (call: Promise<unknown>, code: status, details = '') =>
   expect(call).rejects.toMatchObject({ code, details: expect.stringContaining(details) });
 
 async function withNbd<Value>(id: string, work: (client: NbdClient) => Promise<Value>): Promise<Value> {
-  const { uri } = await csi.ask<UriView>('GET', `/v1/volumes/id:${id.split('-')[1]}/uri`);
+  const { uri } = await csi.api('volumeUri', { name: `id:${id.split('-')[1]}` });
   const client = await NbdClient.connect(uri);
   return work(client).finally(() => client.close());
 }
@@ -62,13 +61,13 @@ it('gives a volume the account of its StorageClass or its source, and reports it
 /** A second driver whose first matching request takes effect, but fails with a timeout. */
 async function losingResponse(request: RegExp): Promise<Driver> {
   let isLost = false;
-  const ask: Ask = async <Value>(...[method, path, body]: Parameters<Ask>) => {
-    const value = await csi.ask<Value>(method, path, body);
-    if (isLost || !request.test(`${method} ${path}`)) return value;
+  const api: AdminRequest = async (id, ...rest) => {
+    const value = await csi.api(id, ...rest);
+    if (isLost || !request.test(`${id} ${JSON.stringify(rest[0])}`)) return value;
     isLost = true;
     throw new ArchipelagoError('timeout', 'the response was lost');
   };
-  const driver = await serveDriver(ask);
+  const driver = await serveDriver(api);
   onTestFinished(driver.stop);
   return driver;
 }
@@ -209,7 +208,7 @@ describe('an id', () => {
 
   it('is not treated as deleted when its lookup fails', async () => {
     const volumeId = await createId('unreachable');
-    const { controller } = await losingResponse(/^GET \/v1\/volumes\//);
+    const { controller } = await losingResponse(/^volumeInfo/);
     await fails(controller.DeleteVolume({ volumeId }), status.DEADLINE_EXCEEDED);
   });
 });
@@ -250,9 +249,9 @@ describe('publishing', () => {
   it('never forces a volume away from another node', async () => {
     const volumeId = await createId('contended');
     const opens: unknown[] = [];
-    const { controller, stop } = await serveDriver((method, path, body) => {
-      if (!path.includes('/open')) return csi.ask(method, path, body);
-      opens.push(body);
+    const { controller, stop } = await serveDriver((id, ...rest) => {
+      if (id !== 'openVolume') return csi.api(id, ...rest);
+      opens.push((rest[0] as { body: unknown }).body);
       return Promise.reject(new ArchipelagoError('in-use', 'the volume is open at n1'));
     });
     onTestFinished(stop);
@@ -396,15 +395,12 @@ describe('a clone of a volume', () => {
     expect(await names('copy')).toEqual(['copy']);
   });
 
-  it.each(['snapshot', 'clone', 'labels'])(
+  it.each(['snapshotVolume', 'cloneSnapshot', 'labelVolume'])(
     'is finished by a retry after the response to %s was lost',
     async (operation) => {
       const source = ofVolume(await createId('retried original'));
       const name = `after-${operation}`;
-      await fails(
-        create(name, source, await losingResponse(new RegExp(`^POST .*/${operation}`))),
-        status.DEADLINE_EXCEEDED,
-      );
+      await fails(create(name, source, await losingResponse(new RegExp(`^${operation}`))), status.DEADLINE_EXCEEDED);
       const clone = await create(name, source);
       expect([await create(name, source), await names(name)]).toEqual([clone, [name]]);
     },
@@ -413,14 +409,14 @@ describe('a clone of a volume', () => {
   it('is not attempted when the lookup of an earlier attempt fails', async () => {
     const source = ofVolume(await createId('retried original'));
     await create('looked-up', source);
-    await fails(create('looked-up', source, await losingResponse(/^GET .*looked-up/)), status.DEADLINE_EXCEEDED);
+    await fails(create('looked-up', source, await losingResponse(/^volumeInfo .*looked-up/)), status.DEADLINE_EXCEEDED);
   });
 });
 
 describe('lists', () => {
   it('return each volume once across pages, and no snapshots', async () => {
     await snapshot(await createId('listed'), 'listed-snapshot');
-    const volumes = (await csi.ask<VolumeView[]>('GET', '/v1/volumes')).filter(({ kind }) => kind === 'volume');
+    const volumes = (await csi.api('listVolumes')).filter(({ kind }) => kind === 'volume');
     const expected = volumes.map(({ id, size }) => ({
       volume: { volumeId: `${csi.clusterId}-${id}`, capacityBytes: size },
     }));
@@ -457,7 +453,7 @@ describe('lists', () => {
 });
 
 it('reports the free space of the store', async () => {
-  const view = await csi.ask<ClusterView>('GET', '/v1/cluster');
+  const view = await csi.api('clusterStatus');
   let availableBytes: number | null = 0;
   const { controller, stop } = await serveDriver(
     async <Value>() => ({ ...view, store: { ...view.store, availableBytes } }) as Value,

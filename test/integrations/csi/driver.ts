@@ -5,10 +5,10 @@ import { join, resolve } from 'node:path';
 import { Client, credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll } from 'vitest';
 import type { VolumeInfoView } from '../../../src/api/admin.ts';
-import { AdminClient, volumePath } from '../../../src/api/client.ts';
+import type { AdminRequest } from '../../../src/api/client.ts';
+import { AdminClient } from '../../../src/api/client.ts';
 import type { VolumeCapability } from '../../../src/integrations/csi/messages.ts';
 import { type DriverOptions, startDriver } from '../../../src/integrations/csi/server.ts';
-import type { Ask } from '../../../src/integrations/csi/volume-ids.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { prepareDirectory } from '../../../src/node/local/directory.ts';
@@ -38,16 +38,16 @@ export const fileSystem = (mode = MODE.writer, fsType = '', mountFlags: string[]
 });
 export const range = (requiredBytes: number, limitBytes = 0) => ({ requiredBytes, limitBytes });
 
-/** `ask` intercepts the driver's calls to the admin API. */
+/** `api` intercepts the driver's calls to the admin API. */
 export async function serveDriver(
-  ask: Ask,
+  api: AdminRequest,
   mode: DriverOptions['mode'] = 'both',
   options: Partial<DriverOptions> = {},
 ) {
   const directory = mkdtempSync(join(tmpdir(), 'arch-csi-'));
   const socket = join(directory, 'csi.sock');
   const notes: string[] = [];
-  const client = async () => ({ call: ask }) as AdminClient;
+  const client = async () => ({ request: api, call: api }) as unknown as AdminClient;
   const stop = await startDriver({
     endpoint: `unix://${socket}`,
     mode,
@@ -77,7 +77,7 @@ export type Driver = Awaited<ReturnType<typeof serveDriver>>;
 export interface SharedDriver extends Driver {
   clusterId: string;
   /** Calls the daemon directly. */
-  ask: Ask;
+  api: AdminRequest;
   /** The volume or snapshot behind a CSI id. */
   info(id: string): Promise<VolumeInfoView>;
 }
@@ -109,9 +109,9 @@ export function shareDriver(): SharedDriver {
       new AbortController().signal,
     );
     const admin = new AdminClient(cluster.nodes[0]!.adminSocket, systemClock);
-    const ask: Ask = (...request) => admin.call(...request);
-    const info = (id: string) => ask<VolumeInfoView>('GET', volumePath(`id:${id.split('-')[1]}`));
-    Object.assign(shared, await serveDriver(ask), { clusterId, ask, info });
+    const api = admin.request;
+    const info = (id: string) => api('volumeInfo', { name: `id:${id.split('-')[1]}` });
+    Object.assign(shared, await serveDriver(api), { clusterId, api, info });
   });
   afterAll(async () => {
     await down(directory, environment);

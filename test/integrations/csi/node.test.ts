@@ -327,7 +327,7 @@ describe('a mounted volume', () => {
         return { cancel: () => clearImmediate(immediate) };
       },
     };
-    const service = nodeService({ ask: csi.ask, devices: host as unknown as HostDevices, clock });
+    const service = nodeService({ api: csi.api, devices: host as unknown as HostDevices, clock });
     await expect(service.NodeExpandVolume(request)).rejects.toMatchObject({ status: status.UNAVAILABLE });
     expect(host.growFileSystem).not.toHaveBeenCalled();
   });
@@ -337,8 +337,7 @@ describe('a file system for readers on several nodes', () => {
   const create = async (name: string, capability = fileSystem(MODE.multiReader, 'xfs')) =>
     (await csi.controller.CreateVolume({ name, volumeCapabilities: [capability], capacityRange: range(MIB) })).volume!
       .volumeId;
-  const holdOf = async (name: string) =>
-    (await csi.ask<Awaited<ReturnType<typeof csi.info>>>('GET', `/v1/volumes/${name}`)).hold;
+  const holdOf = async (name: string) => (await csi.api('volumeInfo', { name })).hold;
 
   it('is mounted for writing once under an exclusive open, so that its journal is replayed', async () => {
     let hold = null as Awaited<ReturnType<typeof holdOf>> | null;

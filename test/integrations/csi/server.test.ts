@@ -6,6 +6,7 @@ import { statSync } from 'node:fs';
 import { status } from '@grpc/grpc-js';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import type { AdminRequest } from '../../../src/api/client.ts';
 import { ArchipelagoError, type ErrorCode, nextTurn } from '../../../src/base/index.ts';
 import { InOrder } from '../../../src/integrations/csi/in-order.ts';
 import { list } from '../../../src/integrations/csi/lists.ts';
@@ -13,7 +14,6 @@ import { SERVICES } from '../../../src/integrations/csi/messages.ts';
 import type { Message } from '../../../src/integrations/csi/protobuf.ts';
 import { failureOf } from '../../../src/integrations/csi/refusal.ts';
 import { type DriverOptions, startDriver } from '../../../src/integrations/csi/server.ts';
-import type { Ask } from '../../../src/integrations/csi/volume-ids.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 import { waitFor } from '../../support/wait.ts';
 import { serveDriver } from './driver.ts';
@@ -21,8 +21,8 @@ import { serveDriver } from './driver.ts';
 const noNode = () => Promise.reject(new ArchipelagoError('unavailable', 'no node', { hint: 'start one' }));
 const idOf = (number: number) => `${'a'.repeat(32)}-${number}`;
 
-async function serve(ask: Ask = noNode, mode?: DriverOptions['mode'], options?: Partial<DriverOptions>) {
-  const driver = await serveDriver(ask, mode, options);
+async function serve(api: AdminRequest = noNode, mode?: DriverOptions['mode'], options?: Partial<DriverOptions>) {
+  const driver = await serveDriver(api, mode, options);
   onTestFinished(driver.stop);
   return driver;
 }
@@ -75,9 +75,8 @@ describe('the driver', () => {
 
   it('is ready only while its node is ready', async () => {
     let isReady = false;
-    const { identity } = await serve(async <Value>(_method: string, path: string) =>
-      path === '/readyz' && !isReady ? noNode() : ({} as Value),
-    );
+    const api = async (_method: string, path: unknown) => (path === '/readyz' && !isReady ? noNode() : {});
+    const { identity } = await serve(api as AdminRequest);
     expect(await identity.Probe()).toEqual({ ready: { value: false } });
     isReady = true;
     expect(await identity.Probe()).toEqual({ ready: { value: true } });
@@ -103,8 +102,8 @@ describe('a driver whose node is down', () => {
     const clock = new ManualClock();
     const node = { isReady: false };
     const losses: string[] = [];
-    const ask: Ask = async <Value>() => (node.isReady ? ({} as Value) : noNode());
-    const { identity } = await serve(ask, mode, { clock, onNodeLost: ({ message }) => losses.push(message) });
+    const api = (async () => (node.isReady ? {} : noNode())) as AdminRequest;
+    const { identity } = await serve(api, mode, { clock, onNodeLost: ({ message }) => losses.push(message) });
     const pass = async (seconds: number, isReady: boolean) => {
       node.isReady = isReady;
       for (let second = 0; second < seconds; second++) {
@@ -225,17 +224,15 @@ it('lists across the pages of the admin API, also across a page without a match'
     name: String(index).padStart(4, '0'),
     kind: index < 1500 ? 'snapshot' : 'volume',
   }));
-  const ask: Ask = async <Value>(_method: string, path: string) => {
-    const query = new URLSearchParams(path.split('?')[1]);
-    return all.filter(({ name }) => name > (query.get('after') ?? '')).slice(0, Number(query.get('limit'))) as Value;
-  };
-  expect(await list(ask, 'volume', { maxEntries: 0, startingToken: '' })).toEqual({
+  const api = (async (_id: string, { query }: { query: { after?: string; limit: number } }) =>
+    all.filter(({ name }) => name > (query.after ?? '')).slice(0, query.limit)) as AdminRequest;
+  expect(await list(api, 'volume', { maxEntries: 0, startingToken: '' })).toEqual({
     found: all.slice(1500),
     nextToken: '',
   });
-  const { found, nextToken } = await list(ask, 'snapshot', { maxEntries: 1200, startingToken: '' });
+  const { found, nextToken } = await list(api, 'snapshot', { maxEntries: 1200, startingToken: '' });
   expect(found).toEqual(all.slice(0, 1200));
-  expect(await list(ask, 'snapshot', { maxEntries: 1200, startingToken: nextToken })).toEqual({
+  expect(await list(api, 'snapshot', { maxEntries: 1200, startingToken: nextToken })).toEqual({
     found: all.slice(1200, 1500),
     nextToken: '',
   });
