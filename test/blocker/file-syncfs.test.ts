@@ -17,7 +17,9 @@ it('still completes, and records its success', async () => {
     mode: 0o755,
   });
   const module = new URL('../../src/blocker/file/file-system.ts', import.meta.url).href;
-  const script = `const { systemFiles } = await import('${module}'); await systemFiles.syncfs('${directory}', '${at('marker')}');`;
+  const script = `
+    const { systemFiles } = await import('${module}');
+    await systemFiles.syncfs('${directory}', '${at('marker')}');`;
   const env = { ...process.env, PATH: `${directory}:${process.env['PATH']}` };
   const child = spawn(process.execPath, ['--input-type=module', '--eval', script], {
     env,

@@ -31,8 +31,9 @@ it('keeps one identity in a file that only its owner can read', async () => {
 
 it('gives concurrently starting processes the same identity', async () => {
   const path = join(directory, 'identity.key');
+  const module = join(import.meta.dirname, '../../src/net/identity.ts');
   const script = `
-    const { loadOrCreateIdentity } = await import(${JSON.stringify(join(import.meta.dirname, '../../src/net/identity.ts'))});
+    const { loadOrCreateIdentity } = await import(${JSON.stringify(module)});
     console.log((await loadOrCreateIdentity(${JSON.stringify(path)})).peerId);`;
   const outputs = await Promise.all([run(script), run(script), run(script)]);
   expect(new Set(outputs.map(({ output }) => output)).size).toBe(1);
