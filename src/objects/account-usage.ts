@@ -3,7 +3,7 @@ import type { Table, TableEntry } from '../mapper/index.ts';
 import { accountOf, diskOf, objectOf } from './codec.ts';
 import { accountKey, behind, buriedAt, diskKey, next, objectKey } from './core/keys.ts';
 
-/** Nodes of version 0.3.0 do not know the call `accountUsage`. */
+/** Nodes of version 0.3.0 do not implement the call `accountUsage`. */
 export const ACCOUNT_USAGE_LEVEL = 4;
 const PAGE_ENTRIES = 500;
 const ACCOUNTS = accountKey('');

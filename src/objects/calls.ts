@@ -1,4 +1,4 @@
-/** What gateways ask of the owner of a table. All of it travels as JSON, one request and one answer each. */
+/** The calls from object gateways to the owner of the object index. Requests and responses are JSON. */
 
 import type { Generation, PageRef, VolumeId } from '../base/index.ts';
 import type { BlockRun } from '../mapper/index.ts';
@@ -9,17 +9,17 @@ import type { Place } from './core/keys.ts';
 import type { ListQuery } from './core/listing.ts';
 import type { AccountRecord, ContainerRecord, Headers, ObjectRecord } from './core/records.ts';
 
-/** Why nothing was done. */
+/** The reason why the owner changed nothing. */
 export type Refusal =
   | 'no-container'
   | 'no-object'
-  /** A condition of the client does not hold. */
+  /** A precondition of the request failed. */
   | 'unmet'
-  /** There are objects in the container. */
+  /** The container still has objects. */
   | 'not-empty'
-  /** `headersProblem` has the limits. */
+  /** The metadata would exceed `HEADER_LIMITS`. */
   | 'too-many-headers'
-  /** The generation of the names is closed: somebody took the upload for dead. It has to be made again. */
+  /** The upload's generation was closed because its gateway seemed dead. The client must upload again. */
   | 'closed';
 
 export interface Refused {
@@ -47,20 +47,20 @@ export interface ListedObject {
   readonly modifiedAtMs: number;
 }
 
-/** `packed-list.ts` reads it. */
+/** A listing on the wire; see `packed-list.ts`. */
 export interface PackedList {
   readonly names: readonly string[];
-  /** Of each name's record; 0 for a subdirectory, which has none. */
+  /** The length of each name's record; 0 for a subdirectory, which has none. */
   readonly lengths: readonly number[];
-  /** One after the other, in base64. */
+  /** The concatenated records, in base64. */
   readonly records: string;
 }
 
-/** An upload or a copy at its end. It may be asked for again where its answer was lost, and is done once. */
+/** The commit of an upload or a copy. It may be retried after a lost response, and is applied once. */
 export interface Commit extends Place {
-  /** Never used before. */
+  /** A new, unique id. */
   readonly upload: string;
-  /** Under which its blocks are named, or would be if it had any. */
+  /** The generation of the object's blocks. An object without blocks has one too. */
   readonly generation: Generation;
   readonly conditions: Conditions;
   /** Sent from feature level 4. It replaces `conditions`, and the metadata of the request. */
@@ -72,7 +72,7 @@ export interface Commit extends Place {
  * object has when it commits.
  */
 export interface InPlaceCopy extends MetadataChange {
-  /** Of the data that was read. */
+  /** The ETag of the data that was read. */
   readonly etag: string;
   readonly fromConditions: Conditions;
 }
@@ -92,7 +92,7 @@ export interface CopyCommit extends Commit, MetadataChange {
   readonly fromConditions: Conditions;
 }
 
-/** A copy of a snapshot of the registry: the object has what that has, whatever becomes of it. */
+/** A copy of a snapshot. The object keeps the data even if the snapshot is removed. */
 export interface SnapshotCopy extends Commit {
   readonly snapshotId: VolumeId;
   readonly headers: Headers;
@@ -108,9 +108,9 @@ export interface Committed {
 export interface ContainerChange {
   readonly account: string;
   readonly container: string;
-  /** An empty value takes a header away. */
+  /** An empty value removes a header. */
   readonly headers: Headers;
-  /** Makes it where it is missing. */
+  /** Whether to create the container if it does not exist. */
   readonly mayCreate: boolean;
 }
 
@@ -123,9 +123,9 @@ interface Seen extends Place {
 }
 
 export interface ObjectChange extends Seen {
-  /** In the place of those that it has. */
+  /** These replace all of the object's headers. */
   readonly headers: Headers;
-  /** Null: stays. */
+  /** Null leaves it unchanged. */
   readonly contentType: string | null;
   readonly deleteAt: number | null;
   readonly conditions: Conditions;
@@ -135,18 +135,18 @@ export interface ObjectRemoval extends Seen {
   readonly conditions: Conditions;
 }
 
-/** An object, or with null a container. */
+/** An object, or a container if `name` is null. */
 export interface Doomed {
   readonly container: string;
   readonly name: string | null;
 }
 
-/** A list in one answer has up to so many names; the next begins behind its last one. */
+/** The most names in one response. The next page starts after its last name. */
 export const LISTED_AT_ONCE = 500;
 export const REMOVED_AT_ONCE = 500;
 
 export interface ObjectCalls {
-  /** What is there, at each level that is asked for. */
+  /** Returns the records of the account, and of the container and the object if the request names them. */
   look(request: {
     readonly account: string;
     readonly container: string | null;
@@ -158,20 +158,20 @@ export interface ObjectCalls {
     readonly container: string;
     readonly query: ListQuery;
   }): Promise<PackedList>;
-  /** An empty value takes a header away. */
+  /** An empty value removes a header. */
   changeAccount(request: { readonly account: string; readonly headers: Headers }): Promise<Refused | null>;
   changeContainer(request: ContainerChange): Promise<Refused | { readonly isNew: boolean }>;
   removeContainer(request: { readonly account: string; readonly container: string }): Promise<Refused | null>;
   commit(request: UploadCommit): Promise<Refused | Committed>;
-  /** Both objects have the same blocks from then on; nothing is read or written. */
+  /** Makes the target share the source's blocks. No data is read or written. */
   copy(request: CopyCommit): Promise<Refused | Committed>;
-  /** As `copy`, of a snapshot. */
+  /** Like `copy`, with a snapshot as the source. */
   copySnapshot(request: SnapshotCopy): Promise<Refused | Committed>;
   changeObject(request: ObjectChange): Promise<Refused | Committed>;
   remove(request: ObjectRemoval): Promise<Refused | null>;
   /**
-   * Without an id it must not be retried. Up to `REMOVED_AT_ONCE`, objects before containers; an answer for each, in
-   * the order of the request.
+   * Removes up to `REMOVED_AT_ONCE` targets, objects before containers. Returns a result for each, in the order of the
+   * request.
    */
   removeAll(request: { readonly account: string; readonly doomed: readonly Doomed[] }): Promise<(Refused | null)[]>;
 }
@@ -223,48 +223,45 @@ interface ReceiptCalls {
   once(request: OnceRequest): Promise<{ readonly result: unknown } | null>;
 }
 
-/** What a gateway asks of the owner beside that, for the blocks that it writes. */
+/** The calls that manage the generations in which a gateway writes blocks. */
 export interface GenerationCalls {
-  /** A generation by which this gateway alone names blocks. */
+  /** Returns a generation for this gateway's exclusive use. */
   openGeneration(request: Record<string, never>): Promise<Generation>;
   /**
-   * Those that it still needs, and those that it has released since it said so last. What it does not name for a minute
-   * is closed too.
+   * Reports the generations that the gateway still needs, and those that it has released since its last report. A
+   * generation that is not reported for a minute is closed too.
    */
   keepGenerations(request: {
     readonly generations: readonly Generation[];
     readonly released: readonly Generation[];
   }): Promise<null>;
-  /** Gives up at once what was replaced or removed before the call, and is kept for those who still read it. */
+  /** Immediately releases the data that tombstones from before the call keep for downloads in flight. */
   giveUpGraves(request: Record<string, never>): Promise<null>;
 }
 
-/** `auto`: what the content looks like, a qcow2 for example. `raw`: the bytes as they are. */
+/** `auto` detects the image format, such as qcow2, from the content. `raw` takes the bytes as they are. */
 export type DiskReading = 'auto' | 'raw';
 
 export interface DiskQuery extends Place {
   readonly reading: DiskReading;
 }
 
-/**
- * The disk that is in an object. Block `i` of it is block object `i` of its generation, and what has none reads as
- * zeros.
- */
+/** The disk in an object. Its block `i` is block object `i` of its generation. Missing blocks read as zeros. */
 export interface DiskLayout {
   readonly size: number;
   readonly blockBytes: number;
   readonly blocks: readonly BlockRun[];
 }
 
-/** Of an object that is a copy of a snapshot: the map is there already. */
+/** The disk in a copy of a snapshot, whose map already exists. */
 export interface SnapshotDisk extends Omit<DiskLayout, 'blocks'> {
   readonly root: PageRef | null;
 }
 
 export interface LayOut extends DiskQuery {
-  /** Of the object that was read. */
+  /** The upload id of the object that was read. */
   readonly upload: string;
-  /** Null: the object's own blocks are the disk's. */
+  /** Null if the object's own blocks form the disk. */
   readonly disk: (DiskLayout & { readonly generation: Generation }) | null;
 }
 
@@ -272,19 +269,17 @@ export interface DiskMap extends Omit<DiskLayout, 'blocks'> {
   /** Null for a disk of zeros. */
   readonly root: PageRef | null;
   /**
-   * It names the map, and is open for a minute: by then a volume has to begin there. Until it is closed nothing that
-   * the map leads to is given up.
+   * The generation of the map's pages. It stays open for a minute, within which a volume must be cloned from the map.
+   * Until it is closed, no block that the map refers to is freed.
    */
   readonly generation: Generation;
 }
 
-/** What makes disks of objects. */
+/** The calls that clone disks from objects. */
 export interface DiskCalls {
-  /** Null where it was not laid out yet. Fails with `not-found` where there is no object. */
+  /** Returns null if the disk has not been laid out yet. Fails with `not-found` if the object does not exist. */
   mapDisk(request: DiskQuery): Promise<DiskMap | null>;
-  /**
-   * Keeps a layout for as long as the object is there. A later one, by somebody who did the same work, is not needed.
-   */
+  /** Stores a layout for the lifetime of the object. If one is already stored, the new one is ignored. */
   layOut(request: LayOut): Promise<Refused | null>;
 }
 
@@ -294,7 +289,7 @@ export type Request<Name extends keyof FileCalls> = Parameters<FileCalls[Name]>[
 type Reply<Name extends keyof FileCalls> = ReturnType<FileCalls[Name]>;
 export type AskFiles = <Name extends keyof FileCalls>(name: Name, request: Request<Name>) => Reply<Name>;
 
-/** All calls about objects, each answered by `ask`. */
+/** Returns an `ObjectCalls` that forwards each call to `ask`. */
 export function objectCalls(ask: AskFiles): ObjectCalls {
   const names = ['look', 'containers', 'objects', ...Object.keys(CHANGES)] as (keyof ObjectCalls)[];
   const calls = names.map((name) => [name, (request: never) => ask(name, request)]);

@@ -1,7 +1,7 @@
 /**
- * Records as they are stored: a byte with the version, then protobuf. Fields that are added later are optional, so this
- * version reads them; what it must not read gets a new version. Counters and times are doubles, which hold them
- * exactly.
+ * The stored form of records: a version byte, followed by protobuf. Fields that are added later are optional, so this
+ * version can read such records; a record that it must not read gets a new version. Counters and times are doubles,
+ * which represent them exactly.
  */
 import protobuf from 'protobufjs/light.js';
 import { ArchipelagoError, EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
@@ -10,11 +10,11 @@ import type { DiskLayout, ListedContainer, ListedObject } from './calls.ts';
 import type { AccountRecord, ContainerRecord, Grave, KeptSnapshot, ObjectRecord, Tenure } from './core/records.ts';
 
 const VERSION = 1;
-/** The blocks of an entry stand beside its value. */
+/** An entry stores its blocks outside its value. */
 const NO_BLOCKS: TableEntry['blocks'] = [];
 
 const headers = (id: number) => ({ id, keyType: 'string', type: 'string' });
-/** Those of an object that a list shows; it passes over the others. */
+/** The fields of an object that a listing shows. Decoding skips the others. */
 const LISTED_FIELDS = {
   size: { id: 2, type: 'double' },
   md5: { id: 4, type: 'bytes' },
@@ -111,7 +111,7 @@ const graves = codec<Stored<Grave> & { readonly snapshot?: VolumeId }>('Grave');
 const tenureLists = codec<{ readonly tenures: readonly Tenure[] }>('Tenures', 'index clock');
 const receipts = codec<{ readonly json: string }>('Receipt', 'operation receipt');
 
-// A message has its defaults from its prototype, which no copy and no JSON would show: each field is named.
+// A decoded message inherits its defaults from its prototype, which spreading and JSON ignore. So each field is copied.
 
 export function accountOf(entry: TableEntry | null): AccountRecord | null {
   if (entry === null) return null;
@@ -165,7 +165,7 @@ export function listedObject(name: string, records: Buffer, start: number, end: 
   return { name, bytes: size, etag: snapshot ? snapshotTag(snapshot.id) : hexOf(md5), contentType, modifiedAtMs };
 }
 
-/** A snapshot never changes, so its number says all that a sum would. */
+/** Returns the ETag of a snapshot. A snapshot never changes, so its id serves as well as a checksum. */
 export const snapshotTag = (id: VolumeId): string => `snapshot-${id}`;
 
 function snapshotOf({ id, root }: StoredSnapshot): KeptSnapshot {
@@ -192,7 +192,7 @@ export function tenuresOf(entry: TableEntry | null): Tenure[] {
     : tenureLists.decode(entry.value).tenures.map(({ epoch, beganMs, endMs }) => ({ epoch, beganMs, endMs }));
 }
 
-/** The result of the request, as the first response had it. */
+/** Returns the result that the first response carried. */
 export const receiptOf = (entry: TableEntry): unknown => JSON.parse(receipts.decode(entry.value).json);
 
 export function tenuresEntry(key: Uint8Array, tenures: readonly Tenure[]): TableEntry {
@@ -238,7 +238,7 @@ export function graveEntry(
   return { key, value: graves.encode({ ...fields, md5, ...(snapshot !== null && { snapshot }) }), blocks };
 }
 
-/** What says all by its key. */
+/** Returns an entry whose key is all of its information. */
 export const bareEntry = (key: Uint8Array): TableEntry => ({ key, value: Uint8Array.of(VERSION), blocks: NO_BLOCKS });
 
 function codec<Record extends object>(name: string, what = name.toLowerCase()) {
@@ -248,20 +248,20 @@ function codec<Record extends object>(name: string, what = name.toLowerCase()) {
       type.encode(record as object, protobuf.Writer.create().uint32(VERSION)).finish(),
     decode(bytes: Uint8Array, start = 0, end = bytes.length): Record {
       if (bytes[start] !== VERSION)
-        throw new ArchipelagoError('unsupported-version', `a record of an ${what} has version ${bytes[start]}`);
+        throw new ArchipelagoError('unsupported-version', `a stored ${what} record has version ${bytes[start]}`);
       try {
         const reader = protobuf.Reader.create(bytes);
         reader.pos = start + 1;
         reader.len = end;
         return type.decode(reader) as unknown as Record;
       } catch (cause) {
-        throw new ArchipelagoError('corrupt', `a record of an ${what} cannot be read`, { cause });
+        throw new ArchipelagoError('corrupt', `a stored ${what} record cannot be decoded`, { cause });
       }
     },
   };
 }
 
-/** What is empty is no `Uint8Array` there. */
+/** protobufjs does not decode an empty field as a `Uint8Array`. */
 function hexOf(bytes: Uint8Array): string {
   return (Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)).toString('hex');
 }

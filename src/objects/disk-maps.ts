@@ -1,6 +1,4 @@
-/**
- * Maps of disks that begin as files. The blocks are in the store already: a map names them, and a volume begins there.
- */
+/** Creates the maps of volumes that are cloned from objects. A map refers to blocks that are already in the store. */
 import { newMap, type OpenTable } from '../mapper/index.ts';
 import type { DiskLayout, DiskMap, DiskQuery, SnapshotDisk } from './calls.ts';
 import type { UploadGenerations } from './upload-generations.ts';
@@ -20,7 +18,7 @@ export class DiskMaps {
 
   async map(query: DiskQuery): Promise<DiskMap | null> {
     const { findDisk, generations } = this.options;
-    // Before the look: a grave that comes later is left until this generation is closed.
+    // This must precede the lookup: a later tombstone then keeps its data until the generation is closed.
     const generation = await generations.takeForMap();
     const disk = await findDisk(query);
     if (disk === null) return null;

@@ -34,7 +34,7 @@ export class IndexClock {
     return { epoch: this.epoch, atMs: this.clock.nowMs() };
   }
 
-  /** The time that was `ageMs` in the past when this owner's clock showed `atMs`. */
+  /** Returns the time that was `ageMs` in the past when this owner's clock showed `atMs`. */
   async before(ageMs: number, atMs: number): Promise<IndexTime> {
     let leftMs = ageMs;
     for (const { epoch, beganMs, endMs } of await this.tenures(atMs)) {

@@ -88,7 +88,7 @@ class ChangeRequest implements IndexRequest {
 
   private async sendWithoutId(): Promise<unknown> {
     const { name } = this;
-    // That field needs feature level 4. The conditions of the request guard the copy instead.
+    // `inPlace` needs feature level 4. The conditions of the request guard the copy instead.
     const { inPlace: _, ...request } = this.request as Partial<Commit>;
     try {
       return await this.ask(name, (this.isRetry ? request : withoutTombstoneCheck(name, request)) as never);

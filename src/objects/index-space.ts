@@ -11,14 +11,14 @@ import type { UploadGenerations } from './upload-generations.ts';
 /** The usual size of a full page. */
 const PAGE_BYTES = 32 << 10;
 const LEAST_RESERVED_BYTES = 64 << 10;
-/** Before a checkpoint that found no space is tried again. */
+/** The delay before a checkpoint that ran out of space is retried. */
 const RETRY_MS = 5000;
 /**
- * Where space is scarce, gateways release the generation of small uploads within this time (`block-names.ts`,
- * `gateway-names.ts`).
+ * When free space is scarce, gateways release the generation of small uploads within this time (`block-ids.ts`,
+ * `gateway-generations.ts`).
  */
 const RELEASE_MS = 2000;
-/** Of one upload, the most that statistics can still lack at its commit. */
+/** The most bytes of one upload that the store's statistics can still be missing at its commit. */
 const MAX_UNMEASURED_BYTES = 64 << 20;
 
 export interface IndexSpaceOptions {
@@ -69,7 +69,7 @@ export class IndexSpace {
     if (indexReserve === undefined) uploads?.noteWritten(Math.min(dataBytes, MAX_UNMEASURED_BYTES));
   };
 
-  /** Garbage collection skips open generations. Where space is scarce, this ends those that no upload uses any more. */
+  /** Ends the generations that no upload uses any more, if free space is scarce. GC skips open generations. */
   async endIdleGenerations(): Promise<void> {
     const { store, generations, clock } = this.options;
     await store.uploads?.refresh();

@@ -12,13 +12,13 @@ import { behind, SNAPSHOTS, snapshotAt } from './core/keys.ts';
 
 type KeptSnapshot = Pick<VolumeRecord, 'id' | 'root' | 'sizeBytes' | 'blockSizeBytes'>;
 
-/** The keys of all objects begin with it. */
+/** The key prefix of all objects. */
 const OBJECTS = Buffer.from('o');
 
 export interface SnapshotReferences {
-  /** All that the index refers to, from objects and from tombstones. */
+  /** All snapshots that objects and tombstones refer to. */
   readonly named: VolumeId[];
-  /** Those of objects that are not among the known ones. */
+  /** The snapshots of objects that are not in `known`. */
   readonly unknown: KeptSnapshot[];
 }
 
@@ -39,14 +39,14 @@ export async function snapshotReferences(
   return found;
 }
 
-/** Snapshots that the registry has for objects. */
+/** The hidden snapshots that the registry keeps for objects. */
 export interface KeptSnapshots {
-  /** Makes one that has what another has. */
+  /** Creates a hidden snapshot with the content of another snapshot. */
   keep(snapshotId: VolumeId): Promise<KeptSnapshot>;
   drop(snapshots: readonly VolumeId[]): Promise<unknown>;
   /**
-   * Drops those that owners before have made, with ids from `from` up to `to`, which is not among them or null for no
-   * end, except `named`.
+   * Drops the snapshots that previous owners created with ids from `from` to `to`, except those in `named`. `to` is
+   * exclusive, or null for no limit.
    */
   dropUnnamed(from: VolumeId, to: VolumeId | null, named: readonly VolumeId[]): Promise<unknown>;
 }

@@ -1,6 +1,6 @@
 /**
- * The rules of accounts, containers and objects. The owner of a table runs them, one step after the other: whatever a
- * step decides by, conditions and counters too, it reads in that step.
+ * The rules for accounts, containers and objects. The owner of the object index applies them in serial atomic steps.
+ * Each step reads all records that its decision depends on, including those for conditions and counts.
  */
 import { ArchipelagoError, assert, type Clock, type Generation } from '../base/index.ts';
 import { type Decision, type Table, type TableEntry, toText } from '../mapper/index.ts';
@@ -48,16 +48,16 @@ import { KEPT_OPEN_MS } from './upload-generations.ts';
 
 /**
  * An owner records its tenure only after this time, when it has closed the generations of all disk maps that previous
- * owners made.
+ * owners created.
  */
 const RECORD_EVERY_MS = KEPT_OPEN_MS;
 
 export interface ObjectServiceOptions {
   readonly table: Table;
   readonly clock: Clock;
-  /** Under which the table is owned. */
+  /** The epoch of this ownership. */
   readonly epoch: number;
-  /** Asked in the step that commits: a generation that is closed before it stays so. */
+  /** Called in the step that commits. A closed generation never reopens. */
   readonly isOpen: (generation: Generation) => boolean;
   readonly snapshots: KeptSnapshots;
   /**
@@ -66,15 +66,15 @@ export interface ObjectServiceOptions {
   readonly admit?: (dataBytes: number) => void;
 }
 
-/** What a step on an object finds. */
+/** The records that a step on an object reads. */
 interface Surroundings {
   readonly container: ContainerRecord | null;
   readonly object: ObjectRecord | null;
-  /** The same as `object`, also when its time has come. */
+  /** Like `object`, but includes an expired object. */
   readonly before: ObjectRecord | null;
 }
 
-/** `after` is what becomes of the object, null that it is removed; without it nothing is changed. */
+/** `after` is the object's new record, or null to remove it. Without `after`, nothing changes. */
 interface Step<Result> {
   readonly result: Result;
   readonly after?: ObjectRecord | null;
@@ -190,7 +190,7 @@ export class ObjectService implements ObjectCalls {
       if (before === null) return done(refusal('no-container'));
       if (before.objects > 0) return done(refusal('not-empty'));
       const counted = this.accountIn(accountFound);
-      assert(counted.containers > 0, 'a container is counted');
+      assert(counted.containers > 0, 'the account counts its container');
       return done(null, [accountEntry(accountAt, { ...counted, containers: counted.containers - 1 })], [containerAt]);
     });
   }
@@ -201,7 +201,7 @@ export class ObjectService implements ObjectCalls {
   ): Promise<Refused | Committed> {
     const { upload, generation } = request;
     const isNamed = blocks.every((run) => run.generation === generation);
-    assert(isNamed, 'an upload has its names of one generation');
+    assert(isNamed, 'all blocks of an upload are in one generation');
     return this.make(request, attempt, null, (modifiedAtMs) => {
       this.options.admit?.(size);
       return {
@@ -227,9 +227,11 @@ export class ObjectService implements ObjectCalls {
     return this.make(request, attempt, from, (modifiedAtMs, source) => {
       if (source === null) return refusal('no-object');
       if (judge(fromConditions, source) !== 'met') return refusal('unmet');
-      // Each object has a snapshot of its own.
+      // Each object must have its own snapshot.
       if (source.snapshot !== null)
-        throw new ArchipelagoError('conflict', 'the file has become a copy of a snapshot', { hint: 'copy it again' });
+        throw new ArchipelagoError('conflict', 'the source object has become a copy of a snapshot', {
+          hint: 'copy it again',
+        });
       const metadata = copiedMetadata({ isFresh, contentType, headers, deleteAt }, source);
       if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
       this.options.admit?.(0);
@@ -242,7 +244,7 @@ export class ObjectService implements ObjectCalls {
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
     const { snapshots } = this.options;
-    // It may be gone since this was asked first, and done.
+    // The snapshot may have been removed after an earlier attempt succeeded.
     const kept = await snapshots.keep(snapshotId).catch((error: unknown) => {
       if (ArchipelagoError.from(error, 'copying a snapshot').code !== 'not-found') throw error;
       return null;
@@ -328,7 +330,7 @@ export class ObjectService implements ObjectCalls {
     { account, doomed }: Request<'removeAll'>,
     attempt: Attempt | null = null,
   ): Promise<(Refused | null)[]> {
-    assert(doomed.length <= REMOVED_AT_ONCE, 'a request has an end');
+    assert(doomed.length <= REMOVED_AT_ONCE, 'a bulk delete is within its limit');
     // Each target has a step of its own, and therefore a receipt of its own.
     const partOf = (place: number) => attempt && { ...attempt, id: `${attempt.id}.${place}` };
     const objects = doomed.map(({ container, name }, place) => {
@@ -339,15 +341,15 @@ export class ObjectService implements ObjectCalls {
           );
     });
     const answers = await Promise.all(objects);
-    // Whoever removes all objects of a container may name it too.
+    // Containers come last, so one request can remove a container together with its objects.
     for (const [place, { container, name }] of doomed.entries())
       if (name === null) answers[place] = await this.removeContainer({ account, container }, partOf(place));
     return answers;
   }
 
   /**
-   * Removes objects whose time has come, and graves that were old enough at `atMs`; looks at up to `limit` of each.
-   * True while there is more to look at now: then it is to be called again, when others have had their turn.
+   * Removes expired objects, and tombstones that had expired at `atMs`, scanning up to `limit` of each. Returns true if
+   * more work is due: the caller must then yield to requests and call again.
    */
   async sweep(limit: number, atMs: number): Promise<boolean> {
     const { table, clock } = this.options;
@@ -378,7 +380,7 @@ export class ObjectService implements ObjectCalls {
     );
   }
 
-  /** One step on an object, and on all that follows from it. */
+  /** Runs one atomic step on an object, together with its counts, tombstone, snapshot reference and expiry key. */
   private step<Result>(
     place: Place,
     attempt: Attempt | null,
@@ -410,7 +412,7 @@ export class ObjectService implements ObjectCalls {
     });
   }
 
-  /** An account has a record from the first that is to be kept of it. */
+  /** An account gets its record with the first change that must be stored. */
   private accountIn(entry: TableEntry | null): AccountRecord {
     return (
       accountOf(entry) ?? { containers: 0, objects: 0, bytes: 0, createdAtMs: this.options.clock.wallMs(), headers: {} }
@@ -427,7 +429,7 @@ function tombstoneKeys(place: Place, upload: string, attempt: Attempt | null): U
   return attempt === null ? [graveKey(place, upload)] : [];
 }
 
-/** Null unless a request with these conditions can have been applied to the object that the tombstone is of. */
+/** Returns the tombstone only if a request with these conditions could have been applied to its object. */
 function matchingTombstone(entry: TableEntry | null, { match }: Conditions): Grave | null {
   const grave = graveOf(entry);
   return match === undefined || judge({ match }, grave) === 'met' ? grave : null;

@@ -1,6 +1,6 @@
 /**
- * A list on its way from the owner of a table to a gateway. The records travel as they are stored, and the gateway
- * reads them: the owner shares its event loop with guests, and so does a node that passes the list on.
+ * Listings between the owner of the object index and a gateway. Records are sent in their stored form and the gateway
+ * decodes them, because the owner and any forwarding node share their event loop with volume I/O.
  */
 import { ArchipelagoError } from '../base/index.ts';
 import type { ByteString } from '../mapper/index.ts';

@@ -13,7 +13,7 @@ export async function findDisk(
 ): Promise<DiskLayout | SnapshotDisk | null> {
   const { object } = await service.look(place);
   if (object === null)
-    throw new ArchipelagoError('not-found', `there is no file /${place.account}/${place.container}/${place.name}`);
+    throw new ArchipelagoError('not-found', `there is no object /${place.account}/${place.container}/${place.name}`);
   const { size, blockBytes, snapshot, upload } = object;
   if (snapshot !== null) return { size, blockBytes, root: snapshot.root };
   return diskOf(await service.options.table.get(diskKey(place, upload, reading)));

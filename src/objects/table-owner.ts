@@ -1,7 +1,7 @@
 /**
- * The table of files at one node: owns it when somebody asks for something and nobody else does, and answers for as
- * long as it may. Ownership is that of a volume, by the same commands, leases and fences; there is nothing to hand
- * over, since the next owner reads the log.
+ * Ownership of the object index at one node. The node acquires the index when a request arrives and there is no owner,
+ * and serves it while its lease is valid. Ownership uses the same commands, leases and fences as that of a volume.
+ * There is no handover, because the next owner reads the log.
  */
 import { ArchipelagoError, assert, type Epoch, type Log, type VolumeId } from '../base/index.ts';
 import { OpenTable } from '../mapper/index.ts';
@@ -28,12 +28,12 @@ export class TableOwner {
   private record: VolumeRecord | null = null;
   private present: Owned | null = null;
   private opening: Promise<Owned> | null = null;
-  /** Of what was owned before. */
+  /** Resolves when the previous ownership has closed the index. */
   private closed: Promise<void> = Promise.resolve();
   /** The node was drained: only `own` acquires the index. */
   private isDrained = false;
   private isRepairing = false;
-  /** The ownership that a repair has used. */
+  /** The epoch that a repair has used. The index must not be opened under it again. */
   private spentEpoch: Epoch | null = null;
 
   constructor(context: TableContext) {
@@ -41,7 +41,7 @@ export class TableOwner {
     this.log = context.log.child({ table: 'files' });
   }
 
-  /** What the registry says; null before there is a table. */
+  /** Applies the registry's record of the index, which is null before the index is created. */
   update(record: VolumeRecord | null): void {
     this.record = record;
     const owned = this.present;
@@ -55,27 +55,27 @@ export class TableOwner {
   }
 
   /**
-   * From now on `answer` does not acquire the index. Resolves when an acquisition in flight has ended, so that `owned`
-   * includes its result.
+   * Stops `handle` from acquiring the index. Resolves when an acquisition in flight has ended, so that `owned` includes
+   * its result.
    */
   async stopAcquiring(): Promise<void> {
     this.isDrained = true;
     await Promise.allSettled([this.opening]);
   }
 
-  /** Whether `answer` fails because the index has no owner and this node was drained. */
+  /** Whether `handle` fails because the index has no owner and this node was drained. */
   get declines(): boolean {
     return this.isDrained && this.record?.owner === null;
   }
 
-  /** As volumes are listed that a node gives away. */
+  /** Lists the index in the form in which a drain lists volumes. */
   owned(): { id: VolumeId; clients: number }[] {
     return this.present === null ? [] : [{ id: this.present.table.store.volume, clients: 0 }];
   }
 
   /**
-   * Becomes the owner if there is none. Fails with `stale-epoch` where another node is, and with `timeout` where the
-   * request may have been carried out.
+   * Serves a call, and first becomes the owner if there is none. Fails with `stale-epoch` if another node is the owner,
+   * and with `timeout` if the request may have been applied.
    */
   async answer<Name extends keyof FileCalls>(
     name: Name,
@@ -97,7 +97,7 @@ export class TableOwner {
     owned.inFlight.add(ended);
     try {
       await ended;
-      // Another node may have become the owner since, so this counts for refusals as well.
+      // Another node may have become the owner meanwhile, so even a refusal needs a valid lease.
       await this.expectLease(owned);
       return await answered;
     } catch (error) {
@@ -196,7 +196,7 @@ export class TableOwner {
     const { context } = this;
     let { record } = this;
     if (record === null)
-      throw new ArchipelagoError('unavailable', 'this node has not heard of a table of files yet', {
+      throw new ArchipelagoError('unavailable', 'this node has no record of the object index yet', {
         hint: 'try again',
       });
     if (record.owner?.epoch === this.spentEpoch) {
@@ -208,8 +208,8 @@ export class TableOwner {
     }
     const { id, owner } = record;
     if (owner !== null && owner.node !== context.node)
-      throw new ArchipelagoError('stale-epoch', `the files are with node ${owner.node}`);
-    // An owner by an entry whose answer did not arrive is answered the same again.
+      throw new ArchipelagoError('stale-epoch', `node ${owner.node} owns the object index`);
+    // If this node is the owner but lost the response, repeating the same command returns the same result.
     const before = (owner === null ? record.epoch : record.epoch - 1) as Epoch;
     const [livenessEpoch, nodeLease] = [context.livenessEpoch(), context.lease()];
     const acquired = await context.registry.propose<'acquire'>({
@@ -223,7 +223,7 @@ export class TableOwner {
   }
 
   private async open(evenIfDrained: boolean): Promise<Owned> {
-    // A log is not opened again before it was closed.
+    // The log must be closed before it is opened again.
     await this.closed;
     const { context } = this;
     if (this.declines && !evenIfDrained)
@@ -246,26 +246,27 @@ export class TableOwner {
     });
     const index = new OwnedIndex({ ...context, log: this.log }, table, acquired);
     const owned: Owned = Object.assign(index, { lease, isLost: false });
+    // Tools find the owner by this message, also in the logs of earlier versions.
     this.log.info({ epoch, clean: acquired.clean }, 'answering for files');
     this.present = owned;
-    // It may have got another owner while it was opened.
+    // The owner may have changed while the index was being opened.
     if (!this.owns(epoch)) this.leave(owned);
     return owned;
   }
 
-  /** Nothing is answered under it from here on. */
+  /** Ends the ownership locally. No request gets a result under it from now on. */
   private leave(owned: Owned): void {
-    assert(this.present === owned, 'only what is owned is left');
+    assert(this.present === owned, 'only the current ownership is left');
     this.present = null;
     owned.isLost = true;
     owned.stopMaintenance();
     this.closed = owned.table.close().catch((error: unknown) => {
-      // It is never used again, and the store has ended it as far as it could.
-      this.log.warn({ epoch: owned.epoch, error: String(error) }, 'closing the table of files failed');
+      // This instance is never used again, and the store has closed it as far as possible.
+      this.log.warn({ epoch: owned.epoch, error: String(error) }, 'closing the object index failed');
     });
   }
 
-  /** Its store has failed in a way that only a takeover gets over. */
+  /** Releases the index as unclean after a store failure from which only a takeover recovers. */
   private async giveUp(owned: Owned): Promise<void> {
     if (this.present !== owned) return;
     this.leave(owned);
@@ -276,7 +277,7 @@ export class TableOwner {
     });
   }
 
-  /** Gives it up, so that the next owner finds little to do. */
+  /** Releases the index cleanly, so that the next owner has little to recover. */
   async release(): Promise<void> {
     const owned = this.present ?? (await this.opening);
     if (owned === null) return this.closed;
@@ -285,7 +286,7 @@ export class TableOwner {
     this.present = null;
     owned.stopMaintenance();
     const released = this.end(owned);
-    // Whoever opens it again waits for the end, however that is.
+    // The next `open` waits for the release, whether it succeeds or fails.
     this.closed = Promise.allSettled([released]).then(() => undefined);
     await released;
   }

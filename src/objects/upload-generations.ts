@@ -1,40 +1,43 @@
 /**
- * The generations by which files are being stored, as the owner of the table has them. Gateways write blocks under them
- * on their own, and say from time to time which ones they still need. Collection looks at one that is closed, so it is
- * closed only when nobody can have anything of it committed any more.
+ * The open upload generations, as the owner of the object index tracks them. Gateways write blocks in them on their
+ * own, and periodically report those that they still need. GC examines closed generations, so a generation is closed
+ * only when none of its blocks can be committed any more.
  */
 import { ArchipelagoError, type Clock, type Generation } from '../base/index.ts';
 
-/** Asked for at a time. */
+/** The number of generations that one registry command opens. */
 const OPENED_AT_ONCE = 16;
-/** A gateway that is silent for so long is taken for dead. */
+/** A gateway that has not reported for this long is considered dead. */
 export const KEPT_OPEN_MS = 60_000;
-/** A gateway that runs has reported its generations to a new owner by then. */
+/** A running gateway reports its generations to a new owner within this time. */
 const REPORTED_MS = 12_000;
 
 export interface UploadGenerationsOptions {
   readonly clock: Clock;
-  /** Has the registry open so many new ones. */
+  /** Opens `count` new generations in the registry. */
   readonly open: (count: number) => Promise<readonly Generation[]>;
-  /** Has the registry close them. */
+  /** Closes generations in the registry. */
   readonly close: (generations: readonly Generation[]) => Promise<unknown>;
-  /** Resolves when all that was decided before the call is in the log. */
+  /** Resolves when all changes from before the call are in the log. */
   readonly settled: () => Promise<unknown>;
 }
 
 export class UploadGenerations {
   private readonly options: UploadGenerationsOptions;
-  /** When somebody has last said that he needs it. */
+  /** When each generation was last reported as needed. */
   private readonly neededAtMs = new Map<Generation, number>();
   private spare: Generation[] = [];
-  /** Of the owners before, and nobody has said yet that he needs them. */
+  /** The generations of previous owners that no gateway has reported yet. */
   private readonly given: Set<Generation>;
-  /** Of maps, by which volumes may be made for as long as they are open. */
+  /** The generations of disk maps. Volumes can be cloned from a map while its generation is open. */
   private readonly maps = new Set<Generation>();
-  /** Nothing of them is committed any more, and the registry is to know. */
+  /** The generations that accept no more commits and must still be closed in the registry. */
   private readonly over: Set<Generation>;
 
-  /** `given` are those of the owners before, which gateways may still need; by `over` nothing is named any more. */
+  /**
+   * `inherited` are the generations of previous owners that gateways may still need. `ended` are those no longer in
+   * use.
+   */
   constructor(options: UploadGenerationsOptions, given: readonly Generation[], over: readonly Generation[]) {
     this.options = options;
     this.over = new Set(over);
@@ -42,12 +45,12 @@ export class UploadGenerations {
     for (const generation of given) this.neededAtMs.set(generation, options.clock.nowMs());
   }
 
-  /** Whether what is named by it may be committed. To be asked in the step that does it. */
+  /** Whether blocks of the generation may be committed. Must be called in the step that commits. */
   isOpen(generation: Generation): boolean {
     return this.neededAtMs.has(generation);
   }
 
-  /** One that nobody else names by. */
+  /** Returns a generation for the caller's exclusive use. */
   async take(): Promise<Generation> {
     for (;;) {
       const generation = this.spare.shift();
@@ -59,14 +62,14 @@ export class UploadGenerations {
     }
   }
 
-  /** As `take`, for the map of a disk. Nobody says that he needs it, so it is open for a minute. */
+  /** Like `take`, for a disk map. No gateway reports that generation, so it stays open for a minute. */
   async takeForMap(): Promise<Generation> {
     const generation = await this.take();
     this.maps.add(generation);
     return generation;
   }
 
-  /** Those that are closed already stay so. By `released` nobody names anything any more. */
+  /** Renews `generations` and ends `released`. A closed generation stays closed. */
   keep(generations: readonly Generation[], released: readonly Generation[]): void {
     for (const generation of generations) {
       this.given.delete(generation);
@@ -91,20 +94,20 @@ export class UploadGenerations {
       if (nowMs - (this.neededAtMs.get(generation) ?? nowMs) >= REPORTED_MS) this.end(generation);
   }
 
-  /** Closes those of maps as well, so that no volume can be made by one that was written before. */
+  /** Also closes the generations of disk maps, so that no volume can be cloned from an earlier map. */
   async closeMaps(): Promise<void> {
     if (this.given.size > 0)
-      throw new ArchipelagoError('unavailable', 'the files have a new owner', { hint: 'try again in a minute' });
+      throw new ArchipelagoError('unavailable', 'the object index has a new owner', { hint: 'try again in a minute' });
     for (const generation of this.maps) this.end(generation);
     await this.closeUnneeded();
   }
 
-  /** Those that no gateway has. */
+  /** Returns the open generations that no gateway holds. */
   idle(): Generation[] {
     return [...this.spare, ...this.maps];
   }
 
-  /** Closes those that nobody needs. */
+  /** Closes the generations that were released, or not reported in time. */
   async closeUnneeded(): Promise<void> {
     const { clock, settled, close } = this.options;
     for (const [generation, atMs] of this.neededAtMs) if (clock.nowMs() - atMs >= KEPT_OPEN_MS) this.end(generation);

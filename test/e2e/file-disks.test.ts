@@ -81,7 +81,7 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
     expect(await checksum(cluster().uri('monday', 'n2'))).toBe(createHash('sha256').update(changed).digest('hex'));
     expect(await cluster().cli(['volume', 'clone', 'object:/demo/images/disk.raw', 'late'])).toMatchObject({
       status: 3,
-      error: { code: 'not-found', message: 'there is no file /demo/images/disk.raw' },
+      error: { code: 'not-found', message: 'there is no object /demo/images/disk.raw' },
     });
   });
 

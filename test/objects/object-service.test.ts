@@ -263,7 +263,7 @@ describe('the disk in an object', () => {
     await makeBox();
     await expect(findDisk(service, query)).rejects.toMatchObject({
       code: 'not-found',
-      message: 'there is no file /demo/box/x',
+      message: 'there is no object /demo/box/x',
     });
     const first = upload();
     await service.commit(first);

@@ -45,7 +45,7 @@ export function namesUser(entries: readonly string[], { account, user }: Identit
   });
 }
 
-/** The last entry that speaks of the page's host decides. */
+/** The last entry that matches the host of the referring page decides. */
 export function allowsReferrer(entries: readonly string[], referer: string | undefined): boolean {
   const host = URL.canParse(referer ?? '') ? new URL(referer ?? '').hostname : '';
   let allowed = false;
@@ -59,7 +59,7 @@ export function allowsReferrer(entries: readonly string[], referer: string | und
 
 const REFERRER = /^\.(?:r|ref|referer|referrer)\s*:\s*(-?)\s*\*?(.*)$/;
 
-/** The value as it is kept, without blanks and long forms; null where something in it means nothing. */
+/** Returns an ACL in its stored form, without blanks and long keywords, or null if an entry is invalid. */
 export function normalizeAcl(value: string, isForReading: boolean): string | null {
   const entries: string[] = [];
   for (const entry of value.split(',').map((each) => each.trim())) {

@@ -1,4 +1,4 @@
-/** Who a client is: by its key, as TempAuth of Swift has it, and from then on by a token. */
+/** Authenticates a client: first by its key, as in Swift's TempAuth, and from then on by a token. */
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/index.ts';
 import { KeyChecks } from './key-checks.ts';
@@ -6,7 +6,7 @@ import { isGeneratedKey, isKey, NOBODY } from './keys.ts';
 import { readToken, signOfKey, signToken } from './tokens.ts';
 
 const TOKEN_LIFE_MS = 24 * 3_600_000;
-/** Clients show their key before each command; what was right is not worked out again for this long. */
+/** How long a verified key is cached. Clients authenticate before each command. */
 const REMEMBERED_MS = 60_000;
 const MAX_REMEMBERED = 10_000;
 /**
@@ -22,13 +22,13 @@ const FAILING = '';
 export interface Identity {
   readonly account: string;
   readonly user: string;
-  /** Of the cluster: may use every account. */
+  /** An operator of the cluster may use every account. */
   readonly isOperator: boolean;
-  /** Has no rights but those that a container gives. */
+  /** A member has only the rights that container ACLs grant. */
   readonly isMember: boolean;
 }
 
-/** A user as the cluster has one. */
+/** A user as the registry stores it. */
 export interface KnownUser {
   readonly account: string;
   readonly name: string;
@@ -38,7 +38,7 @@ export interface KnownUser {
 }
 
 export interface UserDirectory {
-  /** With the secret for tokens; null where there is no such user. Fails with `unavailable` when nobody can tell. */
+  /** Returns the user and the token secret, or null for an unknown user. Fails with `unavailable` without a quorum. */
   user(account: string, name: string): Promise<{ user: KnownUser; tokenSecret: string } | null>;
   hasUsers(account: string): Promise<boolean>;
   /** Null while the cluster has no user. */
@@ -54,7 +54,7 @@ export interface IssuedToken {
 export class Authentication {
   private readonly users: UserDirectory;
   private readonly clock: Clock;
-  /** Until when a key is known to be right, by what tells neither the key nor its hash. */
+  /** The expiry time of each verified key, by a digest that discloses neither the key nor its hash. */
   private readonly right = new Map<string, number>();
   private readonly identified = new Map<string, { readonly identity: Identity; readonly untilMs: number }>();
   /** Until when each account is known to have a user. */
@@ -66,7 +66,7 @@ export class Authentication {
     this.clock = clock;
   }
 
-  /** Null for a user that is not there as for a wrong key; `busy` when too many are asked about at once. */
+  /** Returns null for both an unknown user and a wrong key, and `busy` if too many checks are queued. */
   async signIn(account: string, name: string, key: string): Promise<IssuedToken | 'busy' | null> {
     const found = await this.users.user(account, name);
     const isRight = await this.checkKey(account, name, found?.user.keyHash ?? NOBODY, key);
@@ -101,8 +101,8 @@ export class Authentication {
   }
 
   /**
-   * Null for no token, one that is over, and one of a user who has another key since, or has gone; a second later at
-   * most.
+   * Returns null if the token is missing or has expired, or if its user was removed or has a new key. The result may be
+   * stale by up to `REVOCATION_MS`.
    */
   async identify(token: string | undefined): Promise<Identity | null> {
     const nowMs = this.clock.nowMs();
@@ -125,7 +125,7 @@ export class Authentication {
     return true;
   }
 
-  /** As `identify`, without the cache, and with the expiry judged at `wallMs`. */
+  /** Like `identify`, but bypasses the cache and evaluates the expiry at `wallMs`. */
   async identifyAt(token: string | undefined, wallMs: number): Promise<Identity | null> {
     const secret = token === undefined ? null : await this.users.tokenSecret();
     const claims = token === undefined || secret === null ? null : readToken(secret, token, wallMs);

@@ -1,6 +1,6 @@
 /**
- * Schedules scrypt runs: few at a time, and round-robin over the accounts, so that one account's sign-in storm delays
- * another by one run.
+ * Schedules scrypt runs: few at a time, and round-robin over the accounts, so that a burst of logins to one account
+ * delays another account by one run.
  */
 
 /** Each run takes 16 MiB and one of libuv's four threads, which the store `file` needs too. */

@@ -1,7 +1,7 @@
-/** Keys of users. The cluster stores only a hash of each, so that its files and backups do not disclose them. */
+/** User keys. The cluster stores only their hashes, so that its files and backups do not disclose them. */
 import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 
-/** 16 MiB and some 50 ms of one core for each guess. */
+/** Each guess costs 16 MiB and about 50 ms of CPU time. */
 const COST = 2 ** 14;
 const BLOCK_SIZE = 8;
 const PARALLEL = 1;
@@ -10,15 +10,15 @@ const HASH_BYTES = 32;
 const KEY_BYTES = 24;
 const FAST_PREFIX = 'sha256:';
 
-/** Of nobody's key. Checked where there is no such user, so that this takes as long as a wrong key. */
+/** A hash that matches no key. It is checked for unknown users, so that they take as long as a wrong key. */
 export const NOBODY = `scrypt:${COST}:${'A'.repeat(22)}:${'A'.repeat(43)}`;
 
-/** One that nobody guesses, without characters that a shell, an address or an option would change. */
+/** Returns a random key that needs no escaping in a shell, a URL or an option. */
 export function newKey(): string {
   return randomBytes(KEY_BYTES).toString('hex');
 }
 
-/** As it is kept: the function with its costs, the salt and the hash. */
+/** Returns the stored form of a key: the function, its cost, the salt and the hash. */
 export async function hashKey(key: string): Promise<string> {
   const salt = randomBytes(SALT_BYTES);
   const hash = await derive(key, salt, COST);
@@ -30,14 +30,14 @@ export function hashGeneratedKey(key: string): string {
   return FAST_PREFIX + createHash('sha256').update(key).digest('base64url');
 }
 
-/** Null if `kept` is a scrypt hash, which `isKey` checks. */
+/** Returns null if `stored` is a scrypt hash, which `isKey` checks. */
 export function isGeneratedKey(key: string, kept: string): boolean | null {
   if (!kept.startsWith(FAST_PREFIX)) return null;
   const [given, expected] = [Buffer.from(hashGeneratedKey(key)), Buffer.from(kept)];
   return given.byteLength === expected.byteLength && timingSafeEqual(given, expected);
 }
 
-/** Costs as much for a wrong key as for the right one. */
+/** Takes the same time for a wrong key as for the right one. */
 export async function isKey(key: string, kept: string): Promise<boolean> {
   const [, cost, salt = '', hash = ''] = kept.split(':');
   const expected = Buffer.from(hash, 'base64url');

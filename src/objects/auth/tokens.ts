@@ -1,10 +1,10 @@
 /**
- * What a client shows instead of its key, once it has shown that. A token says whose it is and which key was shown, and
- * is signed with a secret that all nodes have, so any of them can check it, and none keeps it.
+ * Authentication tokens. A token identifies the user and the key that was presented. It is signed with a secret that
+ * all nodes share, so any node can verify it and none has to store it.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 
-/** By which clients of Swift know one. */
+/** The prefix by which Swift clients recognize a token. */
 const PREFIX = 'AUTH_tk';
 
 export interface TokenClaims {
@@ -14,8 +14,8 @@ export interface TokenClaims {
   readonly issuedAtMs: number;
   readonly expiresAtMs: number;
   /**
-   * A sign of the key's hash. Null from earlier versions, where `issuedAtMs` has to tell which key was shown, though it
-   * is another host's clock that says when the key changed.
+   * A fingerprint of the key's hash. Null in tokens of earlier versions. Their `issuedAtMs` is compared with the time
+   * of the last key change instead, although that comes from another host's clock.
    */
   readonly keySign: string | null;
 }
@@ -25,7 +25,7 @@ export function signToken(secret: string, { account, user, issuedAtMs, expiresAt
   return `${PREFIX}${claims}.${signature(secret, claims)}`;
 }
 
-/** Null for what was not signed with this secret, or is over. */
+/** Returns null if the token has expired or was not signed with this secret. */
 export function readToken(secret: string, token: string, nowMs: number): TokenClaims | null {
   const [claims = '', signed = '', ...rest] = token.slice(PREFIX.length).split('.');
   const [given, expected] = [Buffer.from(signed), Buffer.from(signature(secret, claims))];
@@ -42,7 +42,7 @@ export function readToken(secret: string, token: string, nowMs: number): TokenCl
   return nowMs < expiresAtMs ? { account, user, issuedAtMs, expiresAtMs, keySign } : null;
 }
 
-/** Tells one hash of a key from another, and neither. */
+/** Returns a value that distinguishes key hashes without disclosing them. */
 export function signOfKey(secret: string, keyHash: string): string {
   return signature(secret, `key ${keyHash}`);
 }

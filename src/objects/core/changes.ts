@@ -1,4 +1,4 @@
-/** What becomes of an object, of what counts it, and of what lay there before: one step, or none. */
+/** The counts of an account and a container, which change in the same atomic step as their objects. */
 import { assert } from '../../base/index.ts';
 import type { AccountRecord, ContainerRecord, ObjectRecord } from './records.ts';
 
@@ -7,7 +7,7 @@ export interface Counted {
   readonly container: ContainerRecord;
 }
 
-/** The counters once `after` has taken the place of `before`. */
+/** Returns the counts after `after` has replaced `before`. */
 export function recounted(
   { account, container }: Counted,
   before: ObjectRecord | null,

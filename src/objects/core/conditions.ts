@@ -1,31 +1,31 @@
-/** Under which conditions a client wants something done (RFC 9110, section 13). */
+/** The preconditions of a request (RFC 9110, section 13). */
 import type { ObjectRecord } from './records.ts';
 
 export interface Conditions {
-  /** ETags of which it has one; `*` is any. */
+  /** ETags of which the object must have one; `*` matches any. */
   readonly match?: readonly string[];
   readonly noneMatch?: readonly string[];
   readonly modifiedSinceMs?: number;
   /** An HTTP date is a whole second, and includes all of that second. See also `exactTime`. */
   readonly unmodifiedSinceMs?: number;
-  /** When it is to delete itself. */
+  /** The expiry time that the object must have. */
   readonly deleteAt?: number;
 }
 
 /**
- * `unmet`: it is not what the client takes it for. `known`: the client has it already, and whoever wants to change it
- * is refused for that too.
+ * Returns `unmet` if a precondition fails, and `known` if the client already has this version. A write is refused in
+ * both cases.
  */
 export function judge(
   { match, noneMatch, modifiedSinceMs, unmodifiedSinceMs, deleteAt }: Conditions,
   object: (Pick<ObjectRecord, 'etag' | 'modifiedAtMs'> & Partial<Pick<ObjectRecord, 'deleteAt'>>) | null,
 ): 'met' | 'unmet' | 'known' {
   const isNamed = (tags: readonly string[]) => object !== null && (tags.includes('*') || tags.includes(object.etag));
-  // HTTP knows whole seconds.
+  // HTTP dates have a resolution of one second.
   const modifiedAtMs = object === null ? null : Math.floor(object.modifiedAtMs / 1000) * 1000;
   if (match !== undefined && !isNamed(match)) return 'unmet';
   if (deleteAt !== undefined && object?.deleteAt !== deleteAt) return 'unmet';
-  // Swift asks this beside `match`, where HTTP leaves it out.
+  // Swift evaluates this together with `match`, where HTTP would ignore it.
   if (unmodifiedSinceMs !== undefined && object !== null && isModifiedAfter(object.modifiedAtMs, unmodifiedSinceMs))
     return 'unmet';
   if (noneMatch !== undefined) return isNamed(noneMatch) ? 'known' : 'met';

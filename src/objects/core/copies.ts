@@ -4,13 +4,13 @@ import type { Headers, ObjectRecord } from './records.ts';
 
 export type Metadata = Pick<ObjectRecord, 'headers' | 'contentType' | 'deleteAt'>;
 
-/** What the request for a copy changes. */
+/** The changes of metadata in a copy request. */
 export interface MetadataChange {
-  /** Added to those of the source; an empty value removes one of them. */
+  /** Merged into the source's headers; an empty value removes a header. */
   readonly headers: Headers;
-  /** Null: that of the source. */
+  /** Null keeps the source's content type. */
   readonly contentType: string | null;
-  /** Null: that of the source. */
+  /** Null keeps the source's expiry time. */
   readonly deleteAt: number | null;
   /** The copy takes neither the headers nor the expiry of the source. */
   readonly isFresh: boolean;

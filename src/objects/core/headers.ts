@@ -1,30 +1,31 @@
-/** How much clients may set: the limits that Swift has by default, which its clients know. */
+/** The limits on user metadata. They are Swift's defaults, which its clients expect. */
 import type { Headers } from './records.ts';
 
 export const HEADER_LIMITS = { count: 90, nameBytes: 128, valueBytes: 256, bytes: 4096 } as const;
 
-/** Those that only the client knows the meaning of, as `x-object-meta-colour`. */
+/** Matches user metadata, such as `x-object-meta-colour`. */
 const OWN = /^x-(account|container|object)-meta-(.*)$/;
 
-/** What is there, changed: an empty value takes a header away. */
+/** Applies changes to headers. An empty value removes a header. */
 export function merged(before: Headers, changes: Headers): Headers {
   return Object.fromEntries(Object.entries({ ...before, ...changes }).filter(([, value]) => value !== ''));
 }
 
-/** What is wrong with all that one thing has, or null. */
+/** Returns the limit that the metadata of one account, container or object violates, or null. */
 export function headersProblem(headers: Headers): string | null {
   let count = 0;
   let bytes = 0;
   for (const [header, value] of Object.entries(headers)) {
     const name = OWN.exec(header)?.[2];
     if (name === undefined) continue;
-    if (name === '') return 'Metadata has a name.';
-    if (name.length > HEADER_LIMITS.nameBytes) return `A name of metadata has up to ${HEADER_LIMITS.nameBytes} bytes.`;
+    if (name === '') return 'A metadata name must not be empty.';
+    if (name.length > HEADER_LIMITS.nameBytes)
+      return `A metadata name must not exceed ${HEADER_LIMITS.nameBytes} bytes.`;
     if (value.length > HEADER_LIMITS.valueBytes)
-      return `A value of metadata has up to ${HEADER_LIMITS.valueBytes} bytes.`;
+      return `A metadata value must not exceed ${HEADER_LIMITS.valueBytes} bytes.`;
     count++;
     bytes += name.length + value.length;
   }
-  if (count > HEADER_LIMITS.count) return `There can be ${HEADER_LIMITS.count} pieces of metadata.`;
-  return bytes > HEADER_LIMITS.bytes ? `All metadata together has up to ${HEADER_LIMITS.bytes} bytes.` : null;
+  if (count > HEADER_LIMITS.count) return `Metadata must not have more than ${HEADER_LIMITS.count} entries.`;
+  return bytes > HEADER_LIMITS.bytes ? `Metadata must not exceed ${HEADER_LIMITS.bytes} bytes in total.` : null;
 }

@@ -1,17 +1,17 @@
 /**
- * Where things lie in a table. Keys are in the order of their bytes, so a list is one stretch of them:
+ * The key layout of the object index. Keys sort bytewise, so a listing is one key range:
  *
  *     a ACCOUNT
  *     c ACCOUNT 0 CONTAINER
  *     o ACCOUNT 0 CONTAINER 0 NAME
- *     g ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD    what was overwritten or deleted, see `Grave`
- *     d ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD 0 READING   the disk that is in it, once somebody wanted one
+ *     g ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD    an overwritten or deleted object, see `Tombstone`
+ *     d ACCOUNT 0 CONTAINER 0 NAME 0 UPLOAD 0 READING   the disk layout of an object that has been cloned
  *     q                                        how long recent owners ran, see `IndexClock`; from feature level 4
  *     r STAMP SENDER : NUMBER                  the result of a request, see `Receipts`; from feature level 4
- *     s ID                                     a snapshot that an object has, or one in a grave, in 16 digits
- *     x SECONDS 0 ACCOUNT 0 CONTAINER 0 NAME   when an object deletes itself, in 12 digits
+ *     s ID                                     a snapshot that an object or a tombstone refers to, in 16 digits
+ *     x SECONDS 0 ACCOUNT 0 CONTAINER 0 NAME   the expiry time of an object, in 12 digits
  *
- * There are no blanks in them, and 0 is a zero byte, which no name has. All other letters are free.
+ * The blanks are not stored. 0 is a zero byte, which no name contains. All other letters are unused.
  */
 import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
 import type { IndexTime } from './records.ts';
@@ -20,7 +20,7 @@ const SEPARATOR = '\0';
 const SECONDS_DIGITS = 12;
 const ID_DIGITS = 16;
 
-/** Of an object. */
+/** The full name of an object. */
 export interface Place {
   readonly account: string;
   readonly container: string;
@@ -51,11 +51,11 @@ export const snapshotKey = (id: VolumeId): Uint8Array => key('s', String(id).pad
 export const snapshotAt = (found: Uint8Array): VolumeId =>
   Number(textOf(found.subarray(SNAPSHOTS.byteLength))) as VolumeId;
 
-/** What the keys of all containers of an account begin with; a name follows. */
+/** Returns the key prefix of an account's containers. */
 export const containersOf = (account: string): Uint8Array => key('c', account, '');
 export const objectsOf = (account: string, container: string): Uint8Array => key('o', account, container, '');
 
-/** The first that may be of this second. */
+/** Returns the lowest possible expiry key of this second. */
 export const expiriesFrom = (seconds: number): Uint8Array => key('x', digits(seconds));
 
 export function expiryOf(found: Uint8Array): { readonly seconds: number; readonly place: Place } {
@@ -65,7 +65,6 @@ export function expiryOf(found: Uint8Array): { readonly seconds: number; readonl
   return { seconds: Number(seconds), place: { account, container, name } };
 }
 
-/** Of an object that is in a grave. */
 export function buriedAt(grave: Uint8Array): { readonly upload: string; readonly place: Place } {
   const [account = '', container = '', name = '', upload = ''] = textOf(grave.subarray(GRAVES.byteLength)).split(
     SEPARATOR,
@@ -73,14 +72,14 @@ export function buriedAt(grave: Uint8Array): { readonly upload: string; readonly
   return { upload, place: { account, container, name } };
 }
 
-/** Behind all keys that begin so. No byte of UTF-8 is so large that it has no successor. */
+/** Returns the first key after all keys with this prefix. UTF-8 has no byte 0xff, so the last byte cannot overflow. */
 export function behind(start: Uint8Array): Uint8Array {
   const end = Buffer.from(start);
   end[end.byteLength - 1] = (end.at(-1) ?? 0) + 1;
   return end;
 }
 
-/** The first key that comes after this one. */
+/** Returns the immediate successor of a key. */
 export function next(after: Uint8Array): Uint8Array {
   return Buffer.concat([after, Buffer.alloc(1)]);
 }
@@ -94,7 +93,7 @@ function digits(seconds: number): string {
 }
 
 function key(letter: string, ...names: readonly string[]): Uint8Array {
-  // Else one account could reach into another's names.
+  // Otherwise one account could construct the keys of another.
   if (names.some((name) => name.includes(SEPARATOR)))
     throw new ArchipelagoError('invalid-argument', 'a name has a zero byte');
   return Buffer.from(letter + names.join(SEPARATOR));

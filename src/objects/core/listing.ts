@@ -1,20 +1,18 @@
-/**
- * A list of names in the order of their bytes, part by part: it says where to look next, and is given what is there.
- */
+/** Builds a listing in byte order without I/O: `next` returns the range to scan, and `take` receives its rows. */
 import type { ScanQuery } from '../../mapper/index.ts';
 import { behind, next } from './keys.ts';
 
 export interface ListQuery {
   readonly limit: number;
   readonly prefix: string;
-  /** All names that have it behind the prefix are shown as one, up to there. */
+  /** Names that contain it after the prefix are grouped by their common prefix, up to and including the delimiter. */
   readonly delimiter: string;
-  /** Only what comes behind it. */
+  /** Only names after this one are listed. */
   readonly marker: string;
-  /** Only what comes before it. */
+  /** Only names before this one are listed. */
   readonly endMarker: string;
   readonly reverse: boolean;
-  /** As in a folder: below the prefix, and a subdirectory only where an object has its name. */
+  /** Lists a directory: only names below the prefix, and a subdirectory only if an object has its name. */
   readonly isFolder?: boolean;
 }
 
@@ -29,12 +27,12 @@ export class Listing<Row extends { readonly name: string }> {
   private from: Uint8Array;
   private to: Uint8Array;
   /**
-   * How much to look at, where names may fold: as many as did not in a row, so that no more are read below a
-   * subdirectory.
+   * The size of the next scan if there is a delimiter. It doubles after a scan that ends outside a subdirectory and
+   * drops to 1 otherwise, which bounds the rows that are read below a subdirectory.
    */
   private step = 1;
 
-  /** The names follow `scope` in their keys. */
+  /** `scope` is the key prefix that precedes the names. */
   constructor(scope: Uint8Array, query: ListQuery) {
     this.scope = scope;
     this.query = query;
@@ -47,7 +45,7 @@ export class Listing<Row extends { readonly name: string }> {
     if (below !== '') this.to = earlier(this.to, this.keyOf(below));
   }
 
-  /** Null when the list is whole. */
+  /** Returns null when the listing is complete. */
   next(): ScanQuery | null {
     const { from, to, step, found } = this;
     const { limit, delimiter, reverse } = this.query;
@@ -56,7 +54,7 @@ export class Listing<Row extends { readonly name: string }> {
     return { from, to, reverse, limit: delimiter === '' ? wanted : Math.min(wanted, step) };
   }
 
-  /** What is there, in the order of the list, as far as it was looked at; `rest` is where the scan goes on. */
+  /** Adds the rows of a scan, in listing order. `rest` is the key at which the scan continues. */
   take(rows: readonly Row[], rest: Uint8Array | null): void {
     const { limit, prefix, delimiter, marker, isFolder = false } = this.query;
     let folded: string | null = null;
@@ -66,7 +64,7 @@ export class Listing<Row extends { readonly name: string }> {
       const end = delimiter === '' ? -1 : name.indexOf(delimiter, prefix.length);
       const subdir = end === -1 ? null : name.slice(0, end + delimiter.length);
       if (subdir === null || (isFolder && name === subdir)) this.found.push(row);
-      // A page that ended with it goes on behind all that it stands for.
+      // If the previous page ended with this subdirectory, it is not listed again.
       else if (!isFolder && subdir !== folded && subdir !== marker) this.found.push({ subdir });
       folded = subdir;
     }
@@ -80,7 +78,7 @@ export class Listing<Row extends { readonly name: string }> {
     else this.from = folded === null ? rest : later(rest, behind(this.keyOf(folded)));
   }
 
-  /** Backwards, the object of a folder's own name comes after what is in it. */
+  /** In reverse order, the object with a directory's own name comes after the directory's content. */
   private lowest(subdir: string): Uint8Array {
     return this.query.isFolder ? next(this.keyOf(subdir)) : this.keyOf(subdir);
   }
@@ -92,7 +90,7 @@ export class Listing<Row extends { readonly name: string }> {
 
 const ANYWHERE = Buffer.alloc(1);
 
-/** The same of all names at once, which are in order. */
+/** Applies a query to sorted rows that are all in memory. */
 export function listed<Row extends { readonly name: string }>(
   rows: readonly Row[],
   query: ListQuery,

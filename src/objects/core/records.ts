@@ -1,11 +1,11 @@
-/** What a table knows of accounts, containers and objects. It travels as JSON between processes. */
+/** The records of the object index. They are sent between processes as JSON. */
 import type { PageRef, VolumeId } from '../../base/index.ts';
 import type { BlockRun } from '../../mapper/index.ts';
 
-/** What clients have set, by the names of HTTP headers in lower case. Their bytes are those of the characters. */
+/** Metadata that clients have set, by lower-case HTTP header name. Each character of a value is one byte. */
 export type Headers = Readonly<Record<string, string>>;
 
-/** Always exact: they change in the same step as the objects. */
+/** Always exact, because they change in the same step as the objects. */
 interface Counts {
   readonly objects: number;
   readonly bytes: number;
@@ -14,42 +14,42 @@ interface Counts {
 export interface AccountRecord extends Counts {
   readonly containers: number;
   readonly headers: Headers;
-  /** Wall clock, ms, as all times here. */
+  /** Wall-clock time, like all timestamps of these records. */
   readonly createdAtMs: number;
 }
 
 export interface ContainerRecord extends Counts {
   readonly headers: Headers;
   readonly createdAtMs: number;
-  /** Of its headers. */
+  /** The time of the last metadata change. */
   readonly modifiedAtMs: number;
 }
 
-/** Bytes in the store: the block objects of all runs one after the other, each full but the last. */
+/** An object's data in the store: the block objects of all runs in order. All but the last are full. */
 export interface FileData {
   readonly size: number;
   readonly blockBytes: number;
   readonly blocks: readonly BlockRun[];
 }
 
-/** A snapshot that the registry has for this object alone. */
+/** A hidden snapshot in the registry that belongs to one object. */
 export interface KeptSnapshot {
   readonly id: VolumeId;
-  /** Null where it is all zeros. */
+  /** Null if the snapshot is all zeros. */
   readonly root: PageRef | null;
 }
 
 export interface ObjectRecord extends FileData {
-  /** What has its bytes in the place of blocks; null for what was uploaded. */
+  /** The snapshot that has the data instead of `blocks`. Null for an uploaded object. */
   readonly snapshot: KeptSnapshot | null;
-  /** Names the upload or copy that made it, and no other. */
+  /** The unique id of the upload or copy that created the object. */
   readonly upload: string;
-  /** MD5, in hex; of a snapshot its name. */
+  /** The MD5 in hex, or the tag of the snapshot. */
   readonly etag: string;
   readonly contentType: string;
   readonly headers: Headers;
   readonly modifiedAtMs: number;
-  /** When it deletes itself, in seconds, as clients give it; null: never. */
+  /** The expiry time in Unix seconds, or null for none. */
   readonly deleteAt: number | null;
 }
 
@@ -73,9 +73,9 @@ export interface Tenure {
  * downloads in flight. Below feature level 4 it also identifies a retried request.
  */
 export interface Grave extends IndexTime {
-  /** Dropped with it. */
+  /** The object's snapshot, which is dropped with the tombstone. */
   readonly snapshot: VolumeId | null;
-  /** Of the upload, for its answer. */
+  /** The result of the upload, for the response to a retry. */
   readonly etag: string;
   readonly modifiedAtMs: number;
 }

@@ -1,30 +1,30 @@
 /**
- * Where the names of new blocks come from. Collection looks at a generation only once it is closed, so nothing that is
- * being uploaded is taken for left over.
+ * Allocates the ids of new blocks. GC examines a generation only after it is closed, so it never takes the blocks of an
+ * upload in flight for garbage.
  */
 import type { Clock, Generation, Timer } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 
-/** The owner of the table has them, and gives them out a few at a time. */
+/** Supplies generations, which the owner of the object index issues. */
 export interface BlockNames {
   /**
-   * A generation in which nobody else writes. It stays open until it is released, or until the owner takes this process
-   * for dead: it refuses commits then.
+   * Returns a generation for the caller's exclusive use. It stays open until it is released, or until the owner
+   * considers this process dead. The owner refuses its commits after that.
    */
   take(): Promise<Generation>;
-  /** No upload under way has a name of it any more. */
+  /** Must be called only when no upload in flight uses the generation. */
   release(generation: Generation): void;
 }
 
-/** Names of one upload: blocks of a generation from `first` on. */
+/** The block ids of one upload: those of a generation from index `first` on. */
 export interface UploadNames {
   readonly generation: Generation;
   readonly first: number;
-  /** Called once, when the upload is over; `isRefused` when its generation was closed before. */
+  /** Must be called once, when the upload has ended. `isRefused` means that its generation had been closed. */
   end(isRefused: boolean): void;
 }
 
-/** After that, small files are named by another generation, so that those which were deleted are collected. */
+/** After this time small objects move to a new generation, so that GC can free the deleted ones. */
 const SHARED_MS = 60_000;
 /**
  * How often free space is checked meanwhile. If it is scarce, the generation ends at once: deleting a new object must
@@ -39,7 +39,7 @@ interface Shared {
   isOver: boolean;
 }
 
-/** Gives each large upload a generation of its own, from 0 on, and lets small ones share one. */
+/** Gives each large upload its own generation, starting at index 0. Small uploads share one. */
 export class NameStock {
   private readonly names: BlockNames;
   private readonly clock: Clock;
@@ -53,14 +53,14 @@ export class NameStock {
     this.clock = clock;
   }
 
-  /** For all blocks of an upload. With null there are many, or nobody knows how many. */
+  /** Reserves ids for `count` blocks. Null means many, or an unknown number. */
   async take(count: number | null): Promise<UploadNames> {
     if (count === null) {
       const generation = await this.names.take();
       return { generation, first: 0, end: () => this.names.release(generation) };
     }
     let shared = await this.current();
-    // It may have come to its end while this waited.
+    // The generation may have been retired during the wait.
     while (shared.isOver) shared = await this.current();
     const { generation, next: first } = shared;
     shared.next += count;

@@ -1,6 +1,5 @@
 /**
- * The body of an upload as blocks. Their memory is that of all uploads, and each block gives its part back when it is
- * written.
+ * Splits an upload's body into blocks. Their buffers come from the shared upload memory and return to it once written.
  */
 import { createHash } from 'node:crypto';
 import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
@@ -8,14 +7,15 @@ import type { Memory } from './memory.ts';
 
 export const BLOCK_BYTES = 4 << 20;
 /**
- * Who fills a block more slowly than this is sent away when others wait for memory, though not before it had some time.
+ * While other uploads wait for memory, a client that fills a block more slowly than this is rejected after a grace
+ * period.
  */
 const SLOWEST_BYTES_PER_MS = 32;
 const PATIENCE_MS = 30_000;
 
 export interface BodyBlocksOptions {
   readonly body: AsyncIterable<Uint8Array>;
-  /** What the client says; null when it does not. */
+  /** The declared length, or null if the client has declared none. */
   readonly length: number | null;
   readonly memory: Memory;
   /** The account whose share of the memory the upload uses. */
@@ -24,15 +24,15 @@ export interface BodyBlocksOptions {
 }
 
 export class BodyBlocks {
-  /** Of what has come so far. */
+  /** The bytes received so far. */
   size = 0;
   private readonly options: BodyBlocksOptions;
   private readonly pieces: AsyncIterator<Uint8Array>;
   private readonly hash = createHash('md5');
-  /** What came last and is in no block yet. */
+  /** The part of the last chunk that is not in a block yet. */
   private piece: Uint8Array = EMPTY;
   private blocked = 0;
-  /** Those that were given out and are not written yet, and one that is being filled. */
+  /** The blocks that were returned but not written yet, and the one that is being filled. */
   private readonly held: Uint8Array[] = [];
   private isOver = false;
 
@@ -41,7 +41,7 @@ export class BodyBlocks {
     this.pieces = options.body[Symbol.asyncIterator]();
   }
 
-  /** All are full but the last one. Null at the end, which comes where the client has said. */
+  /** Returns the next block, or null at the end. All but the last are full. Fails if the declared length is wrong. */
   async next(): Promise<Uint8Array | null> {
     const { length, clock } = this.options;
     let beganMs = 0;
@@ -89,22 +89,22 @@ export class BodyBlocks {
 
   private checkPace(tookMs: number, filled: number): void {
     if (tookMs < PATIENCE_MS || filled > tookMs * SLOWEST_BYTES_PER_MS || !this.options.memory.isWanted) return;
-    throw new ArchipelagoError('unavailable', 'others wait for the memory of this upload, which is too slow');
+    throw new ArchipelagoError('unavailable', 'the upload is too slow, and other uploads are waiting for its memory');
   }
 
-  /** Of the whole body, once it has ended. */
+  /** Returns the MD5 of the whole body. The body must have ended. */
   md5(): string {
     return this.hash.digest('hex');
   }
 
-  /** Blocks are written in their order. */
+  /** Releases the oldest block. Blocks are written in order. */
   written(): void {
     const buffer = this.held.shift();
     assert(buffer !== undefined, 'a block that is written was held');
     this.options.memory.give(buffer, this.options.tenant);
   }
 
-  /** Whatever has become of the upload. */
+  /** Releases all memory. Must be called whether or not the upload has succeeded. */
   async end(): Promise<void> {
     for (const buffer of this.held.splice(0)) this.options.memory.give(buffer, this.options.tenant);
     if (!this.isOver) await this.pieces.return?.();

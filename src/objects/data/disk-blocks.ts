@@ -1,4 +1,4 @@
-/** Writes a disk as blocks, from its beginning to its end. Blocks of zeros are left out. */
+/** Writes a disk sequentially as blocks. Blocks that only `zero` has covered are not stored. */
 import type { Generation } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { DiskLayout } from '../calls.ts';
@@ -9,9 +9,9 @@ export class DiskBlocks {
   private readonly generation: Generation;
   private readonly block = Buffer.allocUnsafeSlow(BLOCK_BYTES);
   private readonly written: { readonly generation: Generation; readonly first: number; count: number }[] = [];
-  /** Of the disk so far. */
+  /** The size of the disk so far. */
   private size = 0;
-  /** How much of the present block was written; what is left of it is zeros. */
+  /** The bytes written to the current block. The rest of it reads as zeros. */
   private filled = 0;
 
   constructor(blockStore: Pick<BlockStore, 'writeBlock'>, generation: Generation) {
@@ -19,7 +19,7 @@ export class DiskBlocks {
     this.generation = generation;
   }
 
-  /** What comes next. */
+  /** Appends data. */
   async write(data: Uint8Array): Promise<void> {
     for (let at = 0; at < data.byteLength; ) {
       const place = this.size % BLOCK_BYTES;
@@ -33,7 +33,7 @@ export class DiskBlocks {
     }
   }
 
-  /** So many zeros come next. */
+  /** Appends `length` zeros. */
   async zero(length: number): Promise<void> {
     const end = this.size + length;
     if (this.filled > 0 && Math.floor(end / BLOCK_BYTES) > Math.floor(this.size / BLOCK_BYTES)) await this.store();

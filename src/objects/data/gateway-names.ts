@@ -1,14 +1,14 @@
 /**
- * The generations of one gateway: it asks the owner of the table for them, and goes on telling it which ones it needs.
- * It does so when there are none too: without an owner nothing would be tidied.
+ * The generations of one object gateway. It requests them from the owner of the object index, and periodically reports
+ * those that it still needs. It reports even if there are none, so that the index always has an owner to maintain it.
  */
 import type { Clock, Generation, Log, Timer } from '../../base/index.ts';
 import type { AskFiles } from '../calls.ts';
 import type { BlockNames } from './block-names.ts';
 
-/** Well before the owner takes this process for dead. */
+/** Well below the time after which the owner considers this process dead. */
 const TELL_MS = 10_000;
-/** So that what was deleted soon after its upload need not wait for that. */
+/** Releases are reported sooner, so that an object that is deleted right after its upload is freed promptly. */
 const TELL_RELEASED_MS = 1_000;
 
 export class GatewayNames implements BlockNames {
@@ -47,10 +47,10 @@ export class GatewayNames implements BlockNames {
       this.released = [];
       this.ask('keepGenerations', { generations: [...this.needed], released })
         .catch((error: unknown) => {
-          // An owner that comes later waits for a while before it closes any.
+          // A new owner waits for a while before it closes any generation.
           this.log.info(
             { error: String(error) },
-            'the owner of the files could not be told which generations are needed',
+            'cannot report the generations in use to the owner of the object index',
           );
         })
         .finally(() => this.tellLater());

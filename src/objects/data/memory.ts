@@ -5,7 +5,9 @@
  */
 import { assert, pageAlignedBytes } from '../../base/index.ts';
 
-/** Buffers of the size that is asked for most are kept, or their garbage would cost as much as all else. */
+/**
+ * Buffers of the usual size are reused, because collecting them as garbage would cost as much as the rest of an upload.
+ */
 const MAX_SPARE = 8;
 /**
  * An account that holds less than one usual buffer may take another, while all accounts together hold up to this

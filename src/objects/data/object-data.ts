@@ -1,6 +1,4 @@
-/**
- * The bytes of objects, in the process of a gateway: it writes blocks straight to the store, and reads them from there.
- */
+/** Object data in the object gateway, which writes blocks directly to the store and reads them from there. */
 import { randomBytes } from 'node:crypto';
 import { assert, type Clock, EMPTY, type Generation, readAhead } from '../../base/index.ts';
 import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index.ts';
@@ -13,15 +11,15 @@ import { BLOCK_BYTES, BodyBlocks } from './body-blocks.ts';
 import { Memory } from './memory.ts';
 
 /**
- * Files of up to so many blocks share a generation. A larger one may be the image of a disk, whose blocks begin with 0.
+ * Objects of up to this many blocks share a generation. A larger one may be a disk image, whose blocks must start at 0.
  */
 const FEW_BLOCKS = 4;
-/** What all downloads hold at a time; where there are many, each reads in smaller pieces. */
+/** The total buffer memory of all downloads. With many downloads, each reads smaller chunks. */
 const DOWNLOAD_BYTES = 256 << 20;
 const LARGEST_PIECE_BYTES = 1 << 20;
 const SMALLEST_PIECE_BYTES = 64 << 10;
 
-/** Under which names something is committed. */
+/** The ids under which an object is committed. */
 export interface CommitNames {
   readonly upload: string;
   readonly generation: Generation;
@@ -36,7 +34,7 @@ export interface ObjectDataOptions {
   readonly names: BlockNames;
   readonly clock: Clock;
   readonly pageCache: PageCache;
-  /** What all uploads hold at a time: each has up to two blocks under way. */
+  /** The total buffer memory of all uploads. Each has up to two blocks in flight. */
   readonly uploadBytes: number;
 }
 
@@ -53,8 +51,8 @@ export class ObjectData {
   }
 
   /**
-   * Has a body committed once all of it is durable; not at all when it has another length than the client has said,
-   * which is null when it has not. The upload memory is shared fairly between tenants.
+   * Stores a body and calls `commit` once all of it is durable. Fails without a commit if its size differs from
+   * `length`, unless that is null. The upload memory is shared fairly between tenants.
    */
   async write<Result extends object>(
     body: AsyncIterable<Uint8Array>,
@@ -90,12 +88,12 @@ export class ObjectData {
     }
   }
 
-  /** Has something committed that needs no new blocks. */
+  /** Calls `commit` for an object that needs no new blocks. */
   copy<Result extends object>(commit: (names: CommitNames) => Promise<Result | Refused>): Promise<Result | Refused> {
     return this.named(0, ({ upload, generation }) => commit({ upload, generation }));
   }
 
-  /** For blocks of a disk: `work` writes them under a generation of their own, and has them committed. */
+  /** Runs `work` with a generation of its own, in which it writes and commits the blocks of a disk. */
   async owning<Result>(work: (generation: Generation) => Promise<Result>): Promise<Result> {
     const { generation, end } = await this.names.take(null);
     try {
@@ -120,7 +118,7 @@ export class ObjectData {
     }
   }
 
-  /** Writes a block while the next one comes in. Returns how many there were. */
+  /** Writes each block while the next one is received. Returns the number of blocks. */
   private async store(
     generation: Generation,
     from: number,
@@ -135,22 +133,19 @@ export class ObjectData {
         const bytes = block;
         // A failed write must return its memory too: this upload may be waiting for memory for its next block.
         writing = this.options.blockStore.writeBlock(generation, from + count, bytes).finally(() => blocks.written());
-        // Looked at when the next one is there.
+        // The error is thrown when the next block has arrived.
         writing.catch(() => undefined);
         count++;
       }
       await writing;
       return count;
     } finally {
-      // The store has its bytes until then; whoever is told of its failure has been.
+      // The store uses the buffer until the write has settled. An error is already propagating.
       await writing.catch(() => undefined);
     }
   }
 
-  /**
-   * The bytes from `start` up to `end`, which is not among them. Those of a piece are good until the next one is asked
-   * for.
-   */
+  /** Yields the bytes from `start` to `end`, exclusive. A chunk is valid until the next one is requested. */
   async *read(
     data: FileData & Partial<Pick<ObjectRecord, 'snapshot'>>,
     start: number,
@@ -166,7 +161,7 @@ export class ObjectData {
       return;
     }
     this.downloads++;
-    // One is sent while the other is filled.
+    // One buffer is sent while the other is filled.
     let [sent, filled] = [EMPTY, EMPTY];
     try {
       yield* readAhead(start, end, async (offset) => {
@@ -203,5 +198,5 @@ function blockAt(runs: FileData['blocks'], place: number): ObjectName {
     if (place < before + count) return { generation, index: first + place - before };
     before += count;
   }
-  assert(false, 'a file has all of its blocks');
+  assert(false, 'an object has all of its blocks');
 }

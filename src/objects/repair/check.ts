@@ -1,6 +1,6 @@
 /**
- * Checks the object index as the store has it, without its owner. The log is read once, so the check sees one moment
- * while clients go on writing.
+ * Checks the object index in the store, without its owner. The log is read once, so the check sees one point in time
+ * while clients continue to write.
  */
 import { ArchipelagoError, type Generation, type PageRef, pause } from '../../base/index.ts';
 import {
@@ -24,7 +24,7 @@ const MAX_ATTEMPTS = 8;
 /** A log that is read during an append can look damaged. */
 const DAMAGED_READS = 3;
 const RETRY_MS = 100;
-/** No page has it. */
+/** A generation that no page has. */
 const UNUSED_GENERATION = 0 as Generation;
 
 type CheckContext = Pick<VolumeContext, 'blockStore' | 'bootId' | 'clock'>;
@@ -75,7 +75,7 @@ async function readLog({ blockStore, bootId, clock }: CheckContext, record: Volu
   }
 }
 
-/** A page that the newest checkpoint still has was needed when it was found missing. */
+/** Confirms that a missing page is damage: the newest checkpoint must still refer to it. */
 async function confirmMissing(
   { blockStore }: CheckContext,
   { id }: VolumeRecord,

@@ -8,7 +8,7 @@ import type { Findings } from './findings.ts';
 import { END_OF_KEYS, type IndexRecord, type Kind, pathOf, type RecordOf } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
 
-/** What the record under `key` should say. */
+/** The correct counts for the record under `key`. */
 interface Totals {
   readonly key: ByteString;
   containers: number;
@@ -116,7 +116,7 @@ class Merge<Letter extends Kind> {
     this.compare = compare;
   }
 
-  /** Null compares all remaining records. */
+  /** Compares the stored records up to `totals`, or with null all remaining ones. */
   async advance(totals: Totals | null): Promise<void> {
     const end = totals?.key ?? END_OF_KEYS;
     let match: RecordOf<Letter>['value'] | null = null;

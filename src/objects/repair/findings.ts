@@ -1,9 +1,9 @@
-/** What a check has found, and the changes that correct it. */
+/** The findings of a check, and the changes that correct them. */
 import { type ByteString, encodeCell, type LostPage, type TableEntry, toByteString } from '../../mapper/index.ts';
 import { END_OF_KEYS, endOf, KINDS, type Kind, pathOf } from './records.ts';
 
 const MAX_PROBLEMS = 100;
-/** For each list of a report. With the longest names, a report still fits into one message between nodes. */
+/** The limit for each list in a report. Even with the longest names, a report fits into one message between nodes. */
 const MAX_LISTED = 500;
 
 /**
@@ -16,7 +16,7 @@ export interface LostRange {
   readonly to: string | null;
 }
 
-/** It travels as JSON. */
+/** The result of a check or a repair. It is sent as JSON. */
 export interface IndexReport {
   /** No damage was found. */
   readonly ok: boolean;
@@ -28,7 +28,7 @@ export interface IndexReport {
   readonly problems: string[];
   readonly problemCount: number;
   readonly lost: LostRange[];
-  /** In the lost ranges, including records that the journal replaces. */
+  /** The number of records in the lost ranges, including those that the journal replaces. */
   readonly lostRecords: number;
   /** The log is damaged, so changes since the last checkpoint may be lost, for any key. */
   readonly journalLost: boolean;
@@ -40,7 +40,7 @@ export interface IndexReport {
 }
 
 export class Findings {
-  /** Empty unless they are collected. */
+  /** Empty unless `collectsChanges` is set. */
   readonly changes: (readonly [key: ByteString, cell: ByteString | null])[] = [];
   problemCount = 0;
   pages = 0;
@@ -73,7 +73,7 @@ export class Findings {
     if (this.collectsChanges) this.changes.push([key, null]);
   }
 
-  /** In key order. Beyond the limit, the last range grows to cover all further pages. */
+  /** Must be called in key order. Beyond the limit, the last range grows to cover all further pages. */
   losePage({ reason, from, to, records }: LostPage): void {
     this.note(reason);
     this.lostRecords += records;
@@ -82,7 +82,7 @@ export class Findings {
     else this.ranges.push({ from, to });
   }
 
-  /** In key order. Beyond the limit, one range covers all further records of a kind. */
+  /** Must be called in key order. Beyond the limit, one range covers all further records of a kind. */
   loseRecord(key: ByteString): void {
     const [kind, path] = [KINDS[key[0] as Kind].title, pathOf(key)];
     this.remove(key, `${kind}: the record of ${path} cannot be decoded`);

@@ -8,7 +8,7 @@ import { rewriteIndex } from './rewrite.ts';
 import type { IndexProgress } from './survey.ts';
 
 export class IndexRepairs {
-  /** Null while nothing runs. */
+  /** Null while no check or repair runs. */
   progress: IndexProgress | null = null;
   private readonly context: TableContext;
   private readonly owner: Pick<TableOwner, 'whileClosed'>;

@@ -31,7 +31,7 @@ export interface RecordOf<Letter extends Kind> {
 
 export type IndexRecord = { [Letter in Kind]: RecordOf<Letter> }[Kind];
 
-/** No key is this high, since none begins with a byte that UTF-8 lacks. */
+/** Greater than every key, because UTF-8 has no byte 0xff. */
 export const END_OF_KEYS = '\xff';
 
 /** The first key after all keys of a kind. */
@@ -40,7 +40,7 @@ export const endOf = (kind: string): ByteString => String.fromCharCode(kind.char
 /** A key without its letter, as `ACCOUNT/CONTAINER/NAME`. */
 export const pathOf = (key: ByteString): string => toText(key.slice(1)).replaceAll('\0', '/');
 
-/** Null for an unknown kind. Throws `unsupported-version`: a newer record is not damage. */
+/** Returns null for an unknown kind. Throws `unsupported-version` for a newer record, which is not damage. */
 export function decodeRecord(key: ByteString, cell: ByteString): IndexRecord | 'corrupt' | null {
   const kind = key[0] as Kind;
   if (!Object.hasOwn(KINDS, kind)) return null;

@@ -1,4 +1,4 @@
-/** Rebuilds the records that exist for the sake of an object or a tombstone. */
+/** Rebuilds the records that depend on an object or a tombstone. */
 import type { VolumeId } from '../../base/index.ts';
 import { type ByteString, toBytes } from '../../mapper/index.ts';
 import { bareEntry } from '../codec.ts';
@@ -16,7 +16,7 @@ export function snapshotsStep({ findings }: StepContext): RebuildStep {
     visit({ kind, key, value }) {
       const id = kind === 'o' ? value.snapshot?.id : kind === 'g' ? value.snapshot : null;
       if (id) unreferenced.set(id, key);
-      // Objects and tombstones sort before it.
+      // Objects and tombstones sort before snapshot references.
       if (kind !== 's') return;
       const named = snapshotAt(toBytes(key));
       if (!unreferenced.delete(named)) findings.remove(key, `the reference to snapshot ${named} belongs to no object`);

@@ -13,8 +13,8 @@ import { type SurveyOptions, surveyIndex } from './survey.ts';
 /** An index that this node owns and does not serve. */
 export interface ClosedIndex {
   /**
-   * Of this ownership. The log must not be opened under it again: the new header does not say which page names it has
-   * used.
+   * The record of this ownership. The log must not be opened again under its epoch, because the new header does not
+   * record which page names the repair has used.
    */
   readonly record: VolumeRecord;
   /** The state of the index, if it was open until now. */
@@ -29,7 +29,7 @@ export async function rewriteIndex(
   progress: SurveyOptions['progress'],
 ): Promise<IndexReport> {
   const { id, epoch } = record;
-  // Garbage collection spares the new pages while it is open. After a failure the next owner closes it.
+  // GC spares the new pages while this generation is open. After a failure, the next owner closes it.
   const [generation] = (await registry.propose<'openUploads'>({ type: 'openUploads', id, epoch, count: 1 })) as [
     Generation,
   ];
@@ -47,7 +47,7 @@ export async function rewriteIndex(
     const { table, findings } = await surveyIndex(log, memory, { store, generation, collectsChanges: true, progress });
     const report = findings.report(doubtOf(record));
     if (!report.ok) await table.checkpoint(takeover.store, findings.changes, log.nextSegment);
-    // It fails if another node has become the owner, and may have read the old header.
+    // This fails if another node has become the owner, in which case that node may have read the old header.
     await registry.propose<'closeGenerations'>({
       type: 'closeGenerations',
       id,

@@ -3,7 +3,7 @@ import type { IndexRecord, SurvivingRecords } from './records.ts';
 
 export interface StepContext {
   readonly records: SurvivingRecords;
-  /** Takes each disagreement, with the change that corrects it. */
+  /** Receives each inconsistency, with the change that corrects it. */
   readonly findings: Findings;
 }
 

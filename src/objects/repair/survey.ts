@@ -28,7 +28,7 @@ const STEPS: readonly ((context: StepContext) => RebuildStep)[] = [
 /** How many checkpoints are examined when the header is lost. */
 const MAX_ROOT_CANDIDATES = 8;
 
-/** In records. `total` is an estimate. */
+/** Progress in records. `total` is an estimate. */
 export interface IndexProgress {
   readonly done: number;
   readonly total: number;
