@@ -1,4 +1,4 @@
-/** Many objects and containers removed by one request, whose body names one a line. */
+/** Bulk delete: one request removes many objects and containers, which its body lists one per line. */
 import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
 import { decoded, type HttpResponse, split, text } from '../object-http/exchange.ts';
@@ -7,7 +7,7 @@ import { FORMS, formOf, type ListForm, NOT_ACCEPTABLE } from './listing.ts';
 import type { SwiftRequest } from './parsing.ts';
 
 export const MAX_REMOVED = 10_000;
-/** Names of 256 and 1024 bytes, each byte as three characters, and two slashes. */
+/** Names of 256 and 1024 bytes, percent-encoded, and two slashes. */
 const MAX_LINE_BYTES = 3 * (256 + 1024) + 2;
 const BYTE_ORDER_MARK = '\xef\xbb\xbf';
 const WHITE_SPACE = ' \t\v\f\r';
@@ -27,7 +27,10 @@ export async function handleBulkDelete(request: SwiftRequest, context: core.Requ
   let batch: string[] = [];
   for await (const line of linesOf(core.whileAuthorized(context, request.body))) {
     if (++count > MAX_REMOVED)
-      return text(413, `One request removes up to ${MAX_REMOVED} objects; the first of these are gone.`);
+      return text(
+        413,
+        `A bulk delete is limited to ${MAX_REMOVED} objects. The first of the listed objects were deleted.`,
+      );
     batch.push(line);
     if (batch.length < core.REMOVED_AT_ONCE) continue;
     await remove(batch, context, outcome);
@@ -66,7 +69,7 @@ async function* linesOf(body: AsyncIterable<Uint8Array>): AsyncGenerator<string>
     const lines = (rest + Buffer.from(piece).toString('latin1')).split('\n');
     rest = lines.pop() ?? '';
     if (rest.length > MAX_LINE_BYTES)
-      throw new ArchipelagoError('invalid-argument', 'a line of the body is longer than any name');
+      throw new ArchipelagoError('invalid-argument', 'a line of the request body is longer than any valid name');
     for (const line of lines) if (trimmed(line) !== '') yield trimmed(line);
   }
   if (trimmed(rest) !== '') yield trimmed(rest);
@@ -83,7 +86,7 @@ function trimmed(line: string): string {
   return line.slice(start, end);
 }
 
-/** In the words that clients of Swift look for. */
+/** Uses the field names that Swift clients expect. */
 function formatted({ removed, missing, errors }: Outcome, form: ListForm): string {
   const status = errors.length > 0 ? '400 Bad Request' : '200 OK';
   const fields = {

@@ -1,13 +1,11 @@
-/**
- * An object's bytes as HTTP gives them out: whole, a range, or several, and only where the client's conditions hold.
- */
+/** Responses to GET and HEAD of an object: preconditions, and the whole content or one or more ranges. */
 import { createHash, randomBytes } from 'node:crypto';
 import parseRanges from 'range-parser';
 import { judge, type StoredObject } from '../../objects/index.ts';
 import { conditionsOf, type HttpRequest, type HttpResponse, one } from '../object-http/exchange.ts';
 import { timestamp } from './responses.ts';
 
-/** More are refused: each costs a header of its own, however few bytes it asks for. */
+/** More ranges are refused: each costs a part header, however small it is. */
 const MAX_RANGES = 50;
 
 const NO_SEGMENTS = Buffer.from('[]');
@@ -20,7 +18,7 @@ export function downloadResponse(stored: StoredObject, asked: HttpRequest['heade
     ...(metadata?.deleteAt && { 'x-delete-at': String(metadata.deleteAt) }),
     'accept-ranges': 'bytes',
     'content-type': contentType,
-    // Clients of Swift compare a sum as it stands, and expect quotes around anything else.
+    // Swift clients compare an MD5 without quotes, and expect quotes around any other ETag.
     etag: hasSum ? etag : `"${etag}"`,
     'last-modified': new Date(modifiedAtMs).toUTCString(),
     ...(!stored.hasSum && { 'x-static-large-object': 'True' }),
@@ -77,15 +75,15 @@ function isUnchanged({ etag, modifiedAtMs }: StoredObject, validator: string | u
 
 interface ByteRange {
   readonly start: number;
-  /** Not among them. */
+  /** Exclusive. */
   readonly end: number;
 }
 
-/** Null for the whole; empty where nothing can be had of what is asked for. */
+/** Returns null for the whole object, and an empty list if no range is satisfiable. */
 export function rangesOf(bytes: number, header: string | undefined): ByteRange[] | null {
   if (header === undefined) return null;
   const asked = header.replace(/\s/g, '').toLowerCase();
-  // The last bytes of less than that are all of them, which the parser does not know.
+  // A suffix range longer than the object means the whole object, which the parser does not handle.
   const found = parseRanges(
     bytes,
     asked.replace(/([=,])-(\d+)/g, (suffix, before, count) =>
@@ -109,7 +107,8 @@ function inParts(
   const boundary = randomBytes(16).toString('hex');
   const heads = ranges.map((range) =>
     Buffer.from(
-      `--${boundary}\r\ncontent-type: ${object.contentType}\r\ncontent-range: ${contentRange(range, object.bytes)}\r\n\r\n`,
+      `--${boundary}\r\ncontent-type: ${object.contentType}\r\ncontent-range: ` +
+        `${contentRange(range, object.bytes)}\r\n\r\n`,
       'latin1',
     ),
   );
@@ -121,7 +120,7 @@ function inParts(
   );
   async function* body(): AsyncGenerator<Uint8Array> {
     for (const [place, { start, end }] of ranges.entries()) {
-      // The head of a part waits for its first piece: a response that has not begun can still report a read error.
+      // A part header waits for its first chunk: a response that has not started can still report a read error.
       let head = heads[place];
       for await (const piece of object.read(start, end)) {
         if (head !== undefined) yield head;

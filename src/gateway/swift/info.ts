@@ -1,4 +1,4 @@
-/** What `/info` tells: clients and tests of Swift go by it. */
+/** Returns the capabilities for `/info`, on which Swift's clients and tests rely. */
 import { HEADER_LIMITS, MAX_CONTAINER_BYTES, MAX_NAME_BYTES, MAX_OBJECT_BYTES } from '../../objects/index.ts';
 import { MAX_REMOVED } from './bulk.ts';
 import { POLICY } from './containers.ts';

@@ -1,4 +1,4 @@
-/** Lists of containers and objects, as clients ask for them and in the three forms that Swift has. */
+/** Listings of containers and objects: their query parameters, and Swift's three output formats. */
 import type { ListedContainer, ListedObject, ListQuery, Subdirectory } from '../../objects/index.ts';
 import { type HttpResponse, one, split, text } from '../object-http/exchange.ts';
 import { element, escaped, type Fields } from '../object-http/xml.ts';
@@ -14,7 +14,7 @@ export const FORMS: Readonly<Record<ListForm, string>> = {
   xml: 'application/xml; charset=utf-8',
 };
 
-/** In the order that Swift prefers where the client accepts several alike. */
+/** In the order that Swift prefers if the client accepts several equally. */
 const MEDIA_TYPES: readonly (readonly [type: string, form: ListForm])[] = [
   ['text/plain', 'plain'],
   ['application/json', 'json'],
@@ -39,7 +39,7 @@ export async function listResponse<Row>(
   return { status, headers: { ...headers, 'content-type': FORMS[form] }, body: format(rows, form) };
 }
 
-/** Null where the client takes none of them. */
+/** Returns null if the client accepts none of the formats. */
 export function formOf({ query, headers }: SwiftRequest): ListForm | null {
   const [format, accept] = [query.get('format')?.toLowerCase(), one(headers, 'accept')];
   if (format) return format === 'json' || format === 'xml' ? format : 'plain';
@@ -130,7 +130,7 @@ function formatted<Row extends { readonly name: string }>(
 }
 
 const DAY_MS = 86_400_000;
-/** The files of a list are mostly of a few days, and a date costs as much as the rest of a row. */
+/** Caches the last date. Listed objects mostly date from a few days, and a date costs as much as the rest of a row. */
 let lastDay = { day: Number.NaN, date: '' };
 
 const padded = (count: number, digits: number) =>
@@ -138,7 +138,7 @@ const padded = (count: number, digits: number) =>
 const SIXTY = padded(60, 2);
 const FRACTIONS = padded(1000, 3).map((ms) => `.${ms}000`);
 
-/** With microseconds and without a zone, which is UTC. */
+/** Formats a time in UTC, with microseconds and without a zone. */
 function time(ms: number): string {
   const day = Math.floor(ms / DAY_MS);
   if (day !== lastDay.day) lastDay = { day, date: new Date(day * DAY_MS).toISOString().slice(0, 11) };

@@ -1,9 +1,9 @@
-/** Which headers of a request are kept with an account, a container or an object, and given back with it. */
+/** Parses the request headers that are stored with an account, a container or an object. */
 import { ArchipelagoError } from '../../base/index.ts';
 import { type Headers, headersProblem, normalizeAcl } from '../../objects/index.ts';
 import { type HttpRequest, one } from '../object-http/exchange.ts';
 
-/** A header with more is refused; the parser has a limit for all together. */
+/** The limit for one header. The HTTP parser limits their total. */
 export const MAX_HEADER_BYTES = 8192;
 
 const OF_OBJECTS = [
@@ -18,7 +18,7 @@ const OF_CONTAINERS = ['x-container-read', 'x-container-write'];
 
 type Level = 'account' | 'container' | 'object';
 
-/** What a request sets; an empty value takes a header away. */
+/** Returns the metadata that a request sets. An empty value removes a header. */
 export function parseMetadata(level: Level, headers: HttpRequest['headers']): Headers {
   const kept: Record<string, string> = {};
   for (const name of Object.keys(headers)) {
@@ -41,14 +41,16 @@ function isKept(level: Level, name: string): boolean {
 function access(name: string, value: string): string {
   const list = normalizeAcl(value, name === 'x-container-read');
   if (list === null)
-    throw wrong(`${name} is a list of ACCOUNT or ACCOUNT:USER; for reading also .r:HOST, .r:* and .rlistings.`);
+    throw wrong(
+      `${name} must be a list of ACCOUNT or ACCOUNT:USER. A read ACL may also have .r:HOST, .r:* and .rlistings.`,
+    );
   return list;
 }
 
-/** The largest that ten digits say, in the year 2286. */
+/** The largest time with ten digits, in the year 2286. */
 const LAST_SECOND = 9_999_999_999;
 
-/** When an object is to delete itself, in seconds; null: never. */
+/** Returns the requested expiry time in Unix seconds, or null for none. */
 export function parseExpiry(headers: HttpRequest['headers'], wallMs: number): number | null {
   const now = wallMs / 1000;
   const [after, at] = [one(headers, 'x-delete-after'), one(headers, 'x-delete-at')];

@@ -1,7 +1,4 @@
-/**
- * Addresses that anybody may use for a while, without signing in: TempURL of Swift, signed with a key that the account
- * or the container has.
- */
+/** Swift's temporary URLs. They need no token, and are signed with a key of the account or the container. */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { BlockList } from 'node:net';
 import type { Resource } from '../../objects/index.ts';
@@ -10,7 +7,7 @@ import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
 
 export const DIGESTS = ['sha256', 'sha512'] as const;
 export const SIGNED_METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
-/** Whoever may do one of these may look too. */
+/** A URL that is signed for one of these methods also allows HEAD. */
 const LOOKING = ['HEAD', 'GET', 'POST', 'PUT'];
 
 /** Returns the test that the core applies to each stored key, or null if the request has no temporary URL. */
@@ -31,14 +28,14 @@ export function signatureTest(request: SwiftRequest, { account, container, name 
     expires * 1000 >= wallMs && texts.some((text) => isSignature(signed, key, text));
 }
 
-/** In seconds, as a number or a date; 0 for what is neither. */
+/** Returns the expiry in Unix seconds. It may be given as a number or a date; anything else yields 0. */
 function expiryOf(query: URLSearchParams): number {
   const given = query.get('temp_url_expires') ?? '';
   if (/^\d{1,12}$/.test(given)) return Number(given);
   return /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/.test(given) ? Date.parse(given) / 1000 || 0 : 0;
 }
 
-/** In hex, whose length says which digest it is, or as `DIGEST:BASE64`. */
+/** A signature is either hex, whose length identifies the digest, or `DIGEST:BASE64`. */
 function isSignature(signed: string, key: string, text: string): boolean {
   const [, named, base64 = ''] = /^(sha\d+):(.+)$/.exec(signed) ?? [];
   const given = named === undefined ? Buffer.from(signed, 'hex') : Buffer.from(base64, 'base64');
@@ -46,7 +43,7 @@ function isSignature(signed: string, key: string, text: string): boolean {
     named === undefined ? Number(each.slice(3)) === 4 * signed.length : each === named,
   );
   if (digest === undefined) return false;
-  // The bytes of a header are those of its characters.
+  // Each character of a stored header is one byte.
   const expected = createHmac(digest, Buffer.from(key, 'latin1')).update(text).digest();
   return given.byteLength === expected.byteLength && timingSafeEqual(given, expected);
 }
@@ -61,14 +58,14 @@ function isWithin(address: string | undefined, range: string): boolean {
     list.addSubnet(network, Number(bits ?? (kindOf(network) === 'ipv4' ? 32 : 128)), kindOf(network));
     return list.check(client, kindOf(client));
   } catch {
-    // It is no range of addresses, so nobody is in it.
+    // An invalid range contains no address.
     return false;
   }
 }
 
 /**
- * Who has no more than an address sees nothing of the object's own metadata, and keeps what he gets as a file unless
- * the address says otherwise.
+ * Hides the object's private metadata from the holder of a temporary URL, and serves the object as an attachment unless
+ * the URL overrides that.
  */
 export function temporaryUrlResponse(
   answer: HttpResponse,

@@ -14,7 +14,7 @@ const VERSIONS = 'object versioning';
 const PARTIAL = 'partial updates (upload the whole object)';
 const SHARING = 'sharing single objects (use a container ACL or a temporary URL)';
 
-/** The feature that each header asks for. An empty value asks for nothing. */
+/** The feature that each header requests. An empty value requests nothing. */
 const HEADERS = new Map([
   ['content-range', PARTIAL],
   ['x-container-sync-to', 'container synchronization'],
@@ -31,7 +31,7 @@ const HEADERS = new Map([
   ['x-versions-location', VERSIONS],
 ]);
 
-/** The part of the request that asks for the feature, and the feature. */
+/** The part of the request that needs the feature, and the feature. */
 type Unsupported = readonly [cause: string, feature: string];
 
 /** Returns null for a request that the server implements. */
