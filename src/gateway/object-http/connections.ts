@@ -1,7 +1,4 @@
-/**
- * The connections of clients. Where there are too many, who asks for nothing makes room: slow senders keep nobody else
- * out.
- */
+/** Client connections. At the limit, the longest idle connection is closed, so slow clients cannot lock others out. */
 import type { Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 
@@ -14,11 +11,11 @@ const MAX_SHARE_RATIO = 7;
 export class Connections {
   private readonly limit: number;
   private readonly all = new Set<Duplex>();
-  /** Without a request under way, the longest first. */
+  /** The connections without a request in flight, longest idle first. */
   private readonly idle = new Set<Duplex>();
   private readonly requestsByAccount = new Map<string, number>();
 
-  /** `event`: at which the server tells of one that may ask. */
+  /** `event` is the server's event for a connection that is ready for requests. */
   constructor(server: Server, event: 'connection' | 'secureConnection', limit: number) {
     this.limit = limit;
     server.on(event, (socket: Duplex) => this.add(socket));
@@ -30,7 +27,7 @@ export class Connections {
     socket.once('close', () => this.forget(socket));
     const [longest] = this.idle;
     if (this.all.size <= this.limit || longest === undefined) return;
-    // Now, and not when it has closed: others may come before, for whom it would make room once more.
+    // Do not wait for its `close` event: more connections may arrive before that, and would evict it again.
     this.forget(longest);
     longest.destroy();
   }

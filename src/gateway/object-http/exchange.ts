@@ -12,22 +12,22 @@ export interface ProtocolHandler {
 
 export interface HttpRequest {
   readonly method: string;
-  /** As it came, so that each part is decoded once. */
+  /** Not decoded, so that each part is decoded exactly once. */
   readonly url: string;
-  /** What clients call this server, as `http://HOST:PORT`. Behind a proxy, a path may follow. */
+  /** The server's URL as the client sees it: `http://HOST:PORT`. Behind a proxy, a path may follow. */
   readonly origin: string;
-  /** By names in lower case. */
+  /** By lower-case name. */
   readonly headers: Readonly<Record<string, string | string[] | undefined>>;
-  /** Of the client. */
+  /** The client's IP address. */
   readonly address?: string;
-  /** Read at most once. A client that waits to be asked for it is asked then. */
+  /** Can be read once. The first read sends `100 Continue` if the client expects it. */
   readonly body?: AsyncIterable<Uint8Array>;
 }
 
 export interface HttpResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string | number>>;
-  /** Each piece is good until the next one is asked for. */
+  /** Each chunk is valid until the next one is requested. */
   readonly body?: string | AsyncIterable<Uint8Array>;
   /** The cause of a server error. It is logged, and never sent. */
   readonly error?: ArchipelagoError;
@@ -45,7 +45,7 @@ export function json(value: object): HttpResponse {
 }
 
 /**
- * Reads the first piece of a streamed body, so that a failure there can still change the status. The caller must
+ * Reads the first chunk of a streamed body, so that a failure there can still change the status. The caller must
  * iterate over the returned body.
  */
 export async function prefetch(answer: HttpResponse): Promise<HttpResponse> {
@@ -76,15 +76,15 @@ export function headerText(value: string): string {
   return isUtf8(bytes) ? bytes.toString() : value;
 }
 
-/** At the first place of the separator, which is left out. */
+/** Splits at the first occurrence of the separator. */
 export function split(whole: string, separator: string): [string, string?] {
   const at = whole.indexOf(separator);
   return at === -1 ? [whole] : [whole.slice(0, at), whole.slice(at + 1)];
 }
 
 /**
- * Null for what is no text, or has a zero byte. In headers some clients send the bytes of a name as they are, each of
- * which is a character here.
+ * Percent-decodes a name. Returns null for invalid UTF-8 or a zero byte. In headers, some clients send a name's bytes
+ * unescaped; each is one character here.
  */
 export function decoded(part: string): string | null {
   if (/^[\w.~/-]*$/.test(part)) return part;

@@ -14,7 +14,7 @@ export interface ProxyOptions {
   readonly trustedProxies?: readonly string[] | null;
 }
 
-/** What the server itself sees of a request. */
+/** The connection as the server sees it. */
 interface Connection {
   readonly scheme: string;
   readonly host: string;

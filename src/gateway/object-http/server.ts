@@ -1,5 +1,6 @@
 /**
- * The sockets behind the Object Storage API: bodies are streams here, so that a file of any size takes a few buffers.
+ * The HTTP server that the object protocols share. Bodies are streamed, so an object of any size needs only a few
+ * buffers.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Duplex } from 'node:stream';
@@ -15,11 +16,11 @@ import { createClientResolver, type ProxyOptions } from './proxies.ts';
 const MAX_CONNECTIONS = 1024;
 /** With TLS, this multiple of the connection limit includes the sockets that have not completed their handshake. */
 const SOCKETS_PER_CONNECTION = 2;
-/** For the headers of a request. */
+/** The time limit for the headers of a request. */
 const HEADERS_TIMEOUT_MS = 10_000;
-/** Without a byte in either direction. */
+/** The longest time without a byte in either direction. */
 const IDLE_TIMEOUT_MS = 60_000;
-/** A file may take as long as it likes to come in, if only it does. */
+/** An upload has no time limit as long as data keeps arriving. */
 const LIMITS = {
   headersTimeout: HEADERS_TIMEOUT_MS,
   connectionsCheckingInterval: 2_000,
@@ -27,7 +28,7 @@ const LIMITS = {
   requestTimeout: 0,
   maxHeaderSize: 32 << 10,
 };
-/** Of a body that nobody reads: most clients look at an answer only when they have sent everything. */
+/** The limit for draining an unread body. Most clients read the response only after they have sent everything. */
 const MAX_DISCARDED_BYTES = 64 << 20;
 
 const ACCOUNT_BUSY = text(503, 'This account has too many requests in flight. Send the request again.');
@@ -35,7 +36,7 @@ const ACCOUNT_BUSY = text(503, 'This account has too many requests in flight. Se
 export interface ObjectServerOptions extends ProxyOptions {
   readonly host: string;
   readonly port: number;
-  /** Null: in the clear. */
+  /** Null for plain HTTP. */
   readonly tls: TlsFiles | null;
   readonly handler: ProtocolHandler;
   readonly log: Log;
@@ -47,7 +48,7 @@ export interface ObjectServer {
   readonly port: number;
   /** Reloads the TLS certificate, if there is one. */
   reload(): void;
-  /** Ends what is under way too. */
+  /** Also aborts the requests in flight. */
   close(): Promise<void>;
 }
 
@@ -56,9 +57,9 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   const scheme = tls === null ? 'http' : 'https';
   const resolveClient = createClientResolver(options);
   const unanswered = new WeakMap<Duplex, IncomingMessage>();
-  /** What follows their last request is none. */
+  /** The connections on which malformed input followed the last request. */
   const broken = new WeakSet<Duplex>();
-  /** The gateway has stopped reading their request body, for example because it waits for upload memory. */
+  /** The connections whose request body is not being read, for example while an upload waits for memory. */
   const paused = new WeakSet<Duplex>();
   const serve = (request: IncomingMessage, response: ServerResponse, waits: boolean) => {
     const { method = '', url = '/', headers, socket } = request;
@@ -97,14 +98,15 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
         return send(answer, request, response);
       })
       .catch((error: NodeJS.ErrnoException) => {
-        // A client may go whenever it likes. What is cut for our sake shows as cut: nobody takes a part for the whole.
+        // A client may disconnect at any time. After a server failure, the reset shows the client that the body is
+        // incomplete.
         if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
-          log.warn({ path: split(url, '?')[0], error: error.message }, 'an answer was cut');
+          log.warn({ path: split(url, '?')[0], error: error.message }, 'a response was aborted');
         response.destroy();
       })
       .finally(() => {
         release?.();
-        // Another one may have followed it already.
+        // A pipelined request may have followed already.
         if (unanswered.get(socket) !== request) return;
         unanswered.delete(socket);
         connections.answered(socket);
@@ -120,7 +122,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   const connections = new Connections(server, established, maxConnections);
   server.on('checkContinue', (request, response) => serve(request, response, true));
   server.on('clientError', (error, socket) => {
-    // Else the client would take this for the answer to what it has asked before.
+    // Otherwise the client would take the error for the response to its previous request.
     if (unanswered.get(socket)?.complete) broken.add(socket);
     else refuseBroken(error, socket);
   });
@@ -131,7 +133,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   return { port: await listenAt(server, { host, port }, 'objects.listen'), reload, close: () => close(server) };
 }
 
-/** With `waits` the client sends nothing before it is asked to. */
+/** With `expectsContinue`, the client sends its body only after `100 Continue`. */
 async function* bodyOf(
   request: IncomingMessage,
   response: ServerResponse,
@@ -140,7 +142,7 @@ async function* bodyOf(
 ): AsyncGenerator<Uint8Array> {
   if (waits) response.writeContinue();
   const { socket } = request;
-  // Whoever stops reading still has an answer to send.
+  // A handler that stops reading must still be able to send its response.
   for await (const piece of request.iterator({ destroyOnReturn: false })) {
     paused.add(socket);
     try {
@@ -160,7 +162,7 @@ async function send(
   for (const name in headers) lines.push(titled(name), headers[name]!);
   const hasLength = typeof body !== 'string' || status === 204 || status === 304;
   if (!hasLength) lines.push('Content-Length', Buffer.byteLength(body));
-  // A client that was not asked for its body may send it or not, and nobody could tell it from the next request.
+  // Without `100 Continue` the client may or may not send its body, which could then be mistaken for the next request.
   if (request.headers.expect !== undefined && !request.complete) response.shouldKeepAlive = false;
   if (request.headers.connection === undefined && response.shouldKeepAlive) response.removeHeader('connection');
   response.writeHead(status, lines);
@@ -172,8 +174,8 @@ async function send(
 }
 
 /**
- * A piece is given up when the system has taken it, so it is not asked for the next one before. The last one leaves
- * with the end, and a short file with its headers.
+ * Requests the next chunk only after the kernel has taken the previous one, which is invalid from then on. The last
+ * chunk is sent with the end of the response, so a small object takes one write with its headers.
  */
 async function stream(body: AsyncIterable<Uint8Array>, length: number, response: ServerResponse): Promise<void> {
   let wake: ((error?: Error | null) => void) | null = null;
@@ -194,14 +196,14 @@ async function stream(body: AsyncIterable<Uint8Array>, length: number, response:
 }
 
 function gone(): Error {
-  return Object.assign(new Error('the client has gone'), { code: 'ERR_STREAM_PREMATURE_CLOSE' });
+  return Object.assign(new Error('the client has disconnected'), { code: 'ERR_STREAM_PREMATURE_CLOSE' });
 }
 
-/** Of names that were written before. Clients make up some of them, so there is an end to it. */
+/** A cache of capitalized header names. It is bounded because clients choose some of the names. */
 const titles = new Map<string, string>();
 const MAX_TITLES = 1_000;
 
-/** Scripts look for the names as Swift writes them. */
+/** Capitalizes a header name as Swift does, because scripts match that spelling. */
 function titled(name: string): string {
   const known = titles.get(name);
   if (known !== undefined) return known;
@@ -225,7 +227,7 @@ const BROKEN: Readonly<Record<string, string>> = {
   ERR_HTTP_REQUEST_TIMEOUT: '408 Request Timeout',
 };
 
-/** What is no request of HTTP. */
+/** Responds to input that is not a valid HTTP request. */
 function refuseBroken(error: NodeJS.ErrnoException, socket: Duplex): void {
   if (!socket.writable || error.code === 'ECONNRESET') socket.destroy();
   else

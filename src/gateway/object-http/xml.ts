@@ -1,4 +1,4 @@
-/** XML as answers have it: a few flat elements. */
+/** XML for responses, which have only flat elements. */
 import { NOT_IN_XML } from '../../base/index.ts';
 
 export type Fields = Readonly<Record<string, string | number>>;
