@@ -92,12 +92,14 @@ function createServer(table: string, files: TlsFiles, limits: HeaderLimits, list
       .getBuiltinModule('node:https')
       .createServer({ ...limits, handshakeTimeout: limits.headersTimeout, cert, key }, listener);
   } catch (error) {
-    const message = `the files of '${table}.cert' and '${table}.key', ${files.certFile} and ${files.keyFile}, cannot be used: ${(error as Error).message}`;
+    const message =
+      `cannot use ${files.certFile} and ${files.keyFile} as '${table}.cert' and '${table}.key': ` +
+      `${(error as Error).message}`;
     const hint = permissionHint(error);
     if (hint !== null) throw new ArchipelagoError('forbidden', message, { cause: error, hint });
     throw new ArchipelagoError('invalid-argument', message, {
       cause: error,
-      hint: 'both are in PEM, and belong together',
+      hint: 'both files must be in PEM format, and the key must match the certificate',
     });
   }
 }

@@ -1,4 +1,4 @@
-/** The sockets of the HTTP server: the Unix socket that file permissions guard, and TCP behind a bearer token. */
+/** The listeners of the HTTP server: a Unix socket that file permissions protect, and TCP with a bearer token. */
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { AddressInfo, ListenOptions } from 'node:net';
@@ -13,14 +13,11 @@ export interface TcpListen {
   port: number;
   /** A function is called for each request. An empty token admits no client. */
   token: string | (() => string);
-  /** Missing: in the clear. */
+  /** Absent for plain HTTP. */
   tls?: TlsFiles | null;
 }
 
-/**
- * Strangers may connect, so there is an end to how many do at a time, and to how long one may take to say what it
- * wants.
- */
+/** Unauthenticated clients can connect, so the number of connections and the time for request headers are limited. */
 const TCP_LIMITS = { headersTimeout: 10_000, connectionsCheckingInterval: 2_000 };
 const MAX_TCP_CONNECTIONS = 256;
 /** Beyond this, the counts of refused requests start again. */
@@ -64,7 +61,7 @@ export async function listenOnTcp(
   };
 }
 
-/** Resolves to the port. `key` of node.toml is where it was given. */
+/** Resolves to the bound port. `key` is the setting in node.toml that the error names. */
 export async function listenAt(
   server: Server,
   { host, port }: { host: string; port: number },
@@ -81,7 +78,7 @@ export async function listenAt(
   return (server.address() as AddressInfo).port;
 }
 
-/** Compares in a time that tells nothing of how much of the token was right. */
+/** Compares in constant time. */
 function hasToken(header: string | undefined, token: string): boolean {
   const digest = (text: string) => createHash('sha256').update(text).digest();
   return token !== '' && timingSafeEqual(digest(header ?? ''), digest(`Bearer ${token}`));

@@ -1,27 +1,24 @@
-/**
- * Unix sockets as servers bind them: for those alone who may connect, and in the place of what a killed process has
- * left.
- */
+/** Binds Unix sockets with restricted access, and replaces the stale socket of a killed process. */
 import { execFileSync } from 'node:child_process';
 import { chmodSync, chownSync, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { dirname } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
 
-/** Who may connect: whom the mode lets write. */
+/** The access to a socket. Connecting needs write permission. */
 export interface SocketAccess {
-  /** A name or a number; null: the group that the system gives to new files there. */
+  /** A group name or id. Null keeps the default group for new files in the directory. */
   readonly group: string | null;
   readonly mode: number;
 }
 
 const OWNER_AND_GROUP: SocketAccess = { group: null, mode: 0o660 };
-/** What is made for a socket alone holds no secrets, and whoever may use the socket has to get there. */
+/** A directory that is created for a socket holds no secrets, and the socket's clients must be able to traverse it. */
 const DIRECTORY_MODE = 0o755;
-/** `sun_path` has 108 bytes, one of them for the final zero; longer paths would be cut silently. */
+/** `sun_path` has 108 bytes, including the final zero. A longer path would be truncated silently. */
 const MAX_SOCKET_PATH_BYTES = 107;
 
-/** Refuses what the system would cut or refuse less clearly. */
+/** Rejects a path that the system would truncate, or refuse with a less clear error. */
 export function checkSocketPath(path: string): void {
   const bytes = Buffer.byteLength(path);
   if (bytes <= MAX_SOCKET_PATH_BYTES) return;
@@ -35,8 +32,8 @@ export function checkSocketPath(path: string): void {
 }
 
 /**
- * `bind` makes the socket before it returns, and rejects with the system's error. It is called again where nobody
- * serves the one that is there.
+ * `bind` must create the socket synchronously, and reject with the system's error. If the existing socket is stale, it
+ * is removed and `bind` is called again.
  */
 export async function bindUnixSocket<Bound>(
   path: string,
@@ -60,8 +57,8 @@ export async function bindUnixSocket<Bound>(
 }
 
 /**
- * The first directory on the way to `path` that does not let `group` through, by its mode or by `isGranted`; null if
- * there is none.
+ * Returns the first directory on the way to `path` that `group` cannot traverse, by its mode or by `isGranted`. Returns
+ * null if there is none.
  */
 export function closedDirectory(
   path: string,
@@ -79,8 +76,8 @@ export function closedDirectory(
 }
 
 /**
- * The mask keeps others out from the socket's first moment on; chmod would come too late. A group that is not the right
- * one yet gets in later.
+ * The umask restricts the socket from its creation on; chmod would leave a window. A configured group gets access only
+ * after the chown.
  */
 async function guarded<Bound>(
   path: string,
@@ -101,7 +98,9 @@ async function guarded<Bound>(
     chownSync(path, -1, gid);
   } catch (error) {
     throw new ArchipelagoError('forbidden', `cannot give ${path} to the group '${group}'`, {
-      hint: `the user of the node has to be root or a member of that group: \`usermod --append --groups ${group} USER\`, then restart the node and its front`,
+      hint:
+        'the user of the node has to be root or a member of that group: ' +
+        `\`usermod --append --groups ${group} USER\`, then restart the node and its front`,
       cause: error,
     });
   }
@@ -115,14 +114,14 @@ function makeDirectory(directory: string): void {
     mkdirSync(directory, { recursive: true });
     chmodSync(directory, DIRECTORY_MODE);
   } catch (error) {
-    throw new ArchipelagoError('forbidden', `cannot make the directory ${directory} for a socket`, {
-      hint: 'make it, and give it to the user of the node',
+    throw new ArchipelagoError('forbidden', `cannot create the directory ${directory} for a socket`, {
+      hint: "create it, with the node's user as its owner",
       cause: error,
     });
   }
 }
 
-/** As the system knows it, which may ask a directory service. */
+/** Resolves a group through the system's name service. */
 export function groupId(group: string): number {
   if (/^\d+$/.test(group)) return Number(group);
   try {
@@ -131,7 +130,7 @@ export function groupId(group: string): number {
     );
   } catch (error) {
     throw new ArchipelagoError('not-found', `there is no group '${group}' on this host`, {
-      hint: `make it with \`groupadd --system ${group}\`, or name another in node.toml`,
+      hint: `create it with \`groupadd --system ${group}\`, or name another in node.toml`,
       cause: error,
     });
   }
