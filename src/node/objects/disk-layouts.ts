@@ -1,7 +1,7 @@
 /**
- * Finds the disk that is in a file, once for all volumes that are made of it. A file with the bytes of a disk is one
- * already. What is in a format of QEMU, compressed or in an archive is written out, and so is a small file, whose
- * blocks are among those of others.
+ * Lays out the disk in an object, once for all volumes that are cloned from it. A raw image is used in place. A QEMU
+ * image, a compressed file or an archive is unpacked into new blocks. So is a small object, whose blocks share a
+ * generation with others.
  */
 import { posix } from 'node:path';
 import { ArchipelagoError, type Clock, type Generation } from '../../base/index.ts';
@@ -31,7 +31,7 @@ export interface DiskLayoutsOptions {
 
 export class DiskLayouts {
   private readonly options: DiskLayoutsOptions;
-  /** By what is laid out: many may want the same at once. */
+  /** The layouts in flight, by query. Concurrent requests for the same disk share one. */
   private readonly underWay = new Map<string, { readonly maxBytes: number | null; readonly done: Promise<null> }>();
 
   constructor(options: DiskLayoutsOptions) {
@@ -56,7 +56,7 @@ export class DiskLayouts {
     const { account, container, name, reading } = query;
     const what = `/${account}/${container}/${name}`;
     const { object } = await files('look', { account, container, name });
-    // Whoever asked for the disk looks for the file again, and says that it is not there.
+    // The caller looks the object up again, and reports that it is missing.
     if (object === null) return null;
     if (object.size === 0) throw new ArchipelagoError('invalid-argument', `${what} is empty`);
     const file: ImageSource = sourceOf(data, object);
@@ -125,7 +125,7 @@ async function unwrapObject(
     );
   } catch (error) {
     if (!(error instanceof ArchipelagoError) || error.hint !== ALLOW_BACKING_HINT) throw error;
-    const hint = 'upload a self-contained image, which `qemu-img convert -O qcow2 IMAGE FLAT.qcow2` makes';
+    const hint = 'upload a self-contained image, which `qemu-img convert -O qcow2 IMAGE FLAT.qcow2` creates';
     throw new ArchipelagoError(error.code, error.message, { cause: error, hint });
   }
 }
@@ -137,7 +137,7 @@ async function refuseWebPage(what: string, disk: ImageSource): Promise<void> {
   throw new ArchipelagoError('invalid-argument', `${what} holds HTML or XML, not a disk image`, { hint });
 }
 
-/** Whether its block `i` is object `i` of a generation, as a disk has it. */
+/** Whether block `i` of the object is block object `i` of one generation, as a disk requires. */
 function isDisk({ blocks: [run, ...others] }: ObjectRecord): boolean {
   return others.length === 0 && run?.first === 0;
 }

@@ -1,4 +1,4 @@
-/** The way to the owner of the table of files, through the data process of this node. */
+/** Sends calls to the owner of the object index through the data process of this node. */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createConnection } from 'node:net';
@@ -7,7 +7,7 @@ import { type AskFiles, IndexRequests, type ListQuery, listInParts } from '../..
 import { Channel, LinePort, type None } from '../../rpc/index.ts';
 import { type FileRequest, type IndexMethods, OBJECT_INDEX } from '../protocol.ts';
 
-/** An owner that has died is followed by another one well within this. */
+/** Well above the time that a failover of the owner takes. */
 const TIMEOUT_MS = 30_000;
 const RETRY_MS = 50;
 
@@ -32,14 +32,14 @@ export class FileRequests {
 
   private async connect(): Promise<DataChannel> {
     const socket = createConnection(this.socketPath);
-    // The next request tries again.
+    // The next request reconnects.
     socket.once('close', () => {
       this.channel = null;
     });
     try {
       await once(socket, 'connect');
     } catch (cause) {
-      throw new ArchipelagoError('unavailable', 'the data process of this node is being started', {
+      throw new ArchipelagoError('unavailable', 'the data process of this node is starting', {
         hint: 'try again in a second',
         cause,
       });

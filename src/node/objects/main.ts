@@ -1,6 +1,6 @@
 /**
- * Serves files: reads them from the store itself, so that guests' I/O does not wait behind a download. It owns nothing
- * and may die at any time; the control process starts it, answers for the registry, and starts another.
+ * The object gateway. It accesses the store directly, so that volume I/O never waits behind a download. It owns nothing
+ * and may crash at any time: the control process supervises it and serves its registry queries.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
@@ -23,10 +23,10 @@ const { version } = JSON.parse(readFileSync(new URL('../../../package.json', imp
   version: string;
 };
 
-/** What all uploads hold in memory at a time; those that find none wait. */
+/** The total buffer memory of all uploads. Further uploads wait. */
 const UPLOAD_BYTES = 128 << 20;
 
-/** Somebody may ask for a disk before there is a store. */
+/** A layout request may arrive before the store is open. */
 const disks = Promise.withResolvers<DiskLayouts>();
 /** Does nothing until the server listens, which reads the certificate anyway. */
 let reload = () => {};
@@ -37,14 +37,14 @@ const handlers: Handlers<ObjectOrders> = {
 };
 const channel = new Channel<ObjectOrders, ObjectQuestions>(process, handlers, GATEWAY_CONTROL, systemClock);
 
-// Guests wait for the data process, and go before clients of files where processors are scarce. On Linux each thread
-// has a priority of its own.
+// When CPU time is scarce, volume I/O in the data process takes precedence over object requests. On Linux each thread
+// has its own priority.
 const priority = Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL);
 for (const thread of readdirSync('/proc/self/task')) setPriority(Number(thread), priority);
 
-// Nobody else knows what there is to serve.
+// The gateway cannot serve without the control process.
 process.on('disconnect', () => process.exit(0));
-// Ctrl-C reaches the whole process group; the control process decides what happens then.
+// Ctrl-C reaches the whole process group. The control process handles it.
 process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
 process.on('SIGHUP', () => reload());
@@ -75,6 +75,6 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const objects = config.objects!;
   const server = await startObjectServer({ ...objects, handler, log });
   reload = server.reload;
-  log.info({ host: objects.host, port: server.port }, 'serving files');
+  log.info({ host: objects.host, port: server.port }, 'the object gateway is listening');
   return { port: server.port };
 }

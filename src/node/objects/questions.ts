@@ -1,11 +1,11 @@
-/** What the process that serves files asks of the others of its node, and what it is told. */
+/** The RPC methods between the object gateway and the control process of its node. */
 import type { DiskQuery } from '../../objects/index.ts';
 import type { User, VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { ESSENTIAL } from '../protocol.ts';
 
-/** A snapshot in a list. */
+/** A snapshot in a listing. */
 export type SnapshotRow = Pick<VolumeRecord, 'id' | 'name' | 'sizeBytes' | 'createdAt'>;
 
 /** The control process's own timeout for a quorum ends these calls. */
@@ -27,7 +27,8 @@ export const GATEWAY_CONTROL = {
 };
 
 /**
- * Where the data process answers, in the node's directory. No longer than `admin.sock`, as paths of sockets are short.
+ * The data process's socket in the node's directory. Its name must not be longer than `admin.sock`: socket paths are
+ * limited.
  */
 export const FILES_SOCKET = 'files.sock';
 

@@ -1,6 +1,6 @@
 /**
- * Snapshots as files: each account has a container with its own, and an operator of the cluster one with all of them.
- * Nothing is stored for that.
+ * Serves snapshots as objects in a virtual container. Each account sees its own snapshots, and an operator's own
+ * account shows those of the whole cluster.
  */
 
 import type { BlockStore } from '../../blocker/index.ts';
@@ -17,7 +17,7 @@ const CONTENT_TYPE = 'application/octet-stream';
 export interface SnapshotFilesOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
-  /** The control process. */
+  /** Calls the control process. */
   readonly ask: Ask<ObjectQuestions>;
 }
 
@@ -61,7 +61,7 @@ export class SnapshotFiles implements VirtualContainers {
   }
 }
 
-/** Null: everybody's. */
+/** Returns the account whose snapshots are shown, or null for all accounts. */
 function whose(account: string, reader: Identity): string | null {
   return reader.isOperator && reader.account === account ? null : account;
 }

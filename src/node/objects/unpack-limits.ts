@@ -1,4 +1,4 @@
-/** How far the image in an object may unpack. Tenants upload the objects, and a few KiB can hold many GiB. */
+/** Limits on unpacking the image in an object. Tenants upload the objects, and a few KiB can expand to many GiB. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { UnpackLimit } from '../../images/limits.ts';
 
@@ -14,7 +14,7 @@ const FORMAT_ALLOWANCE_BYTES = 16 * 2 ** 40;
 const FILE_OVERHEAD = { ratio: 2, bytes: 64 * MIB };
 
 export interface UnpackLimits {
-  /** For a disk whose size only the end of a stream shows. */
+  /** For a disk whose size is known only at the end of a stream. */
   readonly stream: UnpackLimit;
   readonly knownSize: UnpackLimit;
   /** For an image file inside the object, which is unpacked to a temporary file. */
