@@ -1,7 +1,7 @@
 /** The space that each account uses, read from the object index by its owner. */
 import type { Table, TableEntry } from '../mapper/index.ts';
 import { accountOf, diskOf, objectOf } from './codec.ts';
-import { accountKey, behind, buriedAt, diskKey, next, objectKey } from './core/keys.ts';
+import { accountKey, diskKey, next, objectKey, parseTombstoneKey, prefixEnd } from './core/keys.ts';
 
 /** Nodes of version 0.3.0 do not implement the call `accountUsage`. */
 export const ACCOUNT_USAGE_LEVEL = 4;
@@ -30,7 +30,7 @@ export async function accountUsage(
   table: Pick<Table, 'get' | 'scan'>,
   { after }: { after: string },
 ): ReturnType<UsageCalls['accountUsage']> {
-  const page = await table.scan({ from: next(accountKey(after)), to: behind(ACCOUNTS), limit: PAGE_ENTRIES });
+  const page = await table.scan({ from: next(accountKey(after)), to: prefixEnd(ACCOUNTS), limit: PAGE_ENTRIES });
   const nameOf = ({ key }: TableEntry) => Buffer.from(key.subarray(ACCOUNTS.byteLength)).toString();
   const names = page.entries.map(nameOf);
   const [first, last] = [names[0], names.at(-1)];
@@ -51,10 +51,10 @@ async function unpackedBytesByAccount(
   const totals = new Map<string, number>();
   const disksOf = (account: string) => Buffer.concat([DISKS, Buffer.from(`${account}\0`)]);
   for (let from: Uint8Array | null = disksOf(first); from !== null; ) {
-    const page = await table.scan({ from, to: behind(disksOf(last)), limit: PAGE_ENTRIES });
+    const page = await table.scan({ from, to: prefixEnd(disksOf(last)), limit: PAGE_ENTRIES });
     for (const entry of page.entries) {
       // The key of a disk begins like the key of a tombstone.
-      const { place, upload } = buriedAt(entry.key);
+      const { place, upload } = parseTombstoneKey(entry.key);
       const [object, disk] = [objectOf(await table.get(objectKey(place))), diskOf(entry)!];
       // The disk of a deleted object is garbage, and the disk of a large raw image consists of the object's own blocks.
       if (object?.upload !== upload || object.blocks[0]?.generation === disk.blocks[0]?.generation) continue;

@@ -26,7 +26,7 @@ export interface Refused {
   readonly refused: Refusal;
 }
 
-export interface Found {
+export interface StatResult {
   readonly account: AccountRecord | null;
   readonly container: ContainerRecord | null;
   readonly object: ObjectRecord | null;
@@ -114,7 +114,7 @@ export interface ContainerChange {
   readonly mayCreate: boolean;
 }
 
-interface Seen extends Place {
+interface ObjectVersion extends Place {
   /**
    * Only for requests without an id: the upload that the gateway found there. Its tombstone counts as proof that the
    * request was applied.
@@ -122,7 +122,7 @@ interface Seen extends Place {
   readonly upload: string;
 }
 
-export interface ObjectChange extends Seen {
+export interface ObjectChange extends ObjectVersion {
   /** These replace all of the object's headers. */
   readonly headers: Headers;
   /** Null leaves it unchanged. */
@@ -131,12 +131,12 @@ export interface ObjectChange extends Seen {
   readonly conditions: Conditions;
 }
 
-export interface ObjectRemoval extends Seen {
+export interface ObjectRemoval extends ObjectVersion {
   readonly conditions: Conditions;
 }
 
 /** An object, or a container if `name` is null. */
-export interface Doomed {
+export interface DeleteTarget {
   readonly container: string;
   readonly name: string | null;
 }
@@ -151,7 +151,7 @@ export interface ObjectCalls {
     readonly account: string;
     readonly container: string | null;
     readonly name: string | null;
-  }): Promise<Found>;
+  }): Promise<StatResult>;
   containers(request: { readonly account: string; readonly query: ListQuery }): Promise<PackedList>;
   objects(request: {
     readonly account: string;
@@ -173,7 +173,10 @@ export interface ObjectCalls {
    * Removes up to `REMOVED_AT_ONCE` targets, objects before containers. Returns a result for each, in the order of the
    * request.
    */
-  removeAll(request: { readonly account: string; readonly doomed: readonly Doomed[] }): Promise<(Refused | null)[]>;
+  removeAll(request: {
+    readonly account: string;
+    readonly doomed: readonly DeleteTarget[];
+  }): Promise<(Refused | null)[]>;
 }
 
 /** The first feature level with request ids, receipts and the index clock. */

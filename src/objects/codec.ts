@@ -7,7 +7,7 @@ import protobuf from 'protobufjs/light.js';
 import { ArchipelagoError, EMPTY, type PageRef, type VolumeId } from '../base/index.ts';
 import type { TableEntry } from '../mapper/index.ts';
 import type { DiskLayout, ListedContainer, ListedObject } from './calls.ts';
-import type { AccountRecord, ContainerRecord, Grave, KeptSnapshot, ObjectRecord, Tenure } from './core/records.ts';
+import type { AccountRecord, ContainerRecord, KeptSnapshot, ObjectRecord, Tenure, Tombstone } from './core/records.ts';
 
 const VERSION = 1;
 /** An entry stores its blocks outside its value. */
@@ -81,7 +81,7 @@ const root = protobuf.Root.fromJSON({
       },
     },
     Receipt: { fields: { json: { id: 1, type: 'string' } } },
-    Grave: {
+    Tombstone: {
       fields: {
         epoch: { id: 1, type: 'double' },
         atMs: { id: 2, type: 'double' },
@@ -107,7 +107,7 @@ const containers = codec<ContainerRecord>('Container');
 const objects = codec<StoredObject>('Object');
 const listedObjects = codec<Pick<StoredObject, keyof typeof LISTED_FIELDS>>('ListedObject', 'object');
 const disks = codec<Omit<DiskLayout, 'blocks'>>('Disk');
-const graves = codec<Stored<Grave> & { readonly snapshot?: VolumeId }>('Grave');
+const tombstones = codec<Stored<Tombstone> & { readonly snapshot?: VolumeId }>('Tombstone');
 const tenureLists = codec<{ readonly tenures: readonly Tenure[] }>('Tenures', 'index clock');
 const receipts = codec<{ readonly json: string }>('Receipt', 'operation receipt');
 
@@ -180,9 +180,9 @@ export function diskOf(entry: TableEntry | null): DiskLayout | null {
   return { size, blockBytes, blocks: entry.blocks };
 }
 
-export function graveOf(entry: TableEntry | null): Grave | null {
+export function tombstoneOf(entry: TableEntry | null): Tombstone | null {
   if (entry === null) return null;
-  const { epoch, atMs, md5, modifiedAtMs, snapshot } = graves.decode(entry.value);
+  const { epoch, atMs, md5, modifiedAtMs, snapshot } = tombstones.decode(entry.value);
   return { epoch, atMs, snapshot: snapshot || null, etag: snapshot ? snapshotTag(snapshot) : hexOf(md5), modifiedAtMs };
 }
 
@@ -229,13 +229,13 @@ export function diskEntry(key: Uint8Array, { size, blockBytes, blocks }: DiskLay
   return { key, value: disks.encode({ size, blockBytes }), blocks };
 }
 
-export function graveEntry(
+export function tombstoneEntry(
   key: Uint8Array,
-  { etag, snapshot, ...fields }: Grave,
+  { etag, snapshot, ...fields }: Tombstone,
   blocks: TableEntry['blocks'],
 ): TableEntry {
   const md5 = snapshot === null ? Buffer.from(etag, 'hex') : EMPTY;
-  return { key, value: graves.encode({ ...fields, md5, ...(snapshot !== null && { snapshot }) }), blocks };
+  return { key, value: tombstones.encode({ ...fields, md5, ...(snapshot !== null && { snapshot }) }), blocks };
 }
 
 /** Returns an entry whose key is all of its information. */

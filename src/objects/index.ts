@@ -6,25 +6,25 @@ export { hashGeneratedKey, hashKey, newKey } from './auth/keys.ts';
 export type {
   AskFiles,
   Committed,
+  DeleteTarget,
   DiskLayout,
   DiskMap,
   DiskQuery,
-  Doomed,
   FileCalls,
-  Found,
   ListedContainer,
   ListedObject,
+  StatResult,
 } from './calls.ts';
 export { LISTED_AT_ONCE, objectCalls, RECEIPTS_LEVEL, REMOVED_AT_ONCE } from './calls.ts';
 export { snapshotTag } from './codec.ts';
-export { type Conditions, judge } from './core/conditions.ts';
+export { type Conditions, evaluateConditions } from './core/conditions.ts';
 export { HEADER_LIMITS, headersProblem } from './core/headers.ts';
 export type { Place } from './core/keys.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
 export type { AccountRecord, Headers, ObjectRecord } from './core/records.ts';
-export type { BlockNames } from './data/block-names.ts';
+export type { GenerationSource } from './data/block-names.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
-export { GatewayNames } from './data/gateway-names.ts';
+export { GatewayGenerations } from './data/gateway-names.ts';
 export { ObjectData, type ObjectDataOptions } from './data/object-data.ts';
 export { IndexRequests } from './index-requests.ts';
 export { type SnapshotReferences, snapshotReferences } from './kept-snapshots.ts';

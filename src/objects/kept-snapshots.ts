@@ -8,7 +8,7 @@ import type { VolumeRecord } from '../registry/index.ts';
 import type { VolumeContext } from '../volume/index.ts';
 import { LISTED_AT_ONCE } from './calls.ts';
 import { objectOf } from './codec.ts';
-import { behind, SNAPSHOTS, snapshotAt } from './core/keys.ts';
+import { parseSnapshotKey, prefixEnd, SNAPSHOTS } from './core/keys.ts';
 
 type KeptSnapshot = Pick<VolumeRecord, 'id' | 'root' | 'sizeBytes' | 'blockSizeBytes'>;
 
@@ -28,10 +28,10 @@ export async function snapshotReferences(
   known: ReadonlySet<VolumeId>,
 ): Promise<SnapshotReferences> {
   const found: SnapshotReferences = { named: [], unknown: [] };
-  for await (const { key } of table.entries(SNAPSHOTS, behind(SNAPSHOTS))) found.named.push(snapshotAt(key));
+  for await (const { key } of table.entries(SNAPSHOTS, prefixEnd(SNAPSHOTS))) found.named.push(parseSnapshotKey(key));
   const missing = new Set(found.named.filter((id) => !known.has(id)));
   if (missing.size === 0) return found;
-  for await (const entry of table.entries(OBJECTS, behind(OBJECTS))) {
+  for await (const entry of table.entries(OBJECTS, prefixEnd(OBJECTS))) {
     const object = objectOf(entry);
     if (!object?.snapshot || !missing.delete(object.snapshot.id)) continue;
     found.unknown.push({ ...object.snapshot, sizeBytes: object.size, blockSizeBytes: object.blockBytes });
@@ -74,8 +74,8 @@ export function keptSnapshots(
 export async function dropUnnamedSnapshots({ table, snapshots }: { table: Table; snapshots: KeptSnapshots }) {
   let first = 0 as VolumeId;
   for (let from: Uint8Array | null = SNAPSHOTS; from !== null; ) {
-    const { entries, next } = await table.scan({ from, to: behind(SNAPSHOTS), limit: LISTED_AT_ONCE });
-    const named = entries.map(({ key }) => snapshotAt(key));
+    const { entries, next } = await table.scan({ from, to: prefixEnd(SNAPSHOTS), limit: LISTED_AT_ONCE });
+    const named = entries.map(({ key }) => parseSnapshotKey(key));
     const end = next === null ? null : (((named.at(-1) ?? first - 1) + 1) as VolumeId);
     await snapshots.dropUnnamed(first, end, named);
     first = end ?? first;

@@ -12,32 +12,32 @@ import {
   bareEntry,
   containerEntry,
   containerOf,
-  graveOf,
   objectEntry,
   objectOf,
   snapshotTag,
+  tombstoneOf,
 } from './codec.ts';
-import { recounted } from './core/changes.ts';
-import { type Conditions, judge } from './core/conditions.ts';
-import { copiedMetadata } from './core/copies.ts';
-import { headersProblem, merged } from './core/headers.ts';
+import { updateCounts } from './core/changes.ts';
+import { type Conditions, evaluateConditions } from './core/conditions.ts';
+import { mergeMetadata } from './core/copies.ts';
+import { headersProblem, mergeHeaders } from './core/headers.ts';
 import {
   accountKey,
-  behind,
   containerKey,
   containersOf,
-  expiryOf,
-  GRAVES,
-  graveKey,
   objectKey,
   objectsOf,
   type Place,
+  parseExpiryKey,
+  prefixEnd,
   RECEIPTS,
   snapshotKey,
   stampOf,
+  TOMBSTONES,
+  tombstoneKey,
 } from './core/keys.ts';
 import { Listing, type ListQuery } from './core/listing.ts';
-import type { AccountRecord, ContainerRecord, Grave, Headers, ObjectRecord } from './core/records.ts';
+import type { AccountRecord, ContainerRecord, Headers, ObjectRecord, Tombstone } from './core/records.ts';
 import { dueExpiries, unexpired, updateExpiryKeys } from './expiry.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
@@ -67,7 +67,7 @@ export interface ObjectServiceOptions {
 }
 
 /** The records that a step on an object reads. */
-interface Surroundings {
+interface StepRecords {
   readonly container: ContainerRecord | null;
   readonly object: ObjectRecord | null;
   /** Like `object`, but includes an expired object. */
@@ -114,7 +114,7 @@ export class ObjectService implements ObjectCalls {
     return {
       account: accountOf(accountFound),
       container: containerOf(containerFound),
-      object: this.living(objectOf(objectFound)),
+      object: this.unlessExpired(objectOf(objectFound)),
     };
   }
 
@@ -145,7 +145,7 @@ export class ObjectService implements ObjectCalls {
     const key = accountKey(account);
     return this.receipts.change(attempt, [key], ([found = null]) => {
       const before = this.accountIn(found);
-      const after = { ...before, headers: merged(before.headers, headers) };
+      const after = { ...before, headers: mergeHeaders(before.headers, headers) };
       if (headersProblem(after.headers) !== null) return done(refusal('too-many-headers'));
       if (found === null || hasGrown(before.headers, after.headers)) this.options.admit?.(0);
       return done(null, [accountEntry(key, after)]);
@@ -167,7 +167,7 @@ export class ObjectService implements ObjectCalls {
         const now = this.options.clock.wallMs();
         const after: ContainerRecord = {
           ...(before ?? { objects: 0, bytes: 0, createdAtMs: now }),
-          headers: merged(before?.headers ?? {}, headers),
+          headers: mergeHeaders(before?.headers ?? {}, headers),
           modifiedAtMs: now,
         };
         if (headersProblem(after.headers) !== null) return done(refusal('too-many-headers'));
@@ -202,7 +202,7 @@ export class ObjectService implements ObjectCalls {
     const { upload, generation } = request;
     const isNamed = blocks.every((run) => run.generation === generation);
     assert(isNamed, 'all blocks of an upload are in one generation');
-    return this.make(request, attempt, null, (modifiedAtMs) => {
+    return this.commitObject(request, attempt, null, (modifiedAtMs) => {
       this.options.admit?.(size);
       return {
         upload,
@@ -212,7 +212,7 @@ export class ObjectService implements ObjectCalls {
         snapshot: null,
         etag,
         contentType,
-        headers: merged({}, headers),
+        headers: mergeHeaders({}, headers),
         deleteAt,
         modifiedAtMs,
       };
@@ -224,15 +224,15 @@ export class ObjectService implements ObjectCalls {
     attempt: Attempt | null = null,
   ): Promise<Refused | Committed> {
     const { upload } = request;
-    return this.make(request, attempt, from, (modifiedAtMs, source) => {
+    return this.commitObject(request, attempt, from, (modifiedAtMs, source) => {
       if (source === null) return refusal('no-object');
-      if (judge(fromConditions, source) !== 'met') return refusal('unmet');
+      if (evaluateConditions(fromConditions, source) !== 'met') return refusal('unmet');
       // Each object must have its own snapshot.
       if (source.snapshot !== null)
         throw new ArchipelagoError('conflict', 'the source object has become a copy of a snapshot', {
           hint: 'copy it again',
         });
-      const metadata = copiedMetadata({ isFresh, contentType, headers, deleteAt }, source);
+      const metadata = mergeMetadata({ isFresh, contentType, headers, deleteAt }, source);
       if (headersProblem(metadata.headers) !== null) return refusal('too-many-headers');
       this.options.admit?.(0);
       return { ...source, ...metadata, upload, modifiedAtMs };
@@ -250,13 +250,20 @@ export class ObjectService implements ObjectCalls {
       return null;
     });
     let isNamed = false;
-    const answer = await this.make(request, attempt, null, (modifiedAtMs) => {
+    const result = await this.commitObject(request, attempt, null, (modifiedAtMs) => {
       if (kept === null) return refusal('no-object');
       this.options.admit?.(0);
       isNamed = true;
       const { id, root, sizeBytes: size, blockSizeBytes: blockBytes } = kept;
       const data = { size, blockBytes, blocks: [], snapshot: { id, root }, etag: snapshotTag(id) };
-      return { upload: request.upload, ...data, contentType, headers: merged({}, headers), deleteAt, modifiedAtMs };
+      return {
+        upload: request.upload,
+        ...data,
+        contentType,
+        headers: mergeHeaders({}, headers),
+        deleteAt,
+        modifiedAtMs,
+      };
     }).catch(async (error: unknown) => {
       if (kept !== null && !isNamed && ArchipelagoError.from(error, 'copying a snapshot').code === 'no-space')
         await snapshots.drop([kept.id]);
@@ -264,10 +271,10 @@ export class ObjectService implements ObjectCalls {
     });
     // After another failure the outcome is unknown, and the next owner cleans up.
     if (kept !== null && !isNamed) await snapshots.drop([kept.id]);
-    return answer;
+    return result;
   }
 
-  private make(
+  private commitObject(
     { upload, generation, conditions, inPlace, ...place }: Commit,
     attempt: Attempt | null,
     from: Place | null,
@@ -276,18 +283,21 @@ export class ObjectService implements ObjectCalls {
     const sources = from === null ? [] : [objectKey(from)];
     const keys = [...sources, ...tombstoneKeys(place, upload, attempt)];
     return this.step<Refused | Committed>(place, attempt, keys, ({ container, before, object }, more) => {
-      const [source = null, grave = null] = from === null ? [null, ...more] : more;
+      const [source = null, tombstone = null] = from === null ? [null, ...more] : more;
       // A retry without an id: only this request can have stored its upload.
-      const done = before?.upload === upload ? before : graveOf(grave);
+      const done = before?.upload === upload ? before : tombstoneOf(tombstone);
       if (done !== null) return { result: committed(done) };
       if (!this.options.isOpen(generation)) return { result: refusal('closed') };
       if (container === null) return { result: refusal('no-container') };
       if (inPlace !== undefined && object?.etag !== inPlace.etag) return { result: refusal('unmet') };
-      if (judge(inPlace?.fromConditions ?? conditions, object) !== 'met') return { result: refusal('unmet') };
-      const metadata = inPlace && copiedMetadata(inPlace, object!);
+      if (evaluateConditions(inPlace?.fromConditions ?? conditions, object) !== 'met')
+        return { result: refusal('unmet') };
+      const metadata = inPlace && mergeMetadata(inPlace, object!);
       if (metadata && headersProblem(metadata.headers) !== null) return { result: refusal('too-many-headers') };
-      const made = recordOf(this.options.clock.wallMs(), this.living(objectOf(source)));
-      return 'refused' in made ? { result: made } : { result: committed(made), after: { ...made, ...metadata } };
+      const record = recordOf(this.options.clock.wallMs(), this.unlessExpired(objectOf(source)));
+      return 'refused' in record
+        ? { result: record }
+        : { result: committed(record), after: { ...record, ...metadata } };
     });
   }
 
@@ -300,11 +310,15 @@ export class ObjectService implements ObjectCalls {
       attempt,
       tombstoneKeys(place, upload, attempt),
       ({ object }, [entry = null]) => {
-        const grave = matchingTombstone(entry, conditions);
-        if (grave !== null) return { result: committed(grave) };
+        const tombstone = matchingTombstone(entry, conditions);
+        if (tombstone !== null) return { result: committed(tombstone) };
         if (object === null) return { result: refusal('no-object') };
-        if (judge(conditions, object) !== 'met') return { result: refusal('unmet') };
-        const changed = { headers: merged({}, headers), deleteAt, contentType: contentType ?? object.contentType };
+        if (evaluateConditions(conditions, object) !== 'met') return { result: refusal('unmet') };
+        const changed = {
+          headers: mergeHeaders({}, headers),
+          deleteAt,
+          contentType: contentType ?? object.contentType,
+        };
         if (
           hasGrown({ ...object.headers, type: object.contentType }, { ...changed.headers, type: changed.contentType })
         )
@@ -321,7 +335,7 @@ export class ObjectService implements ObjectCalls {
       attempt,
       tombstoneKeys(place, upload, attempt),
       ({ object }, [entry = null]) => {
-        return matchingTombstone(entry, conditions) === null ? removed(object, conditions) : { result: null };
+        return matchingTombstone(entry, conditions) === null ? decideRemoval(object, conditions) : { result: null };
       },
     );
   }
@@ -337,14 +351,14 @@ export class ObjectService implements ObjectCalls {
       return name === null
         ? null
         : this.step<Refused | null>({ account, container, name }, partOf(place), [], ({ object }) =>
-            removed(object, {}),
+            decideRemoval(object, {}),
           );
     });
-    const answers = await Promise.all(objects);
+    const results = await Promise.all(objects);
     // Containers come last, so one request can remove a container together with its objects.
     for (const [place, { container, name }] of doomed.entries())
-      if (name === null) answers[place] = await this.removeContainer({ account, container }, partOf(place));
-    return answers;
+      if (name === null) results[place] = await this.removeContainer({ account, container }, partOf(place));
+    return results;
   }
 
   /**
@@ -365,7 +379,7 @@ export class ObjectService implements ObjectCalls {
   async recordTime(atMs: number): Promise<void> {
     if (atMs - this.recordedMs < RECORD_EVERY_MS) return;
     const scans = await Promise.all(
-      [GRAVES, RECEIPTS].map((from) => this.options.table.scanValues({ from, to: behind(from), limit: 1 })),
+      [TOMBSTONES, RECEIPTS].map((from) => this.options.table.scanValues({ from, to: prefixEnd(from), limit: 1 })),
     );
     if (scans.every(({ entries, next }) => entries.length === 0 && next === null)) return;
     await this.indexClock.record(atMs, TOMBSTONE_MS);
@@ -374,7 +388,7 @@ export class ObjectService implements ObjectCalls {
   }
 
   private expire(key: Uint8Array): Promise<null> {
-    const { seconds, place } = expiryOf(key);
+    const { seconds, place } = parseExpiryKey(key);
     return this.step(place, null, [], ({ before }) =>
       before?.deleteAt === seconds ? { result: null, after: null } : { result: null },
     );
@@ -385,7 +399,7 @@ export class ObjectService implements ObjectCalls {
     place: Place,
     attempt: Attempt | null,
     more: readonly Uint8Array[],
-    decide: (found: Surroundings, more: readonly (TableEntry | null)[]) => Step<Result>,
+    decide: (found: StepRecords, more: readonly (TableEntry | null)[]) => Step<Result>,
   ): Promise<Result> {
     const [accountAt, containerAt, objectAt] = [
       accountKey(place.account),
@@ -395,13 +409,13 @@ export class ObjectService implements ObjectCalls {
     const keys = [accountAt, containerAt, objectAt, ...more];
     return this.receipts.change(attempt, keys, ([account = null, counting = null, there = null, ...rest]) => {
       const [container, before] = [containerOf(counting), objectOf(there)];
-      const { result, after } = decide({ container, before, object: this.living(before) }, rest);
+      const { result, after } = decide({ container, before, object: this.unlessExpired(before) }, rest);
       if (after === undefined) return done(result);
       assert(container !== null, 'an object is in a container');
       const put = after === null ? [] : [objectEntry(objectAt, after)];
       const remove = after === null ? [objectAt] : [];
       if (before === null || after === null || before.size !== after.size) {
-        const counted = recounted({ account: this.accountIn(account), container }, before, after);
+        const counted = updateCounts({ account: this.accountIn(account), container }, before, after);
         put.push(accountEntry(accountAt, counted.account), containerEntry(containerAt, counted.container));
       }
       if (before !== null && before.upload !== after?.upload) put.push(this.tombstones.entryFor(place, before));
@@ -419,20 +433,20 @@ export class ObjectService implements ObjectCalls {
     );
   }
 
-  private living(object: ObjectRecord | null): ObjectRecord | null {
+  private unlessExpired(object: ObjectRecord | null): ObjectRecord | null {
     return unexpired(object, this.options.clock.wallMs());
   }
 }
 
 /** A request without an id is recognized by a tombstone instead of a receipt. */
 function tombstoneKeys(place: Place, upload: string, attempt: Attempt | null): Uint8Array[] {
-  return attempt === null ? [graveKey(place, upload)] : [];
+  return attempt === null ? [tombstoneKey(place, upload)] : [];
 }
 
 /** Returns the tombstone only if a request with these conditions could have been applied to its object. */
-function matchingTombstone(entry: TableEntry | null, { match }: Conditions): Grave | null {
-  const grave = graveOf(entry);
-  return match === undefined || judge({ match }, grave) === 'met' ? grave : null;
+function matchingTombstone(entry: TableEntry | null, { match }: Conditions): Tombstone | null {
+  const tombstone = tombstoneOf(entry);
+  return match === undefined || evaluateConditions({ match }, tombstone) === 'met' ? tombstone : null;
 }
 
 /** Metadata that does not grow can be changed on a full store, so that access can be revoked there. */
@@ -440,9 +454,11 @@ function hasGrown(before: Headers, after: Headers): boolean {
   return Buffer.byteLength(JSON.stringify(after)) > Buffer.byteLength(JSON.stringify(before));
 }
 
-function removed(object: ObjectRecord | null, conditions: Conditions): Step<Refused | null> {
+function decideRemoval(object: ObjectRecord | null, conditions: Conditions): Step<Refused | null> {
   if (object === null) return { result: refusal('no-object') };
-  return judge(conditions, object) === 'met' ? { result: null, after: null } : { result: refusal('unmet') };
+  return evaluateConditions(conditions, object) === 'met'
+    ? { result: null, after: null }
+    : { result: refusal('unmet') };
 }
 
 function done<Result>(

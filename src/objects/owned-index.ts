@@ -9,7 +9,7 @@ import { IndexSpace } from './index-space.ts';
 import { dropUnnamedSnapshots, keptSnapshots } from './kept-snapshots.ts';
 import { ObjectService } from './object-service.ts';
 import { findDisk, storeDisk } from './stored-disks.ts';
-import type { TableContext } from './table-owner.ts';
+import type { IndexContext } from './table-owner.ts';
 import { UploadGenerations } from './upload-generations.ts';
 
 /** The interval at which expired tombstones and objects are removed, and unneeded generations closed. */
@@ -26,7 +26,7 @@ export class OwnedIndex {
   readonly calls: FileCalls;
   /** The requests in flight. These promises never reject. */
   readonly inFlight = new Set<Promise<unknown>>();
-  private readonly context: TableContext;
+  private readonly context: IndexContext;
   private readonly space: IndexSpace;
   private readonly service: ObjectService;
   private checkpointedAtMs: number;
@@ -34,7 +34,7 @@ export class OwnedIndex {
   private timer: Timer | null = null;
   private isStopped = false;
 
-  constructor(context: TableContext, table: OpenTable, { record, generation }: CommandValues['acquire']) {
+  constructor(context: IndexContext, table: OpenTable, { record, generation }: CommandValues['acquire']) {
     const { clock, log, registry, blockStore: store } = context;
     const { id, epoch, openGenerations, uploads = [] } = record;
     const generations = new UploadGenerations(

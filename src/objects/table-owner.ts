@@ -11,23 +11,23 @@ import { type FileCalls, RECEIPTS_LEVEL } from './calls.ts';
 import { OwnedIndex } from './owned-index.ts';
 import type { ClosedIndex } from './repair/rewrite.ts';
 
-export type TableContext = Pick<
+export type IndexContext = Pick<
   VolumeContext,
   'node' | 'livenessEpoch' | 'registry' | 'blockStore' | 'pageCache' | 'lease' | 'level' | 'bootId' | 'clock' | 'log'
 >;
 
-interface Owned extends OwnedIndex {
+interface Ownership extends OwnedIndex {
   readonly lease: OwnershipLease;
   /** Another node may be the owner by now. */
   isLost: boolean;
 }
 
 export class TableOwner {
-  private readonly context: TableContext;
+  private readonly context: IndexContext;
   private readonly log: Log;
   private record: VolumeRecord | null = null;
-  private present: Owned | null = null;
-  private opening: Promise<Owned> | null = null;
+  private present: Ownership | null = null;
+  private opening: Promise<Ownership> | null = null;
   /** Resolves when the previous ownership has closed the index. */
   private closed: Promise<void> = Promise.resolve();
   /** The node was drained: only `own` acquires the index. */
@@ -36,7 +36,7 @@ export class TableOwner {
   /** The epoch that a repair has used. The index must not be opened under it again. */
   private spentEpoch: Epoch | null = null;
 
-  constructor(context: TableContext) {
+  constructor(context: IndexContext) {
     this.context = context;
     this.log = context.log.child({ table: 'files' });
   }
@@ -90,19 +90,19 @@ export class TableOwner {
         },
       );
     }
-    const owned = await this.opened(false);
+    const owned = await this.ensureOpen(false);
     const call = owned.calls[name] as (request: unknown) => ReturnType<FileCalls[Name]>;
-    const answered = call(request);
-    const ended = Promise.allSettled([answered]);
+    const result = call(request);
+    const ended = Promise.allSettled([result]);
     owned.inFlight.add(ended);
     try {
       await ended;
       // Another node may have become the owner meanwhile, so even a refusal needs a valid lease.
       await this.expectLease(owned);
-      return await answered;
+      return await result;
     } catch (error) {
       if (owned.table.failed === null) throw error;
-      await this.giveUp(owned);
+      await this.releaseUnclean(owned);
       throw new ArchipelagoError(
         'timeout',
         'the store failed during the request, and the object index must be opened again',
@@ -116,7 +116,7 @@ export class TableOwner {
     }
   }
 
-  private async expectLease(owned: Owned): Promise<void> {
+  private async expectLease(owned: Ownership): Promise<void> {
     for (;;) {
       if (owned.lease.valid && !owned.isLost) return;
       const isExtended = !owned.isLost && (await new Promise<boolean>((resolve) => owned.lease.whenExtended(resolve)));
@@ -133,11 +133,11 @@ export class TableOwner {
 
   /** Becomes the owner if there is none, even after a drain. */
   async own(): Promise<{ epoch: Epoch }> {
-    const { epoch } = await this.opened(true);
+    const { epoch } = await this.ensureOpen(true);
     return { epoch };
   }
 
-  private async opened(evenIfDrained: boolean): Promise<Owned> {
+  private async ensureOpen(evenIfDrained: boolean): Promise<Ownership> {
     if (this.isRepairing)
       throw new ArchipelagoError('unavailable', 'the object index is being repaired', { hint: 'try again' });
     if (this.present !== null) return this.present;
@@ -185,7 +185,7 @@ export class TableOwner {
   }
 
   /** Completes the requests in flight, and closes the index. */
-  private async suspend(owned: Owned): Promise<void> {
+  private async suspend(owned: Ownership): Promise<void> {
     await Promise.all(owned.inFlight);
     // Either may fail because of the damage. A change that is not durable was never acknowledged.
     await Promise.allSettled([owned.table.settled().finally(() => owned.table.noteEnd())]);
@@ -222,7 +222,7 @@ export class TableOwner {
     return { acquired, lease: new OwnershipLease(nodeLease, context.clock, acquired.record.revoked) };
   }
 
-  private async open(evenIfDrained: boolean): Promise<Owned> {
+  private async open(evenIfDrained: boolean): Promise<Ownership> {
     // The log must be closed before it is opened again.
     await this.closed;
     const { context } = this;
@@ -245,7 +245,7 @@ export class TableOwner {
       log: this.log,
     });
     const index = new OwnedIndex({ ...context, log: this.log }, table, acquired);
-    const owned: Owned = Object.assign(index, { lease, isLost: false });
+    const owned: Ownership = Object.assign(index, { lease, isLost: false });
     // Tools find the owner by this message, also in the logs of earlier versions.
     this.log.info({ epoch, clean: acquired.clean }, 'answering for files');
     this.present = owned;
@@ -255,7 +255,7 @@ export class TableOwner {
   }
 
   /** Ends the ownership locally. No request gets a result under it from now on. */
-  private leave(owned: Owned): void {
+  private leave(owned: Ownership): void {
     assert(this.present === owned, 'only the current ownership is left');
     this.present = null;
     owned.isLost = true;
@@ -267,7 +267,7 @@ export class TableOwner {
   }
 
   /** Releases the index as unclean after a store failure from which only a takeover recovers. */
-  private async giveUp(owned: Owned): Promise<void> {
+  private async releaseUnclean(owned: Ownership): Promise<void> {
     if (this.present !== owned) return;
     this.leave(owned);
     await this.context.registry.propose<'releaseUnclean'>({
@@ -291,7 +291,7 @@ export class TableOwner {
     await released;
   }
 
-  private async end({ table, epoch, inFlight }: Owned): Promise<void> {
+  private async end({ table, epoch, inFlight }: Ownership): Promise<void> {
     try {
       await Promise.all(inFlight);
       await table.settled();

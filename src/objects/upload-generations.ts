@@ -28,21 +28,21 @@ export class UploadGenerations {
   private readonly neededAtMs = new Map<Generation, number>();
   private spare: Generation[] = [];
   /** The generations of previous owners that no gateway has reported yet. */
-  private readonly given: Set<Generation>;
+  private readonly inherited: Set<Generation>;
   /** The generations of disk maps. Volumes can be cloned from a map while its generation is open. */
   private readonly maps = new Set<Generation>();
   /** The generations that accept no more commits and must still be closed in the registry. */
-  private readonly over: Set<Generation>;
+  private readonly ended: Set<Generation>;
 
   /**
    * `inherited` are the generations of previous owners that gateways may still need. `ended` are those no longer in
    * use.
    */
-  constructor(options: UploadGenerationsOptions, given: readonly Generation[], over: readonly Generation[]) {
+  constructor(options: UploadGenerationsOptions, inherited: readonly Generation[], ended: readonly Generation[]) {
     this.options = options;
-    this.over = new Set(over);
-    this.given = new Set(given);
-    for (const generation of given) this.neededAtMs.set(generation, options.clock.nowMs());
+    this.ended = new Set(ended);
+    this.inherited = new Set(inherited);
+    for (const generation of inherited) this.neededAtMs.set(generation, options.clock.nowMs());
   }
 
   /** Whether blocks of the generation may be committed. Must be called in the step that commits. */
@@ -72,16 +72,16 @@ export class UploadGenerations {
   /** Renews `generations` and ends `released`. A closed generation stays closed. */
   keep(generations: readonly Generation[], released: readonly Generation[]): void {
     for (const generation of generations) {
-      this.given.delete(generation);
+      this.inherited.delete(generation);
       if (this.neededAtMs.has(generation)) this.neededAtMs.set(generation, this.options.clock.nowMs());
     }
     for (const generation of released) this.end(generation);
   }
 
   private end(generation: Generation): void {
-    this.given.delete(generation);
+    this.inherited.delete(generation);
     this.maps.delete(generation);
-    if (this.neededAtMs.delete(generation)) this.over.add(generation);
+    if (this.neededAtMs.delete(generation)) this.ended.add(generation);
   }
 
   /**
@@ -90,13 +90,13 @@ export class UploadGenerations {
    */
   endUnreported(): void {
     const nowMs = this.options.clock.nowMs();
-    for (const generation of this.given)
+    for (const generation of this.inherited)
       if (nowMs - (this.neededAtMs.get(generation) ?? nowMs) >= REPORTED_MS) this.end(generation);
   }
 
   /** Also closes the generations of disk maps, so that no volume can be cloned from an earlier map. */
   async closeMaps(): Promise<void> {
-    if (this.given.size > 0)
+    if (this.inherited.size > 0)
       throw new ArchipelagoError('unavailable', 'the object index has a new owner', { hint: 'try again in a minute' });
     for (const generation of this.maps) this.end(generation);
     await this.closeUnneeded();
@@ -111,10 +111,10 @@ export class UploadGenerations {
   async closeUnneeded(): Promise<void> {
     const { clock, settled, close } = this.options;
     for (const [generation, atMs] of this.neededAtMs) if (clock.nowMs() - atMs >= KEPT_OPEN_MS) this.end(generation);
-    if (this.over.size === 0) return;
-    const closed = [...this.over];
+    if (this.ended.size === 0) return;
+    const closed = [...this.ended];
     await settled();
     await close(closed);
-    for (const generation of closed) this.over.delete(generation);
+    for (const generation of closed) this.ended.delete(generation);
   }
 }

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Generation, VolumeId } from '../../src/base/index.ts';
 import type { TableEntry } from '../../src/mapper/index.ts';
 import * as codec from '../../src/objects/codec.ts';
-import type { Grave, ObjectRecord } from '../../src/objects/core/records.ts';
+import type { ObjectRecord, Tombstone } from '../../src/objects/core/records.ts';
 import { containersIn, objectsIn, packList } from '../../src/objects/packed-list.ts';
 
 const key = Buffer.from('k');
@@ -29,8 +29,8 @@ const object: ObjectRecord = {
   ...times,
 };
 const snapshotCopy: ObjectRecord = { ...object, blocks: [], etag: 'snapshot-9', snapshot: { id: snapshotId, root } };
-const tombstone: Grave = { epoch: 2, atMs: 3.5, snapshot: null, etag, modifiedAtMs: 5 };
-const tombstoneEntry = (at: Uint8Array, record: Grave) => codec.graveEntry(at, record, []);
+const tombstone: Tombstone = { epoch: 2, atMs: 3.5, snapshot: null, etag, modifiedAtMs: 5 };
+const tombstoneEntry = (at: Uint8Array, record: Tombstone) => codec.tombstoneEntry(at, record, []);
 
 function format<Record extends object>(
   name: string,
@@ -113,14 +113,14 @@ format(
   'a tombstone',
   tombstone,
   tombstoneEntry,
-  codec.graveOf,
+  codec.tombstoneOf,
   'AQkAAAAAAAAAQBEAAAAAAAAMQBoQABEiM0RVZneImaq7zN3u/yEAAAAAAAAUQA==',
 );
 format(
   'the tombstone of a snapshot copy',
   { ...tombstone, snapshot: snapshotId, etag: 'snapshot-9' },
   tombstoneEntry,
-  codec.graveOf,
+  codec.tombstoneOf,
   'AQkAAAAAAAAAQBEAAAAAAAAMQCEAAAAAAAAUQCkAAAAAAAAiQA==',
 );
 

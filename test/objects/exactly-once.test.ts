@@ -13,7 +13,7 @@ import {
   type UploadCommit,
 } from '../../src/objects/calls.ts';
 import { tenuresOf } from '../../src/objects/codec.ts';
-import { behind, GRAVES, RECEIPTS, TENURES } from '../../src/objects/core/keys.ts';
+import { prefixEnd, RECEIPTS, TENURES, TOMBSTONES } from '../../src/objects/core/keys.ts';
 import { IndexRequests } from '../../src/objects/index-requests.ts';
 import { RECEIPT_MS } from '../../src/objects/receipts.ts';
 import { CONTAINER, OwnerCluster, type OwnerNode } from './owner-cluster.ts';
@@ -69,7 +69,7 @@ async function takeOver(): Promise<void> {
 }
 
 const table = () => (owner.owner as unknown as { present: { table: OpenTable } }).present.table;
-const stored = async (from: Uint8Array) => (await table().scan({ from, to: behind(from), limit: 500 })).entries;
+const stored = async (from: Uint8Array) => (await table().scan({ from, to: prefixEnd(from), limit: 500 })).entries;
 const removal = ({ upload }: UploadCommit, conditions = {}) => ({ ...X, upload, conditions });
 const removeX = () => owner.owner.answer('removeAll', { account: X.account, doomed: [X] });
 
@@ -168,7 +168,7 @@ describe('receipts', () => {
       await cluster.run(MINUTE_MS);
       await takeOver();
     }
-    expect(await table().scan({ from: RECEIPTS, to: behind(RECEIPTS), limit: 1 })).toMatchObject({ entries: [] });
+    expect(await table().scan({ from: RECEIPTS, to: prefixEnd(RECEIPTS), limit: 1 })).toMatchObject({ entries: [] });
   });
 
   it('are not stored for a refused first attempt', async () => {
@@ -260,7 +260,7 @@ describe('the index clock', () => {
     const tombstones: number[] = [];
     for (let owners = 0; owners < 5; owners++) {
       await cluster.run(29 * MINUTE_MS);
-      tombstones.push((await stored(GRAVES)).length);
+      tombstones.push((await stored(TOMBSTONES)).length);
       await takeOver();
     }
     expect(tombstones).toEqual([1, 1, 1, 1, 0]);
@@ -275,7 +275,7 @@ describe('the index clock', () => {
     cluster.clock.wallOffsetMs += 180 * MINUTE_MS;
     await owner.owner.own();
     await cluster.run(11 * MINUTE_MS);
-    expect(await stored(GRAVES)).toHaveLength(1);
+    expect(await stored(TOMBSTONES)).toHaveLength(1);
   });
 
   it('keeps only the tenures of the last two hours', async () => {

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import type { Generation } from '../../src/base/index.ts';
 import { UploadGate } from '../../src/blocker/upload-gate.ts';
-import { NameStock } from '../../src/objects/data/block-names.ts';
+import { BlockIdAllocator } from '../../src/objects/data/block-names.ts';
 import { CONTAINER, OwnerCluster } from './owner-cluster.ts';
 import { settle, stateOf } from './support.ts';
 
@@ -113,7 +113,7 @@ it('does not wait a minute for the generations of a dead owner', async () => {
 it('releases the shared generation of small uploads as soon as space is scarce', async () => {
   const { cluster, space, uploads } = await setUp();
   const released: Generation[] = [];
-  const names = new NameStock(
+  const names = new BlockIdAllocator(
     { take: async () => 7 as Generation, release: (generation) => released.push(generation) },
     cluster.clock,
     uploads,

@@ -6,7 +6,7 @@ import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { LISTED_AT_ONCE } from '../../src/objects/calls.ts';
 import { objectEntry } from '../../src/objects/codec.ts';
 import { objectKey } from '../../src/objects/core/keys.ts';
-import { type ListQuery, listed } from '../../src/objects/core/listing.ts';
+import { type ListQuery, listRows } from '../../src/objects/core/listing.ts';
 import { ObjectService } from '../../src/objects/object-service.ts';
 import { objectsIn } from '../../src/objects/packed-list.ts';
 import { SnapshotsInMemory } from './kept-snapshots.ts';
@@ -133,7 +133,7 @@ describe('any list', () => {
         table.sliceEntries = slice;
         const expected = naively(all, one);
         expect(await list(one)).toEqual(expected);
-        expect(names(listed(rows(all), one))).toEqual(expected);
+        expect(names(listRows(rows(all), one))).toEqual(expected);
       }),
       { numRuns: 500 },
     );

@@ -9,7 +9,7 @@ import { type NodeStore, openMemoryStore, storeCall } from '../../src/blocker/in
 import { PageCache } from '../../src/mapper/index.ts';
 import { BLOCK_BYTES } from '../../src/objects/data/body-blocks.ts';
 import { DiskBlocks } from '../../src/objects/data/disk-blocks.ts';
-import { ObjectData, type Written } from '../../src/objects/data/object-data.ts';
+import { ObjectData, type WrittenObject } from '../../src/objects/data/object-data.ts';
 
 const MIB = 1 << 20;
 
@@ -48,8 +48,8 @@ async function* inPieces(content: Uint8Array, pieceBytes = 100_000): AsyncGenera
   for (let at = 0; at < content.byteLength; at += pieceBytes) yield content.subarray(at, at + pieceBytes);
 }
 const put = (content: Uint8Array, length: number | null = content.byteLength) =>
-  data.write(inPieces(content), length, async (written) => written) as Promise<Written>;
-async function readOf(written: Written, start = 0, end = written.size): Promise<Buffer> {
+  data.write(inPieces(content), length, async (written) => written) as Promise<WrittenObject>;
+async function readOf(written: WrittenObject, start = 0, end = written.size): Promise<Buffer> {
   const pieces: Uint8Array[] = [];
   for await (const piece of data.read(written, start, end)) pieces.push(Buffer.from(piece));
   return Buffer.concat(pieces);

@@ -5,7 +5,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import type { Generation, VolumeId } from '../../src/base/index.ts';
 import type { UploadCommit } from '../../src/objects/calls.ts';
-import { EXPIRIES, GRAVES } from '../../src/objects/core/keys.ts';
+import { EXPIRIES, TOMBSTONES } from '../../src/objects/core/keys.ts';
 import { dropUnnamedSnapshots } from '../../src/objects/kept-snapshots.ts';
 import { ObjectService } from '../../src/objects/object-service.ts';
 import { containersIn, objectsIn } from '../../src/objects/packed-list.ts';
@@ -70,7 +70,7 @@ async function remove(name = 'x', container = 'box') {
     ? { refused: 'no-object' }
     : service.remove({ account, container, name, upload: object.upload, conditions: {} });
 }
-const graves = () => table.entries.filter(({ key }) => key[0] === GRAVES[0]);
+const graves = () => table.entries.filter(({ key }) => key[0] === TOMBSTONES[0]);
 
 describe('uploads', () => {
   it('need a container, and change its counters with them', async () => {

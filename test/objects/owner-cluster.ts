@@ -9,7 +9,7 @@ import { PageCache } from '../../src/mapper/index.ts';
 import type { UploadCommit } from '../../src/objects/calls.ts';
 import type { ObjectRecord } from '../../src/objects/core/records.ts';
 import { IndexRepairs } from '../../src/objects/repair/index-repairs.ts';
-import { type TableContext, TableOwner } from '../../src/objects/table-owner.ts';
+import { type IndexContext, TableOwner } from '../../src/objects/table-owner.ts';
 import type { Command, CommandValues, VolumeRecord } from '../../src/registry/index.ts';
 import { LATEST_LEVEL } from '../../src/registry/levels.ts';
 import { NodeLease } from '../../src/volume/lease.ts';
@@ -105,7 +105,7 @@ export class OwnerNode {
     this.livenessEpoch = cluster.registry.start(name);
     this.lease = new NodeLease(clock, LEASE_WAIT_MS);
     this.lease.begin(this.livenessEpoch);
-    const context: TableContext = {
+    const context: IndexContext = {
       node: name,
       livenessEpoch: () => this.livenessEpoch,
       registry: { propose: (command: Command) => this.propose(command) as Promise<never> },

@@ -8,8 +8,8 @@ import { ClosedLogs } from '../../../src/mapper/index.ts';
 import { type AskFiles, type DiskQuery, RECEIPTS_LEVEL } from '../../../src/objects/calls.ts';
 import { snapshotTag } from '../../../src/objects/codec.ts';
 import type { ObjectRecord } from '../../../src/objects/core/records.ts';
-import { NameStock, type UploadNames } from '../../../src/objects/data/block-names.ts';
-import { GatewayNames } from '../../../src/objects/data/gateway-names.ts';
+import { BlockIdAllocator, type BlockIdRange } from '../../../src/objects/data/block-names.ts';
+import { GatewayGenerations } from '../../../src/objects/data/gateway-names.ts';
 import { isHidden } from '../../../src/registry/index.ts';
 import { checkOneWinner } from '../../checkers/exactly-once.ts';
 import { checkBlock, checkCount, checkObject } from '../../checkers/files-are-whole.ts';
@@ -62,7 +62,7 @@ interface File {
 interface Gateway {
   readonly store: WorldStore;
   readonly clock: ManualClock;
-  readonly stock: NameStock;
+  readonly stock: BlockIdAllocator;
   /** It does nothing, and says nothing, for as long as others like. */
   isPaused: boolean;
 }
@@ -244,7 +244,7 @@ export class TableWorld {
 
   private startGateway(): Gateway {
     const clock = new ManualClock();
-    const stock = new NameStock(new GatewayNames(this.ask, clock, silentLog), clock);
+    const stock = new BlockIdAllocator(new GatewayGenerations(this.ask, clock, silentLog), clock);
     return { store: this.ground.open(this.prng.next32()), clock, stock, isPaused: false };
   }
 
@@ -344,7 +344,7 @@ export class TableWorld {
   /** False when the gateway has died: nobody hears of it any more. */
   private async write(
     gateway: Gateway,
-    { generation, first }: UploadNames,
+    { generation, first }: BlockIdRange,
     upload: string,
     count: number,
   ): Promise<boolean> {

@@ -54,11 +54,11 @@ export class Connections {
     };
   }
 
-  asked(socket: Duplex): void {
+  markBusy(socket: Duplex): void {
     this.idle.delete(socket);
   }
 
-  answered(socket: Duplex): void {
+  markIdle(socket: Duplex): void {
     if (this.all.has(socket)) this.idle.add(socket);
   }
 }

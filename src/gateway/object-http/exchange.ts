@@ -48,9 +48,9 @@ export function json(value: object): HttpResponse {
  * Reads the first chunk of a streamed body, so that a failure there can still change the status. The caller must
  * iterate over the returned body.
  */
-export async function prefetch(answer: HttpResponse): Promise<HttpResponse> {
-  if (typeof answer.body !== 'object') return answer;
-  const pieces = answer.body[Symbol.asyncIterator]();
+export async function prefetch(reply: HttpResponse): Promise<HttpResponse> {
+  if (typeof reply.body !== 'object') return reply;
+  const pieces = reply.body[Symbol.asyncIterator]();
   let first: IteratorResult<Uint8Array> | null = await pieces.next();
   const rest: AsyncIterator<Uint8Array> = {
     next() {
@@ -60,10 +60,10 @@ export async function prefetch(answer: HttpResponse): Promise<HttpResponse> {
     },
     return: async () => (await pieces.return?.()) ?? { done: true, value: undefined },
   };
-  return { ...answer, body: { [Symbol.asyncIterator]: () => rest } };
+  return { ...reply, body: { [Symbol.asyncIterator]: () => rest } };
 }
 
-export function one(headers: HttpRequest['headers'], name: string): string | undefined {
+export function firstHeader(headers: HttpRequest['headers'], name: string): string | undefined {
   const value = headers[name];
   return Array.isArray(value) ? value[0] : value;
 }
@@ -86,7 +86,7 @@ export function split(whole: string, separator: string): [string, string?] {
  * Percent-decodes a name. Returns null for invalid UTF-8 or a zero byte. In headers, some clients send a name's bytes
  * unescaped; each is one character here.
  */
-export function decoded(part: string): string | null {
+export function decodeName(part: string): string | null {
   if (/^[\w.~/-]*$/.test(part)) return part;
   try {
     const name = decodeURIComponent(part.replace(/[\x80-\xff]/g, (byte) => `%${byte.charCodeAt(0).toString(16)}`));
@@ -102,11 +102,11 @@ const CONDITIONS = ['if-match', 'if-none-match', 'if-modified-since', 'if-unmodi
 export function conditionsOf(headers: HttpRequest['headers']): Conditions {
   if (!CONDITIONS.some((name) => headers[name] !== undefined)) return {};
   const tags = (name: string) =>
-    one(headers, name)
+    firstHeader(headers, name)
       ?.split(',')
       .map((tag) => tag.trim().replace(/^(W\/)?"(.*)"$/, '$2'));
   const date = (name: string) => {
-    const ms = Date.parse(one(headers, name) ?? '');
+    const ms = Date.parse(firstHeader(headers, name) ?? '');
     return Number.isNaN(ms) ? undefined : ms;
   };
   const found = {

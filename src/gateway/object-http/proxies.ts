@@ -1,7 +1,7 @@
 /** The client's view of a request that may have passed through reverse proxies. */
 import { BlockList, isIP } from 'node:net';
 import { isLoopback } from '../../base/index.ts';
-import { type HttpRequest, one } from './exchange.ts';
+import { firstHeader, type HttpRequest } from './exchange.ts';
 
 export interface ProxyOptions {
   /** The URL that clients use, without a trailing slash. It takes precedence over all headers. */
@@ -68,7 +68,7 @@ function forwardedAddress(
 }
 
 function valuesOf(headers: HttpRequest['headers'], name: string): string[] {
-  const values = one(headers, name)?.split(',') ?? [];
+  const values = firstHeader(headers, name)?.split(',') ?? [];
   return values.map((value) => value.trim());
 }
 

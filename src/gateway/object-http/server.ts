@@ -56,38 +56,38 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   const { host, port, tls, handler, log, maxConnections = MAX_CONNECTIONS } = options;
   const scheme = tls === null ? 'http' : 'https';
   const resolveClient = createClientResolver(options);
-  const unanswered = new WeakMap<Duplex, IncomingMessage>();
+  const inFlight = new WeakMap<Duplex, IncomingMessage>();
   /** The connections on which malformed input followed the last request. */
   const broken = new WeakSet<Duplex>();
   /** The connections whose request body is not being read, for example while an upload waits for memory. */
   const paused = new WeakSet<Duplex>();
-  const serve = (request: IncomingMessage, response: ServerResponse, waits: boolean) => {
+  const serve = (request: IncomingMessage, response: ServerResponse, expectsContinue: boolean) => {
     const { method = '', url = '/', headers, socket } = request;
     const { origin, address } = resolveClient(
       { scheme, host: headers.host ?? `${host}:${port}`, peer: socket.remoteAddress ?? '' },
       headers,
     );
-    unanswered.set(socket, request);
-    connections.asked(socket);
+    inFlight.set(socket, request);
+    connections.markBusy(socket);
     const account = handler.accountOf(url);
     const release = account === null ? () => undefined : connections.admit(account);
     // Otherwise the connection would stay busy with a body that is discarded.
     if (release === null) response.shouldKeepAlive = false;
-    const body = bodyOf(request, response, waits, paused);
-    const answered =
+    const body = bodyOf(request, response, expectsContinue, paused);
+    const pending =
       release === null
         ? Promise.resolve(ACCOUNT_BUSY)
         : handler.handle({ method, url, origin, headers, address, body });
-    answered
-      .then((answer) => {
+    pending
+      .then((reply) => {
         // An upload that the client aborted is not a failure of the server.
-        if (answer.error !== undefined && !request.errored) {
-          const { code, message, hint } = answer.error;
+        if (reply.error !== undefined && !request.errored) {
+          const { code, message, hint } = reply.error;
           log.warn(
             {
               method,
               path: split(url, '?')[0],
-              transaction: answer.requestId,
+              transaction: reply.requestId,
               code,
               error: message,
               ...(hint !== null && { hint }),
@@ -95,7 +95,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
             'a request failed',
           );
         }
-        return send(answer, request, response);
+        return send(reply, request, response);
       })
       .catch((error: NodeJS.ErrnoException) => {
         // A client may disconnect at any time. After a server failure, the reset shows the client that the body is
@@ -107,9 +107,9 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
       .finally(() => {
         release?.();
         // A pipelined request may have followed already.
-        if (unanswered.get(socket) !== request) return;
-        unanswered.delete(socket);
-        connections.answered(socket);
+        if (inFlight.get(socket) !== request) return;
+        inFlight.delete(socket);
+        connections.markIdle(socket);
         if (broken.has(socket)) socket.end();
       });
   };
@@ -123,7 +123,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   server.on('checkContinue', (request, response) => serve(request, response, true));
   server.on('clientError', (error, socket) => {
     // Otherwise the client would take the error for the response to its previous request.
-    if (unanswered.get(socket)?.complete) broken.add(socket);
+    if (inFlight.get(socket)?.complete) broken.add(socket);
     else refuseBroken(error, socket);
   });
   if (tls !== null) server.on(established, limitConnections(server, SOCKETS_PER_CONNECTION * maxConnections));
@@ -137,10 +137,10 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
 async function* bodyOf(
   request: IncomingMessage,
   response: ServerResponse,
-  waits: boolean,
+  expectsContinue: boolean,
   paused: WeakSet<Duplex>,
 ): AsyncGenerator<Uint8Array> {
-  if (waits) response.writeContinue();
+  if (expectsContinue) response.writeContinue();
   const { socket } = request;
   // A handler that stops reading must still be able to send its response.
   for await (const piece of request.iterator({ destroyOnReturn: false })) {
@@ -159,7 +159,7 @@ async function send(
   response: ServerResponse,
 ): Promise<void> {
   const lines: (string | number)[] = [];
-  for (const name in headers) lines.push(titled(name), headers[name]!);
+  for (const name in headers) lines.push(capitalize(name), headers[name]!);
   const hasLength = typeof body !== 'string' || status === 204 || status === 304;
   if (!hasLength) lines.push('Content-Length', Buffer.byteLength(body));
   // Without `100 Continue` the client may or may not send its body, which could then be mistaken for the next request.
@@ -179,13 +179,13 @@ async function send(
  */
 async function stream(body: AsyncIterable<Uint8Array>, length: number, response: ServerResponse): Promise<void> {
   let wake: ((error?: Error | null) => void) | null = null;
-  response.once('close', () => wake?.(gone()));
+  response.once('close', () => wake?.(disconnected()));
   let rest = length;
   for await (const piece of body) {
     rest -= piece.byteLength;
     const error = await new Promise<Error | null | undefined>((resolve) => {
       wake = resolve;
-      if (response.closed) resolve(gone());
+      if (response.closed) resolve(disconnected());
       else if (rest === 0) response.end(piece, () => resolve(null));
       else response.write(piece, resolve);
     });
@@ -195,20 +195,20 @@ async function stream(body: AsyncIterable<Uint8Array>, length: number, response:
   if (!response.writableEnded) response.end();
 }
 
-function gone(): Error {
+function disconnected(): Error {
   return Object.assign(new Error('the client has disconnected'), { code: 'ERR_STREAM_PREMATURE_CLOSE' });
 }
 
 /** A cache of capitalized header names. It is bounded because clients choose some of the names. */
-const titles = new Map<string, string>();
-const MAX_TITLES = 1_000;
+const capitalized = new Map<string, string>();
+const MAX_CAPITALIZED = 1_000;
 
 /** Capitalizes a header name as Swift does, because scripts match that spelling. */
-function titled(name: string): string {
-  const known = titles.get(name);
+function capitalize(name: string): string {
+  const known = capitalized.get(name);
   if (known !== undefined) return known;
   const title = name.replace(/(^|-)[a-z]/g, (start) => start.toUpperCase());
-  if (titles.size < MAX_TITLES) titles.set(name, title);
+  if (capitalized.size < MAX_CAPITALIZED) capitalized.set(name, title);
   return title;
 }
 

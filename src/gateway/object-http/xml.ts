@@ -4,7 +4,7 @@ import { NOT_IN_XML } from '../../base/index.ts';
 export type Fields = Readonly<Record<string, string | number>>;
 
 export function element(kind: string, values: Fields): string {
-  const inner = Object.entries(values).map(([key, value]) => `<${key}>${escaped(String(value))}</${key}>`);
+  const inner = Object.entries(values).map(([key, value]) => `<${key}>${escapeXml(String(value))}</${key}>`);
   return `<${kind}>${inner.join('')}</${kind}>`;
 }
 
@@ -23,6 +23,6 @@ const ENTITIES: Readonly<Record<string, string>> = {
 const SPECIAL = new RegExp(`[&<>"'\\t\\n\\r]|${NOT_IN_XML.source}`, 'gu');
 
 /** Replaces forbidden characters with U+FFFD, so that one name does not make a whole listing unreadable. */
-export function escaped(text: string): string {
+export function escapeXml(text: string): string {
   return text.replace(SPECIAL, (character) => ENTITIES[character] ?? '\ufffd');
 }

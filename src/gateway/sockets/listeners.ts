@@ -35,7 +35,7 @@ export async function listenOnTcp(
   log: Log,
 ): Promise<ReloadableServer & { url: string }> {
   const logRefusal = refusalLog(log);
-  const guarded: RequestListener = (request, response) => {
+  const bindRestricted: RequestListener = (request, response) => {
     if (hasToken(request.headers.authorization, typeof token === 'string' ? token : token())) {
       protect(request.socket);
       listener(request, response);
@@ -50,8 +50,8 @@ export async function listenOnTcp(
   };
   const { server, reload } =
     tls == null
-      ? { server: createServer(TCP_LIMITS, guarded), reload() {} }
-      : tlsServer('http', tls, TCP_LIMITS, guarded, log);
+      ? { server: createServer(TCP_LIMITS, bindRestricted), reload() {} }
+      : tlsServer('http', tls, TCP_LIMITS, bindRestricted, log);
   const protect = limitConnections(server, MAX_TCP_CONNECTIONS);
   const bound = await listenAt(server, { host, port }, 'http.listen');
   return {

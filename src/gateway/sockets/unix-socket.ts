@@ -42,17 +42,17 @@ export async function bindUnixSocket<Bound>(
 ): Promise<Bound> {
   checkSocketPath(path);
   const gid = access.group === null ? null : groupId(access.group);
-  makeDirectory(dirname(path));
+  createDirectory(dirname(path));
   try {
-    return await guarded(path, bind, access, gid);
+    return await bindRestricted(path, bind, access, gid);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE')
       throw ArchipelagoError.from(error, `cannot listen on ${path}`);
-    if (await someoneAnswers(path))
+    if (await isListening(path))
       throw new ArchipelagoError('in-use', `another process serves ${path}`, { hint: 'stop it first', cause: error });
     // Left behind by a process that was killed.
     rmSync(path, { force: true });
-    return guarded(path, bind, access, gid);
+    return bindRestricted(path, bind, access, gid);
   }
 }
 
@@ -79,7 +79,7 @@ export function closedDirectory(
  * The umask restricts the socket from its creation on; chmod would leave a window. A configured group gets access only
  * after the chown.
  */
-async function guarded<Bound>(
+async function bindRestricted<Bound>(
   path: string,
   bind: () => Promise<Bound>,
   { group, mode }: SocketAccess,
@@ -108,7 +108,7 @@ async function guarded<Bound>(
   return bound;
 }
 
-function makeDirectory(directory: string): void {
+function createDirectory(directory: string): void {
   if (existsSync(directory)) return;
   try {
     mkdirSync(directory, { recursive: true });
@@ -136,12 +136,12 @@ export function groupId(group: string): number {
   }
 }
 
-function someoneAnswers(path: string): Promise<boolean> {
+function isListening(path: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createConnection({ path });
-    const settle = (answer: boolean) => {
+    const settle = (isServed: boolean) => {
       socket.destroy();
-      resolve(answer);
+      resolve(isServed);
     };
     socket.once('connect', () => settle(true));
     socket.once('error', (error: NodeJS.ErrnoException) =>

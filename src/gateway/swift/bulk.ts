@@ -1,7 +1,7 @@
 /** Bulk delete: one request removes many objects and containers, which its body lists one per line. */
 import { ArchipelagoError } from '../../base/index.ts';
 import * as core from '../../objects/index.ts';
-import { decoded, type HttpResponse, split, text } from '../object-http/exchange.ts';
+import { decodeName, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { element } from '../object-http/xml.ts';
 import { FORMS, formOf, type ListForm, NOT_ACCEPTABLE } from './listing.ts';
 import type { SwiftRequest } from './parsing.ts';
@@ -41,14 +41,14 @@ export async function handleBulkDelete(request: SwiftRequest, context: core.Requ
 }
 
 async function remove(lines: readonly string[], context: core.RequestContext, outcome: Outcome): Promise<void> {
-  const named: { readonly line: string; readonly doomed: core.Doomed }[] = [];
+  const named: { readonly line: string; readonly target: core.DeleteTarget }[] = [];
   for (const line of lines) {
-    const doomed = parseTarget(line);
+    const target = parseTarget(line);
     const shown = Buffer.from(line, 'latin1').toString();
-    if (doomed === null) outcome.errors.push([shown, '412 Precondition Failed']);
-    else named.push({ line: shown, doomed });
+    if (target === null) outcome.errors.push([shown, '412 Precondition Failed']);
+    else named.push({ line: shown, target });
   }
-  const targets = named.map(({ doomed }) => doomed);
+  const targets = named.map(({ target }) => target);
   for (const [index, result] of (await core.deleteMany(context, targets)).entries()) {
     if (result === null) outcome.removed++;
     else if (result.refused === 'not-empty') outcome.errors.push([named[index]!.line, '409 Conflict']);
@@ -57,8 +57,8 @@ async function remove(lines: readonly string[], context: core.RequestContext, ou
 }
 
 /** Returns null for a line that cannot be decoded. Only a line without an object name refers to the container. */
-function parseTarget(line: string): core.Doomed | null {
-  const [container, name = ''] = split(line.replace(/^\//, ''), '/').map((part) => decoded(part ?? ''));
+function parseTarget(line: string): core.DeleteTarget | null {
+  const [container, name = ''] = split(line.replace(/^\//, ''), '/').map((part) => decodeName(part ?? ''));
   return container && name !== null ? { container, name: name || null } : null;
 }
 

@@ -1,6 +1,6 @@
 /** Requests for an account or a container. */
 import * as core from '../../objects/index.ts';
-import { type HttpResponse, one, text } from '../object-http/exchange.ts';
+import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { formatContainers, formatObjects, listResponse } from './listing.ts';
 import { parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
@@ -35,7 +35,7 @@ export async function handleContainer(request: SwiftRequest, context: core.Conta
   if (method === 'DELETE') return core.deleteContainer(context).then(() => empty(204));
   if (method !== 'PUT' && method !== 'POST') return notAllowed(['GET', 'HEAD', 'PUT', 'POST', 'DELETE']);
   core.checkContainerName(context.resource.container);
-  if (![undefined, '', POLICY].includes(one(headers, 'x-storage-policy')?.toLowerCase()))
+  if (![undefined, '', POLICY].includes(firstHeader(headers, 'x-storage-policy')?.toLowerCase()))
     return text(400, `The only storage policy is '${POLICY}'.`);
   const { isNew } = await core.putContainer(context, parseMetadata('container', headers), method === 'PUT');
   return empty(method === 'POST' ? 204 : isNew ? 201 : 202);

@@ -1,8 +1,8 @@
 /** Responses to GET and HEAD of an object: preconditions, and the whole content or one or more ranges. */
 import { createHash, randomBytes } from 'node:crypto';
 import parseRanges from 'range-parser';
-import { judge, type StoredObject } from '../../objects/index.ts';
-import { conditionsOf, type HttpRequest, type HttpResponse, one } from '../object-http/exchange.ts';
+import { evaluateConditions, type StoredObject } from '../../objects/index.ts';
+import { conditionsOf, firstHeader, type HttpRequest, type HttpResponse } from '../object-http/exchange.ts';
 import { timestamp } from './responses.ts';
 
 /** More ranges are refused: each costs a part header, however small it is. */
@@ -11,26 +11,28 @@ const MAX_RANGES = 50;
 const NO_SEGMENTS = Buffer.from('[]');
 
 export function downloadResponse(stored: StoredObject, asked: HttpRequest['headers'], query: URLSearchParams) {
-  const object = !stored.hasSum && query.get('multipart-manifest') === 'get' ? manifestOf(stored) : stored;
-  const { bytes, contentType, etag, hasSum, modifiedAtMs, metadata } = object;
+  const object = !stored.hasMd5 && query.get('multipart-manifest') === 'get' ? manifestOf(stored) : stored;
+  const { bytes, contentType, etag, hasMd5, modifiedAtMs, metadata } = object;
   const headers = {
     ...(metadata && { ...metadata.headers, 'x-timestamp': timestamp(modifiedAtMs) }),
     ...(metadata?.deleteAt && { 'x-delete-at': String(metadata.deleteAt) }),
     'accept-ranges': 'bytes',
     'content-type': contentType,
     // Swift clients compare an MD5 without quotes, and expect quotes around any other ETag.
-    etag: hasSum ? etag : `"${etag}"`,
+    etag: hasMd5 ? etag : `"${etag}"`,
     'last-modified': new Date(modifiedAtMs).toUTCString(),
-    ...(!stored.hasSum && { 'x-static-large-object': 'True' }),
+    ...(!stored.hasMd5 && { 'x-static-large-object': 'True' }),
   };
-  const verdict = judge(conditionsOf(asked), object);
+  const verdict = evaluateConditions(conditionsOf(asked), object);
   if (verdict !== 'met') return { status: verdict === 'unmet' ? 412 : 304, headers };
-  const ranges = isUnchanged(object, one(asked, 'if-range')) ? rangesOf(bytes, one(asked, 'range')) : null;
+  const ranges = isUnchanged(object, firstHeader(asked, 'if-range'))
+    ? rangesOf(bytes, firstHeader(asked, 'range'))
+    : null;
   if (ranges === null)
     return { status: 200, headers: { ...headers, 'content-length': bytes }, body: object.read(0, bytes) };
   const [first, ...others] = ranges;
   if (first === undefined) return { status: 416, headers: { ...headers, 'content-range': `bytes */${bytes}` } };
-  if (others.length > 0) return { status: 206, ...inParts(object, ranges, headers) };
+  if (others.length > 0) return { status: 206, ...multipartBody(object, ranges, headers) };
   const length = first.end - first.start;
   return {
     status: 206,
@@ -52,7 +54,7 @@ function manifestOf({ name, modifiedAtMs, metadata }: StoredObject): StoredObjec
     bytes: NO_SEGMENTS.byteLength,
     contentType: 'application/json; charset=utf-8',
     etag: createHash('md5').update(NO_SEGMENTS).digest('hex'),
-    hasSum: true,
+    hasMd5: true,
     ...(metadata && { metadata: { ...metadata, headers } }),
     async *read(start, end) {
       yield NO_SEGMENTS.subarray(start, end);
@@ -99,7 +101,7 @@ function contentRange({ start, end }: ByteRange, bytes: number): string {
   return `bytes ${start}-${end - 1}/${bytes}`;
 }
 
-function inParts(
+function multipartBody(
   object: StoredObject,
   ranges: readonly ByteRange[],
   headers: HttpResponse['headers'],

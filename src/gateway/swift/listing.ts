@@ -1,7 +1,7 @@
 /** Listings of containers and objects: their query parameters, and Swift's three output formats. */
 import type { ListedContainer, ListedObject, ListQuery, Subdirectory } from '../../objects/index.ts';
-import { type HttpResponse, one, split, text } from '../object-http/exchange.ts';
-import { element, escaped, type Fields } from '../object-http/xml.ts';
+import { firstHeader, type HttpResponse, split, text } from '../object-http/exchange.ts';
+import { element, escapeXml, type Fields } from '../object-http/xml.ts';
 import { isTrue, type SwiftRequest } from './parsing.ts';
 
 export type ListForm = 'json' | 'xml' | 'plain';
@@ -41,7 +41,7 @@ export async function listResponse<Row>(
 
 /** Returns null if the client accepts none of the formats. */
 export function formOf({ query, headers }: SwiftRequest): ListForm | null {
-  const [format, accept] = [query.get('format')?.toLowerCase(), one(headers, 'accept')];
+  const [format, accept] = [query.get('format')?.toLowerCase(), firstHeader(headers, 'accept')];
   if (format) return format === 'json' || format === 'xml' ? format : 'plain';
   return accept ? negotiate(accept) : 'plain';
 }
@@ -124,7 +124,7 @@ function formatted<Row extends { readonly name: string }>(
   if (form === 'json') return JSON.stringify(entries.map((entry) => ('subdir' in entry ? entry : fields(entry))));
   const rows = entries.map((entry) => {
     if (!('subdir' in entry)) return element(rowKind, fields(entry));
-    return `<subdir name="${escaped(entry.subdir)}"><name>${escaped(entry.subdir)}</name></subdir>`;
+    return `<subdir name="${escapeXml(entry.subdir)}"><name>${escapeXml(entry.subdir)}</name></subdir>`;
   });
   return document(kind, name, rows);
 }
@@ -152,5 +152,5 @@ function lines(names: readonly string[]): string {
 }
 
 function document(kind: string, name: string, rows: readonly string[]): string {
-  return `<?xml version="1.0" encoding="UTF-8"?>\n<${kind} name="${escaped(name)}">${rows.join('')}</${kind}>`;
+  return `<?xml version="1.0" encoding="UTF-8"?>\n<${kind} name="${escapeXml(name)}">${rows.join('')}</${kind}>`;
 }

@@ -1,12 +1,12 @@
 /** Parses the request headers that are stored with an account, a container or an object. */
 import { ArchipelagoError } from '../../base/index.ts';
 import { type Headers, headersProblem, normalizeAcl } from '../../objects/index.ts';
-import { type HttpRequest, one } from '../object-http/exchange.ts';
+import { firstHeader, type HttpRequest } from '../object-http/exchange.ts';
 
 /** The limit for one header. The HTTP parser limits their total. */
 export const MAX_HEADER_BYTES = 8192;
 
-const OF_OBJECTS = [
+const OBJECT_HEADERS = [
   'cache-control',
   'content-disposition',
   'content-encoding',
@@ -14,34 +14,34 @@ const OF_OBJECTS = [
   'expires',
   'x-robots-tag',
 ];
-const OF_CONTAINERS = ['x-container-read', 'x-container-write'];
+const ACL_HEADERS = ['x-container-read', 'x-container-write'];
 
 type Level = 'account' | 'container' | 'object';
 
 /** Returns the metadata that a request sets. An empty value removes a header. */
 export function parseMetadata(level: Level, headers: HttpRequest['headers']): Headers {
-  const kept: Record<string, string> = {};
+  const metadata: Record<string, string> = {};
   for (const name of Object.keys(headers)) {
-    const value = one(headers, name) ?? '';
-    if (value.length > MAX_HEADER_BYTES) throw wrong(`The header ${name} is longer than ${MAX_HEADER_BYTES} bytes.`);
+    const value = firstHeader(headers, name) ?? '';
+    if (value.length > MAX_HEADER_BYTES) throw invalid(`The header ${name} is longer than ${MAX_HEADER_BYTES} bytes.`);
     const removed = name.replace(/^x-remove-/, 'x-');
-    if (removed !== name && isKept(level, removed)) kept[removed] ??= '';
-    else if (isKept(level, name)) kept[name] = OF_CONTAINERS.includes(name) ? access(name, value) : value;
+    if (removed !== name && isStored(level, removed)) metadata[removed] ??= '';
+    else if (isStored(level, name)) metadata[name] = ACL_HEADERS.includes(name) ? parseAcl(name, value) : value;
   }
-  const problem = headersProblem(kept);
-  if (problem !== null) throw wrong(problem);
-  return kept;
+  const problem = headersProblem(metadata);
+  if (problem !== null) throw invalid(problem);
+  return metadata;
 }
 
-function isKept(level: Level, name: string): boolean {
+function isStored(level: Level, name: string): boolean {
   if (name.startsWith(`x-${level}-meta-`)) return true;
-  return (level === 'object' && OF_OBJECTS.includes(name)) || (level === 'container' && OF_CONTAINERS.includes(name));
+  return (level === 'object' && OBJECT_HEADERS.includes(name)) || (level === 'container' && ACL_HEADERS.includes(name));
 }
 
-function access(name: string, value: string): string {
+function parseAcl(name: string, value: string): string {
   const list = normalizeAcl(value, name === 'x-container-read');
   if (list === null)
-    throw wrong(
+    throw invalid(
       `${name} must be a list of ACCOUNT or ACCOUNT:USER. A read ACL may also have .r:HOST, .r:* and .rlistings.`,
     );
   return list;
@@ -53,15 +53,15 @@ const LAST_SECOND = 9_999_999_999;
 /** Returns the requested expiry time in Unix seconds, or null for none. */
 export function parseExpiry(headers: HttpRequest['headers'], wallMs: number): number | null {
   const now = wallMs / 1000;
-  const [after, at] = [one(headers, 'x-delete-after'), one(headers, 'x-delete-at')];
-  if (after !== undefined && !/^\d+$/.test(after)) throw wrong('Non-integer X-Delete-After');
+  const [after, at] = [firstHeader(headers, 'x-delete-after'), firstHeader(headers, 'x-delete-at')];
+  if (after !== undefined && !/^\d+$/.test(after)) throw invalid('Non-integer X-Delete-After');
   if (after === undefined && at === undefined) return null;
-  if (after === undefined && !/^\d+$/.test(at ?? '')) throw wrong('Non-integer X-Delete-At');
+  if (after === undefined && !/^\d+$/.test(at ?? '')) throw invalid('Non-integer X-Delete-At');
   const seconds = after === undefined ? Number(at) : Math.floor(now) + Number(after);
-  if (seconds <= now) throw wrong('X-Delete-At in past');
+  if (seconds <= now) throw invalid('X-Delete-At in past');
   return Math.min(seconds, LAST_SECOND);
 }
 
-function wrong(message: string): ArchipelagoError {
+function invalid(message: string): ArchipelagoError {
   return new ArchipelagoError('invalid-argument', message);
 }

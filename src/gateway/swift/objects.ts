@@ -2,7 +2,7 @@
 import { extname } from 'node:path/posix';
 import mime from 'mime';
 import * as core from '../../objects/index.ts';
-import { conditionsOf, decoded, type HttpResponse, one, text } from '../object-http/exchange.ts';
+import { conditionsOf, decodeName, firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { downloadResponse, rangesOf } from './downloads.ts';
 import { parseExpiry, parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, isTrue, parseObjectPath, type SwiftRequest } from './parsing.ts';
@@ -24,7 +24,7 @@ export async function handleObject(request: SwiftRequest, context: core.ObjectCo
     return empty(202);
   }
   if (method !== 'DELETE') return notAllowed(['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY']);
-  const deleteAt = one(headers, 'x-if-delete-at');
+  const deleteAt = firstHeader(headers, 'x-if-delete-at');
   if (deleteAt !== undefined && !/^\d+$/.test(deleteAt))
     return text(400, 'X-If-Delete-At must be a number of seconds.');
   await core.deleteObject(context, { ...conditionsOf(headers), ...(deleteAt && { deleteAt: Number(deleteAt) }) });
@@ -34,13 +34,16 @@ export async function handleObject(request: SwiftRequest, context: core.ObjectCo
 /** An upload with an `ETag` does not count, because a missing container must be reported before a mismatch. */
 export function isSmallUpload({ method, headers }: SwiftRequest): boolean {
   if (method !== 'PUT' || ['expect', 'etag', 'x-copy-from'].some((name) => headers[name] !== undefined)) return false;
-  return Number(one(headers, 'content-length') ?? Number.NaN) <= SMALL_UPLOAD_BYTES;
+  return Number(firstHeader(headers, 'content-length') ?? Number.NaN) <= SMALL_UPLOAD_BYTES;
 }
 
 async function upload({ headers, body }: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
   const change = changeOf(headers, context.wallMs);
-  const declaredType = isTrue(one(headers, 'x-detect-content-type')) ? null : change.contentType;
-  const [encoding, length] = [one(headers, 'transfer-encoding')?.toLowerCase(), one(headers, 'content-length')];
+  const declaredType = isTrue(firstHeader(headers, 'x-detect-content-type')) ? null : change.contentType;
+  const [encoding, length] = [
+    firstHeader(headers, 'transfer-encoding')?.toLowerCase(),
+    firstHeader(headers, 'content-length'),
+  ];
   if (encoding !== undefined && encoding !== 'chunked')
     return text(501, 'Only chunked transfer encoding is supported.');
   if ((encoding ?? length) === undefined) return text(411, 'Content-Length or chunked transfer encoding is required.');
@@ -50,17 +53,20 @@ async function upload({ headers, body }: SwiftRequest, context: core.ObjectConte
     conditions: conditionsOf(headers),
     body,
     length: encoding === undefined ? Number(length) : null,
-    md5: one(headers, 'etag')?.replaceAll('"', '').toLowerCase(),
+    md5: firstHeader(headers, 'etag')?.replaceAll('"', '').toLowerCase(),
   });
   return created(committed);
 }
 
 /** `COPY` with `Destination` and `PUT` with `X-Copy-From` describe the same copy from either end. */
 async function copy({ method, headers }: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
-  if (Number(one(headers, 'content-length') ?? 0) > 0) return text(400, 'A copy request must not have a body.');
+  if (Number(firstHeader(headers, 'content-length') ?? 0) > 0) return text(400, 'A copy request must not have a body.');
   const header = method === 'COPY' ? 'destination' : 'x-copy-from';
-  const [path, prefixed] = [parseObjectPath(one(headers, header) ?? ''), one(headers, `${header}-account`)];
-  const account = prefixed === undefined ? context.resource.account : decoded(prefixed)?.replace(ACCOUNT_PREFIX, '');
+  const [path, prefixed] = [
+    parseObjectPath(firstHeader(headers, header) ?? ''),
+    firstHeader(headers, `${header}-account`),
+  ];
+  const account = prefixed === undefined ? context.resource.account : decodeName(prefixed)?.replace(ACCOUNT_PREFIX, '');
   if (path === null || !account) return text(412, `The header ${header} must have the form CONTAINER/OBJECT.`);
   const other = { account, ...path };
   const [from, to] = method === 'COPY' ? [context.resource, other] : [other, context.resource];
@@ -68,12 +74,12 @@ async function copy({ method, headers }: SwiftRequest, context: core.ObjectConte
     // `If-None-Match: *` applies to the target, and all other conditions to the source.
     const { noneMatch, ...others } = conditionsOf(headers);
     const isCreateOnly = noneMatch?.includes('*') === true;
-    const ranges = rangesOf(bytes, one(headers, 'range')) ?? [{ start: 0, end: bytes }];
+    const ranges = rangesOf(bytes, firstHeader(headers, 'range')) ?? [{ start: 0, end: bytes }];
     return {
       conditions: isCreateOnly ? { noneMatch: ['*'] } : {},
       fromConditions: noneMatch === undefined || isCreateOnly ? others : { ...others, noneMatch },
       ...changeOf(headers, wallMs),
-      isFresh: isTrue(one(headers, 'x-fresh-metadata')),
+      isFresh: isTrue(firstHeader(headers, 'x-fresh-metadata')),
       range: ranges.length === 1 ? ranges[0]! : null,
     };
   });
@@ -85,7 +91,7 @@ async function copy({ method, headers }: SwiftRequest, context: core.ObjectConte
 }
 
 function changeOf(headers: SwiftRequest['headers'], wallMs: number) {
-  const contentType = one(headers, 'content-type') || null;
+  const contentType = firstHeader(headers, 'content-type') || null;
   return { headers: parseMetadata('object', headers), contentType, deleteAt: parseExpiry(headers, wallMs) };
 }
 

@@ -1,5 +1,5 @@
 /** Swift's syntax for paths and flags. */
-import { decoded, type HttpRequest, split } from '../object-http/exchange.ts';
+import { decodeName, type HttpRequest, split } from '../object-http/exchange.ts';
 
 export const ACCOUNT_PREFIX = 'AUTH_';
 
@@ -13,7 +13,7 @@ export const isTrue = (value: string | null | undefined): boolean => /^(true|1|y
 
 /** Decodes a path as Swift does: a `%` that starts no escape is a literal character. */
 export function decodePath(path: string): string | null {
-  return decoded(path.replace(/%(?![0-9a-f]{2})/gi, '%25'));
+  return decodeName(path.replace(/%(?![0-9a-f]{2})/gi, '%25'));
 }
 
 /** Parses `[/]CONTAINER/OBJECT` from a header. An encoded slash also separates the two. */

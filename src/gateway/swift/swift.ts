@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import * as core from '../../objects/index.ts';
 import * as http from '../object-http/exchange.ts';
-import { type HttpRequest, type HttpResponse, one, split, text } from '../object-http/exchange.ts';
+import { firstHeader, type HttpRequest, type HttpResponse, split, text } from '../object-http/exchange.ts';
 import { handleBulkDelete } from './bulk.ts';
 import { handleAccount, handleContainer } from './containers.ts';
 import { infoOf } from './info.ts';
@@ -69,8 +69,11 @@ export class Swift implements http.ProtocolHandler {
 
   private async authenticate({ method, headers, origin }: HttpRequest): Promise<HttpResponse> {
     if (!isReading(method)) return notAllowed(['GET', 'HEAD']);
-    const [account = '', name = ''] = split(one(headers, 'x-auth-user') ?? one(headers, 'x-storage-user') ?? '', ':');
-    const key = http.headerText(one(headers, 'x-auth-key') ?? one(headers, 'x-storage-pass') ?? '');
+    const [account = '', name = ''] = split(
+      firstHeader(headers, 'x-auth-user') ?? firstHeader(headers, 'x-storage-user') ?? '',
+      ':',
+    );
+    const key = http.headerText(firstHeader(headers, 'x-auth-key') ?? firstHeader(headers, 'x-storage-pass') ?? '');
     const issued = await this.core.authentication.signIn(account, name, key);
     if (issued === 'busy')
       return { ...text(503, 'Too many authentication requests are in flight.'), headers: { 'retry-after': 1 } };
@@ -87,7 +90,7 @@ export class Swift implements http.ProtocolHandler {
 
   private async handleStorage(request: SwiftRequest, prefixed: core.Resource): Promise<HttpResponse> {
     const { method, headers } = request;
-    const token = one(headers, 'x-auth-token') ?? one(headers, 'x-storage-token');
+    const token = firstHeader(headers, 'x-auth-token') ?? firstHeader(headers, 'x-storage-token');
     const hasPrefix = prefixed.account.startsWith(ACCOUNT_PREFIX);
     const identity = await this.core.authentication.identify(token);
     if (identity === null && (token !== undefined || !hasPrefix))
@@ -98,7 +101,7 @@ export class Swift implements http.ProtocolHandler {
     const isSignedWith = ignoresSignature ? null : signatureTest(request, resource);
     const context = await core.openRequest(
       this.core,
-      { token, isSignedWith, referer: one(headers, 'referer') },
+      { token, isSignedWith, referer: firstHeader(headers, 'referer') },
       identity,
       {
         // The path of a COPY is its source.

@@ -8,7 +8,7 @@ import { ACCOUNT_PREFIX, isReading, type SwiftRequest } from './parsing.ts';
 export const DIGESTS = ['sha256', 'sha512'] as const;
 export const SIGNED_METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'];
 /** A URL that is signed for one of these methods also allows HEAD. */
-const LOOKING = ['HEAD', 'GET', 'POST', 'PUT'];
+const METHODS_WITH_HEAD = ['HEAD', 'GET', 'POST', 'PUT'];
 
 /** Returns the test that the core applies to each stored key, or null if the request has no temporary URL. */
 export function signatureTest(request: SwiftRequest, { account, container, name }: Resource) {
@@ -19,7 +19,7 @@ export function signatureTest(request: SwiftRequest, { account, container, name 
   if (container === null || name === null || !signed || !SIGNED_METHODS.includes(request.method)) return () => false;
   if (!name.startsWith(prefix ?? '') || (range != null && !isWithin(request.address, range))) return () => false;
   const path = `/v1/${ACCOUNT_PREFIX}${account}/${container}/${prefix ?? name}`;
-  const methods = request.method === 'HEAD' ? LOOKING : [request.method];
+  const methods = request.method === 'HEAD' ? METHODS_WITH_HEAD : [request.method];
   const texts = methods.map(
     (method) =>
       `${range == null ? '' : `ip=${range}\n`}${method}\n${expires}\n${prefix == null ? '' : 'prefix:'}${path}`,
@@ -68,18 +68,18 @@ function isWithin(address: string | undefined, range: string): boolean {
  * the URL overrides that.
  */
 export function temporaryUrlResponse(
-  answer: HttpResponse,
+  response: HttpResponse,
   { method, query }: SwiftRequest,
   object: string,
 ): HttpResponse {
-  const shown = Object.entries(answer.headers).filter(
+  const shown = Object.entries(response.headers).filter(
     ([name]) => !name.startsWith('x-object-meta-') || name.startsWith('x-object-meta-public-'),
   );
   const headers = Object.fromEntries(shown);
-  if (!isReading(method) || answer.status >= 300) return { ...answer, headers };
+  if (!isReading(method) || response.status >= 300) return { ...response, headers };
   const disposition = dispositionOf(query, object, headers['content-disposition']);
   return {
-    ...answer,
+    ...response,
     headers: {
       ...headers,
       'content-disposition': disposition,

@@ -4,7 +4,7 @@
  * therefore refused, never ignored.
  */
 import type { Resource } from '../../objects/index.ts';
-import { type HttpResponse, one, text } from '../object-http/exchange.ts';
+import { firstHeader, type HttpResponse, text } from '../object-http/exchange.ts';
 import { isReading, isTrue, type SwiftRequest } from './parsing.ts';
 
 const WRITING = ['PUT', 'POST', 'COPY'];
@@ -60,10 +60,10 @@ function inQuery({ method, headers, query }: SwiftRequest, { name }: Resource): 
 function inHeaders({ method, headers }: SwiftRequest): Unsupported | null {
   if (!WRITING.includes(method)) return null;
   for (const name in headers) {
-    const feature = one(headers, name) ? featureOf(name) : undefined;
+    const feature = firstHeader(headers, name) ? featureOf(name) : undefined;
     if (feature !== undefined) return [name, feature];
   }
-  return isTrue(one(headers, 'x-object-public')) ? ['x-object-public', SHARING] : null;
+  return isTrue(firstHeader(headers, 'x-object-public')) ? ['x-object-public', SHARING] : null;
 }
 
 function featureOf(header: string): string | undefined {
@@ -74,7 +74,9 @@ function featureOf(header: string): string | undefined {
 /** A POST changes only metadata here, so it would acknowledge uploaded data and discard it. */
 function inBody({ method, headers, query }: SwiftRequest, { container }: Resource): Unsupported | null {
   if (method !== 'POST' || container === null || query.has('bulk-delete')) return null;
-  const hasBody = Number(one(headers, 'content-length')) > 0 || headers['transfer-encoding'] !== undefined;
-  const isData = /^(application\/octet-stream|multipart\/form-data)\b/i.test(one(headers, 'content-type') ?? '');
+  const hasBody = Number(firstHeader(headers, 'content-length')) > 0 || headers['transfer-encoding'] !== undefined;
+  const isData = /^(application\/octet-stream|multipart\/form-data)\b/i.test(
+    firstHeader(headers, 'content-type') ?? '',
+  );
   return hasBody && isData ? ['POST with data', 'uploads of blocks or forms (use PUT)'] : null;
 }

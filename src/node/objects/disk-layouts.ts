@@ -32,7 +32,7 @@ export interface DiskLayoutsOptions {
 export class DiskLayouts {
   private readonly options: DiskLayoutsOptions;
   /** The layouts in flight, by query. Concurrent requests for the same disk share one. */
-  private readonly underWay = new Map<string, { readonly maxBytes: number | null; readonly done: Promise<null> }>();
+  private readonly inFlight = new Map<string, { readonly maxBytes: number | null; readonly done: Promise<null> }>();
 
   constructor(options: DiskLayoutsOptions) {
     this.options = options;
@@ -40,14 +40,14 @@ export class DiskLayouts {
 
   layOut({ maxBytes, ...query }: LayoutRequest): Promise<null> {
     const key = JSON.stringify(query);
-    const running = this.underWay.get(key);
+    const running = this.inFlight.get(key);
     // A layout that fails with another limit may succeed with this one.
     if (running !== undefined)
       return running.maxBytes === maxBytes
         ? running.done
         : running.done.catch(() => this.layOut({ ...query, maxBytes }));
-    const done = this.run(query, maxBytes).finally(() => this.underWay.delete(key));
-    this.underWay.set(key, { maxBytes, done });
+    const done = this.run(query, maxBytes).finally(() => this.inFlight.delete(key));
+    this.inFlight.set(key, { maxBytes, done });
     return done;
   }
 
@@ -73,7 +73,7 @@ export class DiskLayouts {
       }
       const source = 'copyTo' in disk ? await disk.read(this.options.clock) : disk;
       try {
-        await data.owning((generation) =>
+        await data.withGeneration((generation) =>
           this.write(source, limit, generation, (layout) => files('layOut', { ...query, upload, disk: layout })),
         );
       } finally {

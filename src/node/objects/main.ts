@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { startObjectServer } from '../../gateway/object-http/server.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
-import { Authentication, GatewayNames, ObjectData, objectCalls } from '../../objects/index.ts';
+import { Authentication, GatewayGenerations, ObjectData, objectCalls } from '../../objects/index.ts';
 import { Channel, type Handlers } from '../../rpc/index.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
@@ -17,7 +17,7 @@ import { openStore } from '../open-store.ts';
 import { DiskLayouts } from './disk-layouts.ts';
 import { FileRequests } from './file-requests.ts';
 import { FILES_SOCKET, GATEWAY_CONTROL, type ObjectOrders, type ObjectQuestions } from './questions.ts';
-import { SnapshotFiles } from './snapshot-files.ts';
+import { SnapshotObjects } from './snapshot-files.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as {
   version: string;
@@ -60,12 +60,12 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
     tokenSecret: () => ask('tokenSecret', {}),
   };
   const pageCache = new PageCache();
-  const virtual = new SnapshotFiles({ blockStore, pageCache, ask });
+  const virtual = new SnapshotObjects({ blockStore, pageCache, ask });
   const files = new FileRequests(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
   const data = new ObjectData({
     blockStore,
     pageCache,
-    names: new GatewayNames(files, systemClock, log),
+    names: new GatewayGenerations(files, systemClock, log),
     clock: systemClock,
     uploadBytes: UPLOAD_BYTES,
   });

@@ -14,17 +14,17 @@ import type { ObjectQuestions, SnapshotRow } from './questions.ts';
 const CONTAINER = 'snapshots';
 const CONTENT_TYPE = 'application/octet-stream';
 
-export interface SnapshotFilesOptions {
+export interface SnapshotObjectsOptions {
   readonly blockStore: BlockStore;
   readonly pageCache: PageCache;
   /** Calls the control process. */
   readonly ask: Ask<ObjectQuestions>;
 }
 
-export class SnapshotFiles implements VirtualContainers {
-  private readonly options: SnapshotFilesOptions;
+export class SnapshotObjects implements VirtualContainers {
+  private readonly options: SnapshotObjectsOptions;
 
-  constructor(options: SnapshotFilesOptions) {
+  constructor(options: SnapshotObjectsOptions) {
     this.options = options;
   }
 
@@ -45,28 +45,28 @@ export class SnapshotFiles implements VirtualContainers {
 
   async object(account: string, container: string, name: string, reader: Identity): Promise<StoredObject | null> {
     if (container !== CONTAINER) return null;
-    const record = await this.options.ask('snapshot', { account: whose(account, reader), name });
+    const record = await this.options.ask('snapshot', { account: visibleAccount(account, reader), name });
     if (record === null) return null;
     return {
-      ...fileOf(record),
-      hasSum: false,
+      ...objectOf(record),
+      hasMd5: false,
       snapshotId: record.id,
       read: (start, end) => readSnapshot(record, this.options, start, end),
     };
   }
 
   private async snapshots(account: string, reader: Identity): Promise<ListedObject[]> {
-    const rows = await this.options.ask('snapshots', { account: whose(account, reader) });
-    return rows.map(fileOf).sort((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)));
+    const rows = await this.options.ask('snapshots', { account: visibleAccount(account, reader) });
+    return rows.map(objectOf).sort((a, b) => Buffer.compare(Buffer.from(a.name), Buffer.from(b.name)));
   }
 }
 
 /** Returns the account whose snapshots are shown, or null for all accounts. */
-function whose(account: string, reader: Identity): string | null {
+function visibleAccount(account: string, reader: Identity): string | null {
   return reader.isOperator && reader.account === account ? null : account;
 }
 
-function fileOf({ id, name, sizeBytes, createdAt }: SnapshotRow): ListedObject {
+function objectOf({ id, name, sizeBytes, createdAt }: SnapshotRow): ListedObject {
   return {
     name,
     bytes: sizeBytes,

@@ -1,6 +1,6 @@
 /** Container ACLs and temporary URL keys. They are stored as metadata, with the names and syntax of Swift's headers. */
 import type { Headers } from '../core/records.ts';
-import type { Identity, KnownUser } from './authentication.ts';
+import type { Identity, UserRecord } from './authentication.ts';
 
 /** The metadata that only owners may read. */
 const SECRET = /^x-container-(read|write)$|-meta-temp-url-key(-2)?$/;
@@ -23,7 +23,7 @@ export const aclOf = (headers: Headers, action: 'read' | 'write') =>
 export function isReadableByOthers(
   headers: Headers,
   account: string,
-  users: readonly Pick<KnownUser, 'account' | 'name' | 'role'>[],
+  users: readonly Pick<UserRecord, 'account' | 'name' | 'role'>[],
 ): boolean {
   const entries = aclOf(headers, 'read');
   // Any client can send any referrer. `.r:-*` cancels the referrer rules before it.

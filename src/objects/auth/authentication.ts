@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import type { Clock } from '../../base/index.ts';
 import { KeyChecks } from './key-checks.ts';
-import { isGeneratedKey, isKey, NOBODY } from './keys.ts';
-import { readToken, signOfKey, signToken } from './tokens.ts';
+import { DUMMY_HASH, verifyGeneratedKey, verifyKey } from './keys.ts';
+import { fingerprintKey, readToken, signToken } from './tokens.ts';
 
 const TOKEN_LIFE_MS = 24 * 3_600_000;
 /** How long a verified key is cached. Clients authenticate before each command. */
@@ -29,7 +29,7 @@ export interface Identity {
 }
 
 /** A user as the registry stores it. */
-export interface KnownUser {
+export interface UserRecord {
   readonly account: string;
   readonly name: string;
   readonly role: 'owner' | 'operator' | 'member';
@@ -39,7 +39,7 @@ export interface KnownUser {
 
 export interface UserDirectory {
   /** Returns the user and the token secret, or null for an unknown user. Fails with `unavailable` without a quorum. */
-  user(account: string, name: string): Promise<{ user: KnownUser; tokenSecret: string } | null>;
+  user(account: string, name: string): Promise<{ user: UserRecord; tokenSecret: string } | null>;
   hasUsers(account: string): Promise<boolean>;
   /** Null while the cluster has no user. */
   tokenSecret(): Promise<string | null>;
@@ -55,7 +55,7 @@ export class Authentication {
   private readonly users: UserDirectory;
   private readonly clock: Clock;
   /** The expiry time of each verified key, by a digest that discloses neither the key nor its hash. */
-  private readonly right = new Map<string, number>();
+  private readonly verified = new Map<string, number>();
   private readonly identified = new Map<string, { readonly identity: Identity; readonly untilMs: number }>();
   /** Until when each account is known to have a user. */
   private readonly openAccounts = new Map<string, number>();
@@ -69,11 +69,11 @@ export class Authentication {
   /** Returns null for both an unknown user and a wrong key, and `busy` if too many checks are queued. */
   async signIn(account: string, name: string, key: string): Promise<IssuedToken | 'busy' | null> {
     const found = await this.users.user(account, name);
-    const isRight = await this.checkKey(account, name, found?.user.keyHash ?? NOBODY, key);
-    if (isRight === 'busy') return 'busy';
-    if (!isRight || found === null) return null;
+    const isValid = await this.checkKey(account, name, found?.user.keyHash ?? DUMMY_HASH, key);
+    if (isValid === 'busy') return 'busy';
+    if (!isValid || found === null) return null;
     const issuedAtMs = this.clock.wallMs();
-    const keySign = signOfKey(found.tokenSecret, found.user.keyHash);
+    const keySign = fingerprintKey(found.tokenSecret, found.user.keyHash);
     const token = signToken(found.tokenSecret, {
       account,
       user: name,
@@ -85,18 +85,18 @@ export class Authentication {
   }
 
   private async checkKey(account: string, name: string, keyHash: string, key: string): Promise<boolean | 'busy'> {
-    const isGenerated = isGeneratedKey(key, keyHash);
+    const isGenerated = verifyGeneratedKey(key, keyHash);
     if (isGenerated === true) return true;
     const remembered = createHash('sha256').update([account, name, keyHash, key].join('\n')).digest('base64');
-    if ((this.right.get(remembered) ?? 0) > this.clock.nowMs()) return true;
+    if ((this.verified.get(remembered) ?? 0) > this.clock.nowMs()) return true;
     // Every failure costs one scrypt run, so the response time does not disclose which users exist.
-    const slowHash = isGenerated === null ? keyHash : NOBODY;
-    const result = await this.checks.run(slowHash === NOBODY ? FAILING : account, remembered, () =>
-      isKey(key, slowHash),
+    const slowHash = isGenerated === null ? keyHash : DUMMY_HASH;
+    const result = await this.checks.run(slowHash === DUMMY_HASH ? FAILING : account, remembered, () =>
+      verifyKey(key, slowHash),
     );
     if (result !== true) return result;
-    if (this.right.size >= MAX_REMEMBERED) this.right.clear();
-    this.right.set(remembered, this.clock.nowMs() + REMEMBERED_MS);
+    if (this.verified.size >= MAX_REMEMBERED) this.verified.clear();
+    this.verified.set(remembered, this.clock.nowMs() + REMEMBERED_MS);
     return true;
   }
 
@@ -134,7 +134,8 @@ export class Authentication {
     const found = await this.users.user(account, user);
     if (found === null) return null;
     const { keyHash, changedAtMs } = found.user;
-    const hasThatKey = keySign === null ? issuedAtMs >= changedAtMs : keySign === signOfKey(found.tokenSecret, keyHash);
+    const hasThatKey =
+      keySign === null ? issuedAtMs >= changedAtMs : keySign === fingerprintKey(found.tokenSecret, keyHash);
     if (!hasThatKey) return null;
     return { account, user, isOperator: found.user.role === 'operator', isMember: found.user.role === 'member' };
   }

@@ -11,7 +11,7 @@ const KEY_BYTES = 24;
 const FAST_PREFIX = 'sha256:';
 
 /** A hash that matches no key. It is checked for unknown users, so that they take as long as a wrong key. */
-export const NOBODY = `scrypt:${COST}:${'A'.repeat(22)}:${'A'.repeat(43)}`;
+export const DUMMY_HASH = `scrypt:${COST}:${'A'.repeat(22)}:${'A'.repeat(43)}`;
 
 /** Returns a random key that needs no escaping in a shell, a URL or an option. */
 export function newKey(): string {
@@ -30,16 +30,16 @@ export function hashGeneratedKey(key: string): string {
   return FAST_PREFIX + createHash('sha256').update(key).digest('base64url');
 }
 
-/** Returns null if `stored` is a scrypt hash, which `isKey` checks. */
-export function isGeneratedKey(key: string, kept: string): boolean | null {
-  if (!kept.startsWith(FAST_PREFIX)) return null;
-  const [given, expected] = [Buffer.from(hashGeneratedKey(key)), Buffer.from(kept)];
+/** Returns null if `stored` is a scrypt hash, which `verifyKey` checks. */
+export function verifyGeneratedKey(key: string, stored: string): boolean | null {
+  if (!stored.startsWith(FAST_PREFIX)) return null;
+  const [given, expected] = [Buffer.from(hashGeneratedKey(key)), Buffer.from(stored)];
   return given.byteLength === expected.byteLength && timingSafeEqual(given, expected);
 }
 
 /** Takes the same time for a wrong key as for the right one. */
-export async function isKey(key: string, kept: string): Promise<boolean> {
-  const [, cost, salt = '', hash = ''] = kept.split(':');
+export async function verifyKey(key: string, stored: string): Promise<boolean> {
+  const [, cost, salt = '', hash = ''] = stored.split(':');
   const expected = Buffer.from(hash, 'base64url');
   return timingSafeEqual(await derive(key, Buffer.from(salt, 'base64url'), Number(cost)), expected);
 }

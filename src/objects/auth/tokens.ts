@@ -31,19 +31,19 @@ export function readToken(secret: string, token: string, nowMs: number): TokenCl
   const [given, expected] = [Buffer.from(signed), Buffer.from(signature(secret, claims))];
   const isOurs = token.startsWith(PREFIX) && rest.length === 0 && given.byteLength === expected.byteLength;
   if (!isOurs || !timingSafeEqual(given, expected)) return null;
-  const told = JSON.parse(Buffer.from(claims, 'base64url').toString()) as [
+  const fields = JSON.parse(Buffer.from(claims, 'base64url').toString()) as [
     string,
     string,
     number,
     number,
     (string | null)?,
   ];
-  const [account, user, issuedAtMs, expiresAtMs, keySign = null] = told;
+  const [account, user, issuedAtMs, expiresAtMs, keySign = null] = fields;
   return nowMs < expiresAtMs ? { account, user, issuedAtMs, expiresAtMs, keySign } : null;
 }
 
 /** Returns a value that distinguishes key hashes without disclosing them. */
-export function signOfKey(secret: string, keyHash: string): string {
+export function fingerprintKey(secret: string, keyHash: string): string {
   return signature(secret, `key ${keyHash}`);
 }
 

@@ -2,17 +2,17 @@
 import { assert } from '../../base/index.ts';
 import type { AccountRecord, ContainerRecord, ObjectRecord } from './records.ts';
 
-export interface Counted {
+export interface CountedRecords {
   readonly account: AccountRecord;
   readonly container: ContainerRecord;
 }
 
 /** Returns the counts after `after` has replaced `before`. */
-export function recounted(
-  { account, container }: Counted,
+export function updateCounts(
+  { account, container }: CountedRecords,
   before: ObjectRecord | null,
   after: ObjectRecord | null,
-): Counted {
+): CountedRecords {
   const objects = Number(after !== null) - Number(before !== null);
   const bytes = (after?.size ?? 0) - (before?.size ?? 0);
   const changed = <Record extends AccountRecord | ContainerRecord>(record: Record): Record => {

@@ -16,7 +16,7 @@ export interface Conditions {
  * Returns `unmet` if a precondition fails, and `known` if the client already has this version. A write is refused in
  * both cases.
  */
-export function judge(
+export function evaluateConditions(
   { match, noneMatch, modifiedSinceMs, unmodifiedSinceMs, deleteAt }: Conditions,
   object: (Pick<ObjectRecord, 'etag' | 'modifiedAtMs'> & Partial<Pick<ObjectRecord, 'deleteAt'>>) | null,
 ): 'met' | 'unmet' | 'known' {

@@ -1,5 +1,5 @@
 /** The metadata that a copy takes from its source. */
-import { merged } from './headers.ts';
+import { mergeHeaders } from './headers.ts';
 import type { Headers, ObjectRecord } from './records.ts';
 
 export type Metadata = Pick<ObjectRecord, 'headers' | 'contentType' | 'deleteAt'>;
@@ -16,12 +16,9 @@ export interface MetadataChange {
   readonly isFresh: boolean;
 }
 
-export function copiedMetadata(
-  { headers, contentType, deleteAt, isFresh }: MetadataChange,
-  source: Metadata,
-): Metadata {
+export function mergeMetadata({ headers, contentType, deleteAt, isFresh }: MetadataChange, source: Metadata): Metadata {
   return {
-    headers: merged(isFresh ? {} : source.headers, headers),
+    headers: mergeHeaders(isFresh ? {} : source.headers, headers),
     contentType: contentType ?? source.contentType,
     deleteAt: isFresh ? deleteAt : (deleteAt ?? source.deleteAt),
   };

@@ -4,10 +4,10 @@ import type { Headers } from './records.ts';
 export const HEADER_LIMITS = { count: 90, nameBytes: 128, valueBytes: 256, bytes: 4096 } as const;
 
 /** Matches user metadata, such as `x-object-meta-colour`. */
-const OWN = /^x-(account|container|object)-meta-(.*)$/;
+const USER_METADATA = /^x-(account|container|object)-meta-(.*)$/;
 
 /** Applies changes to headers. An empty value removes a header. */
-export function merged(before: Headers, changes: Headers): Headers {
+export function mergeHeaders(before: Headers, changes: Headers): Headers {
   return Object.fromEntries(Object.entries({ ...before, ...changes }).filter(([, value]) => value !== ''));
 }
 
@@ -16,7 +16,7 @@ export function headersProblem(headers: Headers): string | null {
   let count = 0;
   let bytes = 0;
   for (const [header, value] of Object.entries(headers)) {
-    const name = OWN.exec(header)?.[2];
+    const name = USER_METADATA.exec(header)?.[2];
     if (name === undefined) continue;
     if (name === '') return 'A metadata name must not be empty.';
     if (name.length > HEADER_LIMITS.nameBytes)

@@ -27,7 +27,7 @@ export interface Place {
   readonly name: string;
 }
 
-export const GRAVES = Buffer.from('g');
+export const TOMBSTONES = Buffer.from('g');
 export const TENURES = Buffer.from('q');
 export const RECEIPTS = Buffer.from('r');
 export const SNAPSHOTS = Buffer.from('s');
@@ -36,7 +36,7 @@ export const EXPIRIES = Buffer.from('x');
 export const accountKey = (account: string): Uint8Array => key('a', account);
 export const containerKey = (account: string, container: string): Uint8Array => key('c', account, container);
 export const objectKey = ({ account, container, name }: Place): Uint8Array => key('o', account, container, name);
-export const graveKey = ({ account, container, name }: Place, upload: string): Uint8Array =>
+export const tombstoneKey = ({ account, container, name }: Place, upload: string): Uint8Array =>
   key('g', account, container, name, upload);
 export const diskKey = ({ account, container, name }: Place, upload: string, reading: string): Uint8Array =>
   key('d', account, container, name, upload, reading);
@@ -48,7 +48,7 @@ export const receiptKey = (id: string): Uint8Array => key('r', id);
 export const stampOf = ({ epoch, atMs }: IndexTime): string => digits(epoch) + digits(Math.floor(atMs / 1000));
 
 export const snapshotKey = (id: VolumeId): Uint8Array => key('s', String(id).padStart(ID_DIGITS, '0'));
-export const snapshotAt = (found: Uint8Array): VolumeId =>
+export const parseSnapshotKey = (found: Uint8Array): VolumeId =>
   Number(textOf(found.subarray(SNAPSHOTS.byteLength))) as VolumeId;
 
 /** Returns the key prefix of an account's containers. */
@@ -58,22 +58,22 @@ export const objectsOf = (account: string, container: string): Uint8Array => key
 /** Returns the lowest possible expiry key of this second. */
 export const expiriesFrom = (seconds: number): Uint8Array => key('x', digits(seconds));
 
-export function expiryOf(found: Uint8Array): { readonly seconds: number; readonly place: Place } {
+export function parseExpiryKey(found: Uint8Array): { readonly seconds: number; readonly place: Place } {
   const [seconds = '', account = '', container = '', name = ''] = textOf(found.subarray(EXPIRIES.byteLength)).split(
     SEPARATOR,
   );
   return { seconds: Number(seconds), place: { account, container, name } };
 }
 
-export function buriedAt(grave: Uint8Array): { readonly upload: string; readonly place: Place } {
-  const [account = '', container = '', name = '', upload = ''] = textOf(grave.subarray(GRAVES.byteLength)).split(
-    SEPARATOR,
-  );
+export function parseTombstoneKey(tombstone: Uint8Array): { readonly upload: string; readonly place: Place } {
+  const [account = '', container = '', name = '', upload = ''] = textOf(
+    tombstone.subarray(TOMBSTONES.byteLength),
+  ).split(SEPARATOR);
   return { upload, place: { account, container, name } };
 }
 
 /** Returns the first key after all keys with this prefix. UTF-8 has no byte 0xff, so the last byte cannot overflow. */
-export function behind(start: Uint8Array): Uint8Array {
+export function prefixEnd(start: Uint8Array): Uint8Array {
   const end = Buffer.from(start);
   end[end.byteLength - 1] = (end.at(-1) ?? 0) + 1;
   return end;

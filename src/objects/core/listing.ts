@@ -1,6 +1,6 @@
 /** Builds a listing in byte order without I/O: `next` returns the range to scan, and `take` receives its rows. */
 import type { ScanQuery } from '../../mapper/index.ts';
-import { behind, next } from './keys.ts';
+import { next, prefixEnd } from './keys.ts';
 
 export interface ListQuery {
   readonly limit: number;
@@ -39,7 +39,7 @@ export class Listing<Row extends { readonly name: string }> {
     const { prefix, marker, endMarker, reverse, isFolder } = query;
     const [above, below] = reverse ? [endMarker, marker] : [marker, endMarker];
     this.from = this.keyOf(prefix);
-    this.to = behind(this.from);
+    this.to = prefixEnd(this.from);
     if (isFolder) this.from = next(this.from);
     if (above !== '') this.from = later(this.from, next(this.keyOf(above)));
     if (below !== '') this.to = earlier(this.to, this.keyOf(below));
@@ -57,7 +57,7 @@ export class Listing<Row extends { readonly name: string }> {
   /** Adds the rows of a scan, in listing order. `rest` is the key at which the scan continues. */
   take(rows: readonly Row[], rest: Uint8Array | null): void {
     const { limit, prefix, delimiter, marker, isFolder = false } = this.query;
-    let folded: string | null = null;
+    let group: string | null = null;
     for (const row of rows) {
       const { name } = row;
       if (this.found.length === limit) return;
@@ -65,17 +65,17 @@ export class Listing<Row extends { readonly name: string }> {
       const subdir = end === -1 ? null : name.slice(0, end + delimiter.length);
       if (subdir === null || (isFolder && name === subdir)) this.found.push(row);
       // If the previous page ended with this subdirectory, it is not listed again.
-      else if (!isFolder && subdir !== folded && subdir !== marker) this.found.push({ subdir });
-      folded = subdir;
+      else if (!isFolder && subdir !== group && subdir !== marker) this.found.push({ subdir });
+      group = subdir;
     }
-    this.step = folded === null ? 2 * this.step : 1;
-    this.goOn(folded, rest);
+    this.step = group === null ? 2 * this.step : 1;
+    this.advance(group, rest);
   }
 
-  private goOn(folded: string | null, rest: Uint8Array | null): void {
+  private advance(group: string | null, rest: Uint8Array | null): void {
     if (rest === null) this.from = this.to;
-    else if (this.query.reverse) this.to = folded === null ? rest : earlier(rest, this.lowest(folded));
-    else this.from = folded === null ? rest : later(rest, behind(this.keyOf(folded)));
+    else if (this.query.reverse) this.to = group === null ? rest : earlier(rest, this.lowest(group));
+    else this.from = group === null ? rest : later(rest, prefixEnd(this.keyOf(group)));
   }
 
   /** In reverse order, the object with a directory's own name comes after the directory's content. */
@@ -91,7 +91,7 @@ export class Listing<Row extends { readonly name: string }> {
 const ANYWHERE = Buffer.alloc(1);
 
 /** Applies a query to sorted rows that are all in memory. */
-export function listed<Row extends { readonly name: string }>(
+export function listRows<Row extends { readonly name: string }>(
   rows: readonly Row[],
   query: ListQuery,
 ): (Row | Subdirectory)[] {

@@ -26,7 +26,7 @@ export interface ContainerRecord extends Counts {
 }
 
 /** An object's data in the store: the block objects of all runs in order. All but the last are full. */
-export interface FileData {
+export interface ObjectBlocks {
   readonly size: number;
   readonly blockBytes: number;
   readonly blocks: readonly BlockRun[];
@@ -39,7 +39,7 @@ export interface KeptSnapshot {
   readonly root: PageRef | null;
 }
 
-export interface ObjectRecord extends FileData {
+export interface ObjectRecord extends ObjectBlocks {
   /** The snapshot that has the data instead of `blocks`. Null for an uploaded object. */
   readonly snapshot: KeptSnapshot | null;
   /** The unique id of the upload or copy that created the object. */
@@ -72,7 +72,7 @@ export interface Tenure {
  * The tombstone of an object that was overwritten or deleted, with the time of that change. It keeps the blocks for
  * downloads in flight. Below feature level 4 it also identifies a retried request.
  */
-export interface Grave extends IndexTime {
+export interface Tombstone extends IndexTime {
   /** The object's snapshot, which is dropped with the tombstone. */
   readonly snapshot: VolumeId | null;
   /** The result of the upload, for the response to a retry. */

@@ -6,7 +6,7 @@ import type { Clock, Generation, Timer } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 
 /** Supplies generations, which the owner of the object index issues. */
-export interface BlockNames {
+export interface GenerationSource {
   /**
    * Returns a generation for the caller's exclusive use. It stays open until it is released, or until the owner
    * considers this process dead. The owner refuses its commits after that.
@@ -17,7 +17,7 @@ export interface BlockNames {
 }
 
 /** The block ids of one upload: those of a generation from index `first` on. */
-export interface UploadNames {
+export interface BlockIdRange {
   readonly generation: Generation;
   readonly first: number;
   /** Must be called once, when the upload has ended. `isRefused` means that its generation had been closed. */
@@ -40,21 +40,21 @@ interface Shared {
 }
 
 /** Gives each large upload its own generation, starting at index 0. Small uploads share one. */
-export class NameStock {
-  private readonly names: BlockNames;
+export class BlockIdAllocator {
+  private readonly names: GenerationSource;
   private readonly clock: Clock;
   private readonly uploads: BlockStore['uploads'];
   private shared: Promise<Shared> | null = null;
   private timer: Timer | null = null;
 
-  constructor(names: BlockNames, clock: Clock, uploads?: BlockStore['uploads']) {
+  constructor(names: GenerationSource, clock: Clock, uploads?: BlockStore['uploads']) {
     this.uploads = uploads;
     this.names = names;
     this.clock = clock;
   }
 
   /** Reserves ids for `count` blocks. Null means many, or an unknown number. */
-  async take(count: number | null): Promise<UploadNames> {
+  async take(count: number | null): Promise<BlockIdRange> {
     if (count === null) {
       const generation = await this.names.take();
       return { generation, first: 0, end: () => this.names.release(generation) };

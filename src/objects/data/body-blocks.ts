@@ -3,7 +3,7 @@
  */
 import { createHash } from 'node:crypto';
 import { ArchipelagoError, assert, type Clock, EMPTY } from '../../base/index.ts';
-import type { Memory } from './memory.ts';
+import type { UploadMemory } from './memory.ts';
 
 export const BLOCK_BYTES = 4 << 20;
 /**
@@ -11,13 +11,13 @@ export const BLOCK_BYTES = 4 << 20;
  * period.
  */
 const SLOWEST_BYTES_PER_MS = 32;
-const PATIENCE_MS = 30_000;
+const GRACE_MS = 30_000;
 
 export interface BodyBlocksOptions {
   readonly body: AsyncIterable<Uint8Array>;
   /** The declared length, or null if the client has declared none. */
   readonly length: number | null;
-  readonly memory: Memory;
+  readonly memory: UploadMemory;
   /** The account whose share of the memory the upload uses. */
   readonly tenant?: string | undefined;
   readonly clock: Clock;
@@ -59,7 +59,7 @@ export class BodyBlocks {
       this.blocked += part.byteLength;
       this.piece = this.piece.subarray(part.byteLength);
       if (filled === block.byteLength) return block;
-      this.checkPace(clock.nowMs() - beganMs, filled);
+      this.checkRate(clock.nowMs() - beganMs, filled);
     }
     if (length !== null && length !== this.size)
       throw new ArchipelagoError('invalid-argument', `the body ended after ${this.size} of ${length} bytes`);
@@ -87,8 +87,8 @@ export class BodyBlocks {
     return buffer;
   }
 
-  private checkPace(tookMs: number, filled: number): void {
-    if (tookMs < PATIENCE_MS || filled > tookMs * SLOWEST_BYTES_PER_MS || !this.options.memory.isWanted) return;
+  private checkRate(tookMs: number, filled: number): void {
+    if (tookMs < GRACE_MS || filled > tookMs * SLOWEST_BYTES_PER_MS || !this.options.memory.hasWaiters) return;
     throw new ArchipelagoError('unavailable', 'the upload is too slow, and other uploads are waiting for its memory');
   }
 

@@ -4,14 +4,14 @@
  */
 import type { Clock, Generation, Log, Timer } from '../../base/index.ts';
 import type { AskFiles } from '../calls.ts';
-import type { BlockNames } from './block-names.ts';
+import type { GenerationSource } from './block-names.ts';
 
 /** Well below the time after which the owner considers this process dead. */
-const TELL_MS = 10_000;
+const REPORT_MS = 10_000;
 /** Releases are reported sooner, so that an object that is deleted right after its upload is freed promptly. */
-const TELL_RELEASED_MS = 1_000;
+const REPORT_RELEASED_MS = 1_000;
 
-export class GatewayNames implements BlockNames {
+export class GatewayGenerations implements GenerationSource {
   private readonly ask: AskFiles;
   private readonly clock: Clock;
   private readonly log: Log;
@@ -23,7 +23,7 @@ export class GatewayNames implements BlockNames {
     this.ask = ask;
     this.clock = clock;
     this.log = log;
-    this.tellLater();
+    this.scheduleReport();
   }
 
   async take(): Promise<Generation> {
@@ -37,11 +37,11 @@ export class GatewayNames implements BlockNames {
     this.released.push(generation);
     if (this.timer === null || this.released.length > 1) return;
     this.timer.cancel();
-    this.tellLater();
+    this.scheduleReport();
   }
 
-  private tellLater(): void {
-    this.timer = this.clock.setTimer(this.released.length > 0 ? TELL_RELEASED_MS : TELL_MS, () => {
+  private scheduleReport(): void {
+    this.timer = this.clock.setTimer(this.released.length > 0 ? REPORT_RELEASED_MS : REPORT_MS, () => {
       this.timer = null;
       const { released } = this;
       this.released = [];
@@ -53,7 +53,7 @@ export class GatewayNames implements BlockNames {
             'cannot report the generations in use to the owner of the object index',
           );
         })
-        .finally(() => this.tellLater());
+        .finally(() => this.scheduleReport());
     });
   }
 }

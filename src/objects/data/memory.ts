@@ -22,7 +22,7 @@ interface Share {
   readonly queue: { readonly bytes: number; readonly start: () => void }[];
 }
 
-export class Memory {
+export class UploadMemory {
   private readonly limitBytes: number;
   private readonly usualBytes: number;
   private readonly spare: Uint8Array[] = [];
@@ -36,7 +36,7 @@ export class Memory {
     this.usualBytes = usualBytes;
   }
 
-  get isWanted(): boolean {
+  get hasWaiters(): boolean {
     return this.waiting.size > 0;
   }
 

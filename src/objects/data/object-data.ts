@@ -5,10 +5,10 @@ import { type BlockStore, type ObjectName, storeCall } from '../../blocker/index
 import type { PageCache } from '../../mapper/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
 import type { Refused } from '../calls.ts';
-import type { FileData, ObjectRecord } from '../core/records.ts';
-import { type BlockNames, NameStock, type UploadNames } from './block-names.ts';
+import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
+import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-names.ts';
 import { BLOCK_BYTES, BodyBlocks } from './body-blocks.ts';
-import { Memory } from './memory.ts';
+import { UploadMemory } from './memory.ts';
 
 /**
  * Objects of up to this many blocks share a generation. A larger one may be a disk image, whose blocks must start at 0.
@@ -20,18 +20,18 @@ const LARGEST_PIECE_BYTES = 1 << 20;
 const SMALLEST_PIECE_BYTES = 64 << 10;
 
 /** The ids under which an object is committed. */
-export interface CommitNames {
+export interface CommitIds {
   readonly upload: string;
   readonly generation: Generation;
 }
 
-export interface Written extends FileData, CommitNames {
+export interface WrittenObject extends ObjectBlocks, CommitIds {
   readonly etag: string;
 }
 
 export interface ObjectDataOptions {
   readonly blockStore: BlockStore;
-  readonly names: BlockNames;
+  readonly names: GenerationSource;
   readonly clock: Clock;
   readonly pageCache: PageCache;
   /** The total buffer memory of all uploads. Each has up to two blocks in flight. */
@@ -40,14 +40,14 @@ export interface ObjectDataOptions {
 
 export class ObjectData {
   private readonly options: ObjectDataOptions;
-  private readonly names: NameStock;
-  private readonly memory: Memory;
+  private readonly names: BlockIdAllocator;
+  private readonly memory: UploadMemory;
   private downloads = 0;
 
   constructor(options: ObjectDataOptions) {
     this.options = options;
-    this.names = new NameStock(options.names, options.clock, options.blockStore.uploads);
-    this.memory = new Memory(options.uploadBytes, BLOCK_BYTES);
+    this.names = new BlockIdAllocator(options.names, options.clock, options.blockStore.uploads);
+    this.memory = new UploadMemory(options.uploadBytes, BLOCK_BYTES);
   }
 
   /**
@@ -57,7 +57,7 @@ export class ObjectData {
   async write<Result extends object>(
     body: AsyncIterable<Uint8Array>,
     length: number | null,
-    commit: (written: Written) => Promise<Result | Refused>,
+    commit: (written: WrittenObject) => Promise<Result | Refused>,
     tenant?: string,
   ): Promise<Result | Refused> {
     const { memory } = this;
@@ -71,7 +71,7 @@ export class ObjectData {
         length === null && !isOne
           ? Number.POSITIVE_INFINITY
           : Math.ceil((length ?? first?.byteLength ?? 0) / BLOCK_BYTES);
-      return await this.named(count, async ({ generation, first: from, ...names }) => {
+      return await this.withIds(count, async ({ generation, first: from, ...names }) => {
         const written = await this.store(generation, from, first, blocks);
         const runs = written === 0 ? [] : [{ generation, first: from, count: written }];
         return commit({
@@ -89,12 +89,12 @@ export class ObjectData {
   }
 
   /** Calls `commit` for an object that needs no new blocks. */
-  copy<Result extends object>(commit: (names: CommitNames) => Promise<Result | Refused>): Promise<Result | Refused> {
-    return this.named(0, ({ upload, generation }) => commit({ upload, generation }));
+  copy<Result extends object>(commit: (names: CommitIds) => Promise<Result | Refused>): Promise<Result | Refused> {
+    return this.withIds(0, ({ upload, generation }) => commit({ upload, generation }));
   }
 
   /** Runs `work` with a generation of its own, in which it writes and commits the blocks of a disk. */
-  async owning<Result>(work: (generation: Generation) => Promise<Result>): Promise<Result> {
+  async withGeneration<Result>(work: (generation: Generation) => Promise<Result>): Promise<Result> {
     const { generation, end } = await this.names.take(null);
     try {
       return await work(generation);
@@ -103,9 +103,9 @@ export class ObjectData {
     }
   }
 
-  private async named<Result extends object>(
+  private async withIds<Result extends object>(
     count: number,
-    commit: (names: CommitNames & Pick<UploadNames, 'first'>) => Promise<Result | Refused>,
+    commit: (names: CommitIds & Pick<BlockIdRange, 'first'>) => Promise<Result | Refused>,
   ): Promise<Result | Refused> {
     const { generation, first, end } = await this.names.take(count <= FEW_BLOCKS ? count : null);
     let isRefused = false;
@@ -147,7 +147,7 @@ export class ObjectData {
 
   /** Yields the bytes from `start` to `end`, exclusive. A chunk is valid until the next one is requested. */
   async *read(
-    data: FileData & Partial<Pick<ObjectRecord, 'snapshot'>>,
+    data: ObjectBlocks & Partial<Pick<ObjectRecord, 'snapshot'>>,
     start: number,
     end: number,
   ): AsyncGenerator<Uint8Array> {
@@ -174,13 +174,13 @@ export class ObjectData {
     }
   }
 
-  private pieceAt({ blockBytes }: FileData, offset: number, end: number): number {
+  private pieceAt({ blockBytes }: ObjectBlocks, offset: number, end: number): number {
     const share = DOWNLOAD_BYTES / 2 / Math.max(1, this.downloads);
     const pieceBytes = Math.min(LARGEST_PIECE_BYTES, Math.max(SMALLEST_PIECE_BYTES, 2 ** Math.floor(Math.log2(share))));
     return Math.min(pieceBytes - (offset % pieceBytes), blockBytes - (offset % blockBytes), end - offset);
   }
 
-  private async fill({ blocks, blockBytes }: FileData, offset: number, into: Uint8Array): Promise<Uint8Array> {
+  private async fill({ blocks, blockBytes }: ObjectBlocks, offset: number, into: Uint8Array): Promise<Uint8Array> {
     const { generation, index } = blockAt(blocks, Math.floor(offset / blockBytes));
     const object = this.options.blockStore.immutableObject(generation, index);
     try {
@@ -192,7 +192,7 @@ export class ObjectData {
   }
 }
 
-function blockAt(runs: FileData['blocks'], place: number): ObjectName {
+function blockAt(runs: ObjectBlocks['blocks'], place: number): ObjectName {
   let before = 0;
   for (const { generation, first, count } of runs) {
     if (place < before + count) return { generation, index: first + place - before };

@@ -1,8 +1,8 @@
 /** Operations on accounts and containers. In a change of metadata, an empty value removes the entry. */
 import { withoutSecrets } from '../auth/acl.ts';
 import type { Resource } from '../auth/authorize.ts';
-import { type Doomed, LISTED_AT_ONCE, type ListedContainer, type Refused } from '../calls.ts';
-import { type ListQuery, listed, type Subdirectory } from '../core/listing.ts';
+import { type DeleteTarget, LISTED_AT_ONCE, type ListedContainer, type Refused } from '../calls.ts';
+import { type ListQuery, listRows, type Subdirectory } from '../core/listing.ts';
 import type { AccountRecord, Headers } from '../core/records.ts';
 import { containersIn, objectsIn } from '../packed-list.ts';
 import { enforce, isVirtual, type ObjectCore, type RequestContext, verdictOf } from './context.ts';
@@ -29,7 +29,7 @@ export async function getAccount(context: RequestContext) {
     createdAtMs,
     async list(query: ListQuery): Promise<(ListedContainer | Subdirectory)[]> {
       const stored = await inPages(query, (page) => core.index.containers({ account, query: page }).then(containersIn));
-      const more = listed(virtual, query).filter((row) => !stored.some((each) => nameOf(each) === nameOf(row)));
+      const more = listRows(virtual, query).filter((row) => !stored.some((each) => nameOf(each) === nameOf(row)));
       const sign = query.reverse ? -1 : 1;
       return [...stored, ...more]
         .sort((a, b) => sign * Buffer.compare(Buffer.from(nameOf(a)), Buffer.from(nameOf(b))))
@@ -51,7 +51,7 @@ export async function getContainer(context: ContainerContext) {
   const rows = isVirtual(core, resource) ? await core.virtual.objects(account, container, principal.identity!) : null;
   if (rows !== null) {
     const bytes = rows.reduce((total, each) => total + each.bytes, 0);
-    return { objects: rows.length, bytes, record: null, list: async (query: ListQuery) => listed(rows, query) };
+    return { objects: rows.length, bytes, record: null, list: async (query: ListQuery) => listRows(rows, query) };
   }
   if (found.container === null) throw new ObjectError('no-container');
   const { objects, bytes, headers, ...times } = found.container;
@@ -83,7 +83,7 @@ export async function deleteContainer(context: ContainerContext): Promise<void> 
 }
 
 /** Deletes up to `REMOVED_AT_ONCE` objects and containers of the account. Returns a result for each, in order. */
-export function deleteMany(context: RequestContext, doomed: readonly Doomed[]): Promise<(Refused | null)[]> {
+export function deleteMany(context: RequestContext, doomed: readonly DeleteTarget[]): Promise<(Refused | null)[]> {
   enforce(context, 'administer');
   return context.core.index.removeAll({ account: context.resource.account, doomed });
 }

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/index.ts';
 import { temporaryUrlKeys } from '../auth/acl.ts';
 import { type Authentication, type Identity, REVOCATION_MS } from '../auth/authentication.ts';
 import { type Action, authorize, type Principal, type Resource, type Verdict } from '../auth/authorize.ts';
-import type { Found, ObjectCalls } from '../calls.ts';
+import type { ObjectCalls, StatResult } from '../calls.ts';
 import type { ObjectData } from '../data/object-data.ts';
 import { ObjectError, type VirtualContainers } from './types.ts';
 
@@ -33,14 +33,14 @@ export interface RequestContext<Target extends Resource = Resource> {
   readonly action: Action;
   readonly resource: Target;
   /** The records of the resource when the context was opened. */
-  readonly found: Found;
+  readonly found: StatResult;
   readonly wallMs: number;
   /** The same moment on the monotonic clock. */
   readonly openedMs: number;
 }
 
 /** Replaces the lookup for a small upload by an owner. The commit makes the same checks. */
-export const NOT_LOOKED_UP: Found = { account: null, container: null, object: null };
+export const NOT_LOOKED_UP: StatResult = { account: null, container: null, object: null };
 
 /** Authorizes `action`. `mayDefer` marks an upload that costs less to store and then refuse than to check first. */
 export async function openRequest(
@@ -68,7 +68,7 @@ export async function openOther<Target extends Resource>(context: RequestContext
 export const isVirtual = ({ virtual }: ObjectCore, { container }: Resource): boolean =>
   container !== null && virtual.has(container);
 
-async function lookUp(core: ObjectCore, { account, container, name }: Resource): Promise<Found> {
+async function lookUp(core: ObjectCore, { account, container, name }: Resource): Promise<StatResult> {
   return isVirtual(core, { account, container, name }) ? NOT_LOOKED_UP : core.index.look({ account, container, name });
 }
 

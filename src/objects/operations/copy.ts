@@ -1,8 +1,8 @@
 /** Server-side copies. The principal must be allowed to read the source and to write the target. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Committed, Refused } from '../calls.ts';
-import { type Conditions, exactTime, judge } from '../core/conditions.ts';
-import { copiedMetadata, type MetadataChange } from '../core/copies.ts';
+import { type Conditions, evaluateConditions, exactTime } from '../core/conditions.ts';
+import { type MetadataChange, mergeMetadata } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import type { Place } from '../core/keys.ts';
 import { isVirtual, openOther } from './context.ts';
@@ -65,7 +65,10 @@ async function copy(
   // The owner does not read the source of a range or a snapshot, so the source may change before the commit.
   const { conditions, fromConditions, ...change } = options;
   const isInPlace = from.account === to.account && from.container === to.container && from.name === to.name;
-  if (judge(fromConditions, source) !== 'met' || (isInPlace && judge(conditions, source) !== 'met'))
+  if (
+    evaluateConditions(fromConditions, source) !== 'met' ||
+    (isInPlace && evaluateConditions(conditions, source) !== 'met')
+  )
     return { refused: 'unmet' };
   // A copy onto its own source must not undo a concurrent change. Below feature level 4 only the conditions ensure that.
   const guard = isInPlace && {
@@ -73,7 +76,7 @@ async function copy(
     conditions: { match: [etag], unmodifiedSinceMs: exactTime(modifiedAtMs) },
   };
   const inherited = metadata ?? { headers: {}, contentType, deleteAt: null };
-  const commit = { ...to, ...copiedMetadata(change, inherited), conditions, ...guard };
+  const commit = { ...to, ...mergeMetadata(change, inherited), conditions, ...guard };
   if (headersProblem(commit.headers) !== null) return { refused: 'too-many-headers' };
   const snapshotId = isWhole ? source.snapshotId : undefined;
   const copied = await (snapshotId === undefined

@@ -1,6 +1,6 @@
 /** Operations on one object. The data goes straight to the store; the commit is one atomic step at the index owner. */
 import type { Committed } from '../calls.ts';
-import { type Conditions, judge } from '../core/conditions.ts';
+import { type Conditions, evaluateConditions } from '../core/conditions.ts';
 import type { Metadata, MetadataChange } from '../core/copies.ts';
 import { headersProblem } from '../core/headers.ts';
 import type { Place } from '../core/keys.ts';
@@ -25,7 +25,7 @@ export async function getObject(context: ObjectContext): Promise<StoredObject> {
   }
   const record = existingRecord(context);
   const { size: bytes, etag, contentType, modifiedAtMs, snapshot } = record;
-  const content = { hasSum: snapshot === null, ...(snapshot !== null && { snapshotId: snapshot.id }) };
+  const content = { hasMd5: snapshot === null, ...(snapshot !== null && { snapshotId: snapshot.id }) };
   const read = (start: number, end: number) => core.data.read(record, start, end);
   return { name, bytes, etag, contentType, modifiedAtMs, ...content, metadata: record, read };
 }
@@ -83,7 +83,7 @@ export function checkTarget(context: ObjectContext, { headers, conditions }: Pic
   if (conditions.noneMatch?.includes('*') === false) throw new ObjectError('bad-condition');
   if (found === NOT_LOOKED_UP) return;
   if (found.container === null) throw new ObjectError('no-container');
-  if (judge(conditions, found.object) !== 'met') throw new ObjectError('unmet');
+  if (evaluateConditions(conditions, found.object) !== 'met') throw new ObjectError('unmet');
 }
 
 /** Returns the account whose share of the upload memory a request uses: the client's, or else the target's. */

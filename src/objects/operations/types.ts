@@ -30,7 +30,7 @@ export function unlessRefused<Result extends object | null>(result: Result | Ref
 
 export interface StoredObject extends ListedObject {
   /** Whether the ETag is the MD5 of the content. */
-  readonly hasSum: boolean;
+  readonly hasMd5: boolean;
   /** The snapshot that has the content, which a copy need not read. */
   readonly snapshotId?: VolumeId;
   /** Absent in a virtual container. */

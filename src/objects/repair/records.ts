@@ -4,14 +4,14 @@
  */
 import { ArchipelagoError } from '../../base/index.ts';
 import { type ByteString, decodeCell, type StoredTable, type TableEntry, toBytes, toText } from '../../mapper/index.ts';
-import { accountOf, containerOf, diskOf, graveOf, objectOf, receiptOf, tenuresOf } from '../codec.ts';
+import { accountOf, containerOf, diskOf, objectOf, receiptOf, tenuresOf, tombstoneOf } from '../codec.ts';
 
 /** By the first letter of the key, in key order. `parts` is the number of names in the key. */
 export const KINDS = {
   a: { title: 'accounts', parts: 1, decode: accountOf },
   c: { title: 'containers', parts: 2, decode: containerOf },
   d: { title: 'unpacked images', parts: 5, decode: diskOf },
-  g: { title: 'tombstones', parts: 4, decode: graveOf },
+  g: { title: 'tombstones', parts: 4, decode: tombstoneOf },
   o: { title: 'objects', parts: 3, decode: objectOf },
   q: { title: 'index clock', parts: 1, decode: tenuresOf },
   r: { title: 'receipts', parts: 1, decode: receiptOf },

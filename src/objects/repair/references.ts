@@ -2,7 +2,7 @@
 import type { VolumeId } from '../../base/index.ts';
 import { type ByteString, toBytes } from '../../mapper/index.ts';
 import { bareEntry } from '../codec.ts';
-import { snapshotAt, snapshotKey } from '../core/keys.ts';
+import { parseSnapshotKey, snapshotKey } from '../core/keys.ts';
 import { pathOf, type RecordOf } from './records.ts';
 import type { RebuildStep, StepContext } from './step.ts';
 
@@ -18,7 +18,7 @@ export function snapshotsStep({ findings }: StepContext): RebuildStep {
       if (id) unreferenced.set(id, key);
       // Objects and tombstones sort before snapshot references.
       if (kind !== 's') return;
-      const named = snapshotAt(toBytes(key));
+      const named = parseSnapshotKey(toBytes(key));
       if (!unreferenced.delete(named)) findings.remove(key, `the reference to snapshot ${named} belongs to no object`);
     },
     async finish() {

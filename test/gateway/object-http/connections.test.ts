@@ -10,7 +10,7 @@ it('as many go as there are too many, though all come before the first has close
   const sockets = Array.from({ length: 8 }, () => new PassThrough());
   sockets.forEach((socket, place) => {
     server.emit('secureConnection', socket);
-    if (place === 0) connections.asked(socket);
+    if (place === 0) connections.markBusy(socket);
   });
   expect(sockets.map(({ destroyed }) => destroyed)).toEqual([false, true, true, true, true, true, false, false]);
 });

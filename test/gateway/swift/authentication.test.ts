@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { Swift } from '../../../src/gateway/swift/swift.ts';
-import { hashKey, isKey, NOBODY, newKey } from '../../../src/objects/auth/keys.ts';
+import { DUMMY_HASH, hashKey, newKey, verifyKey } from '../../../src/objects/auth/keys.ts';
 import { signToken } from '../../../src/objects/auth/tokens.ts';
 import type { RequestHeaders } from './client.ts';
 import { TOKEN_SECRET, Users } from './users.ts';
@@ -199,17 +199,17 @@ describe('a token', () => {
 
 describe('a key hash', () => {
   it('has the released format and scrypt cost, as has the hash that is checked for an unknown user', async () => {
-    for (const hash of [await hashKey('key'), NOBODY]) expect(hash).toMatch(/^scrypt:16384:[\w-]{22}:[\w-]{43}$/);
+    for (const hash of [await hashKey('key'), DUMMY_HASH]) expect(hash).toMatch(/^scrypt:16384:[\w-]{22}:[\w-]{43}$/);
   });
 
   it('is verified with the cost and the salt that it names', async () => {
     const hash = 'scrypt:16:c2FsdA:iRDkE8TyW2C53BxrNaVqPkGMHToGmJiiBTVt-kBRoBY';
-    expect([await isKey('key', hash), await isKey('kez', hash)]).toEqual([true, false]);
+    expect([await verifyKey('key', hash), await verifyKey('kez', hash)]).toEqual([true, false]);
   });
 
   it('that is damaged accepts no key', async () => {
     for (const hash of ['', 'scrypt:2:c2FsdA:', 'scrypt:2:c2FsdA', 'scrypt:3:c2FsdA:AAAA'])
-      await expect(isKey('key', hash), hash).rejects.toThrow();
+      await expect(verifyKey('key', hash), hash).rejects.toThrow();
   });
 });
 

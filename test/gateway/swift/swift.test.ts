@@ -4,8 +4,8 @@ import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { HttpResponse } from '../../../src/gateway/object-http/exchange.ts';
 import type { Swift } from '../../../src/gateway/swift/swift.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { Authentication, type KnownUser } from '../../../src/objects/auth/authentication.ts';
-import { hashKey, isKey, newKey } from '../../../src/objects/auth/keys.ts';
+import { Authentication, type UserRecord } from '../../../src/objects/auth/authentication.ts';
+import { hashKey, newKey, verifyKey } from '../../../src/objects/auth/keys.ts';
 import { readToken, signToken } from '../../../src/objects/auth/tokens.ts';
 import type { StoredObject } from '../../../src/objects/index.ts';
 import { newWorld } from './world.ts';
@@ -14,12 +14,12 @@ const SECRET = 'ab'.repeat(32);
 const CONTENT = Buffer.from('0123456789abcdefghij');
 const MODIFIED = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
 
-const users: KnownUser[] = [];
+const users: UserRecord[] = [];
 let nobodyCanTell = false;
 let swift: Swift;
 
 beforeAll(async () => {
-  const user = async (account: string, name: string, role: KnownUser['role'] = 'owner') =>
+  const user = async (account: string, name: string, role: UserRecord['role'] = 'owner') =>
     users.push({ account, name, role, keyHash: await hashKey(`key of ${name}`), changedAtMs: 0 });
   await Promise.all([user('demo', 'anna'), user('other', 'bob'), user('ops', 'root', 'operator')]);
   const directory = {
@@ -33,7 +33,7 @@ beforeAll(async () => {
   const object = (name: string): StoredObject => ({
     name,
     bytes: CONTENT.byteLength,
-    hasSum: name !== 'x',
+    hasMd5: name !== 'x',
     etag: `sum-of-${name}`,
     contentType: 'text/plain',
     modifiedAtMs: MODIFIED,
@@ -124,7 +124,13 @@ describe('signing in', () => {
   it('with a token of an earlier version counts until the key is changed, by the clock', async () => {
     const nowMs = systemClock.wallMs();
     const tokenOf = (issuedAtMs: number) =>
-      signToken(SECRET, { account: 'other', user: 'bob', issuedAtMs, expiresAtMs: nowMs + 60_000, keySign: null });
+      signToken(SECRET, {
+        account: 'other',
+        user: 'bob',
+        issuedAtMs,
+        expiresAtMs: nowMs + 60_000,
+        keySign: null,
+      });
     const place = users.findIndex(({ name }) => name === 'bob');
     const before = users[place]!;
     users[place] = { ...before, changedAtMs: nowMs };
@@ -157,8 +163,8 @@ describe('signing in', () => {
     const [kept, again] = await Promise.all([hashKey(key), hashKey(key)]);
     expect(kept).not.toContain(key);
     expect(kept).not.toBe(again);
-    expect(await isKey(key, kept)).toBe(true);
-    expect(await isKey(`${key}x`, kept)).toBe(false);
+    expect(await verifyKey(key, kept)).toBe(true);
+    expect(await verifyKey(`${key}x`, kept)).toBe(false);
   });
 });
 

@@ -1,7 +1,7 @@
 /** The cluster's users in memory, behind the real `Authentication`. */
 import { scryptSync } from 'node:crypto';
 import type { Clock } from '../../../src/base/index.ts';
-import { Authentication, type KnownUser, type UserDirectory } from '../../../src/objects/auth/authentication.ts';
+import { Authentication, type UserDirectory, type UserRecord } from '../../../src/objects/auth/authentication.ts';
 import type { RequestHeaders } from './client.ts';
 
 export const TOKEN_SECRET = 'ab'.repeat(32);
@@ -12,7 +12,7 @@ const COST = 2;
 /** Users are named `ACCOUNT:USER`. */
 export class Users implements UserDirectory {
   readonly authentication: Authentication;
-  private readonly users = new Map<string, KnownUser>();
+  private readonly users = new Map<string, UserRecord>();
   private salts = 0;
 
   constructor(clock: Clock) {
@@ -33,7 +33,7 @@ export class Users implements UserDirectory {
   }
 
   /** Adds or replaces a user. The hash has a new salt each time, as in the cluster. */
-  set(user: string, role: KnownUser['role'], key = 'key'): void {
+  set(user: string, role: UserRecord['role'], key = 'key'): void {
     const [account = '', name = ''] = user.split(':');
     const salt = Buffer.from(`salt ${++this.salts}`);
     const keyHash = [
@@ -50,7 +50,7 @@ export class Users implements UserDirectory {
   }
 
   /** Adds a user and returns the header with that user's token. */
-  async add(user: string, role: KnownUser['role']): Promise<RequestHeaders> {
+  async add(user: string, role: UserRecord['role']): Promise<RequestHeaders> {
     this.set(user, role);
     const [account = '', name = ''] = user.split(':');
     const issued = await this.authentication.signIn(account, name, 'key');

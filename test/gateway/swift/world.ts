@@ -8,14 +8,19 @@ import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { Swift } from '../../../src/gateway/swift/swift.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { Authentication, type KnownUser } from '../../../src/objects/auth/authentication.ts';
+import { Authentication, type UserRecord } from '../../../src/objects/auth/authentication.ts';
 import { hashKey } from '../../../src/objects/auth/keys.ts';
 import type { ObjectCore, VirtualContainers } from '../../../src/objects/index.ts';
-import { type BlockNames, ObjectData, ObjectService, type ObjectServiceOptions } from '../../../src/objects/index.ts';
+import {
+  type GenerationSource,
+  ObjectData,
+  ObjectService,
+  type ObjectServiceOptions,
+} from '../../../src/objects/index.ts';
 import { SnapshotsInMemory } from '../../objects/kept-snapshots.ts';
 import { SortedTable } from '../../objects/sorted-table.ts';
 
-const users: KnownUser[] = [];
+const users: UserRecord[] = [];
 const authentication = new Authentication(
   {
     user: async (account, name) => {
@@ -31,7 +36,7 @@ const authentication = new Authentication(
 /** Makes users of two accounts, and signs them in: gives their tokens by their names. */
 export async function signedIn(): Promise<Record<string, string>> {
   const tokens: Record<string, string> = {};
-  const add = async (account: string, name: string, role: KnownUser['role']) => {
+  const add = async (account: string, name: string, role: UserRecord['role']) => {
     users.push({ account, name, role, keyHash: await hashKey('key'), changedAtMs: 0 });
     const issued = await authentication.signIn(account, name, 'key');
     tokens[name] = (issued as { token: string }).token;
@@ -46,7 +51,7 @@ const snapshot = {
   etag: 'snapshot-1',
   contentType: 'application/octet-stream',
   modifiedAtMs: 1000,
-  hasSum: false,
+  hasMd5: false,
 };
 const reader = {
   has: (container: string) => container === 'snapshots',
@@ -75,7 +80,7 @@ export interface WorldParts {
   readonly table: SortedTable;
   readonly blockStore: NodeStore;
   readonly snapshots: ObjectServiceOptions['snapshots'];
-  readonly names: BlockNames;
+  readonly names: GenerationSource;
   readonly isOpen: ObjectServiceOptions['isOpen'];
   readonly uploadBytes: number;
 }

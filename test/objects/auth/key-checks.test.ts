@@ -1,6 +1,6 @@
 /** The order of scrypt runs during a sign-in storm. */
 import { beforeEach, expect, it, vi } from 'vitest';
-import { Authentication, type KnownUser } from '../../../src/objects/auth/authentication.ts';
+import { Authentication, type UserRecord } from '../../../src/objects/auth/authentication.ts';
 import { KeyChecks } from '../../../src/objects/auth/key-checks.ts';
 import { hashGeneratedKey, hashKey } from '../../../src/objects/auth/keys.ts';
 import { settle, stateOf, TestClock } from '../../objects/support.ts';
@@ -57,7 +57,7 @@ it('puts invented accounts and wrong generated keys in one queue, and needs no q
     const keyHash = hashes[account];
     return keyHash === undefined
       ? null
-      : { user: { account, name, role: 'owner', keyHash, changedAtMs: 0 } as KnownUser, tokenSecret: 'ab' };
+      : { user: { account, name, role: 'owner', keyHash, changedAtMs: 0 } as UserRecord, tokenSecret: 'ab' };
   };
   const authentication = new Authentication(
     { user, hasUsers: async () => true, tokenSecret: async () => 'ab' },

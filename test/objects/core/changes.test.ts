@@ -1,7 +1,7 @@
 /** The usage counters of accounts and containers. */
 import { describe, expect, it } from 'vitest';
 import { AssertionFailure } from '../../../src/base/index.ts';
-import { recounted } from '../../../src/objects/core/changes.ts';
+import { updateCounts } from '../../../src/objects/core/changes.ts';
 import type { ObjectRecord } from '../../../src/objects/core/records.ts';
 
 const sized = (size: number | null) => (size === null ? null : ({ size } as ObjectRecord));
@@ -17,11 +17,11 @@ describe('usage counters', () => {
     ['an overwrite', 5, 3, counters(1, 3)],
     ['a deletion', 5, null, counters(0, 0)],
   ])('follow %s', (_, before, after, expected) => {
-    expect(recounted(counters(1, 5), sized(before), sized(after))).toEqual(expected);
+    expect(updateCounts(counters(1, 5), sized(before), sized(after))).toEqual(expected);
   });
 
   it('never become negative', () => {
-    expect(() => recounted(counters(0, 5), sized(5), null)).toThrow(AssertionFailure);
-    expect(() => recounted(counters(1, 4), sized(5), null)).toThrow(AssertionFailure);
+    expect(() => updateCounts(counters(0, 5), sized(5), null)).toThrow(AssertionFailure);
+    expect(() => updateCounts(counters(1, 4), sized(5), null)).toThrow(AssertionFailure);
   });
 });

@@ -1,6 +1,6 @@
 /** Conditional requests (RFC 9110, section 13). */
 import { describe, expect, it } from 'vitest';
-import { type Conditions, judge } from '../../../src/objects/core/conditions.ts';
+import { type Conditions, evaluateConditions } from '../../../src/objects/core/conditions.ts';
 
 const object = { etag: 'abc', modifiedAtMs: 5_999, deleteAt: 70 };
 
@@ -37,10 +37,10 @@ const CASES: readonly [Conditions, string, string][] = [
 
 describe('conditions', () => {
   it.each(CASES)('%j are %s for an existing object and %s for a missing one', (conditions, existing, missing) => {
-    expect([judge(conditions, object), judge(conditions, null)]).toEqual([existing, missing]);
+    expect([evaluateConditions(conditions, object), evaluateConditions(conditions, null)]).toEqual([existing, missing]);
   });
 
   it('on the expiry time are unmet for an object that never expires', () => {
-    expect(judge({ deleteAt: 70 }, { ...object, deleteAt: null })).toBe('unmet');
+    expect(evaluateConditions({ deleteAt: 70 }, { ...object, deleteAt: null })).toBe('unmet');
   });
 });

@@ -1,11 +1,11 @@
 /** Metadata and its limits, which are Swift's defaults. */
 import { describe, expect, it } from 'vitest';
-import { headersProblem, merged } from '../../../src/objects/core/headers.ts';
+import { headersProblem, mergeHeaders } from '../../../src/objects/core/headers.ts';
 
 describe('merging metadata', () => {
   it('adds and replaces items, and removes those with an empty value', () => {
     const before = { kept: '1', replaced: '2', removed: '3' };
-    expect(merged(before, { replaced: '4', removed: '', added: '0', absent: '' })).toEqual({
+    expect(mergeHeaders(before, { replaced: '4', removed: '', added: '0', absent: '' })).toEqual({
       kept: '1',
       replaced: '4',
       added: '0',

@@ -13,7 +13,7 @@ describe('keys', () => {
     expect(text(keys.accountKey('demo'))).toBe('ademo');
     expect(text(keys.containerKey('demo', 'box'))).toBe('cdemo|box');
     expect(text(keys.objectKey(place))).toBe('odemo|box|dir/é');
-    expect(text(keys.graveKey(place, 'u1'))).toBe('gdemo|box|dir/é|u1');
+    expect(text(keys.tombstoneKey(place, 'u1'))).toBe('gdemo|box|dir/é|u1');
     expect(text(keys.diskKey(place, 'u1', 'raw'))).toBe('ddemo|box|dir/é|u1|raw');
     expect(text(keys.snapshotKey(42 as VolumeId))).toBe('s0000000000000042');
     expect(text(keys.expiriesFrom(70))).toBe('x000000000070');
@@ -25,23 +25,23 @@ describe('keys', () => {
   });
 
   it('can be parsed again', () => {
-    expect(keys.snapshotAt(embedded(keys.snapshotKey(Number.MAX_SAFE_INTEGER as VolumeId)))).toBe(
+    expect(keys.parseSnapshotKey(embedded(keys.snapshotKey(Number.MAX_SAFE_INTEGER as VolumeId)))).toBe(
       Number.MAX_SAFE_INTEGER,
     );
-    expect(keys.expiryOf(embedded(keys.expiryKey(70, place)))).toEqual({ seconds: 70, place });
-    expect(keys.buriedAt(embedded(keys.graveKey(place, 'u1')))).toEqual({ upload: 'u1', place });
+    expect(keys.parseExpiryKey(embedded(keys.expiryKey(70, place)))).toEqual({ seconds: 70, place });
+    expect(keys.parseTombstoneKey(embedded(keys.tombstoneKey(place, 'u1')))).toEqual({ upload: 'u1', place });
   });
 
   it('give range bounds without changing the key', () => {
     const key = Buffer.from('abc');
-    expect([keys.behind(key), keys.next(key), key].map(text)).toEqual(['abd', 'abc|', 'abc']);
+    expect([keys.prefixEnd(key), keys.next(key), key].map(text)).toEqual(['abd', 'abc|', 'abc']);
   });
 
   it.each([
     ['account', () => keys.objectKey({ ...place, account: 'demo\0box' })],
     ['container', () => keys.objectKey({ ...place, container: '\0' })],
     ['object name', () => keys.objectKey({ ...place, name: 'x\0' })],
-    ['upload id', () => keys.graveKey(place, 'u\0')],
+    ['upload id', () => keys.tombstoneKey(place, 'u\0')],
     ['container of a listing', () => keys.objectsOf('demo', 'box\0dir')],
   ])('refuse a zero byte in the %s', (_, make) => {
     expect(make).toThrow(expect.objectContaining({ code: 'invalid-argument' }));

@@ -1,6 +1,6 @@
 /** Listings in the style of a directory (Swift's `path` parameter), and the number of scans that a listing needs. */
 import { describe, expect, it } from 'vitest';
-import { Listing, type ListQuery, listed } from '../../../src/objects/core/listing.ts';
+import { Listing, type ListQuery, listRows } from '../../../src/objects/core/listing.ts';
 import { SortedTable } from '../sorted-table.ts';
 
 const SCOPE = Buffer.from('o\0');
@@ -54,7 +54,7 @@ describe('a directory listing', () => {
       const expected = reverse ? rows.toReversed() : rows;
       for (const sliceEntries of [1, 2, 100]) expect((await list(names, query, sliceEntries)).found).toEqual(expected);
       expect(
-        listed(
+        listRows(
           names.map((name) => ({ name })),
           query,
         ),

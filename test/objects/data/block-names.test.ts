@@ -1,7 +1,7 @@
 /** The allocation of block ids to uploads. Garbage collection may examine a generation as soon as it is released. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';
-import { NameStock } from '../../../src/objects/data/block-names.ts';
+import { BlockIdAllocator } from '../../../src/objects/data/block-names.ts';
 import { Interceptor, TestClock } from '../support.ts';
 
 const SHARED_MS = 60_000;
@@ -9,12 +9,12 @@ const SHARED_MS = 60_000;
 let clock: TestClock;
 let calls: Interceptor;
 let released: number[];
-let allocator: NameStock;
+let allocator: BlockIdAllocator;
 
 beforeEach(() => {
   let last = 0;
   [clock, calls, released] = [new TestClock(), new Interceptor(), []];
-  allocator = new NameStock(
+  allocator = new BlockIdAllocator(
     { take: () => calls.run('take', () => ++last as Generation), release: (each) => void released.push(each) },
     clock,
   );

@@ -2,15 +2,15 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { AssertionFailure } from '../../../src/base/index.ts';
 import { BLOCK_BYTES, BodyBlocks } from '../../../src/objects/data/body-blocks.ts';
-import { Memory } from '../../../src/objects/data/memory.ts';
+import { UploadMemory } from '../../../src/objects/data/memory.ts';
 import { stateOf, TestClock } from '../support.ts';
 
 let clock: TestClock;
-let memory: Memory;
+let memory: UploadMemory;
 let bodyCalls: string[];
 
 beforeEach(() => {
-  [clock, memory, bodyCalls] = [new TestClock(), new Memory(2 * BLOCK_BYTES, BLOCK_BYTES), []];
+  [clock, memory, bodyCalls] = [new TestClock(), new UploadMemory(2 * BLOCK_BYTES, BLOCK_BYTES), []];
   clock.advance(3_600_000);
 });
 

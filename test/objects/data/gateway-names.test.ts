@@ -5,7 +5,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import type { AskFiles } from '../../../src/objects/calls.ts';
-import { GatewayNames } from '../../../src/objects/data/gateway-names.ts';
+import { GatewayGenerations } from '../../../src/objects/data/gateway-names.ts';
 import { Interceptor, settle, TestClock } from '../support.ts';
 
 const REPORT_MS = 10_000;
@@ -14,7 +14,7 @@ const RELEASE_REPORT_MS = 1_000;
 let clock: TestClock;
 let calls: Interceptor;
 let reports: unknown[];
-let names: GatewayNames;
+let names: GatewayGenerations;
 
 beforeEach(() => {
   let last = 0;
@@ -23,7 +23,7 @@ beforeEach(() => {
     if (name === 'keepGenerations') reports.push(request);
     return calls.run(name, () => (name === 'openGeneration' ? ++last : null));
   };
-  names = new GatewayNames(ask as AskFiles, clock, silentLog);
+  names = new GatewayGenerations(ask as AskFiles, clock, silentLog);
 });
 
 async function reportsWithin(ms: number): Promise<unknown[]> {

@@ -4,7 +4,7 @@ import { ArchipelagoError, AssertionFailure, type Generation, type VolumeId } fr
 import { type BlockStore, type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import { BLOCK_BYTES } from '../../../src/objects/data/body-blocks.ts';
-import { ObjectData, type Written } from '../../../src/objects/data/object-data.ts';
+import { ObjectData, type WrittenObject } from '../../../src/objects/data/object-data.ts';
 import { Interceptor, settle, stateOf, TestClock } from '../support.ts';
 
 const KIB = 1 << 10;
@@ -46,8 +46,9 @@ async function* zeros(length: number, error?: Error): AsyncGenerator<Uint8Array>
   for (let at = 0; at < length; at += BLOCK_BYTES) yield BLOCK.subarray(0, Math.min(BLOCK_BYTES, length - at));
   if (error) throw error;
 }
-const commit = (written: Written) => calls.run('commit', () => written);
-const put = (size: number, length: number | null = size) => data.write(zeros(size), length, commit) as Promise<Written>;
+const commit = (written: WrittenObject) => calls.run('commit', () => written);
+const put = (size: number, length: number | null = size) =>
+  data.write(zeros(size), length, commit) as Promise<WrittenObject>;
 
 describe('an upload', () => {
   it('writes one block at a time, and commits only after the last write', async () => {
@@ -142,7 +143,7 @@ describe('an upload', () => {
   });
 
   it('has a unique id, as has a copy, which uses no block ids', async () => {
-    const copy = () => data.copy(async (names) => names) as Promise<Written>;
+    const copy = () => data.copy(async (names) => names) as Promise<WrittenObject>;
     const all = [await put(1), await copy(), await copy(), await put(1)];
     expect(new Set(all.map(({ upload }) => upload)).size).toBe(4);
     for (const names of all)
@@ -156,12 +157,12 @@ describe('the generation of an unpacked image', () => {
     await put(1);
     const work = (generation: Generation) => calls.run('work', () => generation);
     const resume = calls.hold('work');
-    const owned = data.owning(work);
+    const owned = data.withGeneration(work);
     expect([await stateOf(owned), released]).toEqual(['pending', []]);
     resume();
     expect([await owned, released]).toEqual([2, [2]]);
     calls.fail('work');
-    expect([await stateOf(data.owning(work)), released]).toEqual(['io-error', [2, 3]]);
+    expect([await stateOf(data.withGeneration(work)), released]).toEqual(['io-error', [2, 3]]);
   });
 });
 

@@ -10,12 +10,12 @@ import { ObjectChild } from '../../../../src/node/control/object-child.ts';
 import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { retrying } from '../../../../src/node/objects/file-requests.ts';
 import type { ObjectQuestions } from '../../../../src/node/objects/questions.ts';
-import { SnapshotFiles } from '../../../../src/node/objects/snapshot-files.ts';
+import { SnapshotObjects } from '../../../../src/node/objects/snapshot-files.ts';
 import type { Ask, FileRequest } from '../../../../src/node/protocol.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
-import { type AskFiles, GatewayNames, ObjectData, objectCalls } from '../../../../src/objects/index.ts';
+import { type AskFiles, GatewayGenerations, ObjectData, objectCalls } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
 import { VERSION } from './config.ts';
 
@@ -83,13 +83,13 @@ export class Gateway {
     const data = new ObjectData({
       blockStore,
       pageCache,
-      names: new GatewayNames(this.ask, clock, silentLog),
+      names: new GatewayGenerations(this.ask, clock, silentLog),
       clock,
       uploadBytes: 128 << 20,
     });
     this.disks = new DiskLayouts({ blockStore, data, files: this.ask, clock });
     const authentication = new Authentication(USERS, clock);
-    const virtual = new SnapshotFiles({ blockStore, pageCache, ask });
+    const virtual = new SnapshotObjects({ blockStore, pageCache, ask });
     this.swift = new Swift({ authentication, index: objectCalls(this.ask), data, virtual, clock }, VERSION);
   }
 
