@@ -26,7 +26,7 @@ program
     `
 Examples:
   npm run mutants -- src/raft/core/quorum.ts test/raft/core/twins.test.ts
-  npm run mutants -- src/objects/table-owner.ts:79-105 'test/objects/table-owner*.test.ts'`,
+  npm run mutants -- src/objects/index/index-owner.ts:79-105 'test/objects/index/index-owner*.test.ts'`,
   );
 program.parse();
 const [list, ...tests] = program.args as [string, ...string[]];

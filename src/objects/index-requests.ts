@@ -14,7 +14,7 @@ import {
   type ObjectRemoval,
 } from './calls.ts';
 import type { Conditions } from './core/conditions.ts';
-import { receiptExpired } from './receipts.ts';
+import { receiptExpired } from './index/receipts.ts';
 
 /** How long a stamp is used for new requests. */
 const STAMP_MS = 10_000;

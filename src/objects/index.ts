@@ -22,13 +22,14 @@ export { HEADER_LIMITS, headersProblem } from './core/headers.ts';
 export type { Place } from './core/keys.ts';
 export type { ListQuery, Subdirectory } from './core/listing.ts';
 export type { AccountRecord, Headers, ObjectRecord } from './core/records.ts';
-export type { GenerationSource } from './data/block-names.ts';
+export type { GenerationSource } from './data/block-ids.ts';
 export { DiskBlocks } from './data/disk-blocks.ts';
-export { GatewayGenerations } from './data/gateway-names.ts';
+export { GatewayGenerations } from './data/gateway-generations.ts';
 export { ObjectData, type ObjectDataOptions } from './data/object-data.ts';
+export { TableOwner } from './index/index-owner.ts';
+export { type SnapshotReferences, snapshotReferences } from './index/kept-snapshots.ts';
+export { ObjectService, type ObjectServiceOptions } from './index/object-service.ts';
 export { IndexRequests } from './index-requests.ts';
-export { type SnapshotReferences, snapshotReferences } from './kept-snapshots.ts';
-export { ObjectService, type ObjectServiceOptions } from './object-service.ts';
 export * from './operations/containers.ts';
 export {
   enforce,
@@ -53,4 +54,3 @@ export { containersIn, listInParts, objectsIn } from './packed-list.ts';
 export { type IndexReport, NO_INDEX_REPORT } from './repair/findings.ts';
 export { IndexRepairs } from './repair/index-repairs.ts';
 export type { IndexProgress } from './repair/survey.ts';
-export { TableOwner } from './table-owner.ts';

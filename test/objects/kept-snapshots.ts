@@ -1,6 +1,6 @@
 /** Snapshots as the registry keeps them for objects, in memory. */
 import { ArchipelagoError, type Epoch, type VolumeId } from '../../src/base/index.ts';
-import type { KeptSnapshots } from '../../src/objects/kept-snapshots.ts';
+import type { KeptSnapshots } from '../../src/objects/index/kept-snapshots.ts';
 
 type Snapshot = Awaited<ReturnType<KeptSnapshots['keep']>>;
 

@@ -7,7 +7,7 @@ import { LISTED_AT_ONCE } from '../../src/objects/calls.ts';
 import { objectEntry } from '../../src/objects/codec.ts';
 import { objectKey } from '../../src/objects/core/keys.ts';
 import { type ListQuery, listRows } from '../../src/objects/core/listing.ts';
-import { ObjectService } from '../../src/objects/object-service.ts';
+import { ObjectService } from '../../src/objects/index/object-service.ts';
 import { objectsIn } from '../../src/objects/packed-list.ts';
 import { SnapshotsInMemory } from './kept-snapshots.ts';
 import { SortedTable } from './sorted-table.ts';

@@ -8,8 +8,8 @@ import { type BlockStore, openMemoryStore, storeCall, type VolumeStore } from '.
 import { PageCache } from '../../src/mapper/index.ts';
 import type { UploadCommit } from '../../src/objects/calls.ts';
 import type { ObjectRecord } from '../../src/objects/core/records.ts';
+import { type IndexContext, TableOwner } from '../../src/objects/index/index-owner.ts';
 import { IndexRepairs } from '../../src/objects/repair/index-repairs.ts';
-import { type IndexContext, TableOwner } from '../../src/objects/table-owner.ts';
 import type { Command, CommandValues, VolumeRecord } from '../../src/registry/index.ts';
 import { LATEST_LEVEL } from '../../src/registry/levels.ts';
 import { NodeLease } from '../../src/volume/lease.ts';

@@ -2,7 +2,7 @@
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../src/base/index.ts';
 import { PageCache } from '../../../src/mapper/index.ts';
 import type { FileCalls } from '../../../src/objects/calls.ts';
-import { TableOwner } from '../../../src/objects/table-owner.ts';
+import { TableOwner } from '../../../src/objects/index/index-owner.ts';
 import type { Command, VolumeRecord } from '../../../src/registry/index.ts';
 import { Lease } from '../../../src/volume/lease.ts';
 import { ManualClock } from '../manual-clock.ts';

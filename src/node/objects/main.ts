@@ -17,7 +17,7 @@ import { openStore } from '../open-store.ts';
 import { DiskLayouts } from './disk-layouts.ts';
 import { FileRequests } from './file-requests.ts';
 import { FILES_SOCKET, GATEWAY_CONTROL, type ObjectOrders, type ObjectQuestions } from './questions.ts';
-import { SnapshotObjects } from './snapshot-files.ts';
+import { SnapshotObjects } from './snapshot-objects.ts';
 
 const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as {
   version: string;

@@ -6,7 +6,7 @@ import type { PageCache } from '../../mapper/index.ts';
 import { readSnapshot } from '../../volume/index.ts';
 import type { Refused } from '../calls.ts';
 import type { ObjectBlocks, ObjectRecord } from '../core/records.ts';
-import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-names.ts';
+import { BlockIdAllocator, type BlockIdRange, type GenerationSource } from './block-ids.ts';
 import { BLOCK_BYTES, BodyBlocks } from './body-blocks.ts';
 import { UploadMemory } from './memory.ts';
 

@@ -1,7 +1,7 @@
 /** Runs the checks and repairs of the object index at one node, one at a time. */
 import { OneAtATime } from '../../base/index.ts';
 import { DOUBT_LABEL, type VolumeRecord } from '../../registry/index.ts';
-import type { IndexContext, TableOwner } from '../table-owner.ts';
+import type { IndexContext, TableOwner } from '../index/index-owner.ts';
 import { checkIndex } from './check.ts';
 import type { IndexReport } from './findings.ts';
 import { rewriteIndex } from './rewrite.ts';

@@ -10,7 +10,7 @@ import { ObjectChild } from '../../../../src/node/control/object-child.ts';
 import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { retrying } from '../../../../src/node/objects/file-requests.ts';
 import type { ObjectQuestions } from '../../../../src/node/objects/questions.ts';
-import { SnapshotObjects } from '../../../../src/node/objects/snapshot-files.ts';
+import { SnapshotObjects } from '../../../../src/node/objects/snapshot-objects.ts';
 import type { Ask, FileRequest } from '../../../../src/node/protocol.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';

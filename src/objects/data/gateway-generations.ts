@@ -4,7 +4,7 @@
  */
 import type { Clock, Generation, Log, Timer } from '../../base/index.ts';
 import type { AskFiles } from '../calls.ts';
-import type { GenerationSource } from './block-names.ts';
+import type { GenerationSource } from './block-ids.ts';
 
 /** Well below the time after which the owner considers this process dead. */
 const REPORT_MS = 10_000;

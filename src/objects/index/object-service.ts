@@ -2,10 +2,10 @@
  * The rules for accounts, containers and objects. The owner of the object index applies them in serial atomic steps.
  * Each step reads all records that its decision depends on, including those for conditions and counts.
  */
-import { ArchipelagoError, assert, type Clock, type Generation } from '../base/index.ts';
-import { type Decision, type Table, type TableEntry, toText } from '../mapper/index.ts';
-import type { Commit, ObjectCalls, PackedList, Refusal } from './calls.ts';
-import { type Attempt, type Committed, LISTED_AT_ONCE, REMOVED_AT_ONCE, type Refused, type Request } from './calls.ts';
+import { ArchipelagoError, assert, type Clock, type Generation } from '../../base/index.ts';
+import { type Decision, type Table, type TableEntry, toText } from '../../mapper/index.ts';
+import type { Commit, ObjectCalls, PackedList, Refusal } from '../calls.ts';
+import { type Attempt, type Committed, LISTED_AT_ONCE, REMOVED_AT_ONCE, type Refused, type Request } from '../calls.ts';
 import {
   accountEntry,
   accountOf,
@@ -16,11 +16,11 @@ import {
   objectOf,
   snapshotTag,
   tombstoneOf,
-} from './codec.ts';
-import { updateCounts } from './core/changes.ts';
-import { type Conditions, evaluateConditions } from './core/conditions.ts';
-import { mergeMetadata } from './core/copies.ts';
-import { headersProblem, mergeHeaders } from './core/headers.ts';
+} from '../codec.ts';
+import { updateCounts } from '../core/changes.ts';
+import { type Conditions, evaluateConditions } from '../core/conditions.ts';
+import { mergeMetadata } from '../core/copies.ts';
+import { headersProblem, mergeHeaders } from '../core/headers.ts';
 import {
   accountKey,
   containerKey,
@@ -35,13 +35,13 @@ import {
   stampOf,
   TOMBSTONES,
   tombstoneKey,
-} from './core/keys.ts';
-import { Listing, type ListQuery } from './core/listing.ts';
-import type { AccountRecord, ContainerRecord, Headers, ObjectRecord, Tombstone } from './core/records.ts';
+} from '../core/keys.ts';
+import { Listing, type ListQuery } from '../core/listing.ts';
+import type { AccountRecord, ContainerRecord, Headers, ObjectRecord, Tombstone } from '../core/records.ts';
+import { packList, type StoredRow } from '../packed-list.ts';
 import { dueExpiries, unexpired, updateExpiryKeys } from './expiry.ts';
 import { IndexClock } from './index-clock.ts';
 import type { KeptSnapshots } from './kept-snapshots.ts';
-import { packList, type StoredRow } from './packed-list.ts';
 import { Receipts } from './receipts.ts';
 import { TOMBSTONE_MS, Tombstones } from './tombstones.ts';
 import { KEPT_OPEN_MS } from './upload-generations.ts';

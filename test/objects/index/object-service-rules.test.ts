@@ -1,15 +1,15 @@
 /** The rules of the object service one by one: metadata, conditions, copies, expiry and tombstones. */
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ArchipelagoError, AssertionFailure, type Generation, type VolumeId } from '../../src/base/index.ts';
-import type { CopyCommit, ObjectChange, SnapshotCopy, UploadCommit } from '../../src/objects/calls.ts';
-import { dropUnnamedSnapshots, type KeptSnapshots } from '../../src/objects/kept-snapshots.ts';
-import { ObjectService } from '../../src/objects/object-service.ts';
-import { containersIn, objectsIn } from '../../src/objects/packed-list.ts';
-import { storeDisk } from '../../src/objects/stored-disks.ts';
-import { SnapshotsInMemory } from './kept-snapshots.ts';
-import { SortedTable } from './sorted-table.ts';
-import { Interceptor, settle, stateOf, TestClock } from './support.ts';
+import { ArchipelagoError, AssertionFailure, type Generation, type VolumeId } from '../../../src/base/index.ts';
+import type { CopyCommit, ObjectChange, SnapshotCopy, UploadCommit } from '../../../src/objects/calls.ts';
+import { dropUnnamedSnapshots, type KeptSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
+import { ObjectService } from '../../../src/objects/index/object-service.ts';
+import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
+import { storeDisk } from '../../../src/objects/stored-disks.ts';
+import { SnapshotsInMemory } from '../kept-snapshots.ts';
+import { SortedTable } from '../sorted-table.ts';
+import { Interceptor, settle, stateOf, TestClock } from '../support.ts';
 
 const MINUTE_MS = 60_000;
 const TOMBSTONE_MS = 120 * MINUTE_MS;

@@ -1,11 +1,11 @@
 /** An object index whose log is missing or has lost its end gives errors, never an empty account. */
 import { expect, it } from 'vitest';
-import { EMPTY } from '../../src/base/index.ts';
-import { storeCall } from '../../src/blocker/index.ts';
-import { damageOf } from '../../src/mapper/log-damage.ts';
-import { expectedLog } from '../../src/registry/index.ts';
-import { MAINTENANCE_MS, OwnerCluster } from './owner-cluster.ts';
-import { settle } from './support.ts';
+import { EMPTY } from '../../../src/base/index.ts';
+import { storeCall } from '../../../src/blocker/index.ts';
+import { damageOf } from '../../../src/mapper/log-damage.ts';
+import { expectedLog } from '../../../src/registry/index.ts';
+import { MAINTENANCE_MS, OwnerCluster } from '../owner-cluster.ts';
+import { settle } from '../support.ts';
 
 async function withObjects() {
   const cluster = new OwnerCluster();

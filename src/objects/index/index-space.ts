@@ -3,9 +3,9 @@
  * and a checkpoint, which may rewrite every page. So the journal is kept short on a small store, and the reserve grows
  * with the index.
  */
-import { ArchipelagoError, type Clock, type Log, type PageRef, pause } from '../base/index.ts';
-import type { BlockStore, IndexReserve } from '../blocker/index.ts';
-import type { OpenTable, Table } from '../mapper/index.ts';
+import { ArchipelagoError, type Clock, type Log, type PageRef, pause } from '../../base/index.ts';
+import type { BlockStore, IndexReserve } from '../../blocker/index.ts';
+import type { OpenTable, Table } from '../../mapper/index.ts';
 import type { UploadGenerations } from './upload-generations.ts';
 
 /** The usual size of a full page. */

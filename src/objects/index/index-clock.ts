@@ -3,11 +3,11 @@
  * monotonic clocks of two hosts cannot be compared, so each owner records in the index how long it has run. Time that
  * was not recorded does not count: an age is never overestimated.
  */
-import type { Clock } from '../base/index.ts';
-import type { Table } from '../mapper/index.ts';
-import { tenuresEntry, tenuresOf } from './codec.ts';
-import { TENURES } from './core/keys.ts';
-import type { IndexTime, Tenure } from './core/records.ts';
+import type { Clock } from '../../base/index.ts';
+import type { Table } from '../../mapper/index.ts';
+import { tenuresEntry, tenuresOf } from '../codec.ts';
+import { TENURES } from '../core/keys.ts';
+import type { IndexTime, Tenure } from '../core/records.ts';
 
 const BEFORE_ALL: IndexTime = { epoch: 0, atMs: 0 };
 

@@ -1,8 +1,8 @@
 /** Upload generations while registry commands and journal syncs are slow or fail. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Generation } from '../../src/base/index.ts';
-import { UploadGenerations } from '../../src/objects/upload-generations.ts';
-import { Interceptor, settle, stateOf, TestClock } from './support.ts';
+import type { Generation } from '../../../src/base/index.ts';
+import { UploadGenerations } from '../../../src/objects/index/upload-generations.ts';
+import { Interceptor, settle, stateOf, TestClock } from '../support.ts';
 
 const INHERITED = 7 as Generation;
 

@@ -1,6 +1,6 @@
 /** Creates the maps of volumes that are cloned from objects. A map refers to blocks that are already in the store. */
-import { newMap, type OpenTable } from '../mapper/index.ts';
-import type { DiskLayout, DiskMap, DiskQuery, SnapshotDisk } from './calls.ts';
+import { newMap, type OpenTable } from '../../mapper/index.ts';
+import type { DiskLayout, DiskMap, DiskQuery, SnapshotDisk } from '../calls.ts';
 import type { UploadGenerations } from './upload-generations.ts';
 
 export interface DiskMapsOptions {

@@ -2,16 +2,16 @@
 
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import type { Generation, VolumeId } from '../../src/base/index.ts';
-import type { UploadCommit } from '../../src/objects/calls.ts';
-import { EXPIRIES, TOMBSTONES } from '../../src/objects/core/keys.ts';
-import { dropUnnamedSnapshots } from '../../src/objects/kept-snapshots.ts';
-import { ObjectService } from '../../src/objects/object-service.ts';
-import { containersIn, objectsIn } from '../../src/objects/packed-list.ts';
-import { findDisk, storeDisk } from '../../src/objects/stored-disks.ts';
-import { SnapshotsInMemory } from './kept-snapshots.ts';
-import { SortedTable } from './sorted-table.ts';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import type { Generation, VolumeId } from '../../../src/base/index.ts';
+import type { UploadCommit } from '../../../src/objects/calls.ts';
+import { EXPIRIES, TOMBSTONES } from '../../../src/objects/core/keys.ts';
+import { dropUnnamedSnapshots } from '../../../src/objects/index/kept-snapshots.ts';
+import { ObjectService } from '../../../src/objects/index/object-service.ts';
+import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
+import { findDisk, storeDisk } from '../../../src/objects/stored-disks.ts';
+import { SnapshotsInMemory } from '../kept-snapshots.ts';
+import { SortedTable } from '../sorted-table.ts';
 
 const HOUR_MS = 3_600_000;
 const account = 'demo';

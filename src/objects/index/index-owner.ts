@@ -3,13 +3,13 @@
  * and serves it while its lease is valid. Ownership uses the same commands, leases and fences as that of a volume.
  * There is no handover, because the next owner reads the log.
  */
-import { ArchipelagoError, assert, type Epoch, type Log, type VolumeId } from '../base/index.ts';
-import { OpenTable } from '../mapper/index.ts';
-import type { CommandValues, VolumeRecord } from '../registry/index.ts';
-import { OwnershipLease, openOwnedLog, type VolumeContext } from '../volume/index.ts';
-import { type FileCalls, RECEIPTS_LEVEL } from './calls.ts';
+import { ArchipelagoError, assert, type Epoch, type Log, type VolumeId } from '../../base/index.ts';
+import { OpenTable } from '../../mapper/index.ts';
+import type { CommandValues, VolumeRecord } from '../../registry/index.ts';
+import { OwnershipLease, openOwnedLog, type VolumeContext } from '../../volume/index.ts';
+import { type FileCalls, RECEIPTS_LEVEL } from '../calls.ts';
+import type { ClosedIndex } from '../repair/rewrite.ts';
 import { OwnedIndex } from './owned-index.ts';
-import type { ClosedIndex } from './repair/rewrite.ts';
 
 export type IndexContext = Pick<
   VolumeContext,

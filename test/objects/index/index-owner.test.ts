@@ -1,10 +1,10 @@
 /** Ownership of the object index: acquisition, leases, fencing, durability, store failures and release. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Epoch, VolumeId } from '../../src/base/index.ts';
-import type { UploadCommit } from '../../src/objects/calls.ts';
-import { containersIn, objectsIn } from '../../src/objects/packed-list.ts';
-import { CONTAINER, LEASE_WAIT_MS, OwnerCluster, type OwnerNode } from './owner-cluster.ts';
-import { settle, stateOf } from './support.ts';
+import type { Epoch, VolumeId } from '../../../src/base/index.ts';
+import type { UploadCommit } from '../../../src/objects/calls.ts';
+import { containersIn, objectsIn } from '../../../src/objects/packed-list.ts';
+import { CONTAINER, LEASE_WAIT_MS, OwnerCluster, type OwnerNode } from '../owner-cluster.ts';
+import { settle, stateOf } from '../support.ts';
 
 const LEASE_MS = 5_000;
 const query = { limit: 10, prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };

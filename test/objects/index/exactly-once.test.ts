@@ -3,20 +3,20 @@
  * tombstones age.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ArchipelagoError } from '../../src/base/index.ts';
-import type { OpenTable } from '../../src/mapper/index.ts';
+import { ArchipelagoError } from '../../../src/base/index.ts';
+import type { OpenTable } from '../../../src/mapper/index.ts';
 import {
   type AskFiles,
   type Change,
   type FileCalls,
   RECEIPTS_LEVEL,
   type UploadCommit,
-} from '../../src/objects/calls.ts';
-import { tenuresOf } from '../../src/objects/codec.ts';
-import { prefixEnd, RECEIPTS, TENURES, TOMBSTONES } from '../../src/objects/core/keys.ts';
-import { IndexRequests } from '../../src/objects/index-requests.ts';
-import { RECEIPT_MS } from '../../src/objects/receipts.ts';
-import { CONTAINER, OwnerCluster, type OwnerNode } from './owner-cluster.ts';
+} from '../../../src/objects/calls.ts';
+import { tenuresOf } from '../../../src/objects/codec.ts';
+import { prefixEnd, RECEIPTS, TENURES, TOMBSTONES } from '../../../src/objects/core/keys.ts';
+import { RECEIPT_MS } from '../../../src/objects/index/receipts.ts';
+import { IndexRequests } from '../../../src/objects/index-requests.ts';
+import { CONTAINER, OwnerCluster, type OwnerNode } from '../owner-cluster.ts';
 
 const MINUTE_MS = 60_000;
 const X = { ...CONTAINER, name: 'x' };

@@ -5,7 +5,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import type { AskFiles } from '../../../src/objects/calls.ts';
-import { GatewayGenerations } from '../../../src/objects/data/gateway-names.ts';
+import { GatewayGenerations } from '../../../src/objects/data/gateway-generations.ts';
 import { Interceptor, settle, TestClock } from '../support.ts';
 
 const REPORT_MS = 10_000;

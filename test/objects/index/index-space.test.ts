@@ -1,10 +1,10 @@
 /** The owner of the object index on a store whose free space the test sets. */
 import { expect, it } from 'vitest';
-import type { Generation } from '../../src/base/index.ts';
-import { UploadGate } from '../../src/blocker/upload-gate.ts';
-import { BlockIdAllocator } from '../../src/objects/data/block-names.ts';
-import { CONTAINER, OwnerCluster } from './owner-cluster.ts';
-import { settle, stateOf } from './support.ts';
+import type { Generation } from '../../../src/base/index.ts';
+import { UploadGate } from '../../../src/blocker/upload-gate.ts';
+import { BlockIdAllocator } from '../../../src/objects/data/block-ids.ts';
+import { CONTAINER, OwnerCluster } from '../owner-cluster.ts';
+import { settle, stateOf } from '../support.ts';
 
 const MIB = 2 ** 20;
 const LARGE = { 'x-object-meta-large': 'x'.repeat(250) };

@@ -6,11 +6,11 @@
  * the index, and expired ones form one key range. An attempt whose stamp is in that range is never applied, so
  * correctness does not depend on how long an attempt is delayed.
  */
-import { ArchipelagoError } from '../base/index.ts';
-import type { Decision, Table, TableEntry } from '../mapper/index.ts';
-import type { Attempt } from './calls.ts';
-import { receiptEntry, receiptOf } from './codec.ts';
-import { RECEIPTS, receiptKey, stampOf } from './core/keys.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import type { Decision, Table, TableEntry } from '../../mapper/index.ts';
+import type { Attempt } from '../calls.ts';
+import { receiptEntry, receiptOf } from '../codec.ts';
+import { RECEIPTS, receiptKey, stampOf } from '../core/keys.ts';
 import type { IndexClock } from './index-clock.ts';
 
 /** Well above the age of a gateway's stamp plus the time for which it retries. */

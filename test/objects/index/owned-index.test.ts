@@ -3,12 +3,12 @@
  * snapshots and writes checkpoints.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Generation } from '../../src/base/index.ts';
-import { PageCache } from '../../src/mapper/index.ts';
-import type { DiskMap, UploadCommit } from '../../src/objects/calls.ts';
-import { readSnapshot } from '../../src/volume/index.ts';
-import { CONTAINER, CREATED_AT, MAINTENANCE_MS, OwnerCluster, type OwnerNode } from './owner-cluster.ts';
-import { settle, stateOf } from './support.ts';
+import type { Generation } from '../../../src/base/index.ts';
+import { PageCache } from '../../../src/mapper/index.ts';
+import type { DiskMap, UploadCommit } from '../../../src/objects/calls.ts';
+import { readSnapshot } from '../../../src/volume/index.ts';
+import { CONTAINER, CREATED_AT, MAINTENANCE_MS, OwnerCluster, type OwnerNode } from '../owner-cluster.ts';
+import { settle, stateOf } from '../support.ts';
 
 const MINUTE_MS = 60_000;
 const TOMBSTONE_MS = 120 * MINUTE_MS;

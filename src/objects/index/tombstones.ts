@@ -1,7 +1,7 @@
 /** Tombstones keep the data of replaced and deleted objects for downloads in flight, until they are purged. */
-import type { TableEntry } from '../mapper/index.ts';
-import { LISTED_AT_ONCE } from './calls.ts';
-import { tombstoneEntry, tombstoneOf } from './codec.ts';
+import type { TableEntry } from '../../mapper/index.ts';
+import { LISTED_AT_ONCE } from '../calls.ts';
+import { tombstoneEntry, tombstoneOf } from '../codec.ts';
 import {
   diskKey,
   type Place,
@@ -10,8 +10,8 @@ import {
   snapshotKey,
   TOMBSTONES,
   tombstoneKey,
-} from './core/keys.ts';
-import type { ObjectRecord } from './core/records.ts';
+} from '../core/keys.ts';
+import type { ObjectRecord } from '../core/records.ts';
 import { type IndexClock, isAfter } from './index-clock.ts';
 import type { ObjectServiceOptions } from './object-service.ts';
 

@@ -1,7 +1,7 @@
 /** Maps of disks that begin as files. */
 import { expect, test } from 'vitest';
-import type { Generation } from '../../src/base/index.ts';
-import { DiskMaps } from '../../src/objects/disk-maps.ts';
+import type { Generation } from '../../../src/base/index.ts';
+import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
 
 // Counterexample: the file is removed after the look, and its grave is given up, since no generation of a map is open.
 // Then the map is made.

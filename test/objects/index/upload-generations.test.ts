@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { ManualClock } from '../../chaos/sim/manual-clock.ts';
-import type { Generation } from '../../src/base/index.ts';
-import { KEPT_OPEN_MS, UploadGenerations } from '../../src/objects/upload-generations.ts';
+import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
+import type { Generation } from '../../../src/base/index.ts';
+import { KEPT_OPEN_MS, UploadGenerations } from '../../../src/objects/index/upload-generations.ts';
 
 const generation = (number: number) => number as Generation;
 

@@ -3,7 +3,7 @@
  * own, and periodically report those that they still need. GC examines closed generations, so a generation is closed
  * only when none of its blocks can be committed any more.
  */
-import { ArchipelagoError, type Clock, type Generation } from '../base/index.ts';
+import { ArchipelagoError, type Clock, type Generation } from '../../base/index.ts';
 
 /** The number of generations that one registry command opens. */
 const OPENED_AT_ONCE = 16;

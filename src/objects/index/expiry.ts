@@ -1,8 +1,8 @@
 /** Objects with an expiry time, which is in wall-clock seconds. Each has an expiry key, and those sort by time. */
-import type { Table, TableEntry } from '../mapper/index.ts';
-import { bareEntry } from './codec.ts';
-import { EXPIRIES, expiriesFrom, expiryKey, type Place } from './core/keys.ts';
-import type { ObjectRecord } from './core/records.ts';
+import type { Table, TableEntry } from '../../mapper/index.ts';
+import { bareEntry } from '../codec.ts';
+import { EXPIRIES, expiriesFrom, expiryKey, type Place } from '../core/keys.ts';
+import type { ObjectRecord } from '../core/records.ts';
 
 /** Returns null for an object that has expired but has not been removed yet. */
 export function unexpired(object: ObjectRecord | null, wallMs: number): ObjectRecord | null {

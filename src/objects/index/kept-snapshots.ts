@@ -2,13 +2,13 @@
  * An object that was copied from a snapshot keeps its data through a hidden snapshot in the registry. A recovery finds
  * those in the object index.
  */
-import type { Clock, Epoch, VolumeId } from '../base/index.ts';
-import type { StoredTable, Table } from '../mapper/index.ts';
-import type { VolumeRecord } from '../registry/index.ts';
-import type { VolumeContext } from '../volume/index.ts';
-import { LISTED_AT_ONCE } from './calls.ts';
-import { objectOf } from './codec.ts';
-import { parseSnapshotKey, prefixEnd, SNAPSHOTS } from './core/keys.ts';
+import type { Clock, Epoch, VolumeId } from '../../base/index.ts';
+import type { StoredTable, Table } from '../../mapper/index.ts';
+import type { VolumeRecord } from '../../registry/index.ts';
+import type { VolumeContext } from '../../volume/index.ts';
+import { LISTED_AT_ONCE } from '../calls.ts';
+import { objectOf } from '../codec.ts';
+import { parseSnapshotKey, prefixEnd, SNAPSHOTS } from '../core/keys.ts';
 
 type KeptSnapshot = Pick<VolumeRecord, 'id' | 'root' | 'sizeBytes' | 'blockSizeBytes'>;
 

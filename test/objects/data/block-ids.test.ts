@@ -1,7 +1,7 @@
 /** The allocation of block ids to uploads. Garbage collection may examine a generation as soon as it is released. */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';
-import { BlockIdAllocator } from '../../../src/objects/data/block-names.ts';
+import { BlockIdAllocator } from '../../../src/objects/data/block-ids.ts';
 import { Interceptor, TestClock } from '../support.ts';
 
 const SHARED_MS = 60_000;
