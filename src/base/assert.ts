@@ -1,25 +1,22 @@
 /**
- * Assertions that stay on in production. A broken invariant is a bug of ours, never an expected failure:
- * nobody catches it to go on, and the process stops (`src/node` installs the handler).
+ * Assertions that stay enabled in production. A broken invariant is a bug, never an expected failure: no code may catch
+ * it and continue, and the process exits (`src/node` installs the handler).
  */
 export class AssertionFailure extends Error {
   override readonly name = 'AssertionFailure';
 }
 
-/** Throws when an invariant does not hold. `message` says which one, in words that a bug report can quote. */
+/** Throws if an invariant does not hold. `message` states the invariant, for a bug report to quote. */
 export function assert(condition: unknown, message: string): asserts condition {
   if (!condition) throw new AssertionFailure(message);
 }
 
-/**
- * For paths that are taken so often that words for a failure must not be put together each time: `if (!invariant)
- * broken(...)`.
- */
+/** Fails an assertion on a hot path, where the message must not be built each time: `if (!invariant) broken(...)`. */
 export function broken(message: string): never {
   throw new AssertionFailure(message);
 }
 
-/** Marks a branch that the types say cannot be reached. */
+/** Marks a branch that the types make unreachable. */
 export function unreachable(value: never, what: string): never {
   throw new AssertionFailure(`unexpected ${what}: ${String(value)}`);
 }

@@ -1,4 +1,4 @@
-/** Fixed-width big-endian integers and checksums, as all our disk and wire formats use them. */
+/** Fixed-width big-endian integers and checksums for all disk and wire formats. */
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import { assert } from './assert.ts';
 import { assertCounter } from './ids.ts';
@@ -8,7 +8,7 @@ export const EMPTY: Uint8Array = new Uint8Array(0);
 const TWO_TO_32 = 0x1_0000_0000;
 const ZEROS = new Uint8Array(1 << 18);
 
-/** CRC-32 (ISO-HDLC) of `bytes`, or of a string's UTF-8, continued from `seed`, as an unsigned number. */
+/** Returns the unsigned CRC-32 (ISO-HDLC) of `bytes`, or of a string's UTF-8, continued from `seed`. */
 export function crc32(bytes: Uint8Array | string, seed = 0): number {
   return zlibCrc32(bytes, seed);
 }
@@ -17,7 +17,7 @@ export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
-/** Reads a 64-bit counter; one above 2^53 - 1 is an assertion failure, so check its checksum first. */
+/** Reads a 64-bit counter. A value above 2^53 - 1 fails an assertion, so the caller must verify the checksum first. */
 export function readCounter(view: DataView, offset: number): number {
   const value = view.getUint32(offset) * TWO_TO_32 + view.getUint32(offset + 4);
   assertCounter(value, 'stored counter');
@@ -30,13 +30,13 @@ export function writeCounter(view: DataView, offset: number, value: number): voi
   view.setUint32(offset + 4, value % TWO_TO_32);
 }
 
-/** A counter as 16 hex digits, so that names sort as numbers do. */
+/** Formats a counter as 16 hex digits, so that names sort in numeric order. */
 export function hex16(value: number): string {
   assertCounter(value, 'counter to print');
   return value.toString(16).padStart(16, '0');
 }
 
-/** Joins chunks into one buffer of the sum of their lengths. Not for the data path. */
+/** Copies chunks into one buffer. Not for the data path. */
 export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const chunk of chunks) length += chunk.byteLength;
@@ -50,7 +50,7 @@ export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
   return joined;
 }
 
-/** True when all bytes are zero. Costs next to nothing where one of the first is not. */
+/** Returns true if all bytes are zero. It returns early if one of the first bytes is not. */
 export function isZero(data: Uint8Array): boolean {
   if (data.byteLength > 0 && data[0] !== 0) return false;
   for (let at = 0; at < data.byteLength; at += ZEROS.byteLength) {
@@ -60,15 +60,12 @@ export function isZero(data: Uint8Array): boolean {
   return true;
 }
 
-/**
- * Memory that begins with a page, as a disk needs it to take bytes past the page cache. V8 maps a resizable buffer by
- * itself, and no other.
- */
+/** Allocates page-aligned memory, as direct I/O requires. V8 gives only a resizable buffer its own memory mapping. */
 export function pageAlignedBytes(length: number): Uint8Array {
   return new Uint8Array(new ArrayBuffer(length, { maxByteLength: length }), 0, length);
 }
 
-/** Whether they are all that `pageAlignedBytes` has given. */
+/** Returns true if the bytes are a whole allocation of `pageAlignedBytes`. */
 export function isPageAligned({ buffer, byteLength }: Uint8Array): boolean {
   return buffer instanceof ArrayBuffer && buffer.resizable && byteLength === buffer.byteLength;
 }

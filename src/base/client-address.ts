@@ -1,15 +1,15 @@
 /**
- * Addresses of attached clients: `HOST:PORT` on TCP, with an IPv6 host in brackets, else a name that no other client of
- * the cluster has.
+ * Addresses of attached clients: `HOST:PORT` on TCP, with an IPv6 host in brackets, and otherwise a name that is unique
+ * in the cluster.
  */
 
-/** Whether an address is the one that is wanted, or one of that host. */
+/** Returns true if `wanted` is the address itself or its host. */
 export function isAddressOf(address: string, wanted: string): boolean {
   return address === wanted || address.startsWith(`${wanted}:`) || address.startsWith(`[${wanted}]:`);
 }
 
 export function tcpAddress(host: string, port: number): string {
-  // How a socket of both families shows IPv4.
+  // A dual-stack socket reports IPv4 peers as IPv4-mapped addresses.
   const plain = host.replace(/^::ffff:(?=\d+\.)/, '');
   return plain.includes(':') ? `[${plain}]:${port}` : `${plain}:${port}`;
 }

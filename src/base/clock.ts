@@ -1,21 +1,17 @@
-/**
- * Time as the code sees it. The shells pass the real one, the simulator a seeded one; nothing else may ask for the
- * time.
- */
+/** The only source of time. Production code gets the system clock, and the simulator passes a virtual one. */
 
 export interface Timer {
-  /** Stops the timer; its callback does not run afterwards. Calling it twice does nothing. */
+  /** Stops the timer, so that its callback does not run. Idempotent. */
   cancel(): void;
 }
 
 export interface Clock {
   /** Milliseconds on a monotonic clock that all processes of one host share (CLOCK_MONOTONIC); not wall time. */
   nowMs(): number;
-  /** Milliseconds since 1970, for people to read; never for decisions. */
+  /** Milliseconds since 1970, for display only; never for decisions. */
   wallMs(): number;
   /**
-   * Runs `callback` once, not before `delayMs` have passed. It may run late; whoever decides by time asks `nowMs`
-   * again.
+   * Runs `callback` once, after at least `delayMs`. It may run late, so a time-based decision must read `nowMs` again.
    */
   setTimer(delayMs: number, callback: () => void): Timer;
 }

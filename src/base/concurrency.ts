@@ -1,22 +1,19 @@
-/**
- * Work that is asked for while other work is under way: it waits for that, shares a run with others, or goes on beside
- * it within a bound.
- */
+/** Helpers that serialize, coalesce or bound concurrent work. */
 
-/** Each piece of work begins when the one before has ended, however that was. */
+/** A serial queue: each task starts when the previous one has settled. */
 export class OneAtATime {
-  /** Of all that was asked for so far. Never rejects. */
+  /** Resolves when all tasks queued so far have settled. Never rejects. */
   end: Promise<unknown> = Promise.resolve();
 
   run<Result>(work: () => Promise<Result>): Promise<Result> {
     const result = this.end.then(work);
-    // Who has asked for it hears of a failure.
+    // The caller receives the failure through `result`.
     this.end = result.catch(() => undefined);
     return result;
   }
 }
 
-/** Work that many callers may share: each of them gets a run that began after it had asked. */
+/** Coalesces calls into shared runs. Each caller gets a run that started after its call. */
 export class SharedRounds {
   private readonly work: () => Promise<void>;
   private running: Promise<void> | null = null;
@@ -26,12 +23,12 @@ export class SharedRounds {
     this.work = work;
   }
 
-  /** The last run that was asked for, until it has ended. */
+  /** The most recently requested run, until it has ended. */
   get underWay(): Promise<void> | null {
     return this.next ?? this.running;
   }
 
-  /** Joins the run that is to follow the one under way, if there is one: at most one runs and one waits. */
+  /** Starts a run, or joins the one that follows the current run. At most one is running and one is queued. */
   run(): Promise<void> {
     if (this.running === null) return this.start();
     if (this.next === null) {
@@ -47,8 +44,8 @@ export class SharedRounds {
   private start(): Promise<void> {
     const round = this.work();
     this.running = round;
-    // While another waits, `running` stays set: a caller that came in between would start a third beside it and take
-    // its work away.
+    // `running` stays set while a run is queued. Otherwise a call in between would start a concurrent run and take the
+    // queued one's work.
     const ended = () => {
       if (this.next === null) this.running = null;
     };
@@ -58,8 +55,8 @@ export class SharedRounds {
 }
 
 /**
- * Calls `work` for each item, at most `parallel` at a time. After an error it starts no more, waits for those under
- * way, and throws it.
+ * Calls `work` for each item, at most `parallel` at a time. After an error it starts no more calls, waits for those in
+ * flight, and throws the error.
  */
 export async function forEachBounded<Item>(
   items: Iterable<Item>,
@@ -81,7 +78,7 @@ export async function forEachBounded<Item>(
   if (failed !== null) throw (failed as { readonly error: unknown }).error;
 }
 
-/** Each item once, whoever takes it: what is left when the loop ends early is still there. */
+/** Removes and yields each item once, even with several consumers. Items that were not taken stay in the array. */
 export function* takeAll<Item>(items: Item[]): Iterable<Item> {
   for (let item = items.shift(); item !== undefined; item = items.shift()) yield item;
 }

@@ -1,6 +1,6 @@
 /**
- * The errors that users, scripts and other nodes see: one coded union from the store to the CLI.
- * `docs/reference/errors.md` has the table; a test keeps it equal to this list.
+ * The errors that users, scripts and other nodes see, with one set of codes from the store to the CLI. A test keeps the
+ * table in `docs/reference/errors.md` equal to this list.
  */
 
 /** Each code with its CLI exit status (see `ArchipelagoError.exitStatus`) and HTTP status. */
@@ -11,21 +11,21 @@ const CODES = {
   'not-found': { exit: 3, http: 404 },
   /** The name is taken. */
   exists: { exit: 4, http: 409 },
-  /** A client is attached, or other work on the same volume goes on. */
+  /** A client is attached, or another operation on the volume is in progress. */
   'in-use': { exit: 4, http: 409 },
   /** The volume belongs to another owner, or to the same one under a newer epoch. */
   'stale-epoch': { exit: 4, http: 409 },
-  /** A write to a snapshot, or to a volume that another node has for itself. */
+  /** A write to a snapshot, or to a volume that another node holds exclusively. */
   'read-only': { exit: 4, http: 409 },
-  /** The request does not fit what there is. A flag overrides some of these, as `--shrink` does. */
+  /** The request conflicts with the current state. A flag such as `--shrink` overrides some conflicts. */
   conflict: { exit: 4, http: 409 },
-  /** `up` on a directory whose daemons all run. */
+  /** `up` on a directory whose daemons are all running. */
   'already-running': { exit: 4, http: 409 },
-  /** No quorum, no reachable owner, no running node: nothing was done, and it may work later. */
+  /** No quorum, no reachable owner or no running node. Nothing was done, and a retry may succeed. */
   unavailable: { exit: 5, http: 503 },
-  /** No answer, in time or at all; the outcome is unknown. */
+  /** No response arrived in time. The outcome is unknown. */
   timeout: { exit: 5, http: 504 },
-  /** The store has no room. */
+  /** The store has no free space. */
   'no-space': { exit: 1, http: 507 },
   /** The store failed in another way. */
   'io-error': { exit: 1, http: 500 },
@@ -35,9 +35,9 @@ const CODES = {
   'unsupported-version': { exit: 1, http: 500 },
   /** A token is missing or wrong, or the peer is not a member. */
   forbidden: { exit: 1, http: 403 },
-  /** This node, or the one that is spoken of, was removed from the cluster for good. */
+  /** This node, or the node in question, was permanently removed from the cluster. */
   removed: { exit: 1, http: 403 },
-  /** A bug of ours. */
+  /** A bug in this program. */
   internal: { exit: 1, http: 500 },
 } as const;
 
@@ -52,7 +52,7 @@ export interface ErrorBody {
   hint: string | null;
 }
 
-/** An expected failure. `message` names what was wrong and where; `hint` says what to do. */
+/** An expected failure. `message` names the object and the cause, and `hint` the remedy. */
 export class ArchipelagoError extends Error {
   override readonly name = 'ArchipelagoError';
   readonly code: ErrorCode;
@@ -83,7 +83,7 @@ export class ArchipelagoError extends Error {
     return new ArchipelagoError(code, body.message, body.hint == null ? {} : { hint: body.hint });
   }
 
-  /** Gives any thrown value a code: system errors by their errno, all else `internal`. */
+  /** Converts any thrown value. A system error gets a code by its errno, and anything else becomes `internal`. */
   static from(error: unknown, context: string): ArchipelagoError {
     if (error instanceof ArchipelagoError) return error;
     const errno = (error as NodeJS.ErrnoException | null)?.code;
@@ -91,7 +91,7 @@ export class ArchipelagoError extends Error {
     if (errno === 'ENOSPC' || errno === 'EDQUOT') {
       return new ArchipelagoError('no-space', `${context}: no space left`, {
         cause: error,
-        hint: 'free space in the store; writes go on by themselves',
+        hint: 'free space in the store; writes resume automatically',
       });
     }
     const code: ErrorCode = errno === undefined ? 'internal' : 'io-error';

@@ -1,4 +1,4 @@
-/** The nodes that systemd runs on this host, and the commands that start a node in the way it is run. */
+/** Finds the nodes that systemd runs on this host, and the commands that start them. */
 import { existsSync, lstatSync, readdirSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { installation } from './installation.ts';
@@ -17,12 +17,15 @@ export const frontUnitOf = (node: string) => `archipelago-front@${node}`;
 
 export const hasSystemd = () => existsSync('/run/systemd/system');
 
-/** Null where $ARCHIPELAGO_RUN_DIR hides this host's nodes. */
+/** Returns null if $ARCHIPELAGO_RUN_DIR hides this host's nodes. */
 export function hostPaths(env: Readonly<Record<string, string | undefined>> = process.env): HostPaths | null {
   return env['ARCHIPELAGO_RUN_DIR'] ? null : { data: HOST_DIRECTORY, units: UNIT_DIRECTORY };
 }
 
-/** Running or not. A node of `archipelago up` counts only if its unit is enabled; a removed node never does. */
+/**
+ * Lists the nodes that are set up as services, running or not. It omits removed nodes, and nodes of `archipelago up`
+ * whose unit is not enabled.
+ */
 export function serviceNodes(host: HostPaths | null): string[] {
   if (host === null) return [];
   const isEnabled = (name: string) =>
@@ -34,7 +37,7 @@ export function serviceNodes(host: HostPaths | null): string[] {
   );
 }
 
-/** The remedy when no node responds. */
+/** Returns the hint for the case that no node responds. */
 export function startHint(host = hostPaths(), kind = installation().kind): string {
   const units = serviceNodes(host).map(unitOf);
   if (units.length > 0)
@@ -45,15 +48,13 @@ export function startHint(host = hostPaths(), kind = installation().kind): strin
   return 'start a cluster with `archipelago up`';
 }
 
-/** The node whose unit uses this configuration file, or null. */
+/** Returns the node whose unit uses this configuration file, or null. */
 export function serviceNodeOf(configFile: string): string | null {
   const file = resolve(configFile);
   return basename(file) === 'node.toml' && dirname(dirname(file)) === HOST_DIRECTORY ? basename(dirname(file)) : null;
 }
 
-/**
- * The command that starts the node of a configuration file as a service, or null if no unit of this host can run it.
- */
+/** Returns the command that starts the node as a service, or null if no unit of this host can run it. */
 export function serviceStartCommand(configFile: string): string | null {
   const node = serviceNodeOf(configFile);
   if (node === null || !hasSystemd()) return null;
@@ -65,7 +66,7 @@ function entriesOf(directory: string): string[] {
   try {
     return readdirSync(directory).sort();
   } catch {
-    // Absent or unreadable: this user sees no nodes there.
+    // The directory is absent or unreadable, so this user sees no nodes.
     return [];
   }
 }

@@ -1,9 +1,8 @@
 /**
- * What names, sizes and labels are allowed: the rules of the registry, which the API and the CLI ask early.
+ * Validation of names, sizes and labels. These are the registry's rules, which the API and the CLI also check early.
  *
- * The registry's refusals are made of these texts, and a refusal is the result of a command: all nodes have to come to
- * the same one, whatever the version of their program or of its Unicode tables. So neither a rule nor a word of it
- * changes without a new feature level.
+ * The messages become part of the results of registry commands, which must be identical on all nodes, whatever their
+ * program version or Unicode tables. A change to a rule or a message therefore needs a new feature level.
  */
 import { assert } from './assert.ts';
 import { ArchipelagoError } from './errors.ts';
@@ -12,7 +11,7 @@ import type { VolumeId } from './ids.ts';
 export const SECTOR_BYTES = 512;
 export const MIN_BLOCK_BYTES = 64 * 1024;
 export const MAX_BLOCK_BYTES = 64 * 1024 * 1024;
-/** 4 PiB: the sum of any two offsets stays a number that memory holds exactly. */
+/** 4 PiB, so that the sum of any two offsets is a safe integer. */
 export const MAX_VOLUME_BYTES = 2 ** 52;
 /** Block indexes are 32 bits wide. */
 const MAX_BLOCKS = 2 ** 32;
@@ -23,27 +22,27 @@ assert(Number.isSafeInteger(MAX_VOLUME_BYTES * 2 - SECTOR_BYTES), 'sums of offse
 assert(MAX_VOLUME_BYTES % MAX_BLOCK_BYTES === 0, 'the largest volume is whole blocks');
 
 const encoder = new TextEncoder();
-/** U+0000 to U+001F and U+007F to U+009F: Unicode promises that no version adds to this category or takes from it. */
+/** U+0000 to U+001F and U+007F to U+009F. Unicode guarantees that this category never changes. */
 const CONTROL = /\p{Cc}/u;
 const NODE_NAME = /^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/;
 const ID_FOR_NAME = /^id:([1-9]\d*)$/;
 const LABEL_KEY = /^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$/;
 
-/** What is wrong with a value. */
+/** The reason why a value is invalid. */
 export interface Problem {
   /** The end of a sentence that begins with the value: `is not a multiple of 512`. */
   readonly text: string;
-  /** The rule, or what to take instead. */
+  /** The rule, or a valid alternative. */
   readonly hint: string;
 }
 
-/** Throws `invalid-argument` where there is a problem; `what` begins the sentence. */
+/** Throws `invalid-argument` if there is a problem. `what` is the subject of the message. */
 export function refuseProblem(what: string, problem: Problem | null): void {
   if (problem !== null)
     throw new ArchipelagoError('invalid-argument', `${what} ${problem.text}`, { hint: problem.hint });
 }
 
-/** Volumes and snapshots. Names are compared byte by byte, without any Unicode normalisation. */
+/** Validates a volume or snapshot name. Names are compared bytewise, without Unicode normalization. */
 export function volumeNameProblem(name: string): Problem | null {
   const hint = 'a name is 1 to 255 bytes of UTF-8 without "/" and control characters';
   if (name === '') return { text: 'is empty', hint };
@@ -51,8 +50,8 @@ export function volumeNameProblem(name: string): Problem | null {
 }
 
 /**
- * The id in `id:42`, which stands for the name of that volume or snapshot whatever it is called; null for all else.
- * Volumes that got such a name before feature level 3 keep it, and are found by it.
+ * Parses a reference by id, such as `id:42`, or returns null. A volume that was given such a name before feature level
+ * 3 keeps it and is still found by it.
  */
 export function volumeIdIn(name: string): VolumeId | null {
   const id = Number(ID_FOR_NAME.exec(name)?.[1]);
@@ -67,7 +66,7 @@ export function nodeNameProblem(name: string): Problem | null {
   };
 }
 
-/** Also whether the volume's block indexes fit; with the largest blocks, which is the default, they always do. */
+/** Validates a size, and that its block indexes fit in 32 bits. With the default block size they always do. */
 export function sizeProblem(sizeBytes: number, blockSizeBytes = MAX_BLOCK_BYTES): Problem | null {
   if (!Number.isFinite(sizeBytes) || sizeBytes <= 0)
     return { text: 'is not above zero', hint: 'a size is a positive multiple of 512 bytes' };
@@ -80,13 +79,15 @@ export function sizeProblem(sizeBytes: number, blockSizeBytes = MAX_BLOCK_BYTES)
     };
   }
   if (Math.ceil(sizeBytes / blockSizeBytes) <= MAX_BLOCKS) return null;
-  const hint = `with this block size a volume has at most ${blockSizeBytes * MAX_BLOCKS} bytes; a larger block size allows more`;
+  const hint =
+    `with this block size a volume has at most ${blockSizeBytes * MAX_BLOCKS} bytes; ` +
+    'a larger block size allows more';
   return { text: `needs more than 2^32 blocks of ${blockSizeBytes} bytes`, hint };
 }
 
 export function blockSizeProblem(blockSizeBytes: number): Problem | null {
   const inRange = blockSizeBytes >= MIN_BLOCK_BYTES && blockSizeBytes <= MAX_BLOCK_BYTES;
-  // A power of two has one bit. Logarithms may be rounded differently elsewhere.
+  // A power of two has one bit set. Logarithms may round differently on another platform.
   if (inRange && Number.isInteger(blockSizeBytes) && (blockSizeBytes & (blockSizeBytes - 1)) === 0) return null;
   return { text: 'is not allowed', hint: 'a block size is a power of two from 64K (65536) to 64M (67108864)' };
 }
@@ -107,11 +108,11 @@ export function labelValueProblem(value: string): Problem | null {
   );
 }
 
-/** Of any text that is stored; `hint` is the whole rule for it. */
+/** Validates any stored text. `hint` states the complete rule for it. */
 export function textProblem(text: string, maxBytes: number, hint: string): Problem | null {
   if (!text.isWellFormed()) return { text: 'is not well-formed Unicode', hint };
   if (CONTROL.test(text)) return { text: 'has a control character', hint };
-  // No character takes less than a byte, so most long texts are refused without encoding them.
+  // Each character takes at least one byte, so most long texts are refused without encoding them.
   if (text.length > maxBytes || encoder.encode(text).byteLength > maxBytes)
     return { text: `is longer than ${maxBytes} bytes`, hint };
   return null;

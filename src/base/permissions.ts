@@ -7,5 +7,8 @@
 export function permissionHint(error: unknown): string | null {
   const { code, path } = error as NodeJS.ErrnoException;
   if (code !== 'EACCES') return null;
-  return `the node's user must be able to read the file and enter its directories, for example after: chown ${process.getuid?.()} ${path}`;
+  return (
+    "the node's user must be able to read the file and enter its directories, for example after: " +
+    `chown ${process.getuid?.()} ${path}`
+  );
 }

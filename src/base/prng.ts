@@ -40,12 +40,12 @@ export class Prng {
     return this.next32() / 0x1_0000_0000;
   }
 
-  /** True with the given probability. */
+  /** Returns true with the given probability. */
   chance(probability: number): boolean {
     return this.unit() < probability;
   }
 
-  /** An independent generator, so that one part's draws do not shift another's. */
+  /** Returns an independent generator, so that one component's draws do not shift another's. */
   fork(): Prng {
     return new Prng(this.next32() * 0x20_0000 + (this.next32() >>> 11));
   }

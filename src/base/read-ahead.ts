@@ -1,7 +1,4 @@
-/**
- * The bytes from `start` up to `end`, which is not among them, as `read` gives them: the next piece is on its way while
- * one is used.
- */
+/** Yields the bytes in [`start`, `end`) as `read` returns them, and prefetches one piece. */
 export async function* readAhead(
   start: number,
   end: number,
@@ -10,7 +7,7 @@ export async function* readAhead(
   const begin = (offset: number) => {
     if (offset >= end) return null;
     const piece = read(offset);
-    // Looked at when it is its turn.
+    // A failure is thrown when the piece is awaited.
     piece.catch(() => undefined);
     return piece;
   };
@@ -24,7 +21,7 @@ export async function* readAhead(
       yield piece;
     }
   } finally {
-    // Whoever stops early does not wait for what is on its way, and its failure is nobody's.
+    // A consumer that stops early does not need the prefetched piece, so its failure is ignored.
     await next?.catch(() => undefined);
   }
 }

@@ -1,13 +1,13 @@
-/** How long things took, counted in typed arrays: for paths on which no object may be made. */
+/** Latency histograms in typed arrays, for paths that must not allocate. */
 
-/** What is counted together: up to so many milliseconds. */
+/** The inclusive upper bounds of the buckets. */
 export const TIMING_BOUNDS_MS = [
   0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000,
 ] as const;
 
-/** One row of them; it travels as JSON. */
+/** One histogram, as JSON. */
 export interface TimingFigures {
-  /** How many took at most each of the bounds, but more than the one before; the last took longer than all of them. */
+  /** The non-cumulative count of each bucket. The last one counts the samples above all bounds. */
   readonly counts: readonly number[];
   readonly sumMs: number;
 }

@@ -1,13 +1,11 @@
-/** Enough to keep another thread busy while this one is. */
+/** The number of offloaded tasks that keeps another thread busy while this one works. */
 const MOST_BESIDE = 4;
 
 /**
- * Lets one caller a turn of the event loop go on. Work that takes the thread for milliseconds, asked for many times at
- * once, would otherwise be one long turn in which this process answers nobody: neither clients, nor the control
- * process, which takes it for dead.
+ * Admits one caller per event loop iteration. Many concurrent tasks of a few milliseconds each would otherwise block
+ * the event loop: clients would stall, and the control process would consider this process dead.
  *
- * A turn is for what this process does by itself. Nobody has one while he waits for others, who may be waiting for
- * theirs.
+ * A turn covers local work only. A task must not hold one while it waits for other tasks, which may need a turn too.
  */
 export class Turns {
   private readonly later: (run: () => void) => void;
@@ -17,15 +15,15 @@ export class Turns {
   private besides = 0;
   private isPaused = false;
 
-  /** `later` runs something in a later turn, after all that has happened by then. */
+  /** `later` schedules a callback for a later event loop iteration, after all events that are pending by then. */
   constructor(later: (run: () => void) => void = setImmediate) {
     this.later = later;
   }
 
   /**
-   * Resolves at once if nobody else has had this turn, or in a later one. `sinceMs` tells since when somebody has
-   * waited for what the caller does, whenever it is asked: who has waited longest comes first, and those for whom
-   * nobody waits come last, each in the order of calls.
+   * Resolves at once if this iteration is still free, and otherwise in a later one. `sinceMs` returns the time since
+   * which a client has waited for the task, and is evaluated at each selection. The longest wait goes first, tasks
+   * without a waiting client go last, and ties go in call order.
    */
   next(sinceMs = nobodyWaits): Promise<void> {
     return new Promise((resolve) => {
@@ -35,8 +33,8 @@ export class Turns {
   }
 
   /**
-   * For what a turn has passed to another thread. Turns pause while that has enough to do: in its queue nobody could go
-   * first any more.
+   * Tracks work that a turn has offloaded to another thread. Turns pause while that thread is saturated, because its
+   * queue cannot be prioritized.
    */
   async beside<Result>(work: Promise<Result>): Promise<Result> {
     this.besides++;
@@ -49,7 +47,7 @@ export class Turns {
     }
   }
 
-  /** Resolves when nobody waits for a turn any more. */
+  /** Resolves when no task is waiting for a turn. */
   whenNobodyWaits(): Promise<void> {
     return this.taken ? new Promise((resolve) => void this.afterwards.push(resolve)) : Promise.resolve();
   }
@@ -88,7 +86,7 @@ interface Waiting {
 
 const nobodyWaits = () => Number.POSITIVE_INFINITY;
 
-/** A turn of the event loop, for others: in the middle of long work, or before what is no hurry. */
+/** Yields to the event loop, during long work or before work that is not urgent. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

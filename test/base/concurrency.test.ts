@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { forEachBounded, nextTurn, OneAtATime, SharedRounds } from '../../src/base/index.ts';
 
-/** Work that ends when the test says so. */
+/** Work that the test completes explicitly. */
 function steered() {
   const runs: PromiseWithResolvers<void>[] = [];
   const work = () => {
@@ -11,7 +11,7 @@ function steered() {
   return { runs, work };
 }
 
-it('begins work when that before it has ended, though in a failure', async () => {
+it('starts a task when the previous one has settled, even if it failed', async () => {
   const { runs, work } = steered();
   const line = new OneAtATime();
   const [first, second] = [line.run(work), line.run(work)];
@@ -24,7 +24,7 @@ it('begins work when that before it has ended, though in a failure', async () =>
   await second;
 });
 
-it('gives all who come during a round the next one, with its outcome', async () => {
+it('gives all callers during a run the next run and its outcome', async () => {
   const { runs, work } = steered();
   const rounds = new SharedRounds(work);
   const outcomes = Promise.allSettled([rounds.run(), rounds.run(), rounds.run()]);
@@ -36,7 +36,7 @@ it('gives all who come during a round the next one, with its outcome', async () 
   expect([runs.length, rounds.underWay]).toEqual([2, null]);
 });
 
-it('tells of a failure when the work beside it has ended, and begins no more', async () => {
+it('throws a failure after the calls in flight have ended, and starts no more', async () => {
   const { runs, work } = steered();
   const all = forEachBounded([1, 2, 3], 2, work);
   runs[0]!.reject(new Error('first'));

@@ -1,10 +1,10 @@
-/** Work that is asked for many times at once: between two pieces of it the process has time for others. */
+/** Many concurrent tasks: the event loop runs between any two of them. */
 import { expect, it } from 'vitest';
 import { Turns } from '../../src/base/turns.ts';
 
 const nextTurn = () => new Promise<void>((resolve) => void setImmediate(resolve));
 
-it('lets the first go on at once, and the others one a turn', async () => {
+it('admits the first task at once, and then one per event loop iteration', async () => {
   const turns = new Turns();
   const gone: number[] = [];
   const go = async (place: number) => {
@@ -24,14 +24,14 @@ it('lets the first go on at once, and the others one a turn', async () => {
   await Promise.resolve();
   expect(nobodyWaits).toBe(false);
   await waiting;
-  // One turn later it is as if nobody had come.
+  // One iteration later the queue is idle again.
   const fourth = go(4);
   await Promise.resolve();
   expect(gone).toEqual([1, 2, 3, 4]);
   await fourth;
 });
 
-it('lets those first for whom somebody waits, in the order of their waiting, as it is by then', async () => {
+it('prefers the task whose client has waited longest at the time of selection', async () => {
   const turns = new Turns();
   const gone: string[] = [];
   const sinceMs = new Map([
@@ -49,7 +49,7 @@ it('lets those first for whom somebody waits, in the order of their waiting, as 
   expect(gone).toEqual(['first', 'early', 'awoken', 'late', 'idle', 'another']);
 });
 
-it('gives another thread no more than keeps it busy, so that who is waited for by then still goes first', async () => {
+it('bounds offloaded work, so that an urgent task that arrives later still goes first', async () => {
   const turns = new Turns();
   const thread = Promise.withResolvers<void>();
   const gone: number[] = [];

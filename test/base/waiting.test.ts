@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { ManualClock } from '../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, pause, retryUntil } from '../../src/base/index.ts';
 
-/** Whether the promise has come to its end by now. */
+/** Returns true if the promise has resolved. */
 async function isOver(promise: Promise<void>): Promise<boolean> {
   let over = false;
   void promise.then(() => {
@@ -13,7 +13,7 @@ async function isOver(promise: Promise<void>): Promise<boolean> {
   return over;
 }
 
-it('a pause ends when its time is over, not before', async () => {
+it('a pause ends after its delay, not before', async () => {
   const clock = new ManualClock();
   const waiting = pause(clock, 10);
   clock.advance(9);
@@ -22,7 +22,7 @@ it('a pause ends when its time is over, not before', async () => {
   expect(await isOver(waiting)).toBe(true);
 });
 
-it('a pause ends at once when it is aborted, before or while it lasts, and leaves no listener', async () => {
+it('a pause ends at once when aborted before or during the wait, and leaves no listener', async () => {
   const clock = new ManualClock();
   const controller = new AbortController();
   const waiting = pause(clock, 10, controller.signal);
