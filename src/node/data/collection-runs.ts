@@ -1,4 +1,4 @@
-/** Runs cycles of collection in the data process, one at a time, when the control process says so. */
+/** Runs GC cycles in the data process, one at a time, at the request of the control process. */
 import { ArchipelagoError, type Clock, type Log, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { ClosedLogs, Collection, type CollectionProgress } from '../../mapper/index.ts';
@@ -13,9 +13,9 @@ export interface CollectionRunsOptions {
   readonly volumes: Volumes;
   readonly own: (id: VolumeId) => Promise<unknown>;
   readonly config: NodeConfig['gc'];
-  /** Resolves when this process has been told of all that the registry held at the call. */
+  /** Resolves when this process has applied everything that the registry held at the call. */
   readonly barrier: () => Promise<void>;
-  /** Resolves when the copy of the registry in the store has all that was committed at the call. */
+  /** Resolves when the registry backup contains everything that was committed before the call. */
   readonly copied: () => Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
@@ -30,9 +30,9 @@ export class CollectionRuns {
     this.options = options;
   }
 
-  /** Resolves when the cycle has ended, however. */
+  /** Resolves when the cycle has ended, even if it failed. */
   async collect(begun: BegunCycle): Promise<Collected> {
-    if (this.current) throw new ArchipelagoError('in-use', 'a cycle of collection runs here already');
+    if (this.current) throw new ArchipelagoError('in-use', 'a GC cycle is already running on this node');
     const { store, bootId, volumes, barrier, copied: mayRemove, clock, log } = this.options;
     const { maxOperationsPerSecond, memoryBytes } = this.options.config;
     const records = async () => {
@@ -61,7 +61,7 @@ export class CollectionRuns {
     this.current = null;
     const { freedObjects, freedBytes } = collection.progress;
     if (error === null) log.info({ ...collection.progress }, 'collected');
-    else log.warn({ ...collection.progress, code: error.code, error: error.message }, 'a collection was cut short');
+    else log.warn({ ...collection.progress, code: error.code, error: error.message }, 'a GC cycle was aborted');
     return { freedObjects, freedBytes, seen: collection.seen, error: error?.toBody() ?? null };
   }
 
@@ -69,7 +69,7 @@ export class CollectionRuns {
     try {
       await this.options.own(id);
     } catch (error) {
-      // Somebody else was faster, or has removed it.
+      // Another node acquired the volume first, or the volume was removed.
       const { code } = ArchipelagoError.from(error, 'take over');
       if (code !== 'stale-epoch' && code !== 'not-found') throw error;
     }

@@ -1,7 +1,4 @@
-/**
- * What a data process knows by its control process: what the registry says, under which liveness epoch it lives, and
- * until when it may answer.
- */
+/** Applies the notices of the control process: registry changes, the liveness epoch and the lease deadline. */
 import type { LivenessEpoch } from '../../base/index.ts';
 import type { NbdServer } from '../../gateway/nbd/server.ts';
 import type { TableOwner } from '../../objects/index.ts';

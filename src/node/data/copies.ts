@@ -1,4 +1,4 @@
-/** Copies of the registry in the store, as the control process reads and writes them. */
+/** Reads and removes registry backups in the store for the control process. */
 import type { CopyParts } from '../../blocker/index.ts';
 import type { StoredPart } from '../recovery/registry-backup/reader.ts';
 import { LAST_PART } from '../recovery/registry-backup/sets.ts';
@@ -12,7 +12,7 @@ export async function readCopies(copies: CopyParts): Promise<StoredPart[]> {
   return parts;
 }
 
-/** The whole goes first: without it, the others are of no use. */
+/** Removes the full backup, part 0, first: the other parts are useless without it. */
 export async function removeSets(copies: CopyParts, sets: readonly number[]): Promise<void> {
   for (const set of sets) {
     if (!(await copies.removePart({ set, part: 0 }))) continue;

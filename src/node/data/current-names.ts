@@ -1,18 +1,17 @@
 /**
- * Devices by what the cluster calls them now: this process hears of a new volume, or of a new name, a moment later than
- * others may.
+ * Resolves device names after a read barrier, because a new volume or name may reach this process later than others.
  */
 import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
 import type { Attachment, Device, DeviceDescription, DeviceDirectory } from '../../volume/index.ts';
 
-/** Without a quorum, images that are known go on being served. */
+/** Without a quorum, volumes that this process already has in its registry view are still served. */
 const ASK_WITHIN_MS = 2000;
 
 export class CurrentNames implements DeviceDirectory {
   private readonly directory: DeviceDirectory;
   private readonly barrier: (timeoutMs: number) => Promise<void>;
 
-  /** `barrier` resolves when `directory` knows all that was committed at the call. */
+  /** `barrier` resolves when `directory` reflects everything that was committed before the call. */
   constructor(directory: DeviceDirectory, barrier: (timeoutMs: number) => Promise<void>) {
     this.directory = directory;
     this.barrier = barrier;
@@ -35,7 +34,7 @@ export class CurrentNames implements DeviceDirectory {
   }
 
   private async find<Found>(name: string, look: () => Found | Promise<Found>): Promise<Found> {
-    // An id belongs to the same volume for ever, so only an unknown one is asked for.
+    // An id always refers to the same volume, so only an unknown id needs the barrier.
     if (volumeIdIn(name) !== null) {
       try {
         return await look();

@@ -1,6 +1,6 @@
 /**
- * Sends NBD clients of this process away when the registry says so, or when their node does not have the volume open
- * any more as they need it.
+ * Disconnects NBD clients when the registry orders it, or when this node no longer has the volume open in the mode that
+ * they need.
  */
 import { isAddressOf, type VolumeId } from '../../base/index.ts';
 import type { NbdClient } from '../../gateway/nbd/connection.ts';
@@ -8,7 +8,7 @@ import type { VolumeRecord } from '../../registry/index.ts';
 import { isOpenSince, refusesHostDevices } from '../../volume/index.ts';
 
 export class Disconnects {
-  /** What the registry has said last of each volume whose clients were ever sent away. */
+  /** The latest disconnect order of each volume that ever had one. */
   private readonly heard = new Map<VolumeId, NonNullable<VolumeRecord['disconnected']>>();
   private readonly node: string;
   private readonly clientsOf: (record: VolumeRecord) => NbdClient[];
@@ -18,7 +18,7 @@ export class Disconnects {
     this.clientsOf = clientsOf;
   }
 
-  /** To be called with each record before its volume hears of it: whoever is sent away must not find the next owner. */
+  /** Must be called before the volume gets the record, so that a disconnected client cannot reach the next owner. */
   update(record: VolumeRecord): void {
     this.endOpenings(record);
     if (refusesHostDevices(record, this.node))
@@ -37,16 +37,16 @@ export class Disconnects {
     }
   }
 
-  /** How often the clients of a volume were sent away, as far as this process has heard. */
+  /** Returns the number of disconnect orders for a volume that this process has seen. */
   heardOf(id: VolumeId): number {
     return this.heard.get(id)?.count ?? 0;
   }
 
-  /** Whether a client has to go that was attached when they had been sent away so often. */
+  /** Returns true if a client that attached after `before` disconnect orders must be disconnected. */
   wasSentAway(id: VolumeId, address: string, before: number): boolean {
     const { count = 0, client = null } = this.heard.get(id) ?? {};
     if (count === before) return false;
-    // Whom the earlier ones were for is not known any more.
+    // Only the latest order's target is recorded, so any missed order applies to all clients.
     return count > before + 1 || client === null || isAddressOf(address, client);
   }
 

@@ -1,6 +1,6 @@
 /**
- * Has the owner of the table of files answer what is asked of it: this process, or that of another node, over the link
- * between them. Each request is passed on once. Whoever asks knows whether it may be repeated.
+ * Routes requests to the owner of the object index: this process, or the data process of another node. A request is
+ * forwarded at most once. Retries are left to the caller.
  */
 import { createServer } from 'node:net';
 import { join } from 'node:path';
@@ -27,7 +27,7 @@ export const INDEX_CODEC: LinkCodec = {
   encode: (_method, request) => request,
   decode: (request) => ({ method: 'files', parameters: request }),
 };
-/** An owner that cannot answer has lost its lease well before. */
+/** An unresponsive owner loses its lease well within this time. */
 const TIMEOUT_MS = 10_000;
 
 /** Changes nothing. Like every request, it makes a node acquire an index that has no owner. */
@@ -35,7 +35,7 @@ const PROBE: FileRequest = { name: 'keepGenerations', request: { generations: []
 
 export interface FileRoutesOptions {
   readonly config: Pick<NodeConfig, 'name' | 'dataDirectory'>;
-  /** Of this process. */
+  /** The index owner in this process. */
   readonly owner: Pick<TableOwner, 'answer' | 'update' | 'declines' | 'own'>;
   readonly registry: RegistryPort;
   readonly linkTo: (node: string) => Link | null;
@@ -58,13 +58,13 @@ export class FileRoutes {
     this.calls = new LinkCalls(INDEX_CODEC, OBJECT_INDEX.methods, { files }, options.clock);
   }
 
-  /** What the registry says of the table; null before there is one. */
+  /** Applies the registry's record of the index, which is null until the index exists. */
   update(record: VolumeRecord | null): void {
     this.record = record;
     this.options.owner.update(record);
   }
 
-  /** Listens to the process that has the clients, and to the control process. */
+  /** Listens for the object gateway and the control process. */
   async begin(): Promise<void> {
     const { config, clock } = this.options;
     const handlers = { files: (request: FileRequest) => this.answer(request) };
@@ -75,7 +75,7 @@ export class FileRoutes {
     await listenForOwner(server, join(config.dataDirectory, FILES_SOCKET));
   }
 
-  /** Fails with `unavailable` or `stale-epoch` where nothing was done, and with `timeout` where nobody knows. */
+  /** Fails with `unavailable` or `stale-epoch` if nothing was done, and with `timeout` if the outcome is unknown. */
   async answer(request: FileRequest): Promise<unknown> {
     if (request.name === 'stamp' && this.options.level() < RECEIPTS_LEVEL) return null;
     if (this.record === null) await this.createTable();
@@ -88,16 +88,20 @@ export class FileRoutes {
     await (this.options.owner.declines ? this.place() : this.answerHere(PROBE));
   }
 
-  /** Null if this node is the owner, or there is none. */
+  /** Returns null if this node is the owner, or if there is none. */
   private linkToOwner(): Link | null {
     const { config, linkTo } = this.options;
     const node = this.record?.owner?.node ?? config.name;
     if (node === config.name) return null;
     const link = linkTo(node);
     if (link === null)
-      throw new ArchipelagoError('unavailable', `node ${node} has the files, and is not known here yet`, {
-        hint: 'try again',
-      });
+      throw new ArchipelagoError(
+        'unavailable',
+        `node ${node} owns the object index, but this node has no link to it yet`,
+        {
+          hint: 'try again',
+        },
+      );
     return link;
   }
 
@@ -109,8 +113,8 @@ export class FileRoutes {
   }
 
   /**
-   * Has another node acquire the index, and returns the link to it. If all are drained or unreachable, this node
-   * acquires it: objects stay available.
+   * Makes another node acquire the index, and returns the link to it. If all are drained or unreachable, this node
+   * acquires it, so that objects stay available.
    */
   private async findOwner(): Promise<Link | null> {
     for (const link of this.options.links()) {
@@ -139,7 +143,7 @@ export class FileRoutes {
     return this.calls.over(link)('files', request, TIMEOUT_MS);
   }
 
-  /** Takes what other nodes ask about files; the rest is for `others`. */
+  /** Returns a handler that serves index requests from other nodes, and passes all other frames to `others`. */
   beside(others: Handler): Handler {
     return {
       message: (link, type, metadata, payload) => others.message(link, type, metadata, payload),

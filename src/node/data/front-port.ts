@@ -1,6 +1,6 @@
 /**
- * A data process's way to its parent, the front of the node: clients come from there, and go there when this process
- * has to end.
+ * The IPC channel from a data process to its parent, the front. Client connections arrive from the front at startup,
+ * and return to it at shutdown.
  */
 import type { SendHandle } from 'node:child_process';
 import type { SocketHandle } from '../../gateway/nbd/adopt.ts';
@@ -11,7 +11,7 @@ export class FrontPort {
   private lastNumber = 0;
   private take: (client: KeptClient, handle: SocketHandle) => void = () => undefined;
   private fetched: () => void = () => undefined;
-  /** Clients that are this process's from now on, and are not served yet. */
+  /** The number of clients that this process has accepted from the front but does not serve yet. */
   private arriving = 0;
   private isClosed = false;
   private allServed: () => void = () => undefined;
@@ -20,7 +20,7 @@ export class FrontPort {
     process.on('message', (message, handle) => this.receive(message as ToData, handle as unknown as SocketHandle));
   }
 
-  /** Takes every client that waits there; resolves when they are served here. */
+  /** Takes all clients that the front holds, and resolves when they are served here. */
   fetch(take: (client: KeptClient, handle: SocketHandle) => void): Promise<void> {
     return new Promise((resolve) => {
       this.take = take;
@@ -29,7 +29,7 @@ export class FrontPort {
     });
   }
 
-  /** Takes nobody any more; resolves when everybody is served who was taken. The others wait for the next process. */
+  /** Stops taking clients, and resolves when those already taken are served. The rest wait for the next process. */
   close(): Promise<void> {
     this.isClosed = true;
     return new Promise((resolve) => {
@@ -38,7 +38,7 @@ export class FrontPort {
     });
   }
 
-  /** Resolves when the front has the client. */
+  /** Passes a client to the front, and resolves when the front has it. */
   keep(client: KeptClient, handle: SocketHandle): Promise<void> {
     return new Promise((resolve) => {
       const keep = ++this.lastNumber;
@@ -52,14 +52,14 @@ export class FrontPort {
       this.keeping.get(message.kept)?.();
       this.keeping.delete(message.kept);
     } else if ('fetched' in message) {
-      // Behind what was taken before.
+      // This message follows those of the clients taken before.
       this.send({ taken: 0 }, this.fetched);
     } else if (this.isClosed) {
       handle.close();
     } else {
       this.arriving++;
-      // Not served before the front knows that the socket is nobody else's: if this process died, its end would not be
-      // the connection's.
+      // The front must be notified to close its copy of the socket before the client is served. Otherwise the
+      // connection would outlive a crash of this process.
       this.send({ taken: message.give }, () => {
         this.take(message.client, handle);
         this.arriving--;
@@ -68,7 +68,7 @@ export class FrontPort {
     }
   }
 
-  /** `sent`: the kernel has it. */
+  /** `sent` is called when the kernel has the message. */
   private send(message: FromData, sent: () => void = () => undefined, handle?: SocketHandle): void {
     process.send?.(message, handle as unknown as SendHandle, {}, sent);
   }

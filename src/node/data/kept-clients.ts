@@ -1,4 +1,4 @@
-/** NBD clients that go on with their connections when one data process of the node follows another. */
+/** Carries NBD connections over from one data process of a node to the next. */
 import { ArchipelagoError, type Clock, type Log } from '../../base/index.ts';
 import type { SocketHandle } from '../../gateway/nbd/adopt.ts';
 import type { MovingClient } from '../../gateway/nbd/connection.ts';
@@ -9,13 +9,10 @@ import { KEPT_CLIENT_FORMAT, type KeptClient } from '../front/messages.ts';
 import type { Disconnects } from './disconnects.ts';
 import type { FrontPort } from './front-port.ts';
 
-/**
- * How long clients are waited for that have something under way: what has no answer by then is begun anew by the next
- * process.
- */
+/** How long to wait for requests in flight. The next process repeats those that have no response by then. */
 const ANSWERS_WITHIN_MS = 2000;
 
-/** What clients without answers may take along, together: the front has to hold it. In characters of base64. */
+/** The limit on the unanswered requests of all clients, which the front must hold, in base64 characters. */
 const MAX_UNANSWERED = 256 * 1024 * 1024;
 
 export interface KeptClientsOptions {
@@ -34,7 +31,7 @@ export class KeptClients {
     this.options = options;
   }
 
-  /** Takes those of the process before, once this one knows what the registry says. */
+  /** Takes over the clients of the previous process. The registry state must be loaded first. */
   arrive(): Promise<void> {
     return this.options.front.fetch((client, handle) => this.goOnWith(client, handle));
   }
@@ -46,21 +43,21 @@ export class KeptClients {
       this.refuse(client);
       servers[0]!.take(client, handle);
     } catch (error) {
-      log.info({ client: address, exportName, error: String(error) }, 'an NBD client does not go on');
+      log.info({ client: address, exportName, error: String(error) }, 'an NBD client cannot be resumed');
       handle.close();
     }
   }
 
-  /** Before anything is begun that came through who was sent away meanwhile. */
+  /** Throws before any request is repeated for a client that was disconnected in the meantime. */
   private refuse({ format, address, exportName, attachment, disconnects }: KeptClient): void {
     if (format > KEPT_CLIENT_FORMAT)
       throw new ArchipelagoError('unsupported-version', 'it was served by a newer version');
     if (this.options.disconnects.wasSentAway(attachment.volumeId, address, disconnects))
-      throw new ArchipelagoError('forbidden', 'it was sent away');
+      throw new ArchipelagoError('forbidden', 'it was disconnected');
     this.options.volumes.checkOpening(attachment.volumeId, openingIn(exportName));
   }
 
-  /** Gives all clients to the front. What they have under way ends first, if it does soon. */
+  /** Passes all clients to the front, after a short wait for their requests in flight. */
   async leave(): Promise<void> {
     const { front, servers, disconnects, clock, log } = this.options;
     await front.close();
@@ -71,7 +68,7 @@ export class KeptClients {
       if (unanswered > MAX_UNANSWERED) {
         log.warn(
           { client: client.address, exportName: client.exportName },
-          'sending an NBD client away: too much has no answer to be kept',
+          'disconnecting an NBD client: too much unanswered data to keep',
         );
         handle.close();
         return;

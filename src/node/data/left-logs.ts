@@ -4,15 +4,15 @@ import type { BlockStore, ObjectName } from '../../blocker/index.ts';
 import { PageWalk, type StoredJournal, StoredTable, storedJournal } from '../../mapper/index.ts';
 import { type SnapshotReferences, snapshotReferences } from '../../objects/index.ts';
 
-/** Block objects looked up at a time. */
+/** The number of concurrent block object lookups. */
 const PARALLEL = 16;
-/** The magic number of an object index page. Nothing in a log's header tells the object index from a volume. */
+/** The magic number of an object index page. A log's header does not distinguish the object index from a volume. */
 const TABLE_PAGE = 'ArTp';
 
 export interface MapSource {
   /** The log; null for a snapshot. */
   readonly id: VolumeId | null;
-  /** Where the map starts unless the log has a checkpoint. */
+  /** The root of the map unless the log has a checkpoint. */
   readonly root: PageRef | null;
 }
 
@@ -23,7 +23,7 @@ export interface MapReport {
    */
   readonly content: 'volume' | 'table' | 'unreadable';
   readonly hasCheckpoint: boolean;
-  /** Up to the last block that the readable pages and the journal refer to. */
+  /** The block count up to the last block that the readable pages and the journal refer to. */
   readonly blocks: number;
   readonly isRootMissing: boolean;
   /** The first page, block or log that is missing or corrupt. */
@@ -36,7 +36,7 @@ export async function listLogs(store: BlockStore): Promise<VolumeId[]> {
   return [...found];
 }
 
-/** Of the last owner whose log it is; 0 without one. */
+/** Returns the epoch of the log's last owner, or 0 if there is no log. */
 export async function epochOf(store: BlockStore, id: VolumeId): Promise<Epoch> {
   return (await store.readLog(id))?.epoch ?? (0 as Epoch);
 }
@@ -48,14 +48,15 @@ export interface KeptSnapshotQuery {
 }
 
 /**
- * The hidden snapshots that the object index refers to; null where its log is missing. Throws `corrupt` or `not-found`
- * for a damaged index.
+ * Returns the hidden snapshots that the object index refers to, or null if its log is missing. Throws `corrupt` or
+ * `not-found` for a damaged index.
  */
 export async function keptSnapshotsOf(
   store: BlockStore,
   { id, known }: KeptSnapshotQuery,
 ): Promise<SnapshotReferences | null> {
-  // Under no boot id, an unsynced end with gaps is no damage. The owner judges that when it opens the index.
+  // With an empty boot id, gaps in the unsynced tail do not count as damage. The owner checks that when it opens the
+  // index.
   const table = await StoredTable.read(store, id, '');
   return table && snapshotReferences(table, new Set(known));
 }

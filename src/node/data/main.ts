@@ -1,6 +1,6 @@
 /**
- * The data process: serves NBD, holds open volumes and their stores, and talks to other nodes' data processes. Its
- * control process starts it, tells it what the registry says, and ends it; it never outlives that one.
+ * The data process: it serves NBD, holds the open volumes, and connects to the data processes of other nodes. Its
+ * control process starts it, sends it the registry state and stops it. It never outlives the control process.
  */
 import { Socket } from 'node:net';
 import { type Log, Turns } from '../../base/index.ts';
@@ -33,10 +33,10 @@ import { Peers } from './peers.ts';
 import { createDataServices, type DataServices, serviceMethods } from './services.ts';
 import { SharedMount } from './shared-mount.ts';
 
-/** How long clients may take to leave when the control process has gone. */
+/** How long passing clients to the front may take after the control process has exited. */
 const LEAVE_WITHIN_MS = 3000;
 
-/** What runs after the start. */
+/** The components that exist after `start`. */
 interface DataProcess extends DataServices {
   readonly meter: IoMeter;
   readonly peers: Peers;
@@ -52,7 +52,7 @@ interface DataProcess extends DataServices {
 let running: DataProcess | null = null;
 
 function data(): DataProcess {
-  if (!running) throw new Error('the data process was asked before it was started');
+  if (!running) throw new Error("the data process received a call before 'start'");
   return running;
 }
 
@@ -75,15 +75,15 @@ const handlers: Handlers<DataMethods> = {
 };
 const channel = new Channel<DataMethods, ControlMethods>(control, handlers, CONTROL_PROCESS, systemClock);
 
-// A control process that ends takes this one along, however it ended: nobody would renew leases or pass commands on.
-// Its clients may go on at the next one.
+// Without the control process, no lease is renewed and no command is proposed, so this process exits too. Its clients
+// may continue at the next data process.
 control.on('disconnect', () => {
   systemClock.setTimer(LEAVE_WITHIN_MS, () => process.exit(0));
   void (running === null ? Promise.resolve() : running.kept.leave()).finally(() => process.exit(0));
 });
-// Nor does it outlive its parent, who has its clients meanwhile.
+// It also exits with its parent, the front.
 process.on('disconnect', () => process.exit(0));
-// Ctrl-C and a terminal hangup reach the whole process group; the control process decides what happens then.
+// Ctrl-C and a terminal hangup reach the whole process group. Only the control process acts on them.
 process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
 process.on('SIGHUP', () => undefined);
@@ -114,8 +114,8 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
     livenessEpoch: () => data().notices.livenessEpoch,
     level: () => data().notices.level,
     takeovers,
-    // What a server has answered is durable, whichever host a record is from. Without one, the hosts of the store's
-    // nodes are one.
+    // A write that a storage server has acknowledged is durable, whichever host wrote it. Without a server, all nodes
+    // of the store share one host.
     bootId: hasServer(config) ? config.clusterId : bootId,
     clock: systemClock,
     log,
@@ -135,12 +135,12 @@ async function start({ config, bootId, storeExists }: StartData): Promise<DataSt
   return { addresses: net.addresses, store: await store.status() };
 }
 
-/** Whether what is written is kept by another host than this one. */
+/** Returns true if written data is stored on another host. */
 function hasServer({ store }: NodeConfig): boolean {
   return store.kind === 'rados' || (store.kind === 'file' && store.sharedDirectory);
 }
 
-/** On the sockets that the control process has bound. Clients wait until this one is told which volumes there are. */
+/** Serves NBD on the inherited listening sockets. Clients wait until `activate` has loaded the volumes. */
 function serveNbd({ name, nbd, ioTimeoutMs }: NodeConfig, directory: DeviceDirectory, log: Log): Promise<NbdServer[]> {
   const sockets = nbd.listen === null ? [nbd.socket] : [nbd.socket, nbd.listen];
   const maxConnections = Math.ceil(maxNbdClients() / sockets.length);
@@ -152,7 +152,7 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   const { notices, servers, kept, routes } = data();
   notices.liveness({ livenessEpoch });
   notices.table(table);
-  // Before others come, who would get their names.
+  // Resumed clients go first, so that new clients cannot take their names.
   await kept.arrive();
   for (const server of servers) server.begin();
   await routes.begin();
@@ -169,8 +169,8 @@ function figures(): DataFigures {
 }
 
 /**
- * The first step of a clean stop: what clients have under way ends, and nothing new comes in. As long as a client is
- * attached here, this process would take back every volume that is given away.
+ * The first step of a clean stop: completes requests in flight and accepts no new ones. While a client is attached,
+ * this process would reacquire every volume that it releases.
  */
 async function stopClients({ keep }: { keep: boolean }): Promise<void> {
   const { servers, kept } = data();

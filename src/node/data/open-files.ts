@@ -1,15 +1,15 @@
 /**
- * How many clients fit into what this process may open: a new one that does not is refused, so that those that are
- * attached never want for a descriptor. Node raises the soft limit to the hard one when it starts.
+ * Derives the NBD client limit from the open file limit, so that attached clients never run out of descriptors. Node
+ * raises the soft limit to the hard limit at startup.
  */
 import { readFileSync } from 'node:fs';
 
-/** For logs, libraries and connections to other nodes. */
+/** Descriptors reserved for logs, libraries and connections to other nodes. */
 const RESERVED = 64;
-/** Where the limit is no limit. */
+/** The cap for very high open file limits. */
 const MAX_CLIENTS = 16_384;
 
-/** The soft limit of a process. Linux allows no unlimited value. */
+/** Returns the soft limit of a process. Linux allows no unlimited value. */
 export function openFileLimit(pid: number | 'self'): number {
   return Number(
     /^Max open files\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/limits`, 'latin1'))?.[1] ?? Number.MAX_SAFE_INTEGER,

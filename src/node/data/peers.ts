@@ -1,4 +1,4 @@
-/** The other nodes' data processes, as the registry names them. */
+/** The links to the data processes of the other nodes in the registry. */
 import { ArchipelagoError } from '../../base/index.ts';
 import type { Link, NetHost } from '../../net/index.ts';
 import type { NodeRecord } from '../../registry/index.ts';
@@ -10,7 +10,7 @@ export class Peers {
   private readonly nodes = new Map<string, NodeRecord>();
   private readonly watched = new Set<string>();
 
-  /** `onLink` is told of each link once. */
+  /** `onLink` is called once for each link. */
   constructor(self: string, net: NetHost, onLink: (link: Link) => void) {
     this.self = self;
     this.net = net;
@@ -28,7 +28,7 @@ export class Peers {
     this.apply();
   }
 
-  /** It was removed from the cluster: its connections end, here and now. */
+  /** Closes the connections of a node that was removed from the cluster. */
   remove(name: string): void {
     this.nodes.delete(name);
     this.apply();
@@ -43,13 +43,13 @@ export class Peers {
     return node;
   }
 
-  /** Null for this node itself, and for one that is not known. */
+  /** Returns null for this node and for an unknown one. */
   link(name: string): Link | null {
     const node = this.nodes.get(name);
     return node && name !== this.self ? this.net.link(node.peerId, 'bulk') : null;
   }
 
-  /** To all other nodes. */
+  /** Returns the links to all other nodes. */
   links(): Link[] {
     return [...this.nodes.keys()].flatMap((name) => this.link(name) ?? []);
   }

@@ -44,7 +44,7 @@ export interface DataServices {
 export function createDataServices({ config, store, links, request, ...shared }: DataServicesOptions): DataServices {
   const { bootId, clock, level, log, linkTo } = shared;
   const lease = new NodeLease(clock, config.ioTimeoutMs);
-  // Which answer belongs to which command the table of methods cannot say.
+  // The method table cannot express which result type belongs to which command.
   const registry: RegistryPort = { propose: (command: Command) => request('propose', command) as Promise<never> };
   const mergeRate = config.volume.mergeBytesPerSecond;
   const context: VolumeContext = {
@@ -74,7 +74,7 @@ export function createDataServices({ config, store, links, request, ...shared }:
   return { store, lease, volumes, files, repairs: new IndexRepairs(context, files), routes, collections };
 }
 
-/** The methods of a data process that these services implement. `data` is called for each request. */
+/** Returns the RPC handlers that these services implement. `data` is called for each request. */
 export function serviceMethods(
   data: () => DataServices & { readonly notices: ControlNotices; readonly peers: Pick<Peers, 'record'> },
 ) {

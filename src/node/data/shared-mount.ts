@@ -1,4 +1,4 @@
-/** This host's part in trying the mount of a directory that several hosts share: see `control/mount-trial.ts`. */
+/** This host's part of the cache coherence check for a shared directory. See `control/membership/mount-trial.ts`. */
 import { ArchipelagoError } from '../../base/index.ts';
 import { changeShared, lookAtShared } from '../../blocker/index.ts';
 import type { NodeConfig } from '../config.ts';
@@ -15,21 +15,22 @@ export class SharedMount {
     this.looks.set(id, lookAtShared(this.shared(), id));
   }
 
-  /** What is still as it was at the first look. */
+  /** Returns what is still stale since `look`. */
   judge(id: string): string[] {
     const look = this.looks.get(id);
     this.looks.delete(id);
-    if (look === undefined) throw new ArchipelagoError('not-found', 'nobody has looked before');
+    if (look === undefined)
+      throw new ArchipelagoError('not-found', 'no check of the shared directory is in progress with this id');
     return look.judge();
   }
 
-  /** For another node. */
+  /** Changes the files for the check of another node. */
   change(id: string): void {
     changeShared(this.shared(), id);
   }
 
   private shared(): string {
-    if (this.directory === null) throw new ArchipelagoError('conflict', 'this node has no directory that others share');
+    if (this.directory === null) throw new ArchipelagoError('conflict', 'this node has no shared directory');
     return this.directory;
   }
 }

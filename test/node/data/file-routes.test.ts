@@ -1,4 +1,4 @@
-/** Requests about files on their way from the process that has the clients to whichever node has the table. */
+/** The routing of requests from the object gateway to the node that owns the object index. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,7 +24,7 @@ const ROWS = Array.from({ length: 500 }, (_, place) => ({
 
 afterEach(stopAll);
 
-/** Two nodes, each with its routes; `answer` is what either does that is asked to answer itself. */
+/** Two nodes with their routes. `answer` serves the requests that a node handles locally. */
 async function twoNodes(answer: (node: string, name: keyof FileCalls) => Promise<unknown>) {
   const members = await startMembers(2, { traffic: ['bulk'] });
   introduce(members);
@@ -56,10 +56,10 @@ async function twoNodes(answer: (node: string, name: keyof FileCalls) => Promise
 
 const ownedBy = (node: string | null) => ({ owner: node === null ? null : { node, epoch: 3 } }) as VolumeRecord;
 
-it('the node that has the table answers, however long the answer is', async () => {
+it('the index owner serves the request, however long the response is', async () => {
   const [here, there] = await twoNodes(async (node) => (node === 'n2' ? ROWS : []));
   for (const { routes } of [here, there]) routes.update(ownedBy('n2'));
-  // Asked before anybody listens, as when the data process is being started.
+  // Sent before the socket listens, as while the data process starts.
   const asked = here.ask('objects', LIST);
   await here.routes.begin();
   expect(await asked).toEqual(ROWS);
@@ -67,7 +67,7 @@ it('the node that has the table answers, however long the answer is', async () =
   expect(await here.ask('objects', LIST)).toEqual([]);
 });
 
-it('a request is repeated until there is an owner, unless nobody knows whether many were removed', async () => {
+it('a request is retried until there is an owner, except a bulk delete with an unknown outcome', async () => {
   const refusals = ['stale-epoch', 'timeout', 'unavailable'] as const;
   const asked: string[] = [];
   const [here] = await twoNodes(async (_, name) => {
