@@ -1,11 +1,11 @@
 /**
- * The front of a node: has the sockets that NBD clients connect to, is the parent of the data processes, and keeps the
- * clients' connections between one of them and the next. Node passes a socket only between a parent and the child that
- * it has forked (ADR 11).
+ * The front, a node's NBD connection holder. It owns the NBD listening sockets, is the parent of each data process, and
+ * holds client connections from one data process to the next. Node passes a socket only between a parent and the child
+ * that it has forked (ADR 11).
  *
- * Whoever serves a client is the only one who has its socket open, so its end is the end of the connection. The front
- * has it from when a data process has given it away until the next one says that it has taken it, and that is after the
- * one before has ended.
+ * Only the process that serves a client has its socket open, so the connection ends if that process dies. The front
+ * holds the socket from the moment a data process passes it back until the next one confirms that it has taken it,
+ * which is after the previous one has exited.
  */
 import { type ChildProcess, fork, type SendHandle } from 'node:child_process';
 import { createServer, type Server, type Socket } from 'node:net';
@@ -28,7 +28,7 @@ export interface FrontOptions {
   readonly socketPath: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** It was asked to end; null where it ends with its process. */
+  /** Called on a request to exit. Null if the front runs inside the control process. */
   readonly end: (() => void) | null;
 }
 
@@ -36,11 +36,11 @@ export class Front {
   private readonly options: FrontOptions;
   private readonly server: Server;
   private readonly nbd = new NbdSockets();
-  /** The data process, and when it has ended and all is read that it had sent. */
+  /** The data process. `gone` resolves when it has exited and all its messages have been read. */
   private child: ChildProcess | null = null;
   private gone: Promise<unknown> = Promise.resolve();
   private readonly kept = new Map<number, Kept>();
-  /** Sent to the data process, which has not said that it has them. */
+  /** Clients that were sent to the data process, which has not confirmed them yet. */
   private readonly leaving = new Map<number, Kept>();
   private lastNumber = 0;
   private keepMs = 0;
@@ -57,7 +57,7 @@ export class Front {
     return front;
   }
 
-  /** Whoever waits is sent away. A data process that still runs ends with this process. */
+  /** Disconnects waiting clients. A running data process exits with this process. */
   close(): void {
     this.server.close();
     this.nbd.close();
@@ -76,7 +76,9 @@ export class Front {
     });
   }
 
-  /** The data process has the connection too, if it has begun; here it ends before anything else comes over it. */
+  /**
+   * Responds and closes this copy of the connection before more data arrives. A launched data process keeps its copy.
+   */
   private finish(port: LinePort, answer: FrontAnswer): void {
     port.send(answer);
     port.close();
@@ -89,10 +91,10 @@ export class Front {
       return { pid: await this.launch(request.launch, socket) };
     } else if ('end' in request) {
       if (this.child !== null || this.options.end === null)
-        throw new ArchipelagoError('in-use', 'the node of this front runs', { hint: 'stop it first' });
+        throw new ArchipelagoError('in-use', 'the node of this front is running', { hint: 'stop it first' });
       this.options.clock.setTimer(0, this.options.end);
     } else {
-      throw new ArchipelagoError('unsupported-version', 'the front of this node does not know the request', {
+      throw new ArchipelagoError('unsupported-version', 'the front of this node does not support the request', {
         hint: 'restart it',
       });
     }
@@ -101,9 +103,9 @@ export class Front {
 
   private async launch(launch: Launch, socket: Socket): Promise<number> {
     await this.nbd.bind(launch.nbd);
-    // Whoever asks for another has proved that it is dead, or has ended it.
+    // The control process has already proved the previous one dead, or killed it.
     while (this.child !== null) await this.gone;
-    if (socket.destroyed) throw new ArchipelagoError('unavailable', 'the control process has gone');
+    if (socket.destroyed) throw new ArchipelagoError('unavailable', 'the control process has exited');
     const { entry, execPath, execArgv, env, pidFile, keepMs } = launch;
     const child = fork(new URL(entry), [], {
       execPath,
@@ -126,13 +128,13 @@ export class Front {
   }
 
   private async whenGone(child: ChildProcess): Promise<void> {
-    // Behind all that it had sent. `disconnect` does not come while it owes an answer to a socket.
+    // `close` follows the child's last message. `disconnect` is not emitted while a passed socket is unacknowledged.
     const how = await new Promise((resolve) =>
       child.once('close', (code, signal) => resolve(signal ?? `status ${code}`)),
     );
     this.options.log.info(
       { pid: child.pid, how, clients: this.kept.size + this.leaving.size },
-      'the data process has ended',
+      'the data process has exited',
     );
     this.child = null;
     for (const [number, client] of this.leaving) this.kept.set(number, client);
@@ -162,17 +164,17 @@ export class Front {
   }
 
   private send(child: ChildProcess, message: ToData, handle?: SocketHandle): void {
-    // An error means that it has ended, which is seen elsewhere.
+    // An error means that the child has exited, which `whenGone` handles.
     child.send(message, handle as unknown as SendHandle, {}, () => undefined);
   }
 
-  /** Clients wait as long for the next data process as their I/O does for an owner. */
+  /** Clients wait for the next data process as long as their I/O would wait for an owner. */
   private expectNext(): void {
     this.stopTimer();
     this.timer = this.options.clock.setTimer(this.keepMs, () => {
       this.options.log.warn(
         { clients: this.kept.size },
-        'no data process has come for the NBD clients: sending them away',
+        'no data process has taken over the NBD clients: disconnecting them',
       );
       this.dropKept();
       if (this.child === null) this.nbd.close();

@@ -1,4 +1,4 @@
-/** The control process's way to the front of its node. */
+/** The control process's client for the front of its node. */
 import { createConnection } from 'node:net';
 import { join } from 'node:path';
 import { ArchipelagoError, type Clock, type Log, retryUntil } from '../../base/index.ts';
@@ -8,12 +8,12 @@ import { Front } from './front.ts';
 import { FRONT_SOCKET, type FrontAnswer, type FrontRequest, type Launch, type NbdPlaces } from './messages.ts';
 
 const POLL_MS = 50;
-/** How long a node waits for the front that it was told of. */
+/** How long a node waits for an expected front. */
 const FRONT_TIMEOUT_MS = 30_000;
 
 export interface FrontLinkOptions {
   readonly config: Pick<NodeConfig, 'dataDirectory'>;
-  /** There is a front that was started by itself, or will be in a moment. */
+  /** True if a separate front is running or about to start. */
   readonly expected: boolean;
   readonly clock: Clock;
   readonly log: Log;
@@ -21,7 +21,7 @@ export interface FrontLinkOptions {
 
 export class FrontLink {
   private readonly socketPath: string;
-  /** In this process, and ends with it. */
+  /** The front that runs inside this process, if there is no separate one. */
   private readonly own: Front | null;
 
   private constructor(socketPath: string, own: Front | null) {
@@ -29,7 +29,7 @@ export class FrontLink {
     this.own = own;
   }
 
-  /** To the front that runs, else to one in this process. */
+  /** Connects to the running front, or starts one inside this process. */
   static async open({ config, expected, clock, log }: FrontLinkOptions): Promise<FrontLink> {
     const socketPath = join(config.dataDirectory, FRONT_SOCKET);
     const retry = { clock, timeoutMs: expected ? FRONT_TIMEOUT_MS : 0, intervalMs: POLL_MS };
@@ -38,18 +38,18 @@ export class FrontLink {
     return new FrontLink(socketPath, await Front.start({ socketPath, clock, log, end: null }));
   }
 
-  /** Whether connections can outlive this process. */
+  /** True if client connections can outlive this process. */
   get outlives(): boolean {
     return this.own === null;
   }
 
-  /** Binds the sockets of NBD, unless that was done before. */
+  /** Binds the NBD sockets, unless they are bound already. */
   async listen(nbd: NbdPlaces): Promise<void> {
     const { port } = await ask(this.socketPath, { listen: nbd });
     port.close();
   }
 
-  /** Resolves to the process and the way to it. It says nothing before it is asked. */
+  /** Starts a data process, and resolves to its pid and port. The process sends nothing before its first request. */
   launch(launch: Launch): Promise<{ pid: number; port: LinePort }> {
     return ask(this.socketPath, { launch });
   }
@@ -59,12 +59,12 @@ export class FrontLink {
   }
 }
 
-/** Whether the node has a front, or runs with one of its own. */
+/** Returns true if the node has a front, either separate or inside its control process. */
 export function frontAnswers(dataDirectory: string): Promise<boolean> {
   return answers(join(dataDirectory, FRONT_SOCKET));
 }
 
-/** Ends the front of a node that does not run; resolves to its pid, or null where there is none. */
+/** Stops the front of a stopped node. Resolves to its pid, or to null if there is no front. */
 export async function endFront(dataDirectory: string): Promise<number | null> {
   if (!(await frontAnswers(dataDirectory))) return null;
   const { pid, port } = await ask(join(dataDirectory, FRONT_SOCKET), { end: true });
@@ -94,7 +94,7 @@ function answers(socketPath: string): Promise<boolean> {
 }
 
 function noFront(socketPath: string): ArchipelagoError {
-  return new ArchipelagoError('unavailable', `nobody answers on ${socketPath}`, {
+  return new ArchipelagoError('unavailable', `no front is listening on ${socketPath}`, {
     hint: 'start `archipelago node front` with the same configuration',
   });
 }

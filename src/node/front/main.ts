@@ -7,7 +7,7 @@ import { notifyReady } from '../service-manager.ts';
 import { Front } from './front.ts';
 import { FRONT_SOCKET } from './messages.ts';
 
-/** Runs until it is told to end. Rejects when it cannot start. */
+/** Runs until it receives a signal or a request to exit. Rejects if it cannot start. */
 export async function runFront(config: NodeConfig): Promise<void> {
   const log = openLog(config, 'front');
   const end = () => process.exit(0);

@@ -1,9 +1,9 @@
 /**
- * The sockets that NBD clients connect to. This process binds and keeps them, and each data process accepts from them
- * in its turn: who connects while there is none waits in the kernel's queue for the next one, and is not refused.
+ * The NBD listening sockets. This process binds and holds them, and each data process in turn accepts from them. A
+ * client that connects between two data processes waits in the listen backlog instead of being refused.
  *
- * Node has no documented way to have a socket without accepting from it. Its own cluster module uses the function that
- * is used here.
+ * Node has no documented way to hold a socket without accepting from it. This file uses the same internal function as
+ * Node's cluster module.
  */
 import { lookup } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
@@ -18,24 +18,24 @@ interface BoundHandle {
   close(): void;
 }
 
-/** A negative errno where it cannot be bound. Port and family are -1 for a Unix socket. */
+/** Returns a negative errno on failure. Port and family are -1 for a Unix socket. */
 type CreateServerHandle = (address: string, port: number, family: number) => BoundHandle | number;
 
 export class NbdSockets {
-  /** By what they are bound to, in the order in which data processes inherit them: the Unix socket first. */
+  /** The sockets by address, in the order in which data processes inherit them: the Unix socket first. */
   private bound = new Map<string, BoundHandle>();
 
-  /** Binds these and no others. Those that it has already stay as they are. */
+  /** Binds exactly these sockets, and keeps those that are already bound. */
   async bind({ socket, access, listen }: NbdPlaces): Promise<void> {
     const before = this.bound;
-    // With another group or mode it is another one.
+    // A change of group or mode requires a new socket.
     const unix = `${socket} ${access.group} ${access.mode}`;
     const wanted = new Map<string, () => Promise<BoundHandle>>([
       [unix, () => bindUnixSocket(socket, async () => bind(socket, -1, -1), access)],
     ]);
     if (listen !== null) wanted.set(`${listen.host} port ${listen.port}`, () => bindTcp(listen));
     for (const [place, handle] of before) {
-      // A file that was removed leads nobody here any more.
+      // A socket whose file was removed is unreachable.
       if (wanted.has(place) && (place !== unix || existsSync(socket))) continue;
       handle.close();
       before.delete(place);
@@ -53,7 +53,7 @@ export class NbdSockets {
     return [...this.bound.values()].map(({ fd }) => fd);
   }
 
-  /** Whoever still waits is sent away, and comes back to the next start of the node. */
+  /** Closes the sockets. Clients in the backlog are disconnected, and must reconnect after the node's next start. */
   close(): void {
     for (const handle of this.bound.values()) handle.close();
     this.bound.clear();

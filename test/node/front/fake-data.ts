@@ -1,6 +1,6 @@
 /**
- * A data process as its front sees it: takes every client, answers each byte with its own pid and a line feed, and on a
- * `g` gives its client away and says so. With `STUCK` it asks for clients and hangs.
+ * A fake data process for the front. It takes every client and responds to each byte with its pid and a line feed. On
+ * `g` it passes the client back and reports that. With `STUCK` it requests the clients and hangs.
  */
 import { createServer, Socket } from 'node:net';
 import type { SocketHandle } from '../../../src/gateway/nbd/adopt.ts';
@@ -32,5 +32,5 @@ createServer({ pauseOnConnect: true }, (accepted) => {
 control.on('close', () => process.exit(0)).resume();
 process.on('disconnect', () => process.exit(0));
 void front.fetch(serve);
-// Does not even notice what it is sent.
+// Blocks without reading any message.
 if (process.env['STUCK']) for (;;);

@@ -1,4 +1,4 @@
-/** The front between data processes that come and go. */
+/** The front across restarts of the data process. */
 import { mkdtempSync, rmSync, statSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -52,7 +52,7 @@ async function startFront() {
     };
     let gone = 0;
     port.on('message', () => gone++);
-    /** Asks for each to be given away; resolves when the front has them, to what they hear afterwards. */
+    /** Has each client passed back. Resolves, once the front holds them, to the data that they receive next. */
     const giveAway = async (...clients: readonly Socket[]) => {
       const answers = clients.map((client) => ask(client, 'g'));
       await expect.poll(() => gone, { timeout: 10_000 }).toBe(clients.length);
@@ -63,7 +63,7 @@ async function startFront() {
   return { directory, link, nbd, launch, hasEnded: () => hasEnded };
 }
 
-/** Resolves to what the server answers, or to null when the connection has ended. */
+/** Resolves to the server's response, or to null if the connection has closed. */
 function ask(client: Socket, text: string): Promise<string | null> {
   return new Promise((resolve) => {
     client.once('data', (bytes) => resolve(bytes.toString().trim()));
@@ -72,7 +72,7 @@ function ask(client: Socket, text: string): Promise<string | null> {
   });
 }
 
-/** The first data process has to listen before anybody can connect. */
+/** The first data process must listen before a client can connect. */
 async function attach(path: string): Promise<Socket> {
   for (;;) {
     const client = connect(path);
@@ -85,7 +85,7 @@ async function attach(path: string): Promise<Socket> {
   }
 }
 
-it('a client that was given away goes on at the next data process; one that was not hears the end at once', async () => {
+it('a client that was passed back continues at the next data process; any other is disconnected', async () => {
   const { nbd, launch, directory } = await startFront();
   const first = await launch();
   const [moves, stays] = [await attach(nbd.socket), await attach(nbd.socket)];
@@ -99,13 +99,13 @@ it('a client that was given away goes on at the next data process; one that was 
   const second = await launch();
   moves.write('x');
   expect([await answers, await ask(early, 'x')]).toEqual([[`${second.pid}`], `${second.pid}`]);
-  // Served there, so the front has let go of it.
+  // The data process serves it, so the front has closed its copy.
   const over = new Promise((resolve) => moves.once('close', () => resolve('ended')));
   await second.kill();
   expect(await over).toBe('ended');
 });
 
-it('clients that a data process was sent and did not take wait for the next one', async () => {
+it('clients that a data process did not confirm wait for the next one', async () => {
   const { nbd, launch } = await startFront();
   const first = await launch();
   const clients = [await attach(nbd.socket), await attach(nbd.socket)];
@@ -120,7 +120,7 @@ it('clients that a data process was sent and did not take wait for the next one'
   expect(await answers).toEqual([`${last.pid}`, `${last.pid}`]);
 });
 
-it('the next data process begins when the one before has ended', async () => {
+it('the next data process starts after the previous one has exited', async () => {
   const { launch, directory } = await startFront();
   const first = await launch();
   const identity = readPidFile(join(directory, 'data.pid'))!;
@@ -130,7 +130,7 @@ it('the next data process begins when the one before has ended', async () => {
   expect(isRunning(identity)).toBe(false);
 });
 
-it('clients wait no longer than they are to, and newcomers are refused from then on', async () => {
+it('clients are disconnected after the timeout, and new ones are then refused', async () => {
   const { nbd, launch } = await startFront();
   const first = await launch(50);
   const client = await attach(nbd.socket);
@@ -146,14 +146,14 @@ it('clients wait no longer than they are to, and newcomers are refused from then
   expect(await ask(await attach(nbd.socket), 'x')).toBe(`${second.pid}`);
 });
 
-it('it is for its owner alone, ends for a node that does not run, and is not disturbed by noise', async () => {
+it('the front admits only its owner, exits only for a stopped node, and ignores malformed input', async () => {
   const { launch, directory, hasEnded } = await startFront();
   expect(statSync(join(directory, 'front.sock')).mode & 0o777).toBe(0o600);
   for (const noise of ['{\n', '{}\n', '[1]\n']) await ask(await attach(join(directory, 'front.sock')), noise);
   const first = await launch();
   await expect(endFront(directory)).rejects.toMatchObject({ code: 'in-use' });
   await first.kill();
-  // Until it has seen the end of that one.
+  // Retried until the front has seen that process exit.
   await expect.poll(() => endFront(directory).catch(() => null)).toBe(process.pid);
   await expect.poll(hasEnded).toBe(true);
 });

@@ -1,4 +1,4 @@
-/** The units for systemd, as systemd itself reads them. */
+/** The systemd units, as verified by systemd itself. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { requireTools } from '../../support/tools.ts';
 
 const UNITS = new URL('../../../systemd/', import.meta.url);
 
-/** What the command of each unit prints on a host without a node. */
+/** The output of each unit's command on a host without a node. */
 const OUTPUTS: Readonly<Record<string, string>> = {
   'archipelago-front@.service': '/srv/archipelago-data/n1/node.toml',
   'archipelago-host.service': 'not shutting down',
@@ -17,7 +17,7 @@ const OUTPUTS: Readonly<Record<string, string>> = {
 };
 
 requireTools(['systemd-analyze'])('the units', () => {
-  it('are sound, and start commands that exist', async () => {
+  it('are valid, and start commands that exist', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'units-'));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
     const files = readdirSync(UNITS).map((name) => {
