@@ -141,7 +141,7 @@ function lossesOfLeases(cluster: BenchCluster): () => number {
   const count = () =>
     cluster.nodes.reduce(
       (sum, { name }) =>
-        sum + readFileSync(nodePaths(cluster.directory, name).log, 'latin1').split('a lease is over').length - 1,
+        sum + readFileSync(nodePaths(cluster.directory, name).log, 'latin1').split('a lease has expired').length - 1,
       0,
     );
   let known = count();

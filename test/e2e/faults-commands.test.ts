@@ -130,7 +130,8 @@ stories('down and up keep data, snapshots, clones, labels and names', async () =
     const logs = cluster.names.map((name) => join(cluster.directory, name, 'node.log'));
     await cluster.down();
     // No step of the stop took so long that it was given up, nor was a volume left for recovery.
-    for (const log of logs) expect(readFileSync(log, 'utf8')).not.toMatch(/given away|cut off|ended as it is/);
+    for (const log of logs)
+      expect(readFileSync(log, 'utf8')).not.toMatch(/given away|disconnected abruptly|did not close cleanly/);
     await cluster.up();
     for (const node of cluster.names) {
       const listed = await cluster.jsonVia<VolumeInfo[]>(node, 'volume', 'ls');

@@ -1,4 +1,4 @@
-/** The control processes' links: Raft's frames, and requests of one node's admin API that another node has to serve. */
+/** The links between control processes, which carry Raft messages and RPC calls. */
 import { ArchipelagoError, type Clock, EMPTY, type Log } from '../../base/index.ts';
 import {
   type GuestService,
@@ -26,7 +26,7 @@ export const NODE_CODEC: LinkCodec = {
   decode: (call) => call,
 };
 
-/** What is known of another member; the registry's record, or the first configuration before there is one. */
+/** A member's identity and addresses, from the registry or, before it has a record, from the configuration. */
 export type Member = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;
 
 export interface ClusterLinksOptions {
@@ -76,7 +76,7 @@ export class ClusterLinks implements Handler, RaftTransport {
     return this.net.addresses;
   }
 
-  /** From now on these are the allowed and dialled peers. */
+  /** Replaces the set of peers that are accepted and dialled. */
   setMembers(members: readonly Member[]): void {
     this.members = members;
     this.namesByPeer.clear();
@@ -95,7 +95,7 @@ export class ClusterLinks implements Handler, RaftTransport {
     return this.net.peerId;
   }
 
-  /** All members, this node among them, in order of their names. */
+  /** Returns the sorted names of all members, including this node. */
   memberNames(): string[] {
     return this.members.map(({ name }) => name).sort();
   }
@@ -107,7 +107,7 @@ export class ClusterLinks implements Handler, RaftTransport {
     return member;
   }
 
-  /** One question outside of the links, which the other side may refuse to connect. */
+  /** Sends one request outside the links, which works even if the peer no longer accepts this node as a member. */
   ask(request: Parameters<NetHost['ask']>[0]): Promise<Uint8Array> {
     return this.net.ask(request);
   }
@@ -116,17 +116,17 @@ export class ClusterLinks implements Handler, RaftTransport {
     return this.links.get(name)?.connected ?? false;
   }
 
-  /** Of the ways to all other members. */
+  /** Returns the states of the links to all other members. */
   states(): LinkState[] {
     return Array.from(this.links.values(), ({ state }) => state);
   }
 
-  /** Raft's: best effort. */
+  /** Sends a Raft message, best effort. */
   send(to: string, frame: Uint8Array): void {
     this.links.get(to)?.send(RAFT, EMPTY, frame);
   }
 
-  /** Raft's: its frames leave before its disk is given work. */
+  /** Called by Raft, so that its messages leave before it writes to disk. */
   flush(): void {
     for (const link of this.links.values()) link.flush();
   }
@@ -156,7 +156,7 @@ export class ClusterLinks implements Handler, RaftTransport {
 
   request(_link: Link, type: number, _metadata: Uint8Array, payload: Uint8Array, responder: Responder): void {
     if (type !== NODE_CODEC.frameType)
-      throw new ArchipelagoError('unsupported-version', `request type ${type} is not known here`, {
+      throw new ArchipelagoError('unsupported-version', `this node does not support request type ${type}`, {
         hint: 'run the same version on all nodes',
       });
     this.calls.serve(payload, responder);

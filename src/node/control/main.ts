@@ -1,6 +1,6 @@
 /**
- * The control process: Raft and its log, the registry, the admin API and the links between control processes. It starts
- * and watches the data process. This is the one place where everything of a node is put together.
+ * The control process: Raft and its log, the registry, the admin API and the links between control processes. This file
+ * assembles a node's components, and starts and stops them in order.
  */
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
@@ -52,22 +52,22 @@ import { nodeHandlers } from './node-handlers.ts';
 import { ObjectChild } from './object-child.ts';
 import { proposeUntilKnown } from './proposing.ts';
 
-/** How long it may take to see what is committed. */
+/** The timeout of the read barrier in `settle`. */
 const SETTLE_TIMEOUT_MS = 2000;
-/** The data process may be busy; all else that a status tells is known without it. */
+/** How long a status request waits for the data process. Only the client count depends on it. */
 const CLIENTS_WITHIN_MS = 300;
 /** How long one step of a clean stop may take. */
 const STOP_STEP_TIMEOUT_MS = 5000;
 
-/** How long a collection waits for a quorum before it gives up. */
+/** How long a child process's read barrier waits for a quorum by default. */
 const BARRIER_TIMEOUT_MS = 10_000;
 
-/** What a store may say of itself that no second attempt changes. */
+/** The store errors that a restart of the data process cannot fix. */
 const HOPELESS: readonly string[] = ['unsupported-version', 'corrupt', 'conflict', 'not-found'];
 
 type StartOptions = Parameters<CliHandlers['start']>[1];
 
-/** Runs one daemon until SIGTERM or SIGINT, then drains and stops it. Rejects when it cannot start. */
+/** Runs one daemon until SIGTERM or SIGINT, then drains and stops it. Rejects if it cannot start. */
 export async function runControlProcess(config: NodeConfig, options: StartOptions): Promise<void> {
   refuseRemoved(config);
   refuseWithoutLog(config);
@@ -122,7 +122,7 @@ class ControlProcess {
   private readonly files: ObjectChild;
   private readonly askFiles: AskFiles;
   private readonly initialLevel: InitialLevel | null;
-  /** The node was drained since its start. */
+  /** True if the node has been drained since its start. */
   private wasDrained = false;
 
   private constructor(config: NodeConfig, log: Log, keepLevel: boolean) {
@@ -191,7 +191,7 @@ class ControlProcess {
       await ControlProcess.assemble(node, config, log, front);
       return node;
     } catch (error) {
-      // What is there already would keep the process alive, and whoever started it waiting.
+      // The components that have started would keep the process alive, and its parent waiting.
       node.hosts.stop();
       node.membership?.stop();
       await node.raft?.stop();
@@ -210,7 +210,7 @@ class ControlProcess {
       guests: node.invitations,
       agreement: node.hosts,
     });
-    // Holds the lock of `raft/`: from here on this is the only control process of the node.
+    // Takes the lock of `raft/`: from here on this is the only control process of the node.
     node.raft = await RaftNode.open({
       id: config.name,
       directory: config.raftDirectory,
@@ -239,7 +239,7 @@ class ControlProcess {
         node.diagnostics.logSynced(elapsedMs);
       },
       fatal: (error) => {
-        log.error({ error: error.message }, 'stopping: the log of this node cannot be trusted any more');
+        log.error({ error: error.message }, 'stopping: the Raft log of this node can no longer be trusted');
         process.exit(1);
       },
     });
@@ -250,7 +250,7 @@ class ControlProcess {
     node.registry.onChange((change) => node.registryChanged(change));
     node.files.update();
     const service = await node.serveHttp();
-    // Not awaited: it needs a quorum, and the admin API answers without one.
+    // Not awaited: it needs a quorum, and the admin API must respond without one.
     void node.child
       .start()
       .catch((error: unknown) => log.error({ error: String(error) }, 'the data process is not in use yet'))
@@ -281,7 +281,7 @@ class ControlProcess {
   }
 
   /**
-   * At once: nobody here may serve anything any more, and nobody would take what is left. The data process ends with
+   * Exits at once: a removed node must serve nothing, and no peer would accept a handover. The data process exits with
    * this one.
    */
   private endRemoved(toldBy: string): void {
@@ -290,10 +290,7 @@ class ControlProcess {
     process.exit(1);
   }
 
-  /**
-   * At once: what no other attempt changes. What this node has promised may be missing here, or it does not fit the
-   * others.
-   */
+  /** Exits at once on a permanent refusal: this node may have lost Raft state, or is incompatible with the others. */
   private endRefused({ code, message, hint }: ArchipelagoError): never {
     if (code === 'removed') markRemoved(this.config);
     this.log.error({ code, hint }, `stopping: ${message}`);
@@ -350,7 +347,7 @@ class ControlProcess {
     });
   }
 
-  /** Certificates and the token only: a change of node.toml needs a restart. */
+  /** Reloads the certificates and the token only. A change of node.toml needs a restart. */
   reload(): void {
     const { config, log } = this;
     log.info({ signal: 'SIGHUP' }, 'reloading certificates and the token');
@@ -360,7 +357,7 @@ class ControlProcess {
     if (config.http.listen !== null && config.http.tokenFile !== null) tokenReader(config.http.tokenFile, log)();
   }
 
-  /** Serves, and may answer for what it owns. */
+  /** True if the data process is in use and the lease is valid. */
   get ready(): boolean {
     return this.child.channel !== null && this.leases?.valid === true;
   }
@@ -380,8 +377,8 @@ class ControlProcess {
   }
 
   /**
-   * From the first start of any of the first members on. A later one that finds none has lost its way there, and must
-   * not make another.
+   * True once this node has joined or started before. A missing store then means a wrong path or mount, and must not be
+   * created again.
    */
   private get storeExists(): boolean {
     return this.config.join !== null || this.registry.node(this.config.name) !== null;
@@ -389,7 +386,7 @@ class ControlProcess {
 
   // ---- the data process ----
 
-  /** Brings a new data process into use: what its predecessor owned is void as soon as the registry says so. */
+  /** Initializes a new data process: opens the store, passes admission, and registers a new liveness epoch. */
   private async activate(channel: DataChannel): Promise<void> {
     this.life.end();
     const { config } = this;
@@ -397,7 +394,7 @@ class ControlProcess {
       .request('start', { config, bootId: bootId(), storeExists: this.storeExists })
       .catch((error: unknown) => {
         const { code, message, hint } = ArchipelagoError.from(error, 'starting the data process');
-        // Another data process would be refused as well.
+        // A new data process would fail in the same way.
         if (!HOPELESS.includes(code)) throw error;
         this.log.error({ code, error: message, hint }, 'stopping: the store cannot be used');
         process.exit(1);
@@ -435,7 +432,7 @@ class ControlProcess {
   private readonly propose: NodeLifeOptions['propose'] = (command) =>
     proposeUntilKnown(this.raft, systemClock, command);
 
-  // ---- requests, of this node's admin API and of other nodes ----
+  // ---- calls from this node's admin API and from other nodes ----
 
   private makeHandlers(): Handlers<NodeMethods> {
     return nodeHandlers({
@@ -454,7 +451,7 @@ class ControlProcess {
     });
   }
 
-  /** Those that there is a link to. */
+  /** Returns the other nodes that are connected. */
   private otherNodes(): string[] {
     const names = this.registry.nodes().map(({ name }) => name);
     return names.filter((name) => name !== this.config.name && this.links.isConnected(name));
@@ -492,24 +489,27 @@ class ControlProcess {
     return { node: this.config.name, ...(await this.draining.drainPart()) };
   }
 
-  /** A clean stop: nothing is owned any more when it ends, as far as a quorum allows. */
+  /** Stops cleanly. Given a quorum, the node owns nothing afterwards. */
   async stop(): Promise<void> {
     this.files.stop();
     this.collecting.stop();
     if (this.child.channel !== null) {
       this.draining.beginStop();
       this.child.channel.notify('avoidIndex', {});
-      await this.lastStep(this.child.request('stopClients', { keep: this.front.outlives }), 'clients were cut off');
+      await this.lastStep(
+        this.child.request('stopClients', { keep: this.front.outlives }),
+        'NBD clients were disconnected abruptly',
+      );
       await this.draining.drainToStop();
     }
-    await this.lastStep(this.copy.end(), 'the copy of the registry in the store lacks the last changes');
+    await this.lastStep(this.copy.end(), 'the registry backup in the store lacks the latest changes');
     this.membership.stop();
     this.leases?.stop();
-    // Before the note that this start has ended: its vote counts until then.
+    // Raft must stop before the node status record marks this run as ended, because its vote counts until then.
     await this.raft.stop();
     if (this.child.channel !== null) {
-      await this.lastStep(this.admission.end(), 'the store does not know that this node has stopped');
-      await this.lastStep(this.child.request('close', {}), 'the data process is ended as it is');
+      await this.lastStep(this.admission.end(), 'the node status record does not show that this node has stopped');
+      await this.lastStep(this.child.request('close', {}), 'the data process did not close cleanly');
     }
     await this.child.stop();
     this.front.close();
@@ -518,8 +518,7 @@ class ControlProcess {
   }
 
   /**
-   * A step whose failure stops nothing: what is held for want of an owner or a quorum may take longer than anybody
-   * waits.
+   * Runs a shutdown step and only logs its failure. Work that waits for an owner or a quorum must not block the stop.
    */
   private async lastStep(step: Promise<unknown>, otherwise: string): Promise<void> {
     try {

@@ -12,7 +12,7 @@ import { Supervisor } from './supervisor.ts';
 export interface ObjectChildOptions {
   readonly config: NodeConfig;
   readonly registry: Registry;
-  /** Until this node has all that is committed. */
+  /** Resolves when this node has applied everything that was committed before the call. */
   readonly barrier: () => Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
@@ -36,11 +36,11 @@ export class ObjectChild extends Supervisor<ObjectQuestions, ObjectOrders> {
     this.launch().catch(() => undefined); // logged, and the next attempt follows
   }
 
-  /** Finds the disk that is in a file, and has the owner of the files keep it. */
+  /** Makes the gateway compute the layout of a stored disk image and record it in the object index. */
   async layOut(request: LayoutRequest): Promise<void> {
     if (this.options.config.objects === null) {
-      throw new ArchipelagoError('unavailable', 'this node serves no files', {
-        hint: "ask another one, or set 'objects.listen' in node.toml",
+      throw new ArchipelagoError('unavailable', 'this node runs no object gateway', {
+        hint: "use another node, or set 'objects.listen' in node.toml",
       });
     }
     await this.request('layOut', request);

@@ -1,16 +1,15 @@
-/** Proposals whose outcome has to be known: who proposed a handover or a snapshot stays stopped until then. */
+/** Proposals whose outcome must be known: a volume stays paused until its handover or snapshot is decided. */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { RaftNode } from '../../raft/index.ts';
 import { type Command, type CommandValues, propose } from '../../registry/index.ts';
 
 /**
- * The longest that a timer takes. Raft retries under one sequence number for as long, so that the command is applied
- * once.
+ * The maximum delay of a timer. Raft retries under one sequence number for that long, so the command is applied once.
  */
 const LONGEST_MS = 2 ** 31 - 1;
 const RETRY_MS = 100;
 
-/** Resolves or rejects with the registry's answer only. While no quorum is there, it waits. */
+/** Settles only with the registry's result. Without a quorum it waits. */
 export async function proposeUntilKnown<Type extends Command['type']>(
   raft: RaftNode,
   clock: Clock,
@@ -20,7 +19,7 @@ export async function proposeUntilKnown<Type extends Command['type']>(
     try {
       return await propose<Type, { timeoutMs: number }>(raft, command, { timeoutMs: LONGEST_MS });
     } catch (error) {
-      // Certainly not applied: nobody took it. Everything else is an answer, or the end of this process.
+      // `unavailable` means that the command was not applied. Any other error is a result, or this process is stopping.
       if (!(error instanceof ArchipelagoError) || error.code !== 'unavailable') throw error;
     }
     await pause(clock, RETRY_MS);

@@ -1,9 +1,9 @@
 /**
- * This node's lease, and while this node leads, everybody's. The cores decide (`src/registry/leases`); here are the
- * heartbeats, the timers and the proposals.
+ * Renews this node's lease and, on the leader, tracks the leases of all nodes. The cores in `src/registry/leases` make
+ * the decisions; this file has the heartbeats, timers and proposals.
  *
- * The data process gets no heartbeats and decides nothing: it is told until when it may answer. A node whose data
- * process does not answer sends no heartbeats, so that its volumes go to a node where somebody serves them.
+ * The data process only receives the deadline until which it may serve I/O. A node whose data process is unresponsive
+ * sends no heartbeats, so that its volumes fail over to a node that can serve them.
  */
 import {
   ArchipelagoError,
@@ -27,19 +27,16 @@ import {
 } from '../../../registry/index.ts';
 import type { Heartbeat } from '../../protocol.ts';
 
-/**
- * Looks at leases in the time of a drift allowance: more of them make the end of a lease no more exact than the
- * allowance is.
- */
+/** Expiry checks per drift allowance. More checks would not make expiry more exact than the allowance. */
 const TICKS_A_DRIFT = 2;
-/** A data process that stands still and was silent for this part of a lease serves nobody. */
+/** A stopped data process counts as failed after being unresponsive for this fraction of a lease. */
 const STOPPED_PART = 0.5;
 /**
- * One that computes or waits for the disk serves again soon, and later if it had to begin anew with all of its volumes
- * elsewhere. In leases.
+ * A busy data process counts as failed only after this many leases. It will soon serve again, usually sooner than a
+ * failover of all its volumes would take.
  */
 const BUSY_PART = 5;
-/** Heartbeats that wait for their answer. When more do, none of them is going to be in time. */
+/** The limit on heartbeats in flight. With more than these, none would be answered in time. */
 const MAX_BEATS = 4;
 
 export interface NodeLeasesOptions {
@@ -50,13 +47,16 @@ export interface NodeLeasesOptions {
   readonly log: Log;
   readonly raft: RaftNode;
   readonly registry: Registry;
-  /** Sends a heartbeat to another node, the leader. */
+  /** Sends a heartbeat to the leader, if that is another node. */
   readonly send: (leader: string, heartbeat: Heartbeat) => Promise<HeartbeatAnswer | null>;
-  /** Resolves when the data process has answered. */
+  /** Resolves when the data process has responded to a ping. */
   readonly askData: () => Promise<void>;
-  /** It is stopped by a signal or a debugger, or has ended. Asked only while it is silent. */
+  /**
+   * True if a signal or a debugger has stopped the data process, or it has exited. Called only while it is
+   * unresponsive.
+   */
   readonly isDataStopped: () => boolean;
-  /** The data process may answer until then for what is owned under the liveness epoch. */
+  /** Receives the deadline until which the data process may serve the volumes of that liveness epoch. */
   readonly onDeadline: (livenessEpoch: LivenessEpoch, deadlineMs: number) => void;
 }
 
@@ -64,7 +64,7 @@ export class NodeLeases {
   private readonly options: NodeLeasesOptions;
   private readonly holder = new LeaseHolder();
   private livenessEpoch: LivenessEpoch | null = null;
-  /** Of the term in which this node leads. */
+  /** The lease table of the term in which this node leads. */
   private table: LeaseTable | null = null;
   private readonly revoked = new Map<VolumeId, Epoch>();
   private readonly proposing = new Set<string>();
@@ -81,24 +81,24 @@ export class NodeLeases {
     this.every('tick', options.timing.driftMs / TICKS_A_DRIFT, () => this.tick());
   }
 
-  /** The lease holds at this moment. */
+  /** True if the lease is valid now. */
   get valid(): boolean {
     return this.options.clock.nowMs() < this.holder.deadline;
   }
 
-  /** What this node owns from here on it owns under this liveness epoch; null: it owns nothing. */
+  /** Sets the liveness epoch under which this node owns volumes. With null it owns none. */
   begin(livenessEpoch: LivenessEpoch | null): void {
     this.livenessEpoch = livenessEpoch;
     this.holder.begin(livenessEpoch);
     this.beat();
   }
 
-  /** The registry here has everything up to `index`. */
+  /** Records that the local registry has applied the log up to `index`. */
   applied(index: number): void {
     if (this.holder.applied(index)) this.tellDeadline();
   }
 
-  /** A leader is known that was not known before: nobody else renews a lease. */
+  /** Sends a heartbeat to the new leader at once, because only the leader renews leases. */
   leaderChanged(): void {
     this.currentTable();
     this.beat();
@@ -152,9 +152,7 @@ export class NodeLeases {
       .then((answer) => {
         if (answer !== null && this.holder.answered(answer, sentMs, raft.status().appliedIndex)) this.tellDeadline();
       })
-      .catch((error: unknown) =>
-        this.options.log.debug({ leader, error: String(error) }, 'a heartbeat was not answered'),
-      )
+      .catch((error: unknown) => this.options.log.debug({ leader, error: String(error) }, 'a heartbeat failed'))
       .finally(() => {
         this.beats--;
       });
@@ -174,10 +172,10 @@ export class NodeLeases {
       .then(() => {
         const silentMs = clock.nowMs() - this.dataAnsweredMs;
         this.dataAnsweredMs = clock.nowMs();
-        // It is back, or it is new: no time is to be lost.
+        // The data process is new or has recovered, so renew the lease at once.
         if (silentMs > timing.leaseMs * STOPPED_PART) this.beat();
       })
-      // It has died: its successor has another liveness epoch, and begins anew.
+      // The data process has died. Its successor gets a new liveness epoch.
       .catch(() => undefined)
       .finally(() => {
         this.asking = false;
@@ -190,25 +188,20 @@ export class NodeLeases {
 
   // ---- as the leader ----
 
-  /**
-   * Null when the node has no lease any more. Rejects where this node does not lead, or could not confirm that it does.
-   */
+  /** Renews a node's lease, or returns null if it has expired. Rejects unless this node can confirm that it leads. */
   async answer({ node, livenessEpoch }: Heartbeat): Promise<HeartbeatAnswer | null> {
     const { clock, raft, registry, timing } = this.options;
     const cameMs = clock.nowMs();
     const table = this.currentTable();
     if (table === null) throw notLeading();
-    // A round of heartbeats that begins after this one came. One that was begun by another leader, or in another term,
-    // proves nothing.
+    // Leadership must be confirmed by a round of Raft heartbeats that starts after this request arrived. A round of
+    // another leader or term proves nothing.
     await raft.readBarrier({ timeoutMs: timing.leaseMs });
     if (this.currentTable() !== table) throw notLeading();
     return table.answer(registry.node(node), livenessEpoch, cameMs, raft.status().appliedIndex);
   }
 
-  /**
-   * A table belongs to one term: what it was told in another says nothing about what the leaders in between have
-   * granted.
-   */
+  /** Returns the table of the current term. An older table lacks the leases that other leaders have granted since. */
   private currentTable(): LeaseTable | null {
     const { clock, raft, timing } = this.options;
     const { role, term } = raft.status();
@@ -226,7 +219,7 @@ export class NodeLeases {
     const { term } = table;
     for (const { node, livenessEpoch } of ended.nodes) {
       this.proposeOnce(`node ${node}`, () => {
-        log.warn({ expired: node, livenessEpoch }, 'a lease is over: the volumes of this node are given to others');
+        log.warn({ expired: node, livenessEpoch }, "a lease has expired: the node's volumes fail over to other nodes");
         return propose<'expireNode', object>(
           this.options.raft,
           { type: 'expireNode', node, livenessEpoch, term },
@@ -250,12 +243,12 @@ export class NodeLeases {
     this.proposing.add(what);
     work()
       .catch((error: unknown) =>
-        this.options.log.debug({ what, error: String(error) }, 'the end of a lease was not agreed on'),
+        this.options.log.debug({ what, error: String(error) }, 'the expiry of a lease was not committed'),
       )
       .finally(() => this.proposing.delete(what));
   }
 }
 
 function notLeading(): ArchipelagoError {
-  return new ArchipelagoError('unavailable', 'this node does not lead, so it renews no lease');
+  return new ArchipelagoError('unavailable', 'this node does not lead the cluster, so it cannot renew a lease');
 }

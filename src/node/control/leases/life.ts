@@ -1,6 +1,6 @@
 /**
- * The life of this node as the registry has it: under which liveness epoch its processes own volumes. And what its data
- * process is told of the registry, in the order of the log, so that an answer never comes before what it depends on.
+ * Tracks the liveness epoch under which this node's processes own volumes. It also forwards registry changes to the
+ * data process in log order, so that a response never precedes the changes that it depends on.
  */
 import type { LivenessEpoch, Log } from '../../../base/index.ts';
 import type { Command, CommandValues, Registry, RegistryChange } from '../../../registry/index.ts';
@@ -13,61 +13,59 @@ export interface NodeLifeOptions {
   readonly registry: Registry;
   readonly log: Log;
   readonly leases: () => NodeLeases | null;
-  /** As `proposeUntilKnown`. */
+  /** Behaves like `proposeUntilKnown`. */
   readonly propose: <Type extends Command['type']>(
     command: Extract<Command, { type: Type }>,
   ) => Promise<CommandValues[Type]>;
-  /** Ends the present data process; another follows. */
+  /** Kills the current data process, which is then replaced. */
   readonly restartData: () => void;
 }
 
 export class NodeLife {
-  /** How often a lease was over while the processes lived. */
+  /** The number of leases that expired while the processes were running. */
   expirations = 0;
   private readonly options: NodeLifeOptions;
   private current: LivenessEpoch | null = null;
   /** The data process that is in use. */
   private channel: DataChannel | null = null;
-  /** The liveness epoch that has expired under processes that live, until they have a new one. */
+  /** The liveness epoch that expired under running processes, until they have a new one. */
   private reviving: LivenessEpoch | null = null;
 
   constructor(options: NodeLifeOptions) {
     this.options = options;
   }
 
-  /**
-   * Under which the control process and its present data process own volumes; null until the registry has given one.
-   */
+  /** The current liveness epoch, or null until the registry has assigned one. */
   get livenessEpoch(): LivenessEpoch | null {
     return this.current;
   }
 
-  /** A data process was started, so the one before has ended. */
+  /** Ends the liveness epoch. Called when a new data process has started, which proves the previous one dead. */
   end(): void {
     this.current = null;
     this.options.leases()?.begin(null);
   }
 
   /**
-   * Brings a new data process into use: what its predecessor owned is void as soon as the registry says so. Returns the
-   * new epoch.
+   * Activates a new data process, and returns its liveness epoch. Committing `start` ends all ownerships of its
+   * predecessor.
    */
   async begin(channel: DataChannel, start: Extract<Command, { type: 'startNode' }>): Promise<LivenessEpoch> {
     const { livenessEpoch } = await this.options.propose<'startNode'>(start);
     this.current = livenessEpoch;
-    // One step with the answer above: no change of the registry falls between this table and the notices that follow.
+    // There is no await since the result above, so no registry change falls between this table and the later notices.
     const active = channel.request('activate', { livenessEpoch, ...this.table() });
     this.channel = channel;
     this.options.leases()?.begin(livenessEpoch);
-    // The entries that brought the answer late may have brought the end of that lease as well, and no other change
-    // tells of it again.
+    // If the result arrived late, the same batch of entries may have expired this lease, and no later change reports
+    // that.
     this.checkOwnRecord();
     await active;
     this.options.log.info({ livenessEpoch }, 'ready');
     return livenessEpoch;
   }
 
-  /** Resolves when the data process has answered, and so has seen everything that it was told before. */
+  /** Resolves when the data process has responded, and has therefore applied all earlier notices. */
   async askData(): Promise<void> {
     await this.channel?.request('ping', {});
   }
@@ -97,7 +95,7 @@ export class NodeLife {
         channel?.notify('registry', { level: change.level });
         break;
       case 'collection':
-        // Also of cycles of other nodes: each process has descriptors of its own.
+        // This includes the GC cycles of other nodes, because each process has its own open descriptors.
         if (change.collection.running === null) channel?.notify('collected', {});
         break;
       case 'reset':
@@ -113,8 +111,8 @@ export class NodeLife {
   }
 
   /**
-   * A start of ours that was proposed twice and committed late voids what the present data process owns: it has to
-   * begin anew.
+   * Checks this node's registry record. A duplicate `startNode` that commits late ends the ownerships of the current
+   * data process, which must then restart.
    */
   private checkOwnRecord(): void {
     const { node, registry, log, restartData } = this.options;
@@ -130,7 +128,7 @@ export class NodeLife {
     }
     log.warn(
       { mine: this.current, registry: record.livenessEpoch },
-      'the registry has started this node anew: restarting the data process',
+      'the registry has a newer liveness epoch for this node: restarting the data process',
     );
     this.current = null;
     this.channel = null;
@@ -138,29 +136,29 @@ export class NodeLife {
   }
 
   /**
-   * This node's lease has ended and so has all that it owned, but its processes live: it was paused, or cut off. It
-   * goes on under a new liveness epoch as soon as the data process answers.
+   * Requests a new liveness epoch once the data process responds. The lease and all ownerships have expired although
+   * the processes are alive: the node was paused or partitioned.
    */
   private async revive(livenessEpoch: LivenessEpoch): Promise<void> {
     if (this.reviving !== null) return;
     this.reviving = livenessEpoch;
     const { node, leases, log, propose } = this.options;
     this.expirations++;
-    log.warn({ livenessEpoch }, 'the lease of this node has expired, and its volumes were given to others');
+    log.warn({ livenessEpoch }, 'the lease of this node has expired, and its volumes have failed over');
     leases()?.begin(null);
     try {
       await this.askData();
       await propose<'reviveNode'>({ type: 'reviveNode', node, livenessEpoch });
     } catch (error) {
-      // The data process has died, or was started anew: what follows that gives the node a liveness epoch as well.
-      log.info({ error: String(error) }, 'not revived');
+      // The data process has died or was restarted. Its successor's start assigns a new liveness epoch too.
+      log.info({ error: String(error) }, 'the liveness epoch was not renewed');
     }
     if (this.reviving === livenessEpoch) this.reviving = null;
   }
 
   /**
-   * Called in the very step in which the registry has it: what was lost has been told to the data process, and what
-   * comes is new.
+   * Runs synchronously with the registry change: the data process has been notified of all lost volumes, and later
+   * notices belong to the new epoch.
    */
   private revived(livenessEpoch: LivenessEpoch): void {
     this.reviving = null;

@@ -1,6 +1,6 @@
 /**
- * Lets this node take part in Raft once the store has shown that its directory is the newest, and notes in the store
- * how far it is.
+ * Admits this node to Raft once its node status record in the store shows that its directory is current, and keeps that
+ * record up to date.
  */
 import { randomBytes } from 'node:crypto';
 import { ArchipelagoError, type Log } from '../../../base/index.ts';
@@ -12,26 +12,26 @@ import type { OwnNote } from '../../recovery/status-records/note.ts';
 import { startFile } from '../../recovery/status-records/start-file.ts';
 import type { DataChannel } from '../data-child.ts';
 
-/** What no other attempt changes. */
+/** The errors that a retry cannot fix. */
 const FINAL: readonly string[] = ['corrupt', 'in-use', 'removed', 'unsupported-version'];
 
 export class Admission {
-  /** Resolves when this node may take part. */
+  /** Resolves when this node may take part in Raft. */
   readonly granted: Promise<void>;
-  /** Resolves when no other process can be this node; at once where its last start has ended here. */
+  /** Resolves when no other process can be running as this node. That is at once if its last run ended cleanly here. */
   readonly alone: Promise<void>;
   private readonly grant: () => void;
   private readonly notes: NodeNotes;
   private readonly refuse: (error: ArchipelagoError) => void;
 
-  /** `refuse` has to end the process. */
+  /** `refuse` must end the process. */
   constructor(config: NodeConfig, log: Log, raft: () => RaftNode, refuse: (error: ArchipelagoError) => void) {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.granted = promise;
     this.grant = resolve;
     this.refuse = refuse;
     const record = startFile(config.raftDirectory);
-    // One that cannot be read is what this node is refused for.
+    // An unreadable start record makes admission refuse this node.
     this.alone = record.read().then(
       (last) => (last === null || last.hasEnded ? undefined : promise),
       () => promise,
@@ -47,7 +47,7 @@ export class Admission {
     });
   }
 
-  /** For each new data process, as soon as it has opened the store. */
+  /** Must be called for each new data process, as soon as it has opened the store. */
   async ask(channel: DataChannel): Promise<void> {
     const store = {
       read: () => channel.request('readNote', {}),
@@ -57,7 +57,7 @@ export class Admission {
     try {
       await this.notes.use(store);
     } catch (error) {
-      const failure = ArchipelagoError.from(error, 'asking the store for the note of this node');
+      const failure = ArchipelagoError.from(error, 'reading the node status record from the store');
       if (FINAL.includes(failure.code)) this.refuse(failure);
       throw failure;
     }
@@ -72,7 +72,7 @@ export class Admission {
     this.notes.termChanged();
   }
 
-  /** When Raft has stopped. */
+  /** Records the clean stop. Raft must have stopped. */
   end(): Promise<void> {
     return this.notes.end();
   }

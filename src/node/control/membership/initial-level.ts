@@ -14,7 +14,7 @@ export interface InitialLevelOptions {
   readonly node: string;
   /** The names in `bootstrap.members`. */
   readonly firstMembers: readonly string[];
-  /** The program's. */
+  /** The program's version. */
   readonly version: string;
   readonly registry: Pick<Registry, 'nodes'>;
   readonly raise: () => Promise<{ level: number }>;
@@ -44,7 +44,7 @@ export class InitialLevel {
     this.raiseIfComplete();
   }
 
-  /** The registry has accepted a start of this process. */
+  /** Called when the registry has accepted a start of this process. */
   registered(livenessEpoch: LivenessEpoch): void {
     if (livenessEpoch === 1) this.isFirstStart = true;
     this.raiseIfComplete();
@@ -60,7 +60,7 @@ export class InitialLevel {
 
   private async raise(): Promise<void> {
     const { raise, clock, log } = this.options;
-    // The first pause leaves the call in which Raft applies an entry.
+    // The first pause moves the proposal out of the call in which Raft applies an entry.
     for (let delayMs = 0; ; delayMs = RETRY_MS) {
       await pause(clock, delayMs);
       try {

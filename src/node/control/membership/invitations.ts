@@ -1,7 +1,4 @@
-/**
- * Invitations as they are made and used: the secret is known to the token alone, and to the member that is asked while
- * it answers.
- */
+/** Creates and redeems invitations. The registry stores only a hash of the secret, which is in the token. */
 import { createHash, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { InvitationView, OpenInvitation } from '../../../api/admin.ts';
 import { ArchipelagoError, type Clock } from '../../../base/index.ts';
@@ -27,7 +24,7 @@ const ID_BYTES = 9;
 const DEFAULT_EXPIRY_MS = 3_600_000;
 const PROPOSE_TIMEOUT_MS = 10_000;
 const BARRIER_TIMEOUT_MS = 5_000;
-/** A token stays short enough for a terminal; one member that answers is enough. */
+/** Keeps a token short enough for a terminal. One reachable member is enough to join. */
 const MAX_TOKEN_MEMBERS = 5;
 
 export interface InvitationsOptions {
@@ -49,8 +46,8 @@ export class Invitations implements GuestService {
   async invite({ expiresMs }: { expiresMs: number | null }): Promise<InvitationView> {
     const { config, clock, registry } = this.options;
     if (config.store.kind === 'memory') {
-      throw new ArchipelagoError('conflict', 'the store memory takes one node only', {
-        hint: 'use the store file for a cluster that grows',
+      throw new ArchipelagoError('conflict', "the store 'memory' takes one node only", {
+        hint: "use the store 'file' for a cluster of several nodes",
       });
     }
     const nowMs = Math.floor(clock.wallMs());
@@ -93,7 +90,7 @@ export class Invitations implements GuestService {
     );
   }
 
-  /** This node first: it knows of the invitation already. */
+  /** Returns the members for a token. This node comes first, because it has already applied the invitation. */
   private whoAnswers(): { name: string; peerId: string; addresses: string[] }[] {
     const { config, registry } = this.options;
     const links = this.options.links();
@@ -105,9 +102,9 @@ export class Invitations implements GuestService {
       .map(({ name, peerId, controlAddresses }) => ({ name, peerId, addresses: [...controlAddresses] }));
   }
 
-  // ---- guests ----
+  // ---- non-member peers ----
 
-  /** Removed nodes may come and be told so; anybody may while there is an invitation to be used. */
+  /** Admits removed nodes, so that they learn of their removal, and any peer while an invitation is open. */
   admits(peerId: string): boolean {
     const { registry, clock } = this.options;
     return (
@@ -129,22 +126,22 @@ export class Invitations implements GuestService {
 
   private standing(peerId: string): Standing {
     const removed = this.options.registry.removedNodes().find((each) => each.peerId === peerId);
-    // While Raft still counts on its vote, it has to stay.
+    // The node must keep running while Raft's configuration still needs its vote.
     return { removed: removed !== undefined && (this.options.membership()?.hasLeft(removed.name) ?? false) };
   }
 
   private async join(peerId: string, question: JoinQuestion): Promise<Joined> {
     const { registry, clock } = this.options;
     const raft = this.raft();
-    // The invitation may have been made, or used, on another node a moment ago.
+    // Another node may have just created or redeemed the invitation.
     await raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     const { name, control, data, invitation, secret, version } = question;
     const secretHash = hashOf(secret);
     const known = registry.node(name);
-    // Checked before anything gets into the log: a stranger who guesses must not fill it.
+    // Checked before proposing, so that a peer that guesses secrets cannot fill the Raft log.
     if (known?.peerId !== peerId && !this.isOpen(invitation, secretHash)) {
       throw new ArchipelagoError('forbidden', 'the token was used, or has expired', {
-        hint: 'make another one with `archipelago cluster invite`',
+        hint: 'create another one with `archipelago cluster invite`',
       });
     }
     if (known === null && namesIn(raft.coreStatus().configuration).has(name)) {
@@ -172,7 +169,7 @@ export class Invitations implements GuestService {
     return found !== undefined && timingSafeEqual(Buffer.from(found.secretHash), Buffer.from(secretHash));
   }
 
-  /** With an address of each kind, as node.toml names them. */
+  /** Returns the members with one control and one data address each, as node.toml lists them. */
   private membersForTheFile(): FirstMember[] {
     const { registry, config } = this.options;
     const removed = registry.removedNodes();

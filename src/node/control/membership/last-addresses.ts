@@ -1,6 +1,6 @@
 /**
- * Where the members were last found, in a file of this node: the registry tells only what is known to be committed, and
- * that a node hears from the others. Some of them may have moved since its last state, and it too.
+ * Caches the members' last known addresses in a local file. At startup the registry has only entries known to be
+ * committed, and learning of later ones requires reaching the other nodes, whose addresses may have changed since.
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
@@ -27,7 +27,7 @@ export class LastAddresses {
     this.log = log;
   }
 
-  /** `members` with the addresses that are known beside theirs, and others that are known. */
+  /** Returns `members` merged with the cached members and addresses. */
   addTo(members: readonly Member[]): Member[] {
     const merged = new Map(members.map((member) => [member.name, member]));
     for (const last of this.read()) {
@@ -46,22 +46,22 @@ export class LastAddresses {
     this.written = this.written.then(() => this.write(text));
   }
 
-  /** Not synced: the control process waits for no disk, and a file that a power failure damages is left aside. */
+  /** Writes without fsync: the control process must not wait for the disk, and a damaged file is ignored. */
   private async write(text: string): Promise<void> {
     try {
       await writeFile(`${this.path}.new`, text);
       await rename(`${this.path}.new`, this.path);
     } catch (error) {
-      this.log.warn({ error: String(error) }, 'the addresses of the members were not noted');
+      this.log.warn({ error: String(error) }, 'cannot save the addresses of the members');
     }
   }
 
-  /** Nothing depends on it, so one that cannot be read is as good as none. */
+  /** Treats an unreadable file as absent, because it is only a cache. */
   private read(): Member[] {
     try {
       return existsSync(this.path) ? schema.parse(JSON.parse(readFileSync(this.path, 'utf8'))).members : [];
     } catch (error) {
-      this.log.warn({ error: String(error) }, 'the addresses that were noted cannot be read');
+      this.log.warn({ error: String(error) }, 'cannot read the saved addresses of the members');
       return [];
     }
   }

@@ -1,4 +1,4 @@
-/** Removing a node, choosing the leader, and ending an upgrade, as an operator asks for it on any node. */
+/** The operator's membership commands, on any node: removing a node, transferring leadership, finishing an upgrade. */
 
 import type { MembersView, TransferView } from '../../../api/admin.ts';
 import {
@@ -21,14 +21,14 @@ const BARRIER_TIMEOUT_MS = 5_000;
 const PROPOSE_TIMEOUT_MS = 10_000;
 const DRAIN_TIMEOUT_MS = 60_000;
 const ANSWER_TIMEOUT_MS = 1_500;
-/** A drained node may become the owner of something again while a client comes and goes. */
+/** A drained node may acquire a volume again if a client attaches briefly. */
 const DRAIN_ATTEMPTS = 3;
-/** For the leader to carry out what the registry says. */
+/** How long the leader may take to apply a registry change to Raft's configuration. */
 const SETTLE_TIMEOUT_MS = 15_000;
-/** A lease, and the wait of a leader that was elected meanwhile. */
+/** Covers a lease, plus the wait of a leader that was elected in the meantime. */
 const EXPIRY_TIMEOUT_MS = 30_000;
 const TRANSFER_TIMEOUT_MS = 10_000;
-/** A transfer is given up after an election timeout, and may be asked for again. */
+/** Raft abandons a transfer after an election timeout, so it is requested again. */
 const TRANSFER_RETRY_MS = 1_000;
 const POLL_MS = 25;
 
@@ -49,21 +49,20 @@ export class MemberOperations {
     this.options = options;
   }
 
-  /** Resolves when the registry has it, and Raft's configuration too if that is soon. */
+  /** Resolves when the removal is committed, and after a bounded wait for Raft's configuration to follow. */
   async remove(name: string, { force }: { force: boolean }): Promise<MembersView> {
-    // A node that leaves may not hear that it has left: somebody else sees it through.
+    // A node may never learn that its own removal was committed, so another node carries it out.
     if (name === this.options.self) return this.byAnother(name, force);
     await this.removeOther(name, force);
     const { membership } = this.options;
     await this.poll(SETTLE_TIMEOUT_MS, () => membership.hasLeft(name));
-    // So that whoever asks this node next does not see it any more.
+    // The next request to this node must no longer list the removed one.
     membership.refreshLinks();
     return this.view(name);
   }
 
   /**
-   * For the node itself, which asks over its link: that is cut as soon as Raft does without it, so it is answered
-   * before.
+   * Removes a node at its own request. It responds without waiting for the configuration change, which closes the link.
    */
   async removeForItself(name: string, force: boolean): Promise<MembersView> {
     await this.removeOther(name, force);
@@ -93,20 +92,22 @@ export class MemberOperations {
       const stop = serviceNodes(hostPaths()).includes(name)
         ? `systemctl disable --now ${unitOf(name)} ${frontUnitOf(name)}`
         : 'archipelago down';
-      throw new ArchipelagoError('conflict', `node ${name} is the last one`, { hint: `\`${stop}\` stops it` });
+      throw new ArchipelagoError('conflict', `node ${name} is the last one in the cluster`, {
+        hint: `\`${stop}\` stops it`,
+      });
     }
     const others = links.memberNames().filter((each) => each !== self && links.isConnected(each));
     const { leader } = raft.status();
     const other = others.find((each) => each === leader) ?? others[0];
     if (other === undefined) {
-      throw new ArchipelagoError('unavailable', `no other node is up that could go on without ${name}`, {
+      throw new ArchipelagoError('unavailable', `no other node is up to continue without ${name}`, {
         hint: 'start another one first',
       });
     }
     try {
       return await links.call(other, 'removeNode', { node: name, force });
     } catch (error) {
-      // The link may have been quicker to go than the answer.
+      // The link may have closed before the response arrived.
       if (registry.removedNodes().some((removed) => removed.name === name)) return this.view(name);
       throw error;
     }
@@ -118,7 +119,7 @@ export class MemberOperations {
       const stats = await links.call(name, 'stats', {}, ANSWER_TIMEOUT_MS);
       const clients = stats.reduce((sum, volume) => sum + volume.clients, 0);
       if (clients > 0) {
-        const hint = 'attach them to another node first, or stop the node and remove it then';
+        const hint = 'attach them to another node first, or stop the node and then remove it';
         throw new ArchipelagoError('in-use', `node ${name} has ${clients} attached client${clients === 1 ? '' : 's'}`, {
           hint,
         });
@@ -147,8 +148,9 @@ export class MemberOperations {
       if (!(error instanceof ArchipelagoError) || error.code !== 'in-use') throw error;
       if (!force) {
         const hint =
-          'start it so that it can hand them over; if it is dead for good, `--force` removes it, and its volumes are recovered';
-        throw new ArchipelagoError('conflict', `node ${name} does not answer, and ${error.message}`, {
+          'start it so that it can hand them over; ' +
+          'if it is permanently lost, `--force` removes it and recovers its volumes';
+        throw new ArchipelagoError('conflict', `node ${name} is unreachable, and ${error.message}`, {
           cause: error,
           hint,
         });
@@ -159,8 +161,8 @@ export class MemberOperations {
   }
 
   /**
-   * Ownerships of a node that did not give them up may be taken over only when it cannot serve them any more: its lease
-   * is over, and the leader has had it expired.
+   * Waits until the leader has expired the node's lease. Only then can the node no longer serve its volumes, so that
+   * they may be taken over.
    */
   private async untilHarmless(name: string): Promise<void> {
     if (!(await this.poll(EXPIRY_TIMEOUT_MS, () => !this.options.registry.node(name)?.alive))) {
@@ -168,10 +170,10 @@ export class MemberOperations {
       throw new ArchipelagoError('in-use', `node ${name} has not lost its lease`, { hint });
     }
     if (await this.answers(name))
-      throw new ArchipelagoError('in-use', `node ${name} answers again`, { hint: 'remove it without `--force`' });
+      throw new ArchipelagoError('in-use', `node ${name} is reachable again`, { hint: 'remove it without `--force`' });
   }
 
-  /** Whether anybody can reach it. */
+  /** Returns true if this node can reach it. Throws `unavailable` if only other nodes can. */
   private async answers(name: string): Promise<boolean> {
     const { links, self } = this.options;
     if (links.isConnected(name)) return true;
@@ -182,7 +184,9 @@ export class MemberOperations {
     const witness = others.find((_, place) => seen[place] === true);
     if (witness === undefined) return false;
     const hint = `its link to ${self} is down; try again with --node ${witness}`;
-    throw new ArchipelagoError('unavailable', `node ${name} answers ${witness}, but not ${self}`, { hint });
+    throw new ArchipelagoError('unavailable', `node ${name} is reachable from ${witness}, but not from ${self}`, {
+      hint,
+    });
   }
 
   private async proposeRemoval(name: string, force: boolean): Promise<void> {
@@ -192,7 +196,7 @@ export class MemberOperations {
     await propose<'removeNode', { timeoutMs: number }>(raft, command, { timeoutMs: PROPOSE_TIMEOUT_MS });
   }
 
-  /** Resolves once the node leads. */
+  /** Resolves once the node is the leader. */
   async transferLeader(to: string): Promise<TransferView> {
     const { raft, links, self, clock } = this.options;
     await raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
@@ -200,7 +204,7 @@ export class MemberOperations {
     const before = raft.status();
     if (!before.voters.includes(to)) {
       throw new ArchipelagoError('conflict', `node ${to} is a learner and cannot lead`, {
-        hint: 'it becomes a voter when their number allows it',
+        hint: 'a learner is promoted when the cluster has enough nodes for more voters',
       });
     }
     if (to !== self && !links.isConnected(to)) {
@@ -227,19 +231,17 @@ export class MemberOperations {
     return retryUntil({ clock: this.options.clock, timeoutMs, intervalMs: POLL_MS }, attempt);
   }
 
-  /** Resolves to the level that the cluster is at then. */
+  /** Resolves to the new feature level. */
   async finishUpgrade(): Promise<{ level: number }> {
     const { raft, registry, links, hosts } = this.options;
-    // So that no version that somebody has registered before this call is missed.
+    // The barrier includes every version that a node has registered before this call.
     await raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     const unknown = links.memberNames().filter((name) => registry.node(name) === null);
     if (unknown.length > 0) {
       const hint = 'start it with the new version, or remove it';
-      throw new ArchipelagoError(
-        'conflict',
-        `no one knows the version of ${unknown.join(', ')}, never started until now`,
-        { hint },
-      );
+      throw new ArchipelagoError('conflict', `the version of ${unknown.join(', ')} is unknown: it has never started`, {
+        hint,
+      });
     }
     if (hosts.lackKey) throw lackingKey();
     const command = { type: 'raiseLevel', level: LATEST_LEVEL } as const;

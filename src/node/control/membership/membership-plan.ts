@@ -1,33 +1,33 @@
 /**
- * Who should vote: the registry says who the members are, and Raft's configuration follows it, one step after another.
- * A step depends on nothing but what is true now, so a new leader goes on wherever the one before it stopped.
+ * Plans the voters. The registry defines the members, and Raft's configuration follows it step by step. A step depends
+ * only on the current state, so a new leader continues where the previous one stopped.
  */
 import type { Members } from '../../../raft/index.ts';
 
-/** An even number of voters survives no more failures than the odd one below it, and more than seven only cost time. */
+/** An even number of voters tolerates no more failures than one fewer, and more than seven only add latency. */
 const VOTER_COUNTS = [7, 5, 3, 1];
 
 export interface MemberView {
   readonly name: string;
-  /** The leader can reach it. */
+  /** True if the leader can reach it. */
   readonly up: boolean;
-  /** It has been started, and has nearly all of the log: as a voter it would hold nothing up. */
+  /** True if it has started and has nearly the whole log, so that it would not delay commits as a voter. */
   readonly ready: boolean;
 }
 
 export interface MembershipView {
   /** The leader's own name. */
   readonly self: string;
-  /** Who ought to be a member. */
+  /** The intended members. */
   readonly members: readonly MemberView[];
-  /** Raft's present configuration, in which no change goes on. */
+  /** Raft's current configuration, with no change in progress. */
   readonly voters: readonly string[];
   readonly learners: readonly string[];
 }
 
 /**
- * The configuration to go to, or null where nothing is to be done yet. Voters stay voters, up or down, until somebody
- * removes them; the leader gives up its own vote only when it is removed itself.
+ * Returns the next configuration, or null if there is nothing to do yet. Voters stay voters, up or down, until they are
+ * removed. The leader gives up its vote only when it is removed itself.
  */
 export function nextMembers(view: MembershipView): Members | null {
   const { members, voters, learners } = view;
@@ -41,14 +41,14 @@ export function nextMembers(view: MembershipView): Members | null {
       const rest = members.map(({ name }) => name).filter((name) => !wanted.includes(name));
       return isSame(wanted, voters) && isSame(rest, learners) ? null : { voters: wanted, learners: rest.sort() };
     }
-    // Without a quorum the change could not be carried out. Fewer voters are taken only to let one go, or a lost link
-    // would cost votes.
+    // The change could not commit without a quorum. The number of voters shrinks only to remove one; otherwise a lost
+    // link would cost votes.
     if (!mustGo) return null;
   }
   return null;
 }
 
-/** Present voters, the leader first and those that are down last; then learners that are fit to vote. */
+/** Returns the current voters, with the leader first and those that are down last, and then the ready learners. */
 function inOrderOfChoice({ self, members, voters }: MembershipView): MemberView[] {
   const rank = ({ name, up, ready }: MemberView): number => {
     if (voters.includes(name)) return name === self ? 0 : up ? 1 : 2;

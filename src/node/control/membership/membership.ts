@@ -1,6 +1,6 @@
 /**
- * The membership as this node sees it. A leader makes Raft's configuration follow the registry; a node that hears from
- * no leader asks whether it was removed, since those who removed it do not connect to it any more.
+ * Maintains this node's view of the membership. The leader reconciles Raft's configuration with the registry. A node
+ * without a leader queries whether it was removed, because members no longer connect to a removed node.
  */
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../../base/index.ts';
 import type { Configuration, CoreStatus, RaftNode } from '../../../raft/index.ts';
@@ -10,9 +10,9 @@ import type { ClusterLinks, Member } from '../cluster-links.ts';
 import { type MemberView, nextMembers } from './membership-plan.ts';
 
 const TICK_MS = 500;
-/** A learner this far behind the commit index may become a voter. */
+/** The maximum lag behind the commit index at which a learner may become a voter. */
 const MAX_LAG_ENTRIES = 128;
-/** An election is over by then, as a rule. */
+/** An election usually completes within this time. */
 const LONELY_MS = 2_000;
 const ASK_PAUSE_MS = 3_000;
 const ASK_TIMEOUT_MS = 2_000;
@@ -23,13 +23,13 @@ export interface MembershipOptions {
   readonly raft: RaftNode;
   readonly registry: Registry;
   readonly links: ClusterLinks;
-  /** The first members, or those at the time when this node joined; and where members were last found. */
+  /** The founding members, or the members when this node joined, with their last known addresses. */
   readonly firstMembers: readonly Member[];
-  /** Resolves when no other process can be this node: its links would go to whichever of both has dialled last. */
+  /** Resolves when no other process can be running as this node. Two such processes would take each other's links. */
   readonly alone: Promise<void>;
   readonly clock: Clock;
   readonly log: Log;
-  /** This node was removed, as a member has told it. */
+  /** Called when a member reports that this node was removed. */
   readonly onRemoved: (toldBy: string) => void;
 }
 
@@ -53,18 +53,18 @@ export class Membership {
     this.schedule();
   }
 
-  /** Something has changed. */
+  /** Schedules a reconciliation step. */
   kick(): void {
     if (this.stepPlanned) return;
     this.stepPlanned = true;
-    // Not within the turn in which Raft applies what it tells of.
+    // The step must not run inside the Raft callback that reported the change.
     queueMicrotask(() => {
       this.stepPlanned = false;
       if (!this.stopped) this.step();
     });
   }
 
-  /** The registry's list of members, or Raft's list, has changed. */
+  /** Must be called when the members in the registry or in Raft's configuration change. */
   refreshLinks(): void {
     const members = this.members();
     this.options.links.setMembers(
@@ -77,7 +77,7 @@ export class Membership {
     this.timer?.cancel();
   }
 
-  /** Whether Raft's configuration, as far as it is known here, has no place for a node that was removed. */
+  /** Returns true if the node was removed and is no longer in the local view of Raft's configuration. */
   hasLeft(name: string): boolean {
     const { registry, raft } = this.options;
     return (
@@ -87,9 +87,9 @@ export class Membership {
   }
 
   /**
-   * As the registry has them, over what this node was started with. Both know addresses: those of the registry are out
-   * of date where all nodes have moved, and nobody can tell it of the new ones before they have found each other. One
-   * that was removed keeps its links until Raft's configuration does without it: its vote may be needed for that.
+   * Merges the registry's members with the configured ones. The addresses of both are used: if all nodes have moved,
+   * the registry's are stale, and cannot be updated before the nodes have connected. A removed node keeps its links
+   * until it has left Raft's configuration, because that change may need its vote.
    */
   private members(): Member[] {
     const { registry, raft, firstMembers } = this.options;
@@ -130,16 +130,16 @@ export class Membership {
     if (!status.membershipSettled || status.transferTarget !== null) return;
     const removed = new Set(registry.removedNodes().map(({ name }) => name));
     const { voters, learners } = status.configuration;
-    // Raft's own members count too: first members that have never been started are in no registry, and what was
-    // committed lately may not be applied here yet. Only a removal takes a name away, and for good, so an old view
-    // never does what a newer one would have to undo.
+    // Raft's own members count too: a founding member that has never started is not in the registry, and recent commits
+    // may not be applied yet. Only a removal drops a name, and permanently, so a stale view never makes a change that a
+    // newer one must undo.
     const names = [...new Set([...voters, ...learners, ...registry.nodes().map(({ name }) => name)])].filter(
       (name) => !removed.has(name),
     );
     const members = names.map((name): MemberView => {
       const progress = status.progress.get(name);
       const caughtUp = progress?.state === 'replicate' && progress.match + MAX_LAG_ENTRIES >= status.commitIndex;
-      // One that never ran may still be made anew by a second `cluster join`: it must have promised nothing by then.
+      // A second `cluster join` may still recreate a node that has never started, so it must not have voted yet.
       const started = (registry.node(name)?.livenessEpoch ?? 0) > 0;
       return { name, up: name === self || links.isConnected(name), ready: caughtUp && started };
     });
@@ -149,12 +149,14 @@ export class Membership {
       raft.changeMembers(wanted);
       log.info({ ...wanted }, 'changing the members of the Raft group');
     } catch (error) {
-      // Too new a leader, or a change that is under way: the next tick looks again.
+      // The leader is too new, or a change is in progress. The next tick retries.
       if (!(error instanceof ArchipelagoError) || !['unavailable', 'in-use'].includes(error.code)) throw error;
     }
   }
 
-  /** A learner does not notice by itself that its leader is gone; its link does. */
+  /**
+   * Queries the members if there has been no leader for a while. A learner detects that only by the state of its link.
+   */
   private lookForCompany({ leader }: CoreStatus): void {
     const { self, links, clock } = this.options;
     const now = clock.nowMs();
@@ -175,8 +177,8 @@ export class Membership {
       const { removed } = await askStanding((question) => links.ask({ ...asked, question }), clusterId);
       if (removed && !this.stopped) onRemoved(member.name);
     } catch (error) {
-      // It is down, or cut off like this node.
-      log.debug({ node: member.name, error: String(error) }, 'a member could not be asked');
+      // The member is down, or this node is partitioned from it.
+      log.debug({ node: member.name, error: String(error) }, 'cannot query a member');
     }
   }
 }

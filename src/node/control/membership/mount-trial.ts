@@ -1,7 +1,7 @@
 /**
- * Tries the mount of a directory that several hosts share, with each other node once: this node looks at files, the
- * other one changes them, and this one has to see that. Before it serves it tries those that are there; each that comes
- * later is tried then.
+ * Checks the cache coherence of a shared directory, once with each other node: this node reads files, the other changes
+ * them, and this node must see the changes. Reachable nodes are checked before this node serves, and the others when
+ * they connect.
  */
 import { randomBytes } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../../base/index.ts';
@@ -12,10 +12,10 @@ const AGAIN_MS = 1_000;
 export interface MountTrialOptions {
   /** The other members that can be reached now. */
   readonly reachable: () => readonly string[];
-  /** Asks another node. Rejects with `unavailable` while that has no store open. */
+  /** Makes another node change the files. Rejects with `unavailable` until that node has opened its store. */
   readonly change: (node: string, id: string) => Promise<void>;
   readonly clock: Clock;
-  /** This node cannot serve. */
+  /** Called if the check fails, so that this node must not serve. */
   readonly end: (error: ArchipelagoError) => void;
 }
 
@@ -28,7 +28,7 @@ export class MountTrial {
     this.options = options;
   }
 
-  /** Resolves when those that can be reached were tried, or cannot be yet. Goes on with the others by itself. */
+  /** Resolves after one attempt with each reachable node. The remaining checks continue in the background. */
   async begin(data: DataChannel): Promise<void> {
     const isFirst = this.data === null;
     this.data = data;
@@ -50,12 +50,13 @@ export class MountTrial {
       await data.request('lookAtShared', { id });
       const answer = await change(node, id).then(
         () => null,
-        (error: unknown) => ArchipelagoError.from(error, `trying the store with ${node}`),
+        (error: unknown) => ArchipelagoError.from(error, `checking the shared directory with ${node}`),
       );
       old = await data.request('judgeShared', { id });
       if (answer !== null) return;
     } catch {
-      // The data process ended, or the store cannot be reached: whoever uses it hears of that, and this is tried again.
+      // The data process has exited, or the store is unreachable. Other users of the store report that, and the check
+      // is retried.
       return;
     }
     this.tried.add(node);

@@ -1,8 +1,8 @@
 /**
- * Whether the hosts of a cluster may use its store together. On the store `file` all hosts have
- * `store.sharedDirectory`, or there is one host only: without the key each trusts its own page cache, which another
- * host does not see. So nodes tell each other about both when they connect, and where that does not fit they do not. Up
- * to feature level 2 clusters that span hosts without the key go on as they did, and say each minute what is wrong.
+ * Checks that the hosts of a cluster may share its store. With a `file` store, either all nodes set
+ * `store.sharedDirectory` or all run on one host: without the key, each host relies on its own page cache. Nodes
+ * exchange the key and their boot id in the handshake, and refuse a mismatch. Up to feature level 2, a cluster that
+ * spans hosts without the key keeps running and logs an error every minute.
  */
 import { z } from 'zod';
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../../base/index.ts';
@@ -11,13 +11,13 @@ import { bootId } from '../../boot-id.ts';
 import type { NodeConfig } from '../../config.ts';
 import { HOW_TO_SHARE, KEY, lackingKey } from '../../shared-key.ts';
 
-/** From this feature level on a cluster that spans hosts has the key. */
+/** From this feature level on, a cluster that spans hosts must set the key. */
 export const KEY_LEVEL = 3;
 const WARN_EVERY_MS = 60_000;
-/** Others that fit together are in service by then, and whoever is not is the one that differs. */
+/** By then the compatible nodes are in service, so a node that is still refused is the one that differs. */
 const REFUSED_FOR_MS = 10_000;
 const LOOK_EVERY_MS = 1_000;
-/** How a handshake fails for good; all else may pass. */
+/** The permanent handshake errors. All others may be transient. */
 const DISAGREEMENTS: readonly string[] = ['conflict', 'unsupported-version'];
 
 const accessSchema = z.object({ bootId: z.string(), sharedDirectory: z.boolean() });
@@ -44,7 +44,7 @@ export class StoreHosts implements HostAgreement {
     this.log = options.log;
   }
 
-  /** True once a node of another host was seen that uses the directory as if it were alone. */
+  /** True once a node on another host has been seen that uses the directory without the key. */
   get lackKey(): boolean {
     return this.warning !== null;
   }
@@ -76,7 +76,7 @@ export class StoreHosts implements HostAgreement {
     if (!this.ours?.sharedDirectory) return;
     throw new ArchipelagoError(
       'unsupported-version',
-      `an older version uses the store's directory as if its host were the only one, whatever ${KEY} says`,
+      `an older version ignores ${KEY}, and uses the store's directory as if its host were the only one`,
       {
         hint: 'stop all nodes, and start them with the new version',
       },
@@ -95,14 +95,14 @@ export class StoreHosts implements HostAgreement {
 }
 
 export interface Refusals {
-  /** Of the links to all other members. */
+  /** The states of the links to all other members. */
   readonly states: () => readonly LinkState[];
   readonly isInService: () => boolean;
   readonly clock: Clock;
   readonly end: (error: ArchipelagoError) => void;
 }
 
-/** Ends a node that others have refused for as long as they need to come into service without it. */
+/** Stops a node that its peers have refused for long enough to come into service without it. */
 export function endWhenRefused({ states, isInService, clock, end }: Refusals): void {
   let sinceMs: number | null = null;
   const look = () => {

@@ -1,13 +1,13 @@
-/** What the control process counts as it happens, for `/metrics`. */
+/** The event counters of the control process, for `/metrics`. */
 import { Timings } from '../../../base/index.ts';
 import type { RegistryChange } from '../../../registry/index.ts';
 
 export class ControlCounts {
-  /** Each election that this node has heard the end of. */
+  /** The number of elections whose winner this node has seen. */
   leaderChanges = 0;
-  /** Volumes that this node has from an owner who had not given them up. */
+  /** The number of volumes that this node took over from an owner that had not released them. */
   takeovers = 0;
-  /** Of Raft's log. */
+  /** The fsync latency of the Raft log. */
   readonly syncs = new Timings(1);
   private readonly node: string;
 

@@ -1,11 +1,11 @@
-/** Metrics whose values are known elsewhere, in the form that prom-client writes out. */
+/** Converts values that are collected elsewhere into metric families for prom-client. */
 import type { Metric } from 'prom-client';
 import { TIMING_BOUNDS_MS, type TimingFigures } from '../../../base/index.ts';
 
 export interface Sample {
   readonly value: number;
   readonly labels?: Readonly<Record<string, string | number>>;
-  /** Of a part of a histogram. */
+  /** The series name, for a part of a histogram. */
   readonly metricName?: string;
 }
 
@@ -50,7 +50,8 @@ export function histogram(name: string, help: string, rows: readonly HistogramRo
 }
 
 /**
- * As a registry of prom-client takes it, which asks a metric for no more. Its own classes want to count by themselves.
+ * Wraps a family in the minimal interface that a prom-client registry uses. Its own classes cannot take external
+ * values.
  */
 export function known(metric: MetricFamily): Metric {
   return { name: metric.name, get: async () => metric } as unknown as Metric;

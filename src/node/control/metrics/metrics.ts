@@ -1,6 +1,6 @@
 /**
- * What `/metrics` tells, gathered anew for each scrape: what the registry, Raft and the links say here, what this
- * process has counted, and what the data process has. docs/reference/metrics.md explains each of our own.
+ * Collects `/metrics` at each scrape from the registry, Raft, the links, this process's counters and the data process.
+ * docs/reference/metrics.md describes each metric.
  */
 import { collectDefaultMetrics, Registry as MetricsRegistry } from 'prom-client';
 import type { AccountView } from '../../../api/admin.ts';
@@ -19,8 +19,8 @@ import { counter, gauge, histogram, known, type MetricFamily, type Sample } from
 /** How long a scrape waits for the data process, and for each other node. */
 const ANSWER_MS = 1000;
 /**
- * The accounts that use the most space get their own series. All others are summed under `OTHER_ACCOUNTS`, which is no
- * valid name.
+ * The accounts that use the most space get their own series. The rest are summed under `OTHER_ACCOUNTS`, which is not a
+ * valid account name.
  */
 const MAX_ACCOUNT_SERIES = 100;
 const OTHER_ACCOUNTS = '_other';
@@ -36,26 +36,26 @@ export interface MetricSources {
   readonly links: Pick<ClusterLinks, 'memberNames' | 'isConnected' | 'call'>;
   readonly counts: ControlCounts;
   readonly life: Pick<NodeLife, 'expirations'>;
-  /** Whether this node has a lease and serves. */
+  /** True if this node has a lease and serves I/O. */
   readonly isReady: () => boolean;
   readonly store: () => Promise<NodeStatus['store']>;
-  /** Asks the data process. */
+  /** Fetches the statistics of the data process. */
   readonly dataFigures: () => Promise<DataFigures>;
 }
 
-/** What had to be asked for. */
+/** The values that a scrape must fetch from other processes. */
 interface Asked {
   readonly store: NodeStatus['store'];
-  /** Null when the data process has not answered in time. */
+  /** Null if the data process did not respond in time. */
   readonly data: DataFigures | null;
-  /** By node; `ANSWER_MS` for one that has not answered in time. */
+  /** The round-trip time to each node, or the timeout if it did not respond. */
   readonly roundTrips: readonly (readonly [node: string, elapsedMs: number])[];
   readonly accounts: readonly AccountView[];
 }
 
 export class NodeMetrics {
   readonly contentType: string;
-  /** Of this process, as every program on Node.js tells them. */
+  /** The standard Node.js metrics of this process. */
   private readonly process = new MetricsRegistry();
   private readonly sources: MetricSources;
 
@@ -65,14 +65,14 @@ export class NodeMetrics {
     collectDefaultMetrics({ register: this.process, eventLoopMonitoringPrecision: 1000 });
   }
 
-  /** Ends in little more than `ANSWER_MS`, whoever is silent. */
+  /** Completes in about one timeout, even if other processes are unresponsive. */
   async metrics(): Promise<string> {
     const ours = new MetricsRegistry();
     for (const metric of await this.told()) ours.registerMetric(known(metric));
     return `${await this.process.metrics()}\n${await ours.metrics()}`;
   }
 
-  /** Our own. */
+  /** Returns the `archipelago_*` metrics. */
   async told(): Promise<MetricFamily[]> {
     const asked = await this.ask();
     const { data } = asked;
@@ -93,7 +93,7 @@ export class NodeMetrics {
     const others = links.memberNames().filter((name) => name !== node && links.isConnected(name));
     const roundTrip = async (name: string) => {
       const askedMs = clock.nowMs();
-      await links.call(name, 'drainState', {}, ANSWER_MS).catch(() => undefined); // its time counts all the same
+      await links.call(name, 'drainState', {}, ANSWER_MS).catch(() => undefined); // the elapsed time is still reported
       return [name, clock.nowMs() - askedMs] as const;
     };
     let data: DataFigures | null = null;
@@ -105,7 +105,7 @@ export class NodeMetrics {
       Promise.all(others.map(roundTrip)),
       // A scrape must not make this node take over an object index that has no owner.
       registry.table()?.owner ? this.sources.accounts.list(ANSWER_MS) : [],
-      withTimeout(figures, ANSWER_MS, clock).catch(() => undefined), // shown as a silent data process
+      withTimeout(figures, ANSWER_MS, clock).catch(() => undefined), // reported as `data_process_up` 0
     ]);
     return { store: room, data, roundTrips, accounts };
   }
@@ -113,20 +113,22 @@ export class NodeMetrics {
   private ofNode({ data }: Asked): MetricFamily[] {
     const { version, node, counts, life, isReady } = this.sources;
     return [
-      gauge('build_info', 'Always 1; its labels say what runs.', [{ value: 1, labels: { version, node } }]),
+      gauge('build_info', 'Always 1. The labels give the version and the node name.', [
+        { value: 1, labels: { version, node } },
+      ]),
       gauge(
         'data_process_up',
-        '1 when the data process has answered this scrape; what it counts is missing otherwise.',
+        '1 if the data process responded to this scrape. Otherwise its metrics are missing.',
         data === null ? 0 : 1,
       ),
-      gauge('lease_valid', '1 while this node serves and has a lease.', isReady() ? 1 : 0),
-      counter('lease_lost_total', 'Leases of this node that ended while it ran.', life.expirations),
+      gauge('lease_valid', '1 while this node holds a valid lease and serves I/O.', isReady() ? 1 : 0),
+      counter('lease_lost_total', 'Leases of this node that expired while it was running.', life.expirations),
       counter(
         'takeovers_total',
-        'Volumes that this node has from an owner who had not given them up.',
+        'Volumes that this node took over from an owner that had not released them.',
         counts.takeovers,
       ),
-      ...(data === null ? [] : [gauge('nbd_clients', 'NBD clients that are attached.', data.clients)]),
+      ...(data === null ? [] : [gauge('nbd_clients', 'Attached NBD clients.', data.clients)]),
     ];
   }
 
@@ -136,21 +138,25 @@ export class NodeMetrics {
     const isUp = (name: string) => name === node || links.isConnected(name);
     const lives = registry.nodes().map(({ name, livenessEpoch }) => ({ value: livenessEpoch, labels: { node: name } }));
     return [
-      // A learner goes on believing in a leader that is gone.
-      gauge('raft_has_leader', '1 while this node hears a leader.', leader !== null && isUp(leader) ? 1 : 0),
-      gauge('raft_term', 'The term of the leader.', term),
-      counter('raft_leader_changes_total', 'Elections whose end this node has heard of.', counts.leaderChanges),
-      gauge('raft_applied_index', 'The last entry of the log that this node has applied.', appliedIndex),
-      histogram('raft_log_sync_seconds', 'How long the log took to be on the disk.', [
+      // A learner keeps reporting a leader that is gone.
+      gauge(
+        'raft_has_leader',
+        '1 while this node is the leader or is connected to it.',
+        leader !== null && isUp(leader) ? 1 : 0,
+      ),
+      gauge('raft_term', 'The current Raft term.', term),
+      counter('raft_leader_changes_total', 'Leader changes that this node has seen.', counts.leaderChanges),
+      gauge('raft_applied_index', 'The index of the last Raft log entry that this node has applied.', appliedIndex),
+      histogram('raft_log_sync_seconds', 'The fsync latency of the Raft log.', [
         { labels: {}, figures: counts.syncs.figures()[0]! },
       ]),
-      gauge('cluster_voters', 'Nodes that vote.', voters.length),
+      gauge('cluster_voters', 'Voting members of the cluster.', voters.length),
       gauge(
         'cluster_voters_up',
-        'Nodes that vote and have a link to this one, which counts as well.',
+        'Voting members that are connected to this node, including itself.',
         voters.filter(isUp).length,
       ),
-      counter('node_lives_total', 'How often a node began with nothing: started, or had lost its lease.', lives),
+      counter('node_lives_total', 'The liveness epoch of a node: its number of starts and lease expiries.', lives),
     ];
   }
 
@@ -164,8 +170,8 @@ export class NodeMetrics {
     const up = ups.map(({ isUp, ...labels }) => ({ value: isUp ? 1 : 0, labels }));
     const roundTrip = roundTrips.map(([peer, elapsedMs]) => ({ value: elapsedMs / 1000, labels: { peer } }));
     return [
-      gauge('link_up', '1 while there is a connection to another node.', up),
-      gauge('link_rtt_seconds', 'How long another node took to answer during this scrape.', roundTrip),
+      gauge('link_up', '1 while the link to a peer is connected.', up),
+      gauge('link_rtt_seconds', 'The round-trip time to a peer during this scrape.', roundTrip),
     ];
   }
 
@@ -177,7 +183,7 @@ export class NodeMetrics {
     }
     return gauge(
       'lost_writes_timestamp_seconds',
-      'When the disk of the store was last found not to have taken writes of a volume.',
+      'When a write-back error of the store was last detected for a volume.',
       values,
     );
   }
@@ -187,30 +193,26 @@ export class NodeMetrics {
     const { totals, running, wanted, cycle, last } = registry.collection();
     const lastMs = last === null ? 0 : Math.max(0, Date.parse(last.finishedAt) - Date.parse(last.startedAt));
     return [
-      counter('collection_cycles_total', 'Cycles that have ended, of all nodes.', totals.cycles),
+      counter('collection_cycles_total', 'Completed GC cycles, cluster-wide.', totals.cycles),
       counter(
         'collection_freed_objects_total',
-        'Objects and pages that ended cycles have removed, of all nodes.',
+        'Objects and pages removed by completed GC cycles, cluster-wide.',
         totals.freedObjects,
       ),
-      counter(
-        'collection_freed_bytes_total',
-        'Room that ended cycles have given back, of all nodes.',
-        totals.freedBytes,
-      ),
+      counter('collection_freed_bytes_total', 'Bytes freed by completed GC cycles, cluster-wide.', totals.freedBytes),
       counter(
         'collection_seen_objects_total',
-        'Objects and pages that cycles of this node have looked at.',
+        'Objects and pages examined by the GC cycles of this node.',
         schedule.seen,
       ),
-      gauge('collection_running', '1 while a cycle runs at some node.', running === null ? 0 : 1),
+      gauge('collection_running', '1 while a GC cycle is running on any node.', running === null ? 0 : 1),
       gauge(
         'collection_backlog',
-        '1 while something was removed, or somebody has asked, since the last cycle began.',
+        '1 if data was removed or GC was requested since the last cycle started.',
         wanted > cycle ? 1 : 0,
       ),
-      gauge('collection_last_seconds', 'How long the last cycle took; 0 before the first.', lastMs / 1000),
-      gauge('collection_last_failed', '1 when the last cycle did not come to its end.', last?.error ? 1 : 0),
+      gauge('collection_last_seconds', 'The duration of the last GC cycle, or 0 before the first.', lastMs / 1000),
+      gauge('collection_last_failed', '1 if the last GC cycle was aborted.', last?.error ? 1 : 0),
     ];
   }
 }
@@ -222,11 +224,11 @@ function ofIo({ io, bytes, failures, waiting, oldestMs }: DataFigures): MetricFa
     FAILURES.map((code, at) => ({ value: failures[kind]![at]!, labels: { op, code } })),
   );
   return [
-    histogram('io_seconds', 'How long clients of this node waited for an answer.', byOperation),
-    counter('io_bytes_total', 'What clients of this node have read, written and zeroed.', moved),
-    counter('io_errors_total', 'Requests of clients of this node that have failed.', errors),
-    gauge('io_waiting', 'Requests of clients of this node that have no answer yet.', waiting),
-    gauge('io_oldest_seconds', 'How long the oldest of them has waited.', oldestMs / 1000),
+    histogram('io_seconds', "The I/O latency of this node's clients.", byOperation),
+    counter('io_bytes_total', "Bytes read, written and zeroed by this node's clients.", moved),
+    counter('io_errors_total', "Failed I/O requests of this node's clients.", errors),
+    gauge('io_waiting', "I/O requests of this node's clients that are in flight.", waiting),
+    gauge('io_oldest_seconds', 'The age of the oldest I/O request in flight.', oldestMs / 1000),
   ];
 }
 
@@ -247,7 +249,7 @@ function ofAccounts(accounts: readonly AccountView[]): MetricFamily[] {
     gauge('account_used_bytes', 'The sum of the object sizes of an account.', samples('bytes')),
     gauge(
       'account_unpacked_bytes',
-      'The space of the images of an account that were unpacked for clones.',
+      'The space used by the images of an account that were unpacked for clones.',
       samples('unpackedBytes'),
     ),
   ];
@@ -259,13 +261,13 @@ function ofStore({ store, data }: Asked): MetricFamily[] {
   return [
     ...(data === null
       ? []
-      : [histogram('store_seconds', 'How long the store took, without what waits before and after it.', byOperation)]),
-    gauge('store_silent', '1 while the store does not answer this node.', silent ? 1 : 0),
-    gauge('store_used_bytes', 'What is taken in the store.', usedBytes),
-    gauge('store_available_bytes', 'What is free in the store.', availableBytes ?? []),
+      : [histogram('store_seconds', 'The latency of store operations, excluding queueing.', byOperation)]),
+    gauge('store_silent', '1 while the store is unresponsive to this node.', silent ? 1 : 0),
+    gauge('store_used_bytes', 'Used space in the store.', usedBytes),
+    gauge('store_available_bytes', 'Free space in the store.', availableBytes ?? []),
     gauge(
       'store_copy_behind_seconds',
-      'How long the copy of the registry in the store has lacked something.',
+      'How long the registry backup in the store has lagged behind the registry.',
       copyBehindMs === undefined ? [] : copyBehindMs / 1000,
     ),
   ];

@@ -1,6 +1,4 @@
-/**
- * Where the store is and how much room it has, as it was last told. A store that does not answer keeps nobody waiting.
- */
+/** Caches the store's location and free space, so that an unresponsive store does not block status requests. */
 import { type Clock, withTimeout } from '../../../base/index.ts';
 import type { StoreStatus } from '../../../blocker/index.ts';
 
@@ -31,7 +29,7 @@ export class StoreRoom {
     try {
       await withTimeout(this.asking, ANSWER_MS, this.clock);
     } catch {
-      // What was told last is shown; that the store is silent the node's notes find out.
+      // The cached status is returned. The node status record's writer detects an unresponsive store.
     }
     return this.latest;
   }

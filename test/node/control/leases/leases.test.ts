@@ -1,4 +1,4 @@
-/** What a leader answers to heartbeats while it may be losing its place. */
+/** How a leader responds to heartbeats while it may be losing leadership. */
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { type LivenessEpoch, nextTurn, silentLog } from '../../../../src/base/index.ts';
@@ -9,7 +9,7 @@ import { Cluster } from '../../../raft/support/cluster.ts';
 import { Story } from '../../../registry/story.ts';
 
 const NODES = ['a', 'b', 'c'];
-/** Longer than it takes to elect others. */
+/** Longer than an election among the other nodes. */
 const TIMING = { leaseMs: 30_000, driftMs: 1_000 };
 
 let cluster: Cluster;
@@ -44,7 +44,7 @@ afterEach(async () => {
 
 const renew = () => leases.answer({ node: 'far', livenessEpoch });
 
-/** Others elect a leader, while the one before asks whether it still leads. */
+/** The other nodes elect a leader while the old one runs its read barrier. */
 async function replaceLeader(): Promise<void> {
   const others = NODES.filter((id) => id !== leader);
   cluster.partition([leader], others);
@@ -55,9 +55,9 @@ it('renews the lease of a node that reaches it', async () => {
   expect(await cluster.settle(renew())).toMatchObject({ livenessEpoch, leaseMs: TIMING.leaseMs });
 });
 
-// Counterexample: a node reaches only the old leader, whose question the new one answers. The new one has never heard
-// of the node, and gives its volumes away.
-it('renews none when another leads by the time at which its question is answered', async () => {
+// Counterexample: a node reaches only the old leader, whose read barrier the new leader serves. The new leader has had
+// no heartbeat from the node, and fails its volumes over.
+it('renews no lease if another node leads when the read barrier completes', async () => {
   await cluster.settle(renew());
   const refused = expect(cluster.settle(renew())).rejects.toMatchObject({
     code: 'unavailable',
@@ -68,7 +68,7 @@ it('renews none when another leads by the time at which its question is answered
   await refused;
 });
 
-it('renews none for a term that is over, though it leads again', async () => {
+it('renews no lease for a past term, even if it leads again', async () => {
   cluster.allow = (_from, _to, frame) => {
     const decoded = decodeFrame(frame);
     return !('raft' in decoded && decoded.raft.type === 'readIndex');
@@ -89,7 +89,7 @@ it('renews none for a term that is over, though it leads again', async () => {
 it.each([
   ['stands still', true, 0.5],
   ['is busy', false, 5],
-])('a node whose data process %s renews its lease as long as that may take', async (_, isStopped, most) => {
+])('a node whose data process %s renews its lease for the allowed time', async (_, isStopped, most) => {
   const clock = new ManualClock();
   const heartbeats: number[] = [];
   const node = new NodeLeases({
@@ -104,7 +104,7 @@ it.each([
       heartbeats.push(clock.nowMs());
       return null;
     },
-    // Once, and never again.
+    // The data process responds only once.
     askData: () => (clock.nowMs() === 0 ? Promise.resolve() : new Promise(() => undefined)),
     isDataStopped: () => isStopped,
     onDeadline: () => undefined,

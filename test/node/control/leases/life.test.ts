@@ -1,4 +1,4 @@
-/** The life of a node, where what the registry says comes all at once. */
+/** A node's liveness epoch when several registry changes arrive in one batch. */
 import { expect, it } from 'vitest';
 import { type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
@@ -14,7 +14,7 @@ const START = {
   version: '1',
 } as const;
 
-/** `behind`: what has been decided by the time at which this node hears of its start. */
+/** `behind` commits further changes before this node gets the result of its start. */
 async function begin(behind: (story: Story) => void) {
   const story = new Story();
   const told: string[] = [];
@@ -40,7 +40,7 @@ async function begin(behind: (story: Story) => void) {
   return { story, life, told: told.filter((method) => method !== 'registry') };
 }
 
-it('goes on under a new liveness epoch when the first one was over before it heard of its start', async () => {
+it('gets a new liveness epoch if the first expired before the result of its start arrived', async () => {
   const { story, life, told } = await begin((story) => {
     story.do({ type: 'expireNode', node: 'a', livenessEpoch: 1 as LivenessEpoch, term: 1 });
   });
@@ -49,7 +49,7 @@ it('goes on under a new liveness epoch when the first one was over before it hea
   expect(told).toEqual(['activate', 'ping', 'liveness']);
 });
 
-it('ends a data process whose start was followed by another before it heard of it', async () => {
+it('restarts a data process whose start was superseded before its result arrived', async () => {
   const { life, told } = await begin((story) => story.startNode('a'));
   expect(life.livenessEpoch).toBeNull();
   expect(told).toEqual(['activate', 'end']);

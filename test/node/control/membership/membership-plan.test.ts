@@ -24,7 +24,7 @@ function next(members: string, voters: string, learners = ''): string {
   return wanted === null ? 'nothing' : [wanted.voters.join(' '), wanted.learners.join(' ')].filter(Boolean).join(' + ');
 }
 
-describe('the members allow so many voters', () => {
+describe('the number of voters follows the number of members', () => {
   it.each([
     // members, voters, learners, next
     ['a settled group', 'n1* n2 n3', 'n1 n2 n3', '', 'nothing'],
@@ -64,18 +64,18 @@ describe('a removed voter', () => {
   ])('%s', (_, members, voters, learners, expected) => expect(next(members, voters, learners)).toBe(expected));
 });
 
-describe('what is not the membership’s business', () => {
+describe('changes that are not made', () => {
   it('voters that are down keep their votes', () => {
     expect(next('n1* n2! n3', 'n1 n2 n3')).toBe('nothing');
     expect(next('n1* n2! n3 n4', 'n1 n2 n3', 'n4')).toBe('nothing');
   });
 
-  it('a new leader that has no links yet changes nobody', () => {
+  it('a new leader without links changes nothing', () => {
     expect(next('n1* n2! n3!', 'n1 n2 n3')).toBe('nothing');
     expect(next('n1* n2! n3! n4! n5!', 'n1 n2 n3', 'n4 n5')).toBe('nothing');
   });
 
-  it('a removed learner just goes', () => {
+  it('a removed learner is dropped', () => {
     expect(next('n1* n2 n3', 'n1 n2 n3', 'n4')).toBe('n1 n2 n3');
   });
 });
@@ -107,7 +107,7 @@ describe('any view', () => {
       };
     });
 
-  it('leads to members only, an odd number of voters of whom a majority is up, and then to rest', () => {
+  it('converges on an odd number of voters, all members, with a majority up', () => {
     fc.assert(
       fc.property(views, (given) => {
         const wanted = nextMembers(given);
@@ -127,7 +127,7 @@ describe('any view', () => {
         const then = { ...given, voters: wanted.voters, learners: wanted.learners };
         const self = wanted.voters.includes(given.self) ? given.self : (up[0]?.name ?? given.self);
         const after = nextMembers({ ...then, self });
-        // At most it goes on to more voters, where fewer were taken to let one go; never back.
+        // Any further step only adds voters, after their number was reduced to remove one.
         if (after !== null) expect(after.voters.length).toBeGreaterThan(wanted.voters.length);
       }),
       { numRuns: 2000 },

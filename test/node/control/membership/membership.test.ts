@@ -1,7 +1,7 @@
 /**
- * The leader's loop over real Raft members and registries, in time that the test moves: whoever leads, and however
- * often that changes, the configuration comes to what the registry says. Verified after each turn: nobody votes before
- * it was started, or after Raft has let it go.
+ * The leader's reconciliation over real Raft members and registries, on a manual clock. The configuration converges on
+ * the registry however often the leader changes. Checked after each step: no node votes before it has started or after
+ * it has left the configuration.
  */
 import { afterEach, expect, it } from 'vitest';
 import { Prng, silentLog } from '../../../../src/base/index.ts';
@@ -28,7 +28,7 @@ class World {
       return registry;
     };
     const overrides = {
-      // Asked anew for each member that is opened.
+      // Called again for each member that is opened.
       get stateMachine() {
         return remember(new Registry());
       },
@@ -133,11 +133,11 @@ afterEach(async () => {
   await world.cluster.stop();
 });
 
-it('takes nodes in as learners, lets them vote when their number allows, and lets them go', async () => {
+it('adds nodes as learners, promotes them when their number allows, and removes them', async () => {
   world = await World.start(1);
   await world.redeemed('n1', 'n4');
   await world.reach('n1', 'n1 n2 n3 + n4');
-  // It was let in, and has never been started.
+  // It has joined, but has never started.
   await world.redeemed('n2', 'n5');
   await world.open('n5');
   await world.started('n5');
@@ -150,13 +150,13 @@ it('takes nodes in as learners, lets them vote when their number allows, and let
   await world.removed('n1', 'n5');
   await world.cluster.until(() => world.toldRemoved.has('n5'), 'n5 is told');
   expect([...world.toldRemoved]).toEqual(['n5']);
-  // A learner believes in its last leader for ever.
+  // A learner keeps reporting its last leader.
   await world.reach('n1', 'n1 n2 n3 + n4');
   await world.removed('n1', 'n4');
   await world.cluster.until(() => world.toldRemoved.has('n4'), 'n4 is told');
 });
 
-it('lets a learner take the place of a dead voter, and the dead one learns of it when it is back', async () => {
+it('replaces a dead voter with a learner, and notifies the old voter when it returns', async () => {
   world = await World.start(2);
   await world.redeemed('n1', 'n4');
   await world.open('n4');
@@ -173,35 +173,39 @@ it('lets a learner take the place of a dead voter, and the dead one learns of it
   expect(world.cluster.node('n1').status().term, 'nobody was disturbed').toBe(term);
 });
 
-it.each([1, 2, 3, 4, 5, 6])('goes on wherever a leader stopped, and lets leaders go (seed %i)', async (seed) => {
-  world = await World.start(seed);
-  const random = new Prng(seed);
-  // Leadership moves at any moment from now on, in the middle of every change.
-  const { cluster } = world;
-  let present = [...FIRST];
-  const shake = () => {
-    const [leader] = cluster.leaders();
-    if (leader !== undefined) cluster.node(leader).transferLeadership(present[random.below(present.length)] as string);
-    cluster.clock.setTimer(200 + random.below(1_500), shake);
-  };
-  shake();
-  for (const name of ['n4', 'n5']) {
-    await world.redeemed('n1', name);
-    await world.open(name);
-    await world.started(name);
-    present.push(name);
-  }
-  await world.reach('n1', 'n1 n2 n3 n4 n5');
-  for (let left = 0; left < 2; left++) {
-    const via = present[random.below(present.length)] as string;
-    const leader = cluster.leaders()[0] ?? 'n5';
-    const name = leader === via ? (present.find((each) => each !== via) as string) : leader;
-    await world.removed(via, name);
-    present = present.filter((each) => each !== name);
-    await cluster.until(() => world.hasLeft(via, name), `${name} has left`);
-    await cluster.until(() => world.toldRemoved.has(name), `${name} is told`);
-    await world.close(name);
-  }
-  await world.reach(present[0] as string, present.join(' '));
-  expect(world.toldRemoved.size).toBe(2);
-});
+it.each([1, 2, 3, 4, 5, 6])(
+  'continues where a previous leader stopped, and removes leaders (seed %i)',
+  async (seed) => {
+    world = await World.start(seed);
+    const random = new Prng(seed);
+    // Leadership moves at any moment from now on, in the middle of every change.
+    const { cluster } = world;
+    let present = [...FIRST];
+    const shake = () => {
+      const [leader] = cluster.leaders();
+      if (leader !== undefined)
+        cluster.node(leader).transferLeadership(present[random.below(present.length)] as string);
+      cluster.clock.setTimer(200 + random.below(1_500), shake);
+    };
+    shake();
+    for (const name of ['n4', 'n5']) {
+      await world.redeemed('n1', name);
+      await world.open(name);
+      await world.started(name);
+      present.push(name);
+    }
+    await world.reach('n1', 'n1 n2 n3 n4 n5');
+    for (let left = 0; left < 2; left++) {
+      const via = present[random.below(present.length)] as string;
+      const leader = cluster.leaders()[0] ?? 'n5';
+      const name = leader === via ? (present.find((each) => each !== via) as string) : leader;
+      await world.removed(via, name);
+      present = present.filter((each) => each !== name);
+      await cluster.until(() => world.hasLeft(via, name), `${name} has left`);
+      await cluster.until(() => world.toldRemoved.has(name), `${name} is told`);
+      await world.close(name);
+    }
+    await world.reach(present[0] as string, present.join(' '));
+    expect(world.toldRemoved.size).toBe(2);
+  },
+);

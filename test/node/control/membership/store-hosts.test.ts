@@ -1,4 +1,4 @@
-/** Which nodes may use one directory together, by what they tell each other when they connect. */
+/** Which nodes may share one directory, as decided in their handshake. */
 import { describe, expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type Log, silentLog } from '../../../../src/base/index.ts';
@@ -18,7 +18,7 @@ function hosts({ level = 3, sharedDirectory = false, bootId = 'here', clock = ne
 const told = { bootId: 'here', sharedDirectory: false };
 
 describe('a node', () => {
-  it('takes others of its host, and of any host with the key', () => {
+  it('accepts peers on its host, and on any host if the key is set', () => {
     hosts().check(told);
     hosts({ sharedDirectory: true }).check({ bootId: 'there', sharedDirectory: true });
   });
@@ -32,7 +32,7 @@ describe('a node', () => {
     expect(() => hosts(ours).check(theirs)).toThrow(expect.objectContaining({ code }));
   });
 
-  it('has nothing against older versions without the key, nor against anybody on another kind of store', () => {
+  it('accepts older versions without the key, and any peer on another kind of store', () => {
     hosts().check(null);
     new StoreHosts({ store: { kind: 'memory' } }, { level: () => 3, clock: new ManualClock(), log }).check({
       ...told,
@@ -40,7 +40,7 @@ describe('a node', () => {
     });
   });
 
-  it('goes on below level 3 with a cluster that lacks the key, and says so each minute', () => {
+  it('keeps running without the key below level 3, and logs an error every minute', () => {
     const clock = new ManualClock();
     const below = hosts({ level: 2, clock });
     expect(below.lackKey).toBe(false);
@@ -55,7 +55,7 @@ describe('a node', () => {
   });
 });
 
-describe('a node that others refuse', () => {
+describe('a node that its peers refuse', () => {
   const refused: LinkState = { status: 'refused', error: new ArchipelagoError('conflict', 'no') };
   const lost: LinkState = { status: 'connecting', error: new ArchipelagoError('unavailable', 'no route') };
   const outcome = (states: readonly LinkState[], inServiceAtMs = Number.POSITIVE_INFINITY): string | null => {
@@ -73,7 +73,7 @@ describe('a node that others refuse', () => {
     return ended;
   };
 
-  it('ends with their reason', () => expect(outcome([lost, refused])).toBe('no'));
-  it('goes on when it comes into service all the same', () => expect(outcome([refused], 5_000)).toBe(null));
-  it('goes on trying to reach those that do not answer', () => expect(outcome([lost])).toBe(null));
+  it('stops with their error', () => expect(outcome([lost, refused])).toBe('no'));
+  it('keeps running if it comes into service anyway', () => expect(outcome([refused], 5_000)).toBe(null));
+  it('keeps trying to reach unresponsive peers', () => expect(outcome([lost])).toBe(null));
 });

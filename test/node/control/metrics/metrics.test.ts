@@ -1,6 +1,6 @@
 /**
- * What `/metrics` tells of what the registry has, and of a node whose data process or peers are silent.
- * `test/e2e/metrics.test.ts` asks real nodes.
+ * `/metrics` for the registry's state, and for a node whose data process or peers are unresponsive.
+ * `test/e2e/metrics.test.ts` scrapes real nodes.
  */
 import { expect, it } from 'vitest';
 import { ArchipelagoError, pause } from '../../../../src/base/index.ts';
@@ -12,7 +12,7 @@ import { Story } from '../../../registry/story.ts';
 
 const AT = (second: number) => `2026-01-31T12:00:0${second}.000Z`;
 
-/** As a link to a node that does not answer. */
+/** Behaves like a link to an unresponsive node. */
 async function silence(_node: string, _method: string, _parameters: unknown, timeoutMs = 0): Promise<never> {
   await pause(systemClock, timeoutMs);
   throw new ArchipelagoError('timeout', 'no answer');
@@ -56,7 +56,7 @@ async function values(metrics: NodeMetrics, prefix: string): Promise<Record<stri
   );
 }
 
-it('tells what the registry knows of collection, each time anew', async () => {
+it("reports the registry's current GC statistics at each scrape", async () => {
   const story = new Story();
   story.startNode('a');
   const schedule = { seen: 0 };
@@ -99,7 +99,7 @@ it('tells what the registry knows of collection, each time anew', async () => {
   expect(await told()).toEqual(ended);
 });
 
-it('ends although neither the data process nor another node answers', async () => {
+it('completes although the data process and a peer are unresponsive', async () => {
   const metrics = nodeMetrics(new Story(), { dataFigures: () => new Promise(() => undefined) });
   const told = await values(metrics, 'archipelago_');
   expect(told).toMatchObject({
@@ -113,7 +113,7 @@ it('ends although neither the data process nor another node answers', async () =
   expect(Object.keys(told).filter((name) => /^(io|nbd)_/.test(name))).toEqual([]);
 });
 
-it('counts what a node takes over, and the times that it began with nothing', async () => {
+it('counts takeovers and liveness epochs', async () => {
   const story = new Story();
   const counts = new ControlCounts('b');
   story.registry.onChange((change) => counts.registryChanged(change));
