@@ -1,6 +1,4 @@
-/**
- * A `MessagePort` over any socket: each message is a line of JSON. Those of one round of the event loop leave together.
- */
+/** A `MessagePort` over a socket, with one line of JSON per message. Writes are batched per event loop iteration. */
 import { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { nextTurn } from '../base/index.ts';
@@ -10,7 +8,7 @@ const LINE_FEED = 10;
 
 export class LinePort extends EventEmitter<{ message: [unknown]; disconnect: [] }> implements MessagePort {
   private readonly socket: Socket;
-  /** Of a line whose end has not come. */
+  /** The chunks of an incomplete line. */
   private parts: Buffer[] = [];
   private unsent = '';
 
@@ -18,7 +16,7 @@ export class LinePort extends EventEmitter<{ message: [unknown]; disconnect: [] 
     super();
     this.socket = socket;
     socket.on('data', (chunk: Buffer) => this.received(chunk));
-    // `close` follows, and says all that anybody needs.
+    // `close` follows, and is reported as `disconnect`.
     socket.on('error', () => undefined);
     socket.on('close', () => this.emit('disconnect'));
   }
@@ -35,13 +33,13 @@ export class LinePort extends EventEmitter<{ message: [unknown]; disconnect: [] 
     if (unsent !== '') this.socket.write(unsent);
   }
 
-  /** What was sent before leaves first, as far as the system takes it at once. */
+  /** Flushes pending messages, as far as the kernel accepts them at once, and closes the socket. */
   close(): void {
     this.flush();
     this.socket.destroy();
   }
 
-  /** Who sends anything else is none of this node's processes, and gets no further. */
+  /** Parses lines. A peer that sends anything but JSON is not a process of this node, and is disconnected. */
   private received(chunk: Buffer): void {
     let start = 0;
     for (let end = chunk.indexOf(LINE_FEED); end !== -1; end = chunk.indexOf(LINE_FEED, start)) {
