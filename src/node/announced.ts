@@ -1,12 +1,11 @@
-/** Where other nodes reach this one. */
+/** The addresses that this node advertises to other nodes. */
 import type { NodeConfig } from './config.ts';
 
 const EVERYWHERE = /^\/(ip4\/0\.0\.0\.0|ip6\/::)\//;
 
 /**
- * The addresses that a process of this node listens on, `taken`; but where it listens on all of the host's, that which
- * the list of members gives it. Of the host's own addresses nobody here knows which the others can reach, and some are
- * the same on every host.
+ * Returns the bound addresses, `taken`. A process that listens on a wildcard address advertises its address from the
+ * member list instead: not all of the host's addresses are reachable, and some are the same on every host.
  */
 export function announced(
   config: NodeConfig,

@@ -1,6 +1,4 @@
-/**
- * Which boot of the host this is. Two processes are on the same host, as long as it runs, when it is equal for both.
- */
+/** The kernel's boot id. Two processes with the same boot id run on the same host, in the same boot. */
 import { readFileSync } from 'node:fs';
 
 let known: string | null = null;

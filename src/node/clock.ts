@@ -1,4 +1,4 @@
-/** The real clock. */
+/** The system clock. */
 import type { Clock } from '../base/index.ts';
 
 /** `performance.now` counts from the start of the process on the same clock, and is read without allocating. */

@@ -13,7 +13,10 @@ export function describeIssue(issue: z.core.$ZodIssue, root: z.ZodObject, table:
     const misplaced = issue.keys
       .filter((key) => key in root.shape && where !== '')
       .map((key) => `; a top-level '${key}' must come before the first table`);
-    return `unknown key ${unknown}; ${where === '' ? 'the file' : `'${where}'`} may have ${known.join(', ')}${misplaced.join('')}`;
+    return (
+      `unknown key ${unknown}; ${where === '' ? 'the file' : `'${where}'`} may have ` +
+      `${known.join(', ')}${misplaced.join('')}`
+    );
   }
   const choices = choicesOf(issue);
   if (value === undefined) return `the key '${where}' is missing${choices === null ? '' : `: it must be ${choices}`}`;
@@ -48,7 +51,7 @@ function valueAt(table: unknown, path: readonly PropertyKey[]): unknown {
   return path.reduce<unknown>((value, key) => (value as Record<PropertyKey, unknown> | undefined)?.[key], table);
 }
 
-/** The keys of the table at `path`, found by walking the schema along it. */
+/** Returns the valid keys of the table at `path`. */
 function knownKeys(root: z.ZodObject, path: readonly PropertyKey[], table: unknown): string[] {
   let schema: z.core.$ZodType = root;
   let value = table;
@@ -67,7 +70,7 @@ function memberOf(schema: z.core.$ZodType, key: PropertyKey, value: unknown): z.
   return object;
 }
 
-/** Without defaults and options; of a union the member of the value's kind. */
+/** Unwraps defaults and optionals, and selects the member of a union by the value's `kind`. */
 function plain(schema: z.core.$ZodType, value: unknown): z.core.$ZodType {
   if (schema instanceof z.ZodOptional || schema instanceof z.ZodDefault || schema instanceof z.ZodPrefault)
     return plain(schema.unwrap(), value);

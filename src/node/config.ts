@@ -1,7 +1,4 @@
-/**
- * `node.toml`: what one daemon is told. docs/reference/configuration.md has the table of keys; a test keeps it equal to the
- * schema here.
- */
+/** The schema of `node.toml`. A test keeps docs/reference/configuration.md equal to it. */
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { dirname, resolve } from 'node:path';
@@ -11,13 +8,13 @@ import { ArchipelagoError, abbreviate, isLoopback, nodeNameProblem } from '../ba
 import type { SocketAccess } from '../gateway/sockets/unix-socket.ts';
 import { describeIssue } from './config-errors.ts';
 
-/** Renewals of a lease that fit into it: two may be lost before it ends. */
+/** The minimum number of renewals per lease, so that two may be lost. */
 const RENEWALS_A_LEASE = 3;
 const DEFAULT_RENEWALS = 4;
-/** Two clocks that differ by more than a fiftieth are broken; by default a lease allows for a twentieth. */
+/** Clocks whose rates differ by more than a fiftieth are broken. By default a lease allows for a twentieth. */
 const MIN_DRIFT_PART = 1 / 50;
 const DEFAULT_DRIFT_PART = 1 / 20;
-/** An election must outlast this many heartbeats, or the loss of one deposes a leader. */
+/** The election timeout must span this many heartbeats, or a single lost one would depose the leader. */
 const HEARTBEATS_AN_ELECTION = 3;
 const MAX_ERROR_CHARACTERS = 2_000;
 
@@ -26,69 +23,68 @@ export const nodeName = z
   .refine((name) => nodeNameProblem(name) === null, { error: ({ input }) => nodeNameProblem(String(input))?.hint });
 export const tcpAddress = z
   .string()
-  .regex(/^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d{1,5}$/, 'must be a multiaddr as /ip4/127.0.0.1/tcp/7001');
+  .regex(/^\/(ip4|ip6|dns|dns4|dns6)\/[^/]+\/tcp\/\d{1,5}$/, 'must be a multiaddr such as /ip4/127.0.0.1/tcp/7001');
 const hostAndPort = z.string().regex(/^(\[[0-9a-fA-F:]+\]|[^:\s]+):\d{1,5}$/, 'must have the form HOST:PORT');
 const path = z.string().min(1);
 const group = z.string().min(1).optional();
 const mode = z
   .string()
-  .regex(/^0?[0-7]{3}$/, 'must be a mode as "0660"')
+  .regex(/^0?[0-7]{3}$/, 'must be a mode such as "0660"')
   .default('0660');
 const milliseconds = (from: number, to: number) => z.int().min(from).max(to);
 
 export const storeSchema = z.discriminatedUnion('kind', [
   z.strictObject({
     kind: z.literal('file'),
-    directory: path.describe('Where the objects are; shared by the nodes'),
+    directory: path.describe("The store's directory, which all nodes share"),
     sharedDirectory: z
       .boolean()
       .default(false)
-      .describe('Several hosts share the directory: answer a write only when it is on disk'),
+      .describe('Set if several hosts share the directory. A write is then acknowledged only when it is on disk'),
   }),
   z.strictObject({ kind: z.literal('memory') }),
   z.strictObject({
     kind: z.literal('rados'),
     cephConf: path.default('/etc/ceph/ceph.conf').describe("Ceph's configuration file"),
     client: z.string().min(1).default('client.admin').describe('The Ceph user'),
-    mapsPool: z.string().min(1).default('maps').describe('The pool of maps, journals and headers'),
-    blocksPool: z.string().min(1).default('blocks').describe('The pool of blocks'),
+    mapsPool: z.string().min(1).default('maps').describe('The pool for maps, journals and headers'),
+    blocksPool: z.string().min(1).default('blocks').describe('The pool for block objects'),
     namespace: z
       .string()
       .min(1)
       .optional()
-      .describe("The namespace in both pools; the cluster's id when absent, so that clusters can share pools"),
+      .describe('The RADOS namespace in both pools. Defaults to the cluster id, so that clusters can share pools'),
     cacheBytes: z
       .int()
       .min(0)
       .max(2 ** 40)
       .default(256 * 2 ** 20)
-      .describe('Blocks of snapshots and images that are kept in memory, for all clones together'),
+      .describe('The size of the memory cache for blocks of snapshots and base images, shared by all clones'),
   }),
 ]);
 
 const nbdSchema = z.strictObject({
   socket: path.default('nbd.sock').describe('The Unix socket of the NBD server'),
-  group: group.describe("The group of that socket, whose members may use all volumes; the node's own when absent"),
-  mode: mode.describe('The mode of that socket: who can write to it may connect'),
-  listen: hostAndPort.optional().describe('HOST:PORT where NBD is served on TCP; not at all when absent'),
-  insecure: z.boolean().default(false).describe('Serve NBD on TCP without TLS; needed as long as there is no TLS'),
+  group: group.describe("The group of that socket. Its members can access all volumes. Defaults to the node's group"),
+  mode: mode.describe('The mode of that socket. Connecting requires write permission'),
+  listen: hostAndPort.optional().describe('HOST:PORT for NBD over TCP. Disabled when absent'),
+  insecure: z
+    .boolean()
+    .default(false)
+    .describe('Allow NBD over TCP without TLS. Required with `listen`, because NBD has no TLS support yet'),
 });
 
 const httpSchema = z.strictObject({
   socket: path.default('admin.sock').describe('The Unix socket of the admin API'),
   group: group.describe(
-    "The group of that socket, whose members may change and remove everything; the node's own when absent",
+    "The group of that socket. Its members have full administrative access. Defaults to the node's group",
   ),
   mode: mode.describe('The mode of that socket'),
-  listen: hostAndPort
-    .optional()
-    .describe('HOST:PORT where the admin API is served on TCP as well; not at all when absent'),
-  tokenFile: path.optional().describe('The file that holds the bearer token for TCP; needed with `listen`'),
+  listen: hostAndPort.optional().describe('HOST:PORT for the admin API over TCP. Disabled when absent'),
+  tokenFile: path.optional().describe('The file that contains the bearer token for TCP. Required with `listen`'),
   cert: path
     .optional()
-    .describe(
-      'The certificate for TLS on TCP, with what leads to its authority, in PEM; without it the token travels in the clear',
-    ),
+    .describe('The TLS certificate chain for TCP, in PEM. Without it the token is sent in clear text'),
   key: path.optional().describe('The private key of `cert`, in PEM'),
 });
 
@@ -96,54 +92,53 @@ const publicUrl = z
   .string()
   .refine(
     (url) => /^https?:\/\/[^\s/?#@]+(\/[^\s?#]*)?$/.test(url) && URL.canParse(url),
-    'must be a URL as https://files.example.org, without a query',
+    'must be a URL such as https://files.example.org, without a query',
   )
   .refine((url) => !/\/(auth\/v1(\.0)?|v1(\/AUTH_[^/]*)?)\/*$/.test(url), 'must not include /v1 or /auth/v1.0');
 const addressRange = z
   .string()
   .refine(
     (range) => isIP(range) !== 0 || z.cidrv4().safeParse(range).success || z.cidrv6().safeParse(range).success,
-    'must be an IP address or a CIDR range as 10.0.0.0/24',
+    'must be an IP address or a CIDR range such as 10.0.0.0/24',
   );
 
 const objectsSchema = z.strictObject({
-  listen: hostAndPort
-    .optional()
-    .describe('HOST:PORT where files are served, by the Object Storage API; not at all when absent'),
-  cert: path.optional().describe('The certificate for TLS, with what leads to its authority, in PEM'),
+  listen: hostAndPort.optional().describe('HOST:PORT of the object gateway (Swift API). Disabled when absent'),
+  cert: path.optional().describe('The TLS certificate chain, in PEM'),
   key: path.optional().describe('The private key of `cert`, in PEM'),
   insecure: z
     .boolean()
     .default(false)
-    .describe('Serve files without TLS beyond this host: keys and files travel in the clear'),
+    .describe('Allow a non-loopback address without TLS. Keys and objects are then sent in clear text'),
   publicUrl: publicUrl
     .optional()
-    .describe('The URL that clients use, such as that of a TLS proxy; taken from each request when absent'),
+    .describe('The URL that clients use, such as that of a TLS proxy. Derived from each request when absent'),
   trustedProxies: z
     .array(addressRange)
     .optional()
     .describe(
-      'IP addresses and CIDR ranges of proxies whose `X-Forwarded-Proto`, `-Host` and `-For` are trusted; when absent, loopback peers may set the first two',
+      'IP addresses and CIDR ranges of proxies whose `X-Forwarded-Proto`, `-Host` and `-For` are trusted. ' +
+        'When absent, loopback peers may set the first two',
     ),
 });
 
 const raftSchema = z.strictObject({
-  heartbeatMs: milliseconds(10, 5_000).default(250).describe('Between two heartbeats of a leader'),
+  heartbeatMs: milliseconds(10, 5_000).default(250).describe("The interval between the leader's heartbeats"),
   electionTimeoutMs: milliseconds(100, 60_000)
     .default(1_000)
-    .describe('Without a heartbeat for this long, up to twice as long, a node stands for election'),
+    .describe('The election timeout. A node starts an election after one to two times this long without a heartbeat'),
 });
 
 const leaseSchema = z.strictObject({
   durationMs: milliseconds(500, 120_000)
     .default(2_000)
-    .describe('How long a node may serve after the last heartbeat that was answered'),
+    .describe('How long a node may serve I/O after its last acknowledged heartbeat'),
   renewMs: milliseconds(50, 40_000)
     .optional()
-    .describe('Between two heartbeats of a node to the leader; a quarter of the lease when absent'),
+    .describe("The interval between a node's lease renewals. Defaults to a quarter of the lease"),
   driftMs: milliseconds(10, 60_000)
     .optional()
-    .describe('Allowance for clocks that run at different speeds; a twentieth of the lease when absent'),
+    .describe('The allowance for clock drift. Defaults to a twentieth of the lease'),
 });
 
 const volumeSchema = z.strictObject({
@@ -153,7 +148,7 @@ const volumeSchema = z.strictObject({
     .max(2 ** 40)
     .default(16 * 1024 * 1024)
     .describe(
-      'How much a node copies a second, for all its volumes, to complete the blocks that clones have written in part; 0: nothing',
+      'The rate limit, per node, for merging partial copy-on-write blocks in the background. 0 disables merging',
     ),
 });
 
@@ -164,25 +159,26 @@ const gcSchema = z.strictObject({
     .max(30 * 86_400_000)
     .default(600_000)
     .describe(
-      'Between two collections of what nothing refers to; one also follows each removal. 0: only `archipelago gc run` collects',
+      'The interval between garbage collection (GC) cycles. A cycle also follows each removal. ' +
+        'With 0, only `archipelago gc run` starts one',
     ),
   maxOperationsPerSecond: z
     .int()
     .min(1)
     .max(1_000_000)
     .default(1_000)
-    .describe('How many pages and objects a collection reads and removes in a second'),
+    .describe('The rate limit for the pages and objects that GC reads and removes'),
   memoryBytes: z
     .int()
     .min(1 << 20)
     .max(2 ** 40)
     .default(64 << 20)
-    .describe('Memory for the names of what is in use; a collection that needs more goes over the maps several times'),
+    .describe("The memory for GC's set of live objects. If the set is larger, GC makes several passes over the maps"),
 });
 
 export const memberSchema = z.strictObject({
-  name: nodeName.describe('A member'),
-  peerId: z.string().min(1).describe('Its PeerId'),
+  name: nodeName.describe("The member's node name"),
+  peerId: z.string().min(1).describe('Its libp2p peer id'),
   control: tcpAddress.describe('The address of its control process'),
   data: tcpAddress.describe('The address of its data process'),
 });
@@ -196,18 +192,13 @@ export const nodeFileSchema = z.strictObject({
   clusterId: z
     .string()
     .regex(/^[0-9a-f]{32}$/, 'must be 32 hexadecimal digits')
-    .describe('Nodes and stores of another cluster are refused'),
+    .describe("The cluster's id. Nodes and stores with another id are refused"),
   dataDirectory: path
     .default('.')
-    .describe(
-      "Where this node keeps its own, relative to the file's directory; all other paths are relative to this one",
-    ),
+    .describe("The node's own directory, relative to the directory of this file. All other paths are relative to it"),
   listen: tcpAddress.describe('The address of the control process, for other nodes'),
   dataListen: tcpAddress.describe('The address of the data process, for other nodes'),
-  logLevel: z
-    .enum(['debug', 'info', 'warn', 'error'])
-    .default('info')
-    .describe('What is logged, and all that is graver'),
+  logLevel: z.enum(['debug', 'info', 'warn', 'error']).default('info').describe('The lowest severity that is logged'),
   store: storeSchema.describe('`file`, `memory` (one node only) or `rados`'),
   nbd: nbdSchema.prefault({}),
   http: httpSchema.prefault({}),
@@ -222,11 +213,12 @@ export const nodeFileSchema = z.strictObject({
   bootstrap: membersSchema
     .optional()
     .describe(
-      'The first members. Once `raft/` has a list of its own, only addresses are read here: they are tried besides those that the cluster knows',
+      'The founding members. Once `raft/` has its own member list, only their addresses are used, in addition ' +
+        'to those in the registry',
     ),
   join: membersSchema
     .optional()
-    .describe('Instead of `bootstrap` on a node that has joined: whom to find the cluster by'),
+    .describe('Replaces `bootstrap` on a node that joined later: the members through which it finds the cluster'),
 });
 
 type NodeFile = z.output<typeof nodeFileSchema>;
@@ -241,7 +233,7 @@ export interface HostPort {
   port: number;
 }
 
-/** The file with all paths absolute, addresses taken apart and relations checked. */
+/** The validated configuration, with absolute paths and parsed addresses. */
 export interface NodeConfig extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 'bootstrap' | 'join' | 'lease'> {
   /** The file that this was read from. */
   file: string;
@@ -255,7 +247,7 @@ export interface NodeConfig extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 
     listen: (HostPort & { tls: TlsFiles | null }) | null;
     tokenFile: string | null;
   };
-  /** Null: this node serves no files. */
+  /** Null if this node runs no object gateway. */
   objects: (HostPort & { tls: TlsFiles | null; publicUrl: string | null; trustedProxies: string[] | null }) | null;
   bootstrap: NodeFile['bootstrap'] | null;
   join: NodeFile['join'] | null;
@@ -273,7 +265,7 @@ export function loadConfig(file: string): NodeConfig {
   return parseConfig(text, resolve(file));
 }
 
-/** `file` is what messages name, and where relative paths begin. */
+/** `file` appears in messages, and is the base of relative paths. */
 export function parseConfig(text: string, file: string): NodeConfig {
   const invalid = (message: string, cause?: unknown) =>
     new ArchipelagoError('invalid-argument', `${file}: ${abbreviate(message, MAX_ERROR_CHARACTERS)}`, {
@@ -358,7 +350,7 @@ function hostPort(text: string | undefined): HostPort | null {
   return { host: text.slice(0, at).replace(/^\[|\]$/g, ''), port: Number(text.slice(at + 1)) };
 }
 
-/** What single keys cannot tell. */
+/** Checks the constraints between keys. */
 function relationProblem({
   raft,
   lease,
@@ -392,7 +384,7 @@ function relationProblem({
   if (driftMs < durationMs * MIN_DRIFT_PART)
     return `'lease.driftMs' must be at least a ${1 / MIN_DRIFT_PART}th of 'lease.durationMs'`;
   if (nbd.listen !== undefined && !nbd.insecure)
-    return "'nbd.listen' needs TLS, which is not there yet, or 'nbd.insecure = true'";
+    return "'nbd.listen' needs 'nbd.insecure = true', because NBD has no TLS support yet";
   if (http.listen !== undefined && http.tokenFile === undefined) return "'http.listen' needs 'http.tokenFile'";
   if ((http.cert === undefined) !== (http.key === undefined))
     return "'http.cert' and 'http.key' belong together: set both or neither";
@@ -402,10 +394,13 @@ function relationProblem({
     return "'objects.publicUrl' needs 'objects.listen'";
   const filesHost = hostPort(objects.listen)?.host ?? 'localhost';
   if (!isLoopback(filesHost) && objects.cert === undefined && !objects.insecure) {
-    return "'objects.listen' beyond this host needs 'objects.cert' and 'objects.key', or 'objects.insecure = true'";
+    return (
+      "'objects.listen' on a non-loopback address needs 'objects.cert' and 'objects.key', or " +
+      "'objects.insecure = true'"
+    );
   }
   if (bootstrap !== undefined && join !== undefined)
-    return "'bootstrap' is for the first members and 'join' for later ones: a node has one of them";
+    return "'bootstrap' is for founding members and 'join' for later ones: set only one of them";
   const table = bootstrap === undefined ? 'join' : 'bootstrap';
   const names = (bootstrap ?? join)?.members.map((member) => member.name);
   if (names === undefined) return null;

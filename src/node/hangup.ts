@@ -4,7 +4,7 @@ import { isatty } from 'node:tty';
 /** After a hangup, `isatty` is false for these descriptors. */
 const TERMINALS = [0, 1, 2].filter((descriptor) => isatty(descriptor));
 
-/** From now on SIGHUP does not end this process. A terminal hangup stops it as SIGTERM does. */
+/** Keeps SIGHUP from terminating this process, except after a terminal hangup, which acts like SIGTERM. */
 export function stopOnlyAtTerminalHangup(): void {
   process.on('SIGHUP', () => {
     if (TERMINALS.some((descriptor) => !isatty(descriptor))) process.kill(process.pid, 'SIGTERM');

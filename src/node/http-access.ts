@@ -27,20 +27,20 @@ export function checkTokenFile(
   if (token.trim() === '') {
     throw new ArchipelagoError(
       'invalid-argument',
-      `'http.tokenFile', ${tokenFile}, is empty, and nobody could use the admin API on TCP`,
+      `'http.tokenFile', ${tokenFile}, is empty, so no client could use the admin API on TCP`,
     );
   }
   if ((statSync(tokenFile).mode & 0o077) !== 0) {
     log.warn(
       { tokenFile },
-      "others than its owner may use the file of 'http.tokenFile', whose token makes an administrator; give it mode 600",
+      "other users can access 'http.tokenFile', whose token grants administrative access; give it mode 600",
     );
   }
 }
 
 /**
- * Reads the file at each call, so that a new token needs no restart. An unusable file gives the empty token, which
- * admits no client: removing the file revokes the token.
+ * Returns a function that reads the file at each call, so that a new token needs no restart. An unusable file gives the
+ * empty token, which admits no client: removing the file revokes the token.
  */
 export function tokenReader(tokenFile: string, log: Log): () => string {
   let wasUsable = true;

@@ -1,8 +1,7 @@
 /**
- * What nodes say to each other before they are members together: the token that people carry, and the two questions
- * that a guest may ask.
+ * The join protocol: the invitation token, and the two requests that a non-member peer may send.
  *
- * A token is, in base64url: one byte version, JSON, CRC-32 of all before it. Version 1: all of this file.
+ * A token is the base64url of one version byte, JSON, and the CRC-32 of both. This file describes version 1.
  */
 import { z } from 'zod';
 import { ArchipelagoError, concatBytes, crc32 } from '../base/index.ts';
@@ -18,14 +17,14 @@ const tokenSchema = z.strictObject({
   secret: z.string(),
   /** ISO 8601. */
   expiresAt: z.string(),
-  /** As the node that invites uses it; another host may reach it elsewhere. */
+  /** The store as the inviting node configures it. Another host may reach it at another path. */
   store: storeSchema,
   /**
-   * The boot id of the only host that may use the store; left out where others may, and below feature level 3, whose
-   * nodes do not know it.
+   * The boot id of the only host that may use the store. Absent if other hosts may, and below feature level 3, whose
+   * nodes reject the field.
    */
   host: z.string().optional(),
-  /** Those to ask, in this order. */
+  /** The members to contact, in this order. */
   members: z.array(z.strictObject({ name: z.string(), peerId: z.string(), addresses: z.array(z.string()) })).min(1),
 });
 
@@ -38,12 +37,12 @@ export function encodeToken(token: Token): string {
   return Buffer.concat([body, checksum]).toString('base64url');
 }
 
-/** Throws `invalid-argument` for what is no token, or not all of one, and `unsupported-version`. */
+/** Throws `invalid-argument` for a malformed or truncated token, and `unsupported-version` for a newer one. */
 export function decodeToken(text: string): Token {
   const damaged = (cause?: unknown) =>
-    new ArchipelagoError('invalid-argument', 'the token is damaged, or cut off', {
+    new ArchipelagoError('invalid-argument', 'the token is damaged or truncated', {
       cause,
-      hint: 'copy all of what `cluster invite` has printed',
+      hint: 'copy the whole token that `cluster invite` printed',
     });
   // Mail wraps long lines, and quotes them with '>'.
   const trimmed = text.replace(/[\s>]/g, '');
@@ -53,10 +52,10 @@ export function decodeToken(text: string): Token {
   const body = bytes.subarray(0, -CRC_BYTES);
   if (crc32(body) !== bytes.readUInt32BE(body.byteLength)) throw damaged();
   if (body[0] !== TOKEN_VERSION) {
-    const hint = 'run the version of the cluster here';
+    const hint = 'install the same version as the cluster on this host';
     throw new ArchipelagoError(
       'unsupported-version',
-      `the token has version ${body[0]}; this program knows ${TOKEN_VERSION}`,
+      `the token has version ${body[0]}, but this program supports ${TOKEN_VERSION}`,
       { hint },
     );
   }
@@ -64,7 +63,7 @@ export function decodeToken(text: string): Token {
 }
 
 const questionSchema = z.discriminatedUnion('ask', [
-  /** Am I still a member? */
+  /** Queries whether the sender is still a member. */
   z.strictObject({ ask: z.literal('standing'), cluster: z.string() }),
   z.strictObject({
     ask: z.literal('join'),
@@ -85,9 +84,9 @@ export type JoinQuestion = Extract<Question, { ask: 'join' }>;
 const standingSchema = z.object({ removed: z.boolean() });
 
 const joinedSchema = z.object({
-  /** All members, the new one too. */
+  /** All members, including the new one. */
   members: z.array(memberSchema),
-  /** The tables of that name of the others' node.toml: all nodes have the same. */
+  /** The `raft` and `lease` tables of node.toml, which must be the same on all nodes. */
   raft: z.record(z.string(), z.number()),
   lease: z.record(z.string(), z.number()),
 });
@@ -95,7 +94,7 @@ const joinedSchema = z.object({
 export type Standing = z.output<typeof standingSchema>;
 export type Joined = z.output<typeof joinedSchema>;
 
-/** Sends bytes to a member, and resolves to its answer. */
+/** Sends a request to a member, and resolves to its response. */
 export type Ask = (question: Uint8Array) => Promise<Uint8Array>;
 
 export async function askStanding(ask: Ask, cluster: string): Promise<Standing> {
@@ -110,7 +109,10 @@ export async function askToJoin(ask: Ask, question: JoinQuestion): Promise<Joine
 export function decodeQuestion(bytes: Uint8Array): Question {
   return parsed(questionSchema, bytes, (cause) => {
     const hint = 'run the same version on all nodes';
-    return new ArchipelagoError('invalid-argument', 'the question cannot be read', { cause, hint });
+    return new ArchipelagoError('invalid-argument', 'the request of the non-member peer cannot be parsed', {
+      cause,
+      hint,
+    });
   });
 }
 
@@ -119,7 +121,7 @@ export function encodeJson(value: object): Uint8Array {
 }
 
 function badAnswer(cause: unknown): ArchipelagoError {
-  return new ArchipelagoError('unsupported-version', 'the answer of the member cannot be read', {
+  return new ArchipelagoError('unsupported-version', "the member's response cannot be parsed", {
     cause,
     hint: 'run the same version on all nodes',
   });

@@ -1,12 +1,12 @@
-/** Logging of a daemon: JSON lines on standard output, which `up` and systemd keep. */
+/** A daemon's log: JSON lines on standard output, which `up` and systemd capture. */
 import { isatty } from 'node:tty';
 import { type DestinationStream, pino } from 'pino';
 import { escapeJsonControls, isJournal, JOURNAL_PREFIXES, type Log } from '../base/index.ts';
 import type { NodeConfig } from './config.ts';
 
 /**
- * The control process renews leases, so it waits for no disk and no reader of its lines. Those that wait beyond this
- * many bytes are dropped; the others are written at the latest when it exits.
+ * The control process renews leases, so it must not block on its log. Lines beyond this buffer size are dropped. The
+ * others are written at the latest when it exits.
  */
 const UNHURRIED = { sync: false, maxLength: 4 << 20 };
 
@@ -51,15 +51,12 @@ function openDestination(options: { sync: boolean }): DestinationStream {
 }
 
 /**
- * Ends the process at anything that nobody expected. An assertion that failed means that memory cannot be trusted, so
- * nothing is tidied up: the next start recovers as it does after a crash.
+ * Exits on any uncaught error. After a failed assertion the state in memory cannot be trusted, so nothing is cleaned
+ * up: the next start recovers as after a crash.
  */
 export function dieOnBugs(log: Log): void {
   const die = (error: unknown): void => {
-    log.error(
-      { error: error instanceof Error ? error.stack : String(error) },
-      'stopping at an error that nobody expected',
-    );
+    log.error({ error: error instanceof Error ? error.stack : String(error) }, 'stopping: unexpected error');
     process.exit(1);
   };
   process.on('uncaughtException', die);

@@ -1,4 +1,4 @@
-/** The executable: hands the CLI what starts and stops daemons. Each of those is imported only when it is asked for. */
+/** The executable. It gives the CLI the commands that start and stop daemons, and imports each one lazily. */
 import { fileURLToPath } from 'node:url';
 import type { CliHandlers } from '../gateway/cli/cluster.ts';
 import { runCli } from '../gateway/cli/run.ts';
@@ -12,14 +12,14 @@ import { VERSION as version } from './version.ts';
 const executable: Executable = {
   clock: systemClock,
   version,
-  // The launcher, not this file: it finds the right Node, and prepares it where the package is installed.
+  // The launcher, not this file: it selects the right Node and prepares it for an installed package.
   command: [
     process.execPath,
     ...CONTROL_NODE_FLAGS,
     fileURLToPath(new URL('../../bin/archipelago.js', import.meta.url)),
   ],
   async makeIdentity(path) {
-    // Brings libp2p's keys along, which only a first `up` needs.
+    // This import loads libp2p's key code, which only the first `up` needs.
     const { loadOrCreateIdentity } = await import('../net/index.ts');
     return (await loadOrCreateIdentity(path)).peerId;
   },
@@ -27,7 +27,7 @@ const executable: Executable = {
 
 let hasFailedToStart = false;
 
-/** For commands that write into the node's directory or its store. */
+/** Loads the configuration and switches to the node's user, for commands that write to its directory or store. */
 async function loadAsNodeUser(configFile: string): Promise<NodeConfig> {
   const [{ loadConfig }, { becomeNodeUser }] = await Promise.all([import('./config.ts'), import('./host/users.ts')]);
   const config = loadConfig(configFile);
@@ -106,7 +106,7 @@ const handlers: CliHandlers = {
 };
 
 const status = await runCli(process.argv.slice(2), { handlers, clock: systemClock, version });
-// What a daemon had opened before its start failed could keep it alive, and its service manager would never start
-// another.
+// Handles that a daemon opened before its start failed could keep it alive, and its service manager would never restart
+// it.
 if (hasFailedToStart) process.exit(status);
 process.exitCode = status;

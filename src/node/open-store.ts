@@ -4,7 +4,7 @@ import { checkFileStore, type NodeStore, openFileStore, openMemoryStore, openRad
 import { systemClock } from './clock.ts';
 import type { NodeConfig } from './config.ts';
 
-/** Where it `exists`, one that is missing is not made. `takeovers`: for a process that takes volumes over. */
+/** With `exists`, a missing store is not created. `takeovers` is for a process that takes over volumes. */
 export async function openStore(config: NodeConfig, exists: boolean, log: Log, takeovers?: Turns): Promise<NodeStore> {
   const { store, clusterId } = config;
   if (store.kind === 'file' && exists) await checkFileStore(store.directory, clusterId);
@@ -17,7 +17,8 @@ export async function openStore(config: NodeConfig, exists: boolean, log: Log, t
   const shutOut = () => {
     log.error(
       {},
-      'stopping: Ceph has put this client on its blocklist (`ceph osd blocklist ls`); another data process is another client',
+      'stopping: Ceph has put this client on its blocklist (`ceph osd blocklist ls`); ' +
+        'the next data process connects as a new client',
     );
     process.exit(1);
   };

@@ -1,8 +1,8 @@
-/** Unix sockets in a node's directory by which its own processes reach each other. */
+/** The Unix sockets in a node's directory that connect its own processes. */
 import type { Server } from 'node:net';
 import { bindUnixSocket } from '../gateway/sockets/unix-socket.ts';
 
-/** Who may connect may start programs or read every file. */
+/** A client of these sockets can start programs or read every stored object. */
 const OWNER_ALONE = { group: null, mode: 0o600 };
 
 export function listenForOwner(server: Server, socketPath: string): Promise<void> {

@@ -36,17 +36,17 @@ import type { Note } from './recovery/status-records/note.ts';
 export interface StartData {
   readonly config: NodeConfig;
   readonly bootId: string;
-  /** The store was made before: a directory without one is not where it is. */
+  /** True if the store was created earlier. A missing store is then an error. */
   readonly storeExists: boolean;
 }
 
 export interface DataStarted {
-  /** Where the data process listens for other nodes. */
+  /** The addresses on which the data process listens for other nodes. */
   readonly addresses: string[];
   readonly store: StoreStatus;
 }
 
-/** Everything that the registry says; sent at activation, and when Raft has replaced its state. */
+/** The full registry state. It is sent at activation, and when Raft installs a snapshot. */
 export interface RegistryTable {
   readonly volumes: VolumeRecord[];
   readonly nodes: NodeRecord[];
@@ -65,27 +65,25 @@ export type RegistryNotice =
   | { readonly removedNode: string }
   | { readonly level: number };
 
-/**
- * Until when, on the host's monotonic clock in ms, this node's lease holds for what is owned under the liveness epoch.
- */
+/** The end of the node's lease for a liveness epoch, on the host's monotonic clock. */
 export interface LeaseNotice {
   readonly livenessEpoch: LivenessEpoch;
   readonly deadlineMs: number;
 }
 
-/** The node has a new liveness epoch, and owns nothing. Comes after the notices of what it has lost. */
+/** The node has a new liveness epoch and owns nothing. It follows the notices of the lost volumes. */
 export interface LivenessNotice {
   readonly livenessEpoch: LivenessEpoch;
 }
 
-/** How a cycle of collection has ended: with an error, it was cut short, and what it freed counts all the same. */
+/** The result of a GC cycle. With an error the cycle was aborted, but the freed space still counts. */
 export interface Collected extends Freed {
-  /** Objects and pages that were looked at. */
+  /** The number of objects and pages that were examined. */
   readonly seen: number;
   readonly error: ErrorBody | null;
 }
 
-/** What each node tells of itself. */
+/** The status that a node reports. */
 export interface NodeStatus {
   readonly lease: boolean;
   readonly version: string;
@@ -93,13 +91,13 @@ export interface NodeStatus {
   readonly data: number[];
   readonly nbdSocket: string;
   readonly store: ClusterView['store'];
-  /** Not there while the data process does not answer, nor from nodes of version 0.2. */
+  /** Absent while the data process is unresponsive, and from nodes of version 0.2. */
   readonly clients?: NodeView['clients'];
 }
 
-/** What a data process has counted since its start, for the metrics of its node. */
+/** The statistics of a data process since its start, for the node's metrics. */
 export interface DataFigures extends IoFigures {
-  /** Of NBD, and how many there may be. */
+  /** The number of attached NBD clients. */
   readonly clients: number;
   readonly clientLimit: number;
   readonly links: readonly { readonly peer: string; readonly isUp: boolean }[];
@@ -107,13 +105,13 @@ export interface DataFigures extends IoFigures {
 
 export type DrainState = 'serving' | 'draining' | 'drained';
 
-/** A heartbeat, as one node sends it to the leader. */
+/** A node's lease renewal, sent to the leader. */
 export interface Heartbeat {
   readonly node: string;
   readonly livenessEpoch: LivenessEpoch;
 }
 
-/** One of the calls about files, as whoever answers it knows it. */
+/** A request to the object index. */
 export interface FileRequest {
   readonly name: keyof FileCalls;
   readonly request: unknown;

@@ -1,4 +1,4 @@
-/** What people are told where a store of the kind `file` is used by more hosts than its configuration says. */
+/** Messages for a `file` store that several hosts use without `store.sharedDirectory`. */
 import { ArchipelagoError } from '../base/index.ts';
 
 export const KEY = '`store.sharedDirectory`';
@@ -7,7 +7,7 @@ export const HOW_TO_SHARE = `stop all nodes, set ${KEY} to true in each node.tom
 export function lackingKey(): ArchipelagoError {
   return new ArchipelagoError(
     'conflict',
-    `the store's directory is for one host, as long as ${KEY} is not set: others could lose flushed data`,
+    `only one host may use the store's directory unless ${KEY} is set: other hosts could lose flushed data`,
     {
       hint: HOW_TO_SHARE,
     },

@@ -1,4 +1,4 @@
-/** Why a node must not be started: it is no member any more, or has forgotten what it promised as one. */
+/** Checks that keep a node from starting if it is no longer a member, or has lost its Raft state. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError, type Log } from '../base/index.ts';
@@ -8,7 +8,7 @@ import * as layout from './local/layout.ts';
 
 type Home = Pick<NodeConfig, 'name' | 'dataDirectory'>;
 
-/** Returns what whoever started the node should read. */
+/** Records the removal in the node's directory, and returns the error for the operator. */
 export function markRemoved({ name, dataDirectory }: Home): ArchipelagoError {
   const error = removedError(name, dataDirectory);
   layout.markRemoved(dataDirectory, `${error.message}\n${error.hint}\n`);
@@ -20,12 +20,12 @@ export function refuseRemoved({ name, dataDirectory }: Home): void {
   if (layout.wasRemoved(dataDirectory)) throw removedError(name, dataDirectory);
 }
 
-/** Kept from the first start on, for the next one. */
+/** Exists from the first start on. */
 export const DATA_PID_FILE = 'data.pid';
 
 /**
- * Throws `corrupt` where the whole of Raft's directory has vanished from under a node that ran before. It would begin
- * as a new member of its name: vote a second time in a term, and count for entries that it does not have.
+ * Throws `corrupt` if the Raft directory of a node that has run before is missing. The node would start as a new member
+ * with the same name: it could vote twice in a term, and count towards the quorum of entries that it lacks.
  */
 export function refuseWithoutLog({
   name,
@@ -38,7 +38,7 @@ export function refuseWithoutLog({
   });
 }
 
-/** A group that may use a socket and does not get to it. No error: an access list may let it in all the same. */
+/** Warns if a socket's group cannot traverse its directory. That is no error, because an ACL may grant access. */
 export function warnOfClosedWays({ nbd, http }: Pick<NodeConfig, 'nbd' | 'http'>, log: Log): void {
   for (const { socket, access } of [nbd, http]) {
     if (access.group === null) continue;
@@ -54,6 +54,8 @@ export function warnOfClosedWays({ nbd, http }: Pick<NodeConfig, 'nbd' | 'http'>
 
 function removedError(name: string, directory: string): ArchipelagoError {
   return new ArchipelagoError('removed', `node ${name} was removed from the cluster`, {
-    hint: `delete ${directory}, and join as a new node under another name: \`archipelago cluster invite\`, then \`cluster join\``,
+    hint:
+      `delete ${directory}, and join as a new node under another name: ` +
+      '`archipelago cluster invite`, then `cluster join`',
   });
 }

@@ -1,6 +1,6 @@
 /**
- * An upgrade replaces the program's files under a running node. A child process that it starts from then on is of
- * another version, and may speak another protocol.
+ * An upgrade replaces the program's files under a running node. A child process started after that is of another
+ * version, and may use another protocol.
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +17,7 @@ function identify(): string {
 const atStart = identify();
 
 /**
- * Call it before restarting a child process. Without systemd, which restarts the whole node, trying the new files is
+ * Must be called before restarting a child process. Without systemd to restart the whole node, trying the new files is
  * better than exiting.
  */
 export function exitIfUpgraded(log: Log): void {

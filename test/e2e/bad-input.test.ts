@@ -29,7 +29,7 @@ it('a token that is not there yet is waited for', async () => {
   const join = `(sleep 2; echo cut) | "$0" "$1" cluster join - --name n9 --json`;
   const { stderr } = await runToEnd('bash', ['-c', join, process.execPath, LAUNCHER]);
   expect(JSON.parse(stderr)).toMatchObject({
-    error: { code: 'invalid-argument', message: 'the token is damaged, or cut off' },
+    error: { code: 'invalid-argument', message: 'the token is damaged or truncated' },
   });
 });
 

@@ -1,4 +1,4 @@
-/** docs/reference/configuration.md, made of the schema of node.toml. */
+/** Generates docs/reference/configuration.md from the schema of node.toml. */
 import { z } from 'zod';
 import { nodeFileSchema } from '../../src/node/config.ts';
 
@@ -68,7 +68,7 @@ function rowsOf(schema: Schema, prefix: string, condition = ''): string[] {
   });
 }
 
-/** A table of which there is something to say beside its keys. */
+/** A TOML table that has a description besides its keys. */
 function tableRow(key: string, { description }: Schema): string[] {
   return description === undefined ? [] : [row(`[${key}]`, 'none', 'table', description)];
 }

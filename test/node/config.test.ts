@@ -22,7 +22,7 @@ const MEMBER = (name: string) =>
 const read = (text: string) => parseConfig(text, FILE);
 
 describe('node.toml', () => {
-  it('needs little, and has defaults for the rest', () => {
+  it('has defaults for all but the required keys', () => {
     expect(read(TOP + STORE)).toEqual({
       file: FILE,
       name: 'n1',
@@ -57,7 +57,7 @@ describe('node.toml', () => {
     });
   });
 
-  it('takes all paths from the data directory, and that from the file', () => {
+  it('resolves paths against the data directory, and that against the file', () => {
     const config = read(
       `dataDirectory = "../data"\n${TOP}${STORE}[nbd]\nsocket = "/run/n.sock"\n[http]\nsocket = "a.sock"\ntokenFile = "token"`,
     );
@@ -70,7 +70,7 @@ describe('node.toml', () => {
     });
   });
 
-  it('takes addresses apart', () => {
+  it('parses addresses', () => {
     const config = read(
       `${TOP}${STORE}[nbd]\nlisten = "[::1]:10809"\ninsecure = true\n[http]\nlisten = "localhost:80"\ntokenFile = "t"`,
     );
@@ -78,7 +78,7 @@ describe('node.toml', () => {
     expect(config.http.listen).toEqual({ host: 'localhost', port: 80, tls: null });
   });
 
-  it('takes who may use a socket', () => {
+  it('parses the group and mode of a socket', () => {
     const config = read(`${TOP}${STORE}[nbd]\ngroup = "kvm"\n[http]\nmode = "600"`);
     expect([config.nbd.access, config.http.access]).toEqual([
       { group: 'kvm', mode: 0o660 },
@@ -87,7 +87,7 @@ describe('node.toml', () => {
     expect(() => read(`${TOP}${STORE}[nbd]\nmode = "rw"`)).toThrow("'nbd.mode': must be a mode");
   });
 
-  it('knows the three stores', () => {
+  it('accepts the three kinds of store', () => {
     expect(read(`${TOP}[store]\nkind = "memory"`).store).toEqual({ kind: 'memory' });
     expect(read(`${TOP}[store]\nkind = "rados"\ncephConf = "/c"`).store).toEqual({
       kind: 'rados',
@@ -99,7 +99,7 @@ describe('node.toml', () => {
     });
   });
 
-  it('names the first members', () => {
+  it('lists the founding members', () => {
     const { bootstrap } = read(TOP + STORE + MEMBER('n1') + MEMBER('n2'));
     expect(bootstrap?.members.map(({ name }) => name)).toEqual(['n1', 'n2']);
   });
@@ -220,7 +220,7 @@ describe('node.toml', () => {
     [
       'files for other hosts in the clear',
       `${TOP}${STORE}[objects]\nlisten = "0.0.0.0:80"`,
-      "'objects.listen' beyond this host needs",
+      "'objects.listen' on a non-loopback address needs",
     ],
     [
       'HTTP on TCP without a token',
@@ -230,7 +230,7 @@ describe('node.toml', () => {
     ['a member twice', TOP + STORE + MEMBER('n1') + MEMBER('n1'), "'bootstrap.members' has a name twice"],
     ['itself not a member', TOP + STORE + MEMBER('n2'), "'bootstrap.members' lacks this node, 'n1'"],
     ['itself not a member it joined as', TOP + STORE + JOINED('n2'), "'join.members' lacks this node, 'n1'"],
-    ['first and later at once', TOP + STORE + MEMBER('n1') + JOINED('n1'), 'a node has one of them'],
+    ['first and later at once', TOP + STORE + MEMBER('n1') + JOINED('n1'), 'set only one of them'],
     [
       'memory for two',
       `${TOP}[store]\nkind = "memory"\n${MEMBER('n1')}${MEMBER('n2')}`,
@@ -248,7 +248,7 @@ describe('node.toml', () => {
     );
   });
 
-  it('is read from its file, and missed where it is not', () => {
+  it('is read from its file, and a missing file is reported', () => {
     const directory = mkdtempSync(join(tmpdir(), 'arch-config-'));
     const file = join(directory, 'node.toml');
     expect(() => loadConfig(file)).toThrow(
@@ -260,7 +260,7 @@ describe('node.toml', () => {
   });
 
   it('has all its keys in docs/reference/configuration.md', () => {
-    // To write the document anew: UPDATE_DOCS=1 npx vitest run test/node/config.test.ts
+    // To regenerate the document: UPDATE_DOCS=1 npx vitest run test/node/config.test.ts
     if (process.env['UPDATE_DOCS']) writeFileSync(DOCUMENT, renderConfiguration());
     expect(readFileSync(DOCUMENT, 'utf8')).toBe(renderConfiguration());
   });

@@ -14,7 +14,7 @@ const token: Token = {
 const coded = (code: string, message = /./) =>
   expect.objectContaining({ code, message: expect.stringMatching(message) });
 
-/** A token as another program might make it: whole, and not to be understood. */
+/** Builds a token with a valid checksum around arbitrary content. */
 function sealed(version: number, text: string): string {
   const body = Buffer.concat([Buffer.of(version), Buffer.from(text)]);
   const checksum = Buffer.alloc(4);
@@ -23,7 +23,7 @@ function sealed(version: number, text: string): string {
 }
 
 describe('a token', () => {
-  it('comes back as it was, also with the line break that came with it', () => {
+  it('survives a round trip, also with a trailing line break', () => {
     const text = encodeToken(token);
     expect(text).toMatch(/^[A-Za-z0-9_-]+$/);
     expect(decodeToken(text)).toEqual(token);
@@ -40,7 +40,7 @@ describe('a token', () => {
       fc.property(fc.nat({ max: text.length - 1 }), fc.constantFrom(...'ABCxyz019-_'), (at, character) => {
         fc.pre(text[at] !== character);
         const changed = text.slice(0, at) + character + text.slice(at + 1);
-        // The last character may have bits that no byte has.
+        // The last base64 character may have unused bits.
         fc.pre(!Buffer.from(changed, 'base64url').equals(Buffer.from(text, 'base64url')));
         expect(() => decodeToken(changed)).toThrow(coded('invalid-argument', /damaged/));
         expect(() => decodeToken(text.slice(0, at))).toThrow(coded('invalid-argument', /damaged/));
@@ -66,6 +66,6 @@ it.each([
   '{"ask":"everything"}',
   '{"ask":"standing","cluster":1}',
   '{"ask":"join","cluster":"x","name":"a b"}',
-])('a question that makes no sense is refused: %s', (text) =>
+])('a malformed request is refused: %s', (text) =>
   expect(() => decodeQuestion(Buffer.from(text))).toThrow(coded('invalid-argument')),
 );
