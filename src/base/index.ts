@@ -41,7 +41,6 @@ export { type Installation, installation } from './installation.ts';
 export { isJournal, JOURNAL_PREFIXES } from './journal.ts';
 export { type Log, silentLog } from './log.ts';
 export { isLoopback } from './loopback.ts';
-export { type Counter, type Gauge, type Metrics, noMetrics } from './metrics.ts';
 export {
   blockSizeProblem,
   labelKeyProblem,
