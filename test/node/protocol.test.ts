@@ -5,7 +5,7 @@ import { ArchipelagoError, EMPTY, type VolumeId } from '../../src/base/index.ts'
 import type { Link, Responder } from '../../src/net/index.ts';
 import { NODE_CODEC } from '../../src/node/control/cluster-links.ts';
 import { nodeHandlers } from '../../src/node/control/node-handlers.ts';
-import { INDEX_CODEC } from '../../src/node/data/file-routes.ts';
+import { INDEX_CODEC } from '../../src/node/data/index-routes.ts';
 import { NODE_METHODS, type NodeMethods, OBJECT_INDEX } from '../../src/node/protocol.ts';
 import { type Handlers, LinkCalls } from '../../src/rpc/index.ts';
 

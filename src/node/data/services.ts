@@ -11,10 +11,10 @@ import type { Caller, Handlers } from '../../rpc/index.ts';
 import { ClockedMergePace, NodeLease, type RegistryPort, type VolumeContext, Volumes } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
 import type { ControlMethods, DataMethods } from '../protocol.ts';
-import { CollectionRuns } from './collection-runs.ts';
 import type { ControlNotices } from './control-notices.ts';
 import { readCopies, removeSets } from './copies.ts';
-import { FileRoutes } from './file-routes.ts';
+import { CollectionRuns } from './gc-runs.ts';
+import { FileRoutes } from './index-routes.ts';
 import { blocksOf, epochOf, keptSnapshotsOf, listLogs } from './left-logs.ts';
 import type { Peers } from './peers.ts';
 

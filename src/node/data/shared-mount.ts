@@ -1,4 +1,4 @@
-/** This host's part of the cache coherence check for a shared directory. See `control/membership/mount-trial.ts`. */
+/** This host's part of the cache coherence check for a shared directory. See `control/membership/mount-check.ts`. */
 import { ArchipelagoError } from '../../base/index.ts';
 import { changeShared, lookAtShared } from '../../blocker/index.ts';
 import type { NodeConfig } from '../config.ts';

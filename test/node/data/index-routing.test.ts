@@ -4,7 +4,7 @@
  */
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/node/clock.ts';
-import { FileRoutes } from '../../../src/node/data/file-routes.ts';
+import { FileRoutes } from '../../../src/node/data/index-routes.ts';
 import { retrying } from '../../../src/node/objects/file-requests.ts';
 import type { FileRequest } from '../../../src/node/protocol.ts';
 import { objectsIn } from '../../../src/objects/index.ts';
