@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { ArchipelagoError, type Clock } from '../base/index.ts';
+import { ArchipelagoError, type Clock, retryUntil } from '../base/index.ts';
 import { NbdClient } from '../gateway/nbd/client.ts';
 
 const START_TIMEOUT_MS = 15_000;
@@ -96,19 +96,11 @@ function startServer({ image, what, readOnly }: QemuImage, socket: string): Serv
 }
 
 async function connectWhenUp(socket: string, server: ServerProcess, clock: Clock): Promise<NbdClient> {
-  const deadline = clock.nowMs() + START_TIMEOUT_MS;
-  for (;;) {
-    try {
-      return await NbdClient.connect({ socket, exportName: '' });
-    } catch (error) {
-      const ended = server.ended();
-      if (ended !== null) throw ended;
-      if (clock.nowMs() >= deadline)
-        throw new ArchipelagoError('timeout', 'qemu-nbd does not respond', { cause: error });
-      await new Promise<void>((resolveLater) => {
-        clock.setTimer(POLL_MS, resolveLater);
-      });
-    }
+  const retry = { clock, timeoutMs: START_TIMEOUT_MS, intervalMs: POLL_MS, retryOn: () => server.ended() === null };
+  try {
+    return await retryUntil(retry, () => NbdClient.connect({ socket, exportName: '' }));
+  } catch (error) {
+    throw server.ended() ?? new ArchipelagoError('timeout', 'qemu-nbd does not respond', { cause: error });
   }
 }
 

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminClient, AdminStream } from '../../api/client.ts';
-import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, MAX_VOLUME_NAME_BYTES, retryUntil } from '../../base/index.ts';
 import { type CopyProgress, copyImage } from '../../images/copy.ts';
 import { type Destination, type DestinationOptions, openDestination } from '../../images/destination.ts';
 import { nbdSource } from '../../images/ends.ts';
@@ -119,24 +119,18 @@ function snapshotName(name: string): string {
 }
 
 async function removeSnapshot(name: string, client: AdminClient, clock: Clock): Promise<void> {
-  const deadline = clock.nowMs() + REMOVE_TIMEOUT_MS;
-  for (;;) {
-    try {
-      await client.request('removeVolume', { name });
-      return;
-    } catch (error) {
-      const { code, message } = ArchipelagoError.from(error, 'removing the snapshot');
-      if (code === 'not-found') return;
-      if (code !== 'in-use' || clock.nowMs() >= deadline) {
-        const hint = `remove it with \`archipelago volume rm '${name}'\``;
-        throw new ArchipelagoError(code, `cannot remove the export's temporary snapshot ${name}: ${message}`, {
-          cause: error,
-          hint,
-        });
-      }
-    }
-    await new Promise<void>((resolve) => {
-      clock.setTimer(RETRY_MS, resolve);
+  try {
+    await retryUntil(
+      { clock, timeoutMs: REMOVE_TIMEOUT_MS, intervalMs: RETRY_MS, retryOn: ({ code }) => code === 'in-use' },
+      () => client.request('removeVolume', { name }),
+    );
+  } catch (error) {
+    const { code, message } = ArchipelagoError.from(error, 'removing the snapshot');
+    if (code === 'not-found') return;
+    const hint = `remove it with \`archipelago volume rm '${name}'\``;
+    throw new ArchipelagoError(code, `cannot remove the export's temporary snapshot ${name}: ${message}`, {
+      cause: error,
+      hint,
     });
   }
 }

@@ -7,7 +7,7 @@ import { mkdir, stat, statfs } from 'node:fs/promises';
 import { status } from '@grpc/grpc-js';
 import type { VolumeInfoView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
-import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { growFileSystem, mountVolume, sizeOf } from '../host-device/file-systems.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { mountProblem, probeMount } from '../host-device/mount-health.ts';
@@ -181,12 +181,9 @@ function volumeMethods({
           `volume '${name}' has ${size} bytes: the controller must expand it first`,
         );
       }
-      const deadline = clock.nowMs() + GROWN_TIMEOUT_MS;
-      while ((await sizeOf(device)) < size) {
-        if (clock.nowMs() >= deadline)
-          throw new Refusal(status.UNAVAILABLE, `${device} has not yet grown to the ${size} bytes of volume '${name}'`);
-        await pause(clock, POLL_MS);
-      }
+      const hasGrown = async () => (await sizeOf(device)) >= size;
+      if (!(await retryUntil({ clock, timeoutMs: GROWN_TIMEOUT_MS, intervalMs: POLL_MS }, hasGrown)))
+        throw new Refusal(status.UNAVAILABLE, `${device} has not yet grown to the ${size} bytes of volume '${name}'`);
       // The pod's own mount may be read-only.
       const writable = (await mounts()).findLast((each) => each.source === source && each.options.includes('rw'));
       if (!isDevice) await growFileSystem(device, writable?.path ?? path, fileSystem);

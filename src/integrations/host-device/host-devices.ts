@@ -1,5 +1,5 @@
 import type { AdminRequest } from '../../api/client.ts';
-import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, pause, retryUntil } from '../../base/index.ts';
 import { parseNbdUri } from '../../gateway/nbd/uri.ts';
 import { startKeeper } from './keeper.ts';
 import { mountAt } from './mounts.ts';
@@ -121,14 +121,10 @@ class KeptDevices implements HostDevices {
     await this.whenFree(record);
     if (await isKept(record)) process.kill(record.keeper, 'SIGTERM');
     else await startKeeper({ directory: this.directory, id, forget: 'yes' });
-    const deadline = clock.nowMs() + END_TIMEOUT_MS;
-    while ((await readRecord(this.directory, id))?.keeper === record.keeper) {
-      if (clock.nowMs() >= deadline)
-        throw new ArchipelagoError('timeout', `timed out waiting for ${record.device} to be removed`, {
-          hint: 'it may be in use again',
-        });
-      await pause(clock, POLL_MS);
-    }
+    const isGone = async () => (await readRecord(this.directory, id))?.keeper !== record.keeper;
+    if (await retryUntil({ clock, timeoutMs: END_TIMEOUT_MS, intervalMs: POLL_MS }, isGone)) return;
+    const hint = 'it may be in use again';
+    throw new ArchipelagoError('timeout', `timed out waiting for ${record.device} to be removed`, { hint });
   }
 
   async detachStandIn(id: string): Promise<void> {
@@ -192,14 +188,11 @@ class KeptDevices implements HostDevices {
 
   private async whenFree({ name, device }: DeviceRecord): Promise<void> {
     const { clock } = this.options;
-    const deadline = clock.nowMs() + FREE_TIMEOUT_MS;
-    for (;;) {
+    const retryOn = ({ code }: ArchipelagoError) => code === 'in-use';
+    await retryUntil({ clock, timeoutMs: FREE_TIMEOUT_MS, intervalMs: POLL_MS, retryOn }, async () => {
       const user = await userOf(device);
-      if (user === null) return;
-      if (clock.nowMs() >= deadline)
-        throw new ArchipelagoError('in-use', `${device} of volume '${name}' is in use: ${user}`);
-      await pause(clock, POLL_MS);
-    }
+      if (user !== null) throw new ArchipelagoError('in-use', `${device} of volume '${name}' is in use: ${user}`);
+    });
   }
 }
 

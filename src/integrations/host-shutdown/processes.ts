@@ -3,7 +3,7 @@
  * node has stopped.
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
-import { type Clock, pause } from '../../base/index.ts';
+import { type Clock, retryUntil } from '../../base/index.ts';
 import type { Mount } from '../host-device/mounts.ts';
 
 const POLL_MS = 100;
@@ -62,8 +62,10 @@ export async function terminate(matches: ProcessTest, clock: Clock, report: (lin
     if (pids.length === 0) return;
     report(`Sending ${signal} to processes that still use a volume: ${pids.join(', ')}`);
     for (const pid of pids) send(Number(pid), signal);
-    const deadlineMs = clock.nowMs() + graceMs;
-    while (clock.nowMs() < deadlineMs && (await find(matches)).length > 0) await pause(clock, POLL_MS);
+    await retryUntil(
+      { clock, timeoutMs: graceMs, intervalMs: POLL_MS },
+      async () => (await find(matches)).length === 0,
+    );
   }
 }
 
