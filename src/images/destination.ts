@@ -11,10 +11,10 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import { NbdClient } from '../gateway/nbd/client.ts';
 import { formatSize } from '../terminal/sizes.ts';
-import { descriptorOf, isNbd } from './addresses.ts';
 import { convert, type Following } from './convert.ts';
 import type { ImageSink } from './copy.ts';
 import { fileSink, fileSource, nbdSink, streamSink } from './ends.ts';
+import { descriptorOf, isNbd } from './locations.ts';
 import { isRbd, newRbdImage } from './rbd-image.ts';
 
 /** The kernel's limit for a chain of symbolic links. */

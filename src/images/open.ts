@@ -4,7 +4,6 @@ import { stat } from 'node:fs/promises';
 import { basename, resolve } from 'node:path';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import { NbdClient } from '../gateway/nbd/client.ts';
-import { descriptorOf, isNbd } from './addresses.ts';
 import type { ImageSource } from './copy.ts';
 import { type Disk, openDisk, sparseFile } from './disk.ts';
 import { fileSource, nbdSource, streamSource } from './ends.ts';
@@ -18,6 +17,7 @@ import {
   MARKED_BYTES,
 } from './formats.ts';
 import type { UnpackLimit } from './limits.ts';
+import { descriptorOf, isNbd } from './locations.ts';
 import { isRbd, rbdSource } from './rbd-image.ts';
 import { diskInArchive, type Layer, spooled, unpacked } from './unpack.ts';
 

@@ -3,7 +3,7 @@ import { open, rename, rm } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { ArchipelagoError } from '../../base/index.ts';
-import { descriptorOf } from '../../images/addresses.ts';
+import { descriptorOf } from '../../images/locations.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 

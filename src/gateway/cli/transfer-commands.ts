@@ -1,7 +1,7 @@
 /** `archipelago volume import` and `export`. Their implementations are imported lazily. */
 import { type Command, Option } from 'commander';
-import { descriptorOf } from '../../images/addresses.ts';
 import { IMAGE_FORMATS, type ImageFormat } from '../../images/formats.ts';
+import { descriptorOf } from '../../images/locations.ts';
 import { formatSize, parseBlockSize, parseSize } from '../../terminal/sizes.ts';
 import { visible } from '../../terminal/text.ts';
 import { addLeaf, type CliSession } from './leaf.ts';

@@ -3,8 +3,8 @@
  */
 import { status } from '@grpc/grpc-js';
 import { FILE_SYSTEMS, type FileSystem } from '../host-device/file-system-names.ts';
+import { Refusal } from './errors.ts';
 import { ACCESS_MODE, type VolumeCapability } from './messages.ts';
-import { Refusal } from './refusal.ts';
 
 const READERS: readonly number[] = [ACCESS_MODE.singleNodeReaderOnly, ACCESS_MODE.multiNodeReaderOnly];
 const SEVERAL_NODES: readonly number[] = [

@@ -7,7 +7,7 @@ import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
-import { Refusal } from './refusal.ts';
+import { Refusal } from './errors.ts';
 
 const SOURCE_LABEL = 'kubernetes/clone-of';
 export const ACCOUNT_LABEL = 'archipelago/account';

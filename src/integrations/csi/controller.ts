@@ -12,6 +12,7 @@ import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
 import { capabilityProblem, checked, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
 import { ACCOUNT_LABEL, cloneOfDeleted, cloneSnapshot, cloneVolume, type NewClone } from './cloning.ts';
+import { isFinal, need, Refusal } from './errors.ts';
 import { list } from './lists.ts';
 import {
   type CapacityRange,
@@ -22,7 +23,6 @@ import {
   type Volume,
 } from './messages.ts';
 import { isForReaders, prepareForReaders } from './readers.ts';
-import { isFinal, need, Refusal } from './refusal.ts';
 import { sizeIn } from './sizes.ts';
 import { find, get, numberOf, topologyOf, volumeIdOf } from './volume-ids.ts';
 

@@ -13,9 +13,9 @@ import type { HostDevices } from '../host-device/host-devices.ts';
 import { mountProblem, probeMount } from '../host-device/mount-health.ts';
 import { type Mount, mountAt, mounts, unmount } from '../host-device/mounts.ts';
 import { checked, fileSystemOf, isForReading } from './capabilities.ts';
+import { need, Refusal } from './errors.ts';
 import { ACCESS_MODE, type Methods, NODE_CAPABILITY, USAGE_UNIT, type VolumeCapability } from './messages.ts';
-import { alsoAt, publish, unpublish } from './places.ts';
-import { need, Refusal } from './refusal.ts';
+import { alsoAt, publish, unpublish } from './target-mounts.ts';
 import { get, numberIn, topologyOf } from './volume-ids.ts';
 
 const GROWN_TIMEOUT_MS = 30_000;

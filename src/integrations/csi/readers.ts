@@ -11,7 +11,7 @@ import type { HostDevices } from '../host-device/host-devices.ts';
 import { makePrivateDirectory } from '../host-device/private-directory.ts';
 import { fileSystemOf, isForReading, isForSeveralNodes } from './capabilities.ts';
 import type { VolumeCapability } from './messages.ts';
-import { unpublish } from './places.ts';
+import { unpublish } from './target-mounts.ts';
 import { get } from './volume-ids.ts';
 
 /** Parent directory of the temporary mounts. */

@@ -6,14 +6,14 @@ import { lazyRequest } from '../../api/lazy-request.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { bindUnixSocket } from '../../gateway/sockets/unix-socket.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';
+import { InOrder } from './call-queues.ts';
 import { controllerService } from './controller.ts';
+import { failureOf } from './errors.ts';
 import { identityService } from './identity.ts';
-import { InOrder } from './in-order.ts';
 import { SERVICES } from './messages.ts';
 import { nodeService } from './node.ts';
 import { NODE_DOWN_LIMIT_MS, NodeWatch } from './node-watch.ts';
 import type { Message } from './protobuf.ts';
-import { failureOf } from './refusal.ts';
 
 export const MODES = ['controller', 'node', 'both'] as const;
 

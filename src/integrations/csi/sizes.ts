@@ -1,8 +1,8 @@
 /** Chooses a volume size within a CSI capacity range. */
 import { status } from '@grpc/grpc-js';
 import { SECTOR_BYTES, sizeProblem } from '../../base/index.ts';
+import { Refusal } from './errors.ts';
 import type { CapacityRange } from './messages.ts';
-import { Refusal } from './refusal.ts';
 
 /** `usualBytes` is the size if the request specifies none. */
 export function sizeIn(range: CapacityRange | null, usualBytes: number, leastBytes = 0): number {

@@ -6,7 +6,7 @@ import { status } from '@grpc/grpc-js';
 import type { Output, VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
-import { Refusal } from './refusal.ts';
+import { Refusal } from './errors.ts';
 
 /** Returns the topology of a cluster's hosts. Kubernetes schedules pods with its volumes only on those. */
 export function topologyOf({ clusterId }: Pick<Output<'identity'>, 'clusterId'>): { segments: Record<string, string> } {

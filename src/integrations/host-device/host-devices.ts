@@ -1,7 +1,7 @@
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause, retryUntil } from '../../base/index.ts';
 import { parseNbdUri } from '../../gateway/nbd/uri.ts';
-import { startKeeper } from './keeper.ts';
+import { startKeeper } from './device-helper.ts';
 import { mountAt } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
 import { attachReadOnlyView, detachReadOnlyView } from './read-only-view.ts';

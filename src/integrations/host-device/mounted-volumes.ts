@@ -9,7 +9,7 @@ import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { FileSystem } from './file-system-names.ts';
 import { mountVolume } from './file-systems.ts';
 import type { HostDevices, MappedDevice } from './host-devices.ts';
-import { releaseHold, takeHold } from './mount-holds.ts';
+import { releaseHold, takeHold } from './mount-locks.ts';
 import { mountAt, realPath, unmount } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
 import { readIfPresent, readRecord } from './record.ts';

@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { mountPointIdentity } from '../host-device/mount-table.ts';
 import { mount, mountAt, mounts, realPath, unmount } from '../host-device/mounts.ts';
-import { Refusal } from './refusal.ts';
+import { Refusal } from './errors.ts';
 
 export interface Publication {
   /** A directory, or a device. */

@@ -1,7 +1,7 @@
 /** Serializes calls per key, so that a retry that arrives while the original is in flight finds the work done. */
 import { status } from '@grpc/grpc-js';
 import { OneAtATime } from '../../base/index.ts';
-import { Refusal } from './refusal.ts';
+import { Refusal } from './errors.ts';
 
 /** Queue limit per key. Callers time out and retry, so a call that hangs would otherwise grow the queue forever. */
 const MAX_WAITING = 8;
