@@ -4,7 +4,7 @@ import { ArchipelagoError } from '../base/index.ts';
 import type { CopyOptions } from './copy.ts';
 import { cannotStart } from './qemu-nbd.ts';
 
-export interface Following extends Pick<CopyOptions, 'onProgress'> {
+export interface ConvertOptions extends Pick<CopyOptions, 'onProgress'> {
   readonly signal: AbortSignal;
 }
 
@@ -13,7 +13,7 @@ export async function convert(
   args: readonly string[],
   what: string,
   dataBytes: number,
-  { signal, onProgress }: Following,
+  { signal, onProgress }: ConvertOptions,
 ): Promise<void> {
   signal.throwIfAborted();
   // A separate process group, so that Ctrl-C reaches only this process.
@@ -24,9 +24,9 @@ export async function convert(
   });
   const stop = () => void child.kill();
   signal.addEventListener('abort', stop, { once: true });
-  let said = '';
+  let stderrText = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    said = (said + text).slice(0, 2_000);
+    stderrText = (stderrText + text).slice(0, 2_000);
   });
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
     const percent = /.*\((\d+\.\d+)\/100%\)/s.exec(text)?.[1];
@@ -41,12 +41,12 @@ export async function convert(
     signal.throwIfAborted();
     if (status === 0) return;
     const message = `${what}: ${
-      said
+      stderrText
         .trim()
         .replace(/^qemu-img: /, '')
         .replaceAll('\n', '; ') || `qemu-img exited with status ${status}`
     }`;
-    throw new ArchipelagoError(/No space left/.test(said) ? 'no-space' : 'io-error', message);
+    throw new ArchipelagoError(/No space left/.test(stderrText) ? 'no-space' : 'io-error', message);
   } finally {
     signal.removeEventListener('abort', stop);
   }

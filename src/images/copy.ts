@@ -112,14 +112,14 @@ class Copier {
     signal?.addEventListener('abort', abort, { once: true });
     try {
       if (signal?.aborted === true) abort();
-      this.checkOn();
+      this.throwIfFailed();
       await this.copyAll(source.sizeBytes);
     } catch (error) {
       this.failure ??= ArchipelagoError.from(error, 'copying');
     }
     await Promise.all(this.inFlight);
     signal?.removeEventListener('abort', abort);
-    this.checkOn();
+    this.throwIfFailed();
     const sizeBytes = this.totalBytes ?? this.endBytes ?? this.doneBytes;
     if (this.doneBytes < sizeBytes) await this.zero(this.doneBytes, sizeBytes - this.doneBytes);
     await sink.finish(sizeBytes);
@@ -137,7 +137,7 @@ class Copier {
         source.extents === undefined ? [{ lengthBytes: window, allocated: true }] : await source.extents(at, window);
       assert(extents.length > 0, 'a source describes at least one extent');
       for (const { lengthBytes, allocated } of extents) {
-        if (!allocated) await this.begin(this.skipHole(at, lengthBytes));
+        if (!allocated) await this.track(this.skipHole(at, lengthBytes));
         else await this.copyRun(at, lengthBytes);
         at += lengthBytes;
       }
@@ -150,32 +150,32 @@ class Copier {
     while (at < end && this.endBytes === null) {
       // Align pieces to their size, so that grains coincide with the volume's sub-blocks.
       const next = Math.min(end, at - (at % this.pieceBytes) + this.pieceBytes);
-      await this.begin(this.copyPiece(at, next - at));
+      await this.track(this.copyPiece(at, next - at));
       at = next;
     }
   }
 
   /** Adds a step to those in flight, and waits while their number is at the limit. */
-  private async begin(step: Promise<void>): Promise<void> {
+  private async track(step: Promise<void>): Promise<void> {
     const guarded: Promise<void> = step.then(() => {
       this.inFlight.delete(guarded);
     });
     this.inFlight.add(guarded);
     while (this.inFlight.size >= MAX_IN_FLIGHT) await Promise.race(this.inFlight);
-    this.checkOn();
+    this.throwIfFailed();
   }
 
-  private checkOn(): void {
+  private throwIfFailed(): void {
     if (this.failure !== null) throw this.failure;
   }
 
   private copyPiece(offset: number, length: number): Promise<void> {
-    return this.inTurn(async (comes) => {
+    return this.runInOrder(async (previous) => {
       const buffer = this.spare.pop() ?? Buffer.allocUnsafeSlow(this.pieceBytes);
       const data = await this.options.source.read(offset, length, buffer);
       if (data.length < length)
         this.endBytes = Math.min(this.endBytes ?? Number.MAX_SAFE_INTEGER, offset + data.length);
-      await comes;
+      await previous;
       await this.store(offset, data);
       this.spare.push(buffer);
       this.copiedBytes += data.length;
@@ -188,8 +188,8 @@ class Copier {
   }
 
   private skipHole(offset: number, length: number): Promise<void> {
-    return this.inTurn(async (comes) => {
-      await comes;
+    return this.runInOrder(async (previous) => {
+      await previous;
       await this.zero(offset, length);
     });
   }
@@ -198,12 +198,12 @@ class Copier {
    * Runs a step, in order if the sink is sequential. A failure is recorded before the next step proceeds, so that
    * nothing is written after a gap.
    */
-  private async inTurn(step: (comes: Promise<void>) => Promise<void>): Promise<void> {
+  private async runInOrder(step: (previous: Promise<void>) => Promise<void>): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const comes = this.options.sink.sequential ? this.turn : Promise.resolve();
+    const previous = this.options.sink.sequential ? this.turn : Promise.resolve();
     this.turn = promise;
     try {
-      await step(comes);
+      await step(previous);
     } catch (error) {
       this.failure ??= ArchipelagoError.from(error, 'copying');
     } finally {

@@ -11,7 +11,7 @@ import { basename, dirname, join, resolve } from 'node:path';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import { NbdClient } from '../gateway/nbd/client.ts';
 import { formatSize } from '../terminal/sizes.ts';
-import { convert, type Following } from './convert.ts';
+import { type ConvertOptions, convert } from './convert.ts';
 import type { ImageSink } from './copy.ts';
 import { fileSink, fileSource, nbdSink, streamSink } from './ends.ts';
 import { descriptorOf, isNbd } from './locations.ts';
@@ -32,7 +32,7 @@ export interface DestinationOptions {
 
 /** A file in a QEMU format, written by qemu-img. */
 interface ConvertedFile {
-  copyFrom(uri: string, dataBytes: number, following: Following): Promise<void>;
+  copyFrom(uri: string, dataBytes: number, monitor: ConvertOptions): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -49,12 +49,12 @@ export async function openDestination(options: DestinationOptions): Promise<Dest
   const { destination, format, sizeBytes, clock } = options;
   const descriptor = descriptorOf(destination, 1);
   const isElsewhere = isNbd(destination) || isRbd(destination);
-  const path = descriptor === null && !isElsewhere ? await followed(resolve(destination)) : null;
-  const there = path === null ? null : await stat(path).catch(nothingThere);
-  if (there?.isDirectory())
+  const path = descriptor === null && !isElsewhere ? await resolveLinks(resolve(destination)) : null;
+  const existing = path === null ? null : await stat(path).catch(nullIfMissing);
+  if (existing?.isDirectory())
     throw new ArchipelagoError('invalid-argument', `${destination} is a directory`, { hint: 'specify a file name' });
-  if (path !== null && (there === null || there.isFile()))
-    return openFile(path, there !== null && options.inPlace, options);
+  if (path !== null && (existing === null || existing.isFile()))
+    return openFile(path, existing !== null && options.inPlace, options);
   if (format !== 'raw')
     throw new ArchipelagoError(
       'invalid-argument',
@@ -64,7 +64,7 @@ export async function openDestination(options: DestinationOptions): Promise<Dest
     const sink = streamSink(descriptor === 1 ? process.stdout : createWriteStream('', { fd: descriptor }));
     // Data that was sent cannot be discarded; the reader sees the exit status.
     return {
-      ...telling(sink, descriptor === 1 ? 'standard output' : destination, 'free up space at the destination'),
+      ...withSpaceHint(sink, descriptor === 1 ? 'standard output' : destination, 'free up space at the destination'),
       discard: async () => undefined,
     };
   }
@@ -75,17 +75,18 @@ export async function openDestination(options: DestinationOptions): Promise<Dest
     await target.close();
     throw tooSmall(options, target.sizeBytes);
   }
-  if (there?.isBlockDevice()) {
+  if (existing?.isBlockDevice()) {
     const device = await fileSource(path);
     await device.close();
     if (device.sizeBytes !== null && device.sizeBytes < sizeBytes) throw tooSmall(options, device.sizeBytes);
   }
-  return telling(await fileSink(path, destination), destination, 'free up space at the destination');
+  return withSpaceHint(await fileSink(path, destination), destination, 'free up space at the destination');
 }
 
 /** Returns the error for a destination that is too small. It is raised before any data is overwritten. */
 function tooSmall({ destination, sizeBytes }: DestinationOptions, foundBytes: number): ArchipelagoError {
-  const message = `${destination} is too small: it has ${formatSize(foundBytes)}, and the image needs ${formatSize(sizeBytes)}`;
+  const sizes = `it has ${formatSize(foundBytes)}, and the image needs ${formatSize(sizeBytes)}`;
+  const message = `${destination} is too small: ${sizes}`;
   return new ArchipelagoError('invalid-argument', message, {
     hint: 'export to a destination that is at least as large as the image',
   });
@@ -96,7 +97,7 @@ async function openFile(
   inPlace: boolean,
   { destination, format }: DestinationOptions,
 ): Promise<Destination> {
-  const written = inPlace ? path : await besides(path, destination);
+  const written = inPlace ? path : await createTemporarySibling(path, destination);
   const discard = () => rm(written, { force: true });
   const hint = inPlace
     ? 'free up space at the destination'
@@ -104,7 +105,7 @@ async function openFile(
   try {
     const file =
       format === 'raw'
-        ? telling(await fileSink(written, destination), destination, hint)
+        ? withSpaceHint(await fileSink(written, destination), destination, hint)
         : convertedFile(written, destination, hint);
     return inPlace ? file : { ...file, keep: () => replace(written, path), discard };
   } catch (error) {
@@ -116,7 +117,7 @@ async function openFile(
 /**
  * Creates an empty temporary file in the same directory. It is removed when this process exits, even if it is killed.
  */
-async function besides(path: string, destination: string): Promise<string> {
+async function createTemporarySibling(path: string, destination: string): Promise<string> {
   const name = join(dirname(path), `.archipelago-${randomBytes(8).toString('hex')}`);
   // The guard's stdin closes when this process exits. By then the file has been renamed, unless the process was killed.
   const guard = spawn('sh', ['-c', 'cat; rm -f "$1"', 'sh', name], {
@@ -141,8 +142,8 @@ async function besides(path: string, destination: string): Promise<string> {
 async function replace(written: string, path: string): Promise<void> {
   try {
     await rename(written, path);
-    const folder = await open(dirname(path));
-    await folder.sync().finally(() => folder.close());
+    const directory = await open(dirname(path));
+    await directory.sync().finally(() => directory.close());
   } catch (error) {
     throw ArchipelagoError.from(error, `renaming the image to ${path}`);
   }
@@ -150,9 +151,9 @@ async function replace(written: string, path: string): Promise<void> {
 
 function convertedFile(path: string, destination: string, hint: string): ConvertedFile {
   return {
-    copyFrom: (uri, dataBytes, following) =>
-      told(
-        convert(['-f', 'raw', '-O', 'qcow2', uri, path], `writing ${destination}`, dataBytes, following),
+    copyFrom: (uri, dataBytes, monitor) =>
+      explainNoSpace(
+        convert(['-f', 'raw', '-O', 'qcow2', uri, path], `writing ${destination}`, dataBytes, monitor),
         destination,
         hint,
       ),
@@ -163,17 +164,17 @@ function convertedFile(path: string, destination: string, hint: string): Convert
   };
 }
 
-function telling(sink: ImageSink, destination: string, hint: string): ImageSink {
+function withSpaceHint(sink: ImageSink, destination: string, hint: string): ImageSink {
   return {
     ...sink,
-    write: (offset, data) => told(sink.write(offset, data), destination, hint),
-    zero: (offset, length) => told(sink.zero(offset, length), destination, hint),
-    finish: (sizeBytes) => told(sink.finish(sizeBytes), destination, hint),
+    write: (offset, data) => explainNoSpace(sink.write(offset, data), destination, hint),
+    zero: (offset, length) => explainNoSpace(sink.zero(offset, length), destination, hint),
+    finish: (sizeBytes) => explainNoSpace(sink.finish(sizeBytes), destination, hint),
   };
 }
 
 /** Rewords `no-space` errors, so that a full destination is not mistaken for a full store. */
-async function told(step: Promise<void>, destination: string, hint: string): Promise<void> {
+async function explainNoSpace(step: Promise<void>, destination: string, hint: string): Promise<void> {
   try {
     await step;
   } catch (error) {
@@ -183,20 +184,20 @@ async function told(step: Promise<void>, destination: string, hint: string): Pro
 }
 
 /** Resolves symbolic links, including one whose target does not exist yet. */
-async function followed(path: string): Promise<string> {
+async function resolveLinks(path: string): Promise<string> {
   let at = path;
   for (let links = 0; links < MAX_LINKS; links++) {
-    const folder = await realpath(dirname(at)).catch(() => dirname(at));
-    at = join(folder, basename(at));
+    const directory = await realpath(dirname(at)).catch(() => dirname(at));
+    at = join(directory, basename(at));
     // readlink fails if the path is not a link or does not exist.
     const target = await readlink(at).catch(() => null);
     if (target === null) return at;
-    at = resolve(folder, target);
+    at = resolve(directory, target);
   }
   throw new ArchipelagoError('invalid-argument', `${path} has too many levels of symbolic links`);
 }
 
-function nothingThere(error: NodeJS.ErrnoException): null {
+function nullIfMissing(error: NodeJS.ErrnoException): null {
   if (error.code === 'ENOENT' || error.code === 'ENOTDIR') return null;
   throw ArchipelagoError.from(error, 'checking the destination');
 }

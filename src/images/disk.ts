@@ -3,14 +3,14 @@ import { execFile, spawn } from 'node:child_process';
 import { stat } from 'node:fs/promises';
 import { createInterface } from 'node:readline';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
-import { convert, type Following } from './convert.ts';
+import { type ConvertOptions, convert } from './convert.ts';
 import type { ImageSource } from './copy.ts';
 import { nbdSource } from './ends.ts';
-import { cannotStart, optionsOf, refused, serveImage } from './qemu-nbd.ts';
+import { cannotStart, optionsOf, qemuError, serveImage } from './qemu-nbd.ts';
 import { type DiskImage, ImageTree, type Link } from './tree.ts';
 
 /** Acceptable exit statuses of `qemu-img check`: no errors, only leaked clusters, and a format without checks. */
-const SOUND = [0, 3, 63];
+const ACCEPTED_CHECK_STATUSES = [0, 3, 63];
 const ENVIRONMENT = { ...process.env, LC_ALL: 'C' };
 
 export interface DiskOptions {
@@ -23,7 +23,7 @@ export interface DiskOptions {
 export interface Disk {
   readonly sizeBytes: number;
   /** Copies the image to an NBD export, which must read as zeros. */
-  copyTo(uri: string, following: Following): Promise<void>;
+  copyTo(uri: string, monitor: ConvertOptions): Promise<void>;
   /** Opens the image for reading. The returned source must be closed before the disk. */
   read(clock: Clock): Promise<ImageSource>;
   close(): Promise<void>;
@@ -35,7 +35,7 @@ export async function openDisk(image: DiskImage, { allowBacking, signal }: DiskO
     let dataBytes = 0;
     let sizeBytes = 0;
     for (const link of links) {
-      const found = await checkWhole(link, signal);
+      const found = await checkComplete(link, signal);
       dataBytes += found.dataBytes;
       // The first link is the image itself.
       sizeBytes ||= found.sizeBytes;
@@ -50,8 +50,8 @@ export async function openDisk(image: DiskImage, { allowBacking, signal }: DiskO
 /** `image` is a result of `optionsOf`. */
 function contentOf(image: string, what: string, dataBytes: number): Pick<Disk, 'copyTo' | 'read'> {
   return {
-    copyTo: (uri, following) =>
-      convert(['-n', '-W', '--target-is-zero', '-O', 'raw', image, uri], `copying ${what}`, dataBytes, following),
+    copyTo: (uri, monitor) =>
+      convert(['-n', '-W', '--target-is-zero', '-O', 'raw', image, uri], `copying ${what}`, dataBytes, monitor),
     async read(clock) {
       const { client, close } = await serveImage({ image, what, readOnly: true }, clock);
       return { ...nbdSource(client), close };
@@ -75,13 +75,13 @@ export async function sparseFile(
   return { sizeBytes, ...contentOf(image, what, dataBytes), close: async () => undefined };
 }
 
-async function checkWhole({ what, tree, dataPath }: Link, signal: AbortSignal): Promise<Content> {
+async function checkComplete({ what, tree, dataPath }: Link, signal: AbortSignal): Promise<Content> {
   const image = optionsOf(tree);
-  const { status, said } = await check(image, signal);
-  const complaint = said.replaceAll(image, what).split('\n')[0]!;
+  const { status, stderrText } = await check(image, signal);
+  const complaint = stderrText.replaceAll(image, what).split('\n')[0]!;
   const [, unopened] = /^qemu-img: Could not open '.*?': (.*)/.exec(complaint) ?? [];
-  if (unopened !== undefined) throw refused(`cannot open ${what}`, unopened);
-  if (!SOUND.includes(status)) {
+  if (unopened !== undefined) throw qemuError(`cannot open ${what}`, unopened);
+  if (!ACCEPTED_CHECK_STATUSES.includes(status)) {
     const hint = 'download it again; `qemu-img check` shows details';
     throw new ArchipelagoError(
       'corrupt',
@@ -100,14 +100,14 @@ async function checkWhole({ what, tree, dataPath }: Link, signal: AbortSignal): 
   return content;
 }
 
-function check(image: string, signal: AbortSignal): Promise<{ status: number; said: string }> {
+function check(image: string, signal: AbortSignal): Promise<{ status: number; stderrText: string }> {
   return new Promise((resolve, reject) => {
     execFile('qemu-img', ['check', '-q', image], { signal, env: ENVIRONMENT }, (error, stdout, stderr) => {
-      const said = stderr + stdout;
-      if (error === null) resolve({ status: 0, said });
-      else if (typeof error.code === 'number') resolve({ status: error.code, said });
+      const stderrText = stderr + stdout;
+      if (error === null) resolve({ status: 0, stderrText });
+      else if (typeof error.code === 'number') resolve({ status: error.code, stderrText });
       // So many errors that the output buffer overflowed.
-      else if (error.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') resolve({ status: 2, said });
+      else if (error.code === 'ERR_CHILD_PROCESS_STDIO_MAXBUFFER') resolve({ status: 2, stderrText });
       else reject(signal.aborted ? signal.reason : cannotStart('qemu-img', error as NodeJS.ErrnoException));
     });
   });

@@ -28,16 +28,16 @@ export const isDisk = (format: string): format is DiskFormat => format in DISK_D
 export const isPacked = (format: string): format is PackedFormat => format in UNPACKERS;
 
 /** Extensions that differ from the format's name. */
-const ENDINGS: Readonly<Record<string, ImageFormat>> = { vpc: 'vhd', zstd: 'zst', gzip: 'gz', tar: 'ova' };
+const EXTENSIONS: Readonly<Record<string, ImageFormat>> = { vpc: 'vhd', zstd: 'zst', gzip: 'gz', tar: 'ova' };
 
-interface Mark {
+interface Signature {
   readonly format: string;
   readonly at: number;
   /** Latin-1: one character per byte. */
   readonly bytes: string;
 }
 
-const MARKS: readonly Mark[] = [
+const SIGNATURES: readonly Signature[] = [
   { format: 'qcow2', at: 0, bytes: 'QFI\xfb' },
   { format: 'vmdk', at: 0, bytes: 'KDMV' },
   { format: 'vmdk', at: 0, bytes: 'COWD' },
@@ -65,18 +65,18 @@ const MARKS: readonly Mark[] = [
 ];
 
 /** Fixed VHD images and Apple disk images have a signature only at their end. */
-const END_MARKS: readonly Mark[] = [
+const END_SIGNATURES: readonly Signature[] = [
   { format: 'vhd', at: 0, bytes: 'conectix' },
   { format: 'dmg', at: 0, bytes: 'koly' },
 ];
 
 /** `end` has the last SIGNATURE_BYTES, or is empty if they are unavailable. */
 export function formatByContent(start: Uint8Array, end: Uint8Array): string {
-  const isMarked =
+  const matches =
     (bytes: Uint8Array) =>
-    ({ at, bytes: mark }: Mark) =>
+    ({ at, bytes: mark }: Signature) =>
       Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('latin1', at, at + mark.length) === mark;
-  return MARKS.find(isMarked(start))?.format ?? END_MARKS.find(isMarked(end))?.format ?? 'raw';
+  return SIGNATURES.find(matches(start))?.format ?? END_SIGNATURES.find(matches(end))?.format ?? 'raw';
 }
 
 /** A failed download often leaves the server's error page, in HTML or XML, under the name of the image. */
@@ -85,20 +85,20 @@ export function isWebPage(start: Uint8Array): boolean {
 }
 
 export function formatByName(fileName: string | null): ImageFormat {
-  const ending = /\.([^.]+)$/.exec(fileName ?? '')?.[1]?.toLowerCase() ?? '';
-  return ENDINGS[ending] ?? IMAGE_FORMATS.find((format) => format === ending) ?? 'raw';
+  const extension = /\.([^.]+)$/.exec(fileName ?? '')?.[1]?.toLowerCase() ?? '';
+  return EXTENSIONS[extension] ?? IMAGE_FORMATS.find((format) => format === extension) ?? 'raw';
 }
 
 /** Returns the name of the inner file: `disk.qcow2` for `disk.qcow2.xz`. */
-export function withoutEnding(fileName: string | null): string | null {
+export function withoutExtension(fileName: string | null): string | null {
   return fileName?.replace(/\.[^.]+$/, '') ?? null;
 }
 
-export interface Appearance {
+export interface FormatEvidence {
   /** The image's name in error messages. */
   readonly what: string;
   /** The requested format. Null uses the extension and the content; `auto` uses only the content. */
-  readonly asked: ImageFormat | 'auto' | null;
+  readonly requested: ImageFormat | 'auto' | null;
   readonly named: ImageFormat;
   readonly found: string;
   /** Whether the image was extracted from the file that the user specified. */
@@ -106,15 +106,16 @@ export interface Appearance {
 }
 
 /** Chooses the format of an image. Throws if it is ambiguous. */
-export function chooseFormat({ what, asked, named, found, isInner }: Appearance): ImageFormat {
-  if (asked === 'raw' && !isInner) return 'raw';
-  if (asked === 'auto' || asked === found || (asked === null && named === found)) return known(found, what);
+export function chooseFormat({ what, requested, named, found, isInner }: FormatEvidence): ImageFormat {
+  if (requested === 'raw' && !isInner) return 'raw';
+  if (requested === 'auto' || requested === found || (requested === null && named === found))
+    return requireSupported(found, what);
   // `--format` names the disk's format. An outer layer on which extension and content agree is unpacked first.
-  if (asked !== null && isDisk(asked) && named === found && (isPacked(found) || found === 'ova')) return found;
-  if (asked !== null)
+  if (requested !== null && isDisk(requested) && named === found && (isPacked(found) || found === 'ova')) return found;
+  if (requested !== null)
     throw new ArchipelagoError(
       'invalid-argument',
-      `${what} is not in ${asked} format`,
+      `${what} is not in ${requested} format`,
       found === 'raw' ? {} : { hint: `it looks like ${found}` },
     );
   if (found === 'raw') {
@@ -126,13 +127,15 @@ export function chooseFormat({ what, asked, named, found, isInner }: Appearance)
       },
     );
   }
-  const asItIs = isInner ? 'unpack it yourself and use --format raw' : '--format raw';
+  const rawAdvice = isInner ? 'unpack it yourself and use --format raw' : '--format raw';
   throw new ArchipelagoError('invalid-argument', `${what} looks like ${found}`, {
-    hint: `add --format ${known(found, what)} to import the disk inside it, or ${asItIs} to import its bytes unchanged`,
+    hint:
+      `add --format ${requireSupported(found, what)} to import the disk inside it, or ` +
+      `${rawAdvice} to import its bytes unchanged`,
   });
 }
 
-function known(found: string, what: string): ImageFormat {
+function requireSupported(found: string, what: string): ImageFormat {
   const format = IMAGE_FORMATS.find((each) => each === found);
   if (format !== undefined) return format;
   throw new ArchipelagoError('invalid-argument', `${what} looks like ${found}, which cannot be imported`, {

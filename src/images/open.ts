@@ -19,10 +19,10 @@ import {
 import type { UnpackLimit } from './limits.ts';
 import { descriptorOf, isNbd } from './locations.ts';
 import { isRbd, rbdSource } from './rbd-image.ts';
-import { diskInArchive, type Layer, spooled, unpacked } from './unpack.ts';
+import { decompress, diskInArchive, type Layer, spool } from './unpack.ts';
 
 /** A compressed OVA with a compressed disk has three layers. */
-const MAX_WRAPPINGS = 4;
+const MAX_LAYERS = 4;
 /** Below this total, reading the holes is faster than starting QEMU to locate them. */
 const MANY_HOLES_BYTES = 64 * 1024 * 1024;
 
@@ -58,23 +58,23 @@ export async function unwrapped(
   const abort = () => layer.source.abort?.();
   signal.addEventListener('abort', abort, { once: true });
   try {
-    let asked = format;
-    for (let depth = 0; depth < MAX_WRAPPINGS; depth++) {
+    let requested = format;
+    for (let depth = 0; depth < MAX_LAYERS; depth++) {
       const { what, fileName } = layer;
       const named = formatByName(fileName);
       // A fixed VHD has its signature only at the end.
-      if (layer.path === null && (named === 'vhd' || asked === 'vhd'))
-        layer = await spooled(layer, signal, temporaryFileLimit);
+      if (layer.path === null && (named === 'vhd' || requested === 'vhd'))
+        layer = await spool(layer, signal, temporaryFileLimit);
       const chosen =
-        asked === 'raw'
+        requested === 'raw'
           ? 'raw'
-          : chooseFormat({ what, asked, named, found: await contentOf(layer), isInner: depth > 0 });
+          : chooseFormat({ what, requested, named, found: await contentOf(layer), isInner: depth > 0 });
       if (chosen === 'raw') return layer.path === null ? layer.source : await withoutHoles(layer, layer.path);
       if (isPacked(chosen)) {
-        layer = unpacked(layer, chosen);
+        layer = decompress(layer, chosen);
       } else {
         const file =
-          layer.path === null ? await spooled(layer, signal, temporaryFileLimit) : { ...layer, path: layer.path };
+          layer.path === null ? await spool(layer, signal, temporaryFileLimit) : { ...layer, path: layer.path };
         layer = file;
         if (isDisk(chosen)) {
           const disk = await openDisk({ what, path: file.path, format: chosen }, { allowBacking, signal });
@@ -83,9 +83,9 @@ export async function unwrapped(
         layer = await diskInArchive(file);
       }
       // The requested format applied to this layer, not to its content.
-      if (asked === chosen) asked = null;
+      if (requested === chosen) requested = null;
     }
-    throw new ArchipelagoError('invalid-argument', `${outer.what} has more than ${MAX_WRAPPINGS} nested layers`, {
+    throw new ArchipelagoError('invalid-argument', `${outer.what} has more than ${MAX_LAYERS} nested layers`, {
       hint: 'unpack it first',
     });
   } catch (error) {

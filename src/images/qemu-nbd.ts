@@ -82,7 +82,7 @@ function startServer({ image, what, readOnly }: QemuImage, socket: string): Serv
       resolveGone();
     });
     child.once('close', () => {
-      ended ??= refused(`qemu-nbd cannot serve ${what}`, complaint.replaceAll(image, what));
+      ended ??= qemuError(`qemu-nbd cannot serve ${what}`, complaint.replaceAll(image, what));
       resolveGone();
     });
   });
@@ -118,14 +118,14 @@ export function cannotStart(
 }
 
 /** Converts the standard error of a failed QEMU tool to an error. */
-export function refused(what: string, complaint: string): ArchipelagoError {
-  const said = `${what}: ${complaint
+export function qemuError(what: string, complaint: string): ArchipelagoError {
+  const message = `${what}: ${complaint
     .trim()
     .replace(/^qemu-\w+: /, '')
     .replaceAll('\n', '; ')}`;
   if (/Unknown protocol 'rbd'/.test(complaint))
-    return new ArchipelagoError('unavailable', said, { hint: 'apt-get install qemu-block-extra' });
+    return new ArchipelagoError('unavailable', message, { hint: 'apt-get install qemu-block-extra' });
   if (/Failed to get .*lock/.test(complaint))
-    return new ArchipelagoError('in-use', said, { hint: 'stop the process that uses it, or import a copy' });
-  return new ArchipelagoError(/No such file or directory/.test(complaint) ? 'not-found' : 'invalid-argument', said);
+    return new ArchipelagoError('in-use', message, { hint: 'stop the process that uses it, or import a copy' });
+  return new ArchipelagoError(/No such file or directory/.test(complaint) ? 'not-found' : 'invalid-argument', message);
 }

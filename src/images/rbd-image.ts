@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { ArchipelagoError, type Clock } from '../base/index.ts';
 import type { ImageSink, ImageSource } from './copy.ts';
 import { nbdSink, nbdSource } from './ends.ts';
-import { cannotStart, refused, serveImage } from './qemu-nbd.ts';
+import { cannotStart, qemuError, serveImage } from './qemu-nbd.ts';
 
 /** By default QEMU and `rbd` wait five minutes for an unresponsive Ceph cluster. */
 const PROGRAM_TIMEOUT_MS = 30_000;
@@ -65,7 +65,7 @@ async function createImage(image: string, sizeBytes: number): Promise<void> {
         cause: error,
         hint: 'choose another name, or remove it with `rbd rm`',
       });
-    throw refused(`cannot create ${image}`, stderr);
+    throw qemuError(`cannot create ${image}`, stderr);
   }
 }
 

@@ -41,8 +41,8 @@ export interface Extent {
 const NONE: References = { backing: null, dataFile: null, extents: null };
 
 export async function referencesOf(file: FileHandle, format: DiskFormat, what: string): Promise<References> {
-  if (format === 'qcow2') return ofQcow2(await bytesAt(file, 0, MAX_HEADER_BYTES));
-  if (format === 'vmdk') return ofVmdk(file, what);
+  if (format === 'qcow2') return qcow2References(await bytesAt(file, 0, MAX_HEADER_BYTES));
+  if (format === 'vmdk') return vmdkReferences(file, what);
   if (format === 'vhd') {
     const { size } = await file.stat();
     const footer = await bytesAt(file, Math.max(0, size - SECTOR_BYTES), SECTOR_BYTES);
@@ -56,7 +56,7 @@ export async function referencesOf(file: FileHandle, format: DiskFormat, what: s
   return NONE;
 }
 
-function ofQcow2(header: Buffer): References {
+function qcow2References(header: Buffer): References {
   if (header.length < QCOW2_HEADER_BYTES) return NONE;
   const isOld = header.readUInt32BE(4) < 3;
   const extensions = extensionsOf(header, isOld ? 72 : header.readUInt32BE(100));
@@ -85,11 +85,11 @@ function extensionsOf(header: Buffer, start: number): Map<number, string> {
   return extensions;
 }
 
-async function ofVmdk(file: FileHandle, what: string): Promise<References> {
+async function vmdkReferences(file: FileHandle, what: string): Promise<References> {
   const header = await bytesAt(file, 0, SECTOR_BYTES);
   const magic = header.toString('latin1', 0, 4);
   if (magic === 'COWD') return NONE;
-  if (magic !== 'KDMV') return ofDescriptor(await bytesAt(file, 0, MAX_DESCRIPTOR_BYTES), what);
+  if (magic !== 'KDMV') return descriptorReferences(await bytesAt(file, 0, MAX_DESCRIPTOR_BYTES), what);
   // With a capacity of zero, QEMU would look for the data in other files.
   if (header.length < SECTOR_BYTES || header.readBigUInt64LE(12) === 0n)
     throw new ArchipelagoError('corrupt', `${what} has a header without a size`);
@@ -100,7 +100,7 @@ async function ofVmdk(file: FileHandle, what: string): Promise<References> {
   return { ...NONE, backing: parentOf((await bytesAt(file, at, length)).toString('utf8')) };
 }
 
-function ofDescriptor(bytes: Buffer, what: string): References {
+function descriptorReferences(bytes: Buffer, what: string): References {
   const text = bytes.toString('utf8');
   const lines = text.split(/\r?\n/).filter((line) => /^\s*(RW|RDONLY|NOACCESS)\s/i.test(line));
   const extents = lines.map((line): Extent => {

@@ -47,20 +47,21 @@ export interface Link {
 export class ImageTree {
   readonly links: Link[] = [];
   /** Real path of the directory in which other files are allowed; null allows none. */
-  private readonly folder: string | null;
+  private readonly allowedDirectory: string | null;
   /** Generated descriptors. They are unlinked, so that nothing is left behind. */
   private readonly written: FileHandle[] = [];
 
-  private constructor(folder: string | null) {
-    this.folder = folder;
+  private constructor(allowedDirectory: string | null) {
+    this.allowedDirectory = allowedDirectory;
   }
 
   static async of(
     image: DiskImage,
     allowBacking: string | null,
   ): Promise<{ tree: Tree; links: readonly Link[]; close(): Promise<void> }> {
-    const folder = allowBacking === null ? null : await realPath(allowBacking, `the directory ${allowBacking}`);
-    const whole = new ImageTree(folder);
+    const allowedDirectory =
+      allowBacking === null ? null : await realPath(allowBacking, `the directory ${allowBacking}`);
+    const whole = new ImageTree(allowedDirectory);
     const close = async () => {
       for (const file of whole.written) await file.close();
     };
@@ -79,9 +80,9 @@ export class ImageTree {
         'invalid-argument',
         `${what} is in a backing chain that is circular or longer than ${MAX_DEPTH} images`,
       );
-    const { backing, dataFile, extents } = await opened(path, (file) => referencesOf(file, format, what));
+    const { backing, dataFile, extents } = await withFile(path, (file) => referencesOf(file, format, what));
     const descriptor = extents === null ? null : await this.descriptor(image, extents);
-    const dataPath = dataFile === null ? path : await this.allowed(image, 'a data file', dataFile);
+    const dataPath = dataFile === null ? path : await this.resolveAllowed(image, 'a data file', dataFile);
     const own: Tree = {
       driver: DISK_DRIVERS[format],
       file: fileNode(descriptor ?? path),
@@ -89,16 +90,16 @@ export class ImageTree {
     };
     this.links.push({ what, tree: { ...own, backing: null }, dataPath: descriptor === null ? dataPath : null });
     if (backing === null) return { ...own, backing: null };
-    const behind = await this.allowed(image, 'a backing file', backing.name);
-    return { ...own, backing: await this.backing(behind, backing.format, depth + 1) };
+    const backingPath = await this.resolveAllowed(image, 'a backing file', backing.name);
+    return { ...own, backing: await this.backing(backingPath, backing.format, depth + 1) };
   }
 
-  private async backing(path: string, told: string | null, depth: number): Promise<Tree> {
+  private async backing(path: string, explainNoSpace: string | null, depth: number): Promise<Tree> {
     // If the image records no format, probe the content, as QEMU does. The user has allowed this file.
     const format =
-      told === null
-        ? await opened(path, formatOf)
-        : (Object.entries(DISK_DRIVERS).find(([, driver]) => driver === told)?.[0] ?? told);
+      explainNoSpace === null
+        ? await withFile(path, formatOf)
+        : (Object.entries(DISK_DRIVERS).find(([, driver]) => driver === explainNoSpace)?.[0] ?? explainNoSpace);
     if (isDisk(format)) return this.link({ what: path, path, format }, depth);
     if (format === 'raw') return { driver: 'raw', file: fileNode(path) };
     throw new ArchipelagoError(
@@ -108,10 +109,10 @@ export class ImageTree {
   }
 
   /** Returns the real path of a file that an image refers to, or throws if it is not allowed. */
-  private async allowed({ what, path }: DiskImage, role: string, name: string): Promise<string> {
-    const { folder } = this;
+  private async resolveAllowed({ what, path }: DiskImage, role: string, name: string): Promise<string> {
+    const { allowedDirectory } = this;
     const named = `${what} refers to ${role}, '${name}'`;
-    if (folder === null) {
+    if (allowedDirectory === null) {
       throw new ArchipelagoError('conflict', `${named}, but only the image itself may be read`, {
         hint: ALLOW_BACKING_HINT,
       });
@@ -120,10 +121,10 @@ export class ImageTree {
     if (name === '' || /^[^/]*:/.test(name))
       throw new ArchipelagoError('conflict', `${named}, which is not a file path`);
     // An unpacked image has no original directory, so resolve names in the allowed one.
-    const from = path.startsWith('/proc/') ? folder : dirname(await realpath(path));
+    const from = path.startsWith('/proc/') ? allowedDirectory : dirname(await realpath(path));
     const real = await realPath(resolve(from, name), named);
-    if (real.startsWith(folder.endsWith(sep) ? folder : folder + sep)) return real;
-    throw new ArchipelagoError('conflict', `${named}, which is outside ${folder}`);
+    if (real.startsWith(allowedDirectory.endsWith(sep) ? allowedDirectory : allowedDirectory + sep)) return real;
+    throw new ArchipelagoError('conflict', `${named}, which is outside ${allowedDirectory}`);
   }
 
   /** Writes an equivalent descriptor with checked paths, so that QEMU opens only files that were validated. */
@@ -134,7 +135,7 @@ export class ImageTree {
         lines.push(`RW ${sectors} ZERO`);
         continue;
       }
-      const path = await this.allowed(image, 'a data file', fileName);
+      const path = await this.resolveAllowed(image, 'a data file', fileName);
       if (/["\r\n]/.test(path))
         throw new ArchipelagoError(
           'invalid-argument',
@@ -175,7 +176,7 @@ export function pathOf(file: FileHandle): string {
 
 /** Checks that a sparse extent is not itself a descriptor that refers to more files. */
 async function checkSparse(path: string): Promise<void> {
-  const { extents } = await opened(path, (file) => referencesOf(file, 'vmdk', path));
+  const { extents } = await withFile(path, (file) => referencesOf(file, 'vmdk', path));
   if (extents !== null)
     throw new ArchipelagoError('invalid-argument', `${path} is a descriptor, but must be a data extent`);
 }
@@ -188,7 +189,7 @@ async function checkLength(path: string, needed: number): Promise<void> {
     });
 }
 
-async function opened<T>(path: string, read: (file: FileHandle) => Promise<T>): Promise<T> {
+async function withFile<T>(path: string, read: (file: FileHandle) => Promise<T>): Promise<T> {
   let file: FileHandle;
   try {
     file = await open(path);

@@ -6,7 +6,7 @@ import { pipeline } from 'node:stream/promises';
 import { ArchipelagoError } from '../base/index.ts';
 import { copyImage, type ImageSource } from './copy.ts';
 import { fileSource, handleSink, streamSource } from './ends.ts';
-import { type PackedFormat, UNPACKERS, withoutEnding } from './formats.ts';
+import { type PackedFormat, UNPACKERS, withoutExtension } from './formats.ts';
 import { limitedSink, type UnpackLimit } from './limits.ts';
 import { cannotStart } from './qemu-nbd.ts';
 import { pathOf, unnamedFile } from './tree.ts';
@@ -32,7 +32,7 @@ const PACKAGES: Readonly<Record<string, string>> = { xz: 'xz-utils' };
 const DISK_ENTRY = /\.(vmdk|vhdx?|vpc|vdi|qcow2|raw|img)(\.(gz|xz|zst|bz2))?$/i;
 const MAX_LIST_BYTES = 16 * 1024 * 1024;
 
-export function unpacked(layer: Layer, format: PackedFormat): Layer {
+export function decompress(layer: Layer, format: PackedFormat): Layer {
   const { what, source } = layer;
   const [name, ...args] = UNPACKERS[format];
   let failure: ArchipelagoError | null = null;
@@ -45,7 +45,7 @@ export function unpacked(layer: Layer, format: PackedFormat): Layer {
     if (error.code !== 'EPIPE' && error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
       failure = ArchipelagoError.from(error, `reading ${what}`);
   });
-  return { what, fileName: withoutEnding(layer.fileName), path: null, source: sourceOf(program, source) };
+  return { what, fileName: withoutExtension(layer.fileName), path: null, source: sourceOf(program, source) };
 }
 
 /** Extracts the archive's disk. There must be exactly one. */
@@ -71,11 +71,7 @@ export async function diskInArchive({ what, path, source }: Layer & { path: stri
 }
 
 /** Spools a stream into an unlinked temporary file. `limit` applies to a source of unknown size. */
-export async function spooled(
-  layer: Layer,
-  signal: AbortSignal,
-  limit?: UnpackLimit,
-): Promise<Layer & { path: string }> {
+export async function spool(layer: Layer, signal: AbortSignal, limit?: UnpackLimit): Promise<Layer & { path: string }> {
   const { what, fileName, source } = layer;
   const file = await unnamedFile();
   try {
@@ -123,14 +119,14 @@ function start(
 ): Program {
   // A separate process group, so that Ctrl-C reaches only this process.
   const child = spawn(name, args, { detached: true, env: { ...process.env, LC_ALL: 'C' } });
-  let said = '';
+  let stderrText = '';
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    said = (said + text).slice(0, 1_000);
+    stderrText = (stderrText + text).slice(0, 1_000);
   });
   const ended = new Promise<ArchipelagoError | null>((resolve) => {
     child.once('error', (error: NodeJS.ErrnoException) => resolve(cannotStart(name, error, PACKAGES[name] ?? name)));
     child.once('close', (status) => {
-      const why = said.trim().split('\n')[0] || `${name} exited with status ${status}`;
+      const why = stderrText.trim().split('\n')[0] || `${name} exited with status ${status}`;
       resolve(status === 0 ? null : new ArchipelagoError('corrupt', `${complaint}: ${why}`));
     });
   });

@@ -6,17 +6,17 @@ const require = createRequire(import.meta.url);
 /**
  * Characters that a terminal interprets or hides: control characters, bidirectional marks and zero-width characters.
  */
-const UNSEEN = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Noncharacter_Code_Point}\u115f\u1160\u3164\uffa0]/gu;
+const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Noncharacter_Code_Point}\u115f\u1160\u3164\uffa0]/gu;
 /** Greek and Cyrillic homoglyphs, and the Latin letters that they resemble. */
-const LOOKALIKES = [
+const HOMOGLYPHS = [
   'αаοоеесрухіјѕԁһΑАΒВЕЕΗНΙІΚКΜМΝΟОΡРΤТΧХΥСЅЈ',
   'aaooeecpyxijsdhAABBEEHHIIKKMMNOOPPTTXXYCSJ',
 ] as const;
-const LATIN = new Map([...LOOKALIKES[0]].map((letter, place) => [letter, LOOKALIKES[1][place]!]));
+const LATIN = new Map([...HOMOGLYPHS[0]].map((letter, place) => [letter, HOMOGLYPHS[1][place]!]));
 
 /** Escapes control and invisible characters for display on a terminal. */
 export function visible(text: string): string {
-  return text.replace(UNSEEN, (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`);
+  return text.replace(INVISIBLE, (character) => `\\u{${character.codePointAt(0)!.toString(16)}}`);
 }
 
 /**
@@ -43,7 +43,7 @@ export function width(text: string): number {
 
 /** Returns a key that is equal for visually confusable names. */
 export function appearance(name: string): string {
-  const seen = name.normalize('NFKD').replace(UNSEEN, '').replace(/\p{M}/gu, '');
+  const seen = name.normalize('NFKD').replace(INVISIBLE, '').replace(/\p{M}/gu, '');
   return [...seen]
     .map((letter) => LATIN.get(letter) ?? letter)
     .join('')

@@ -8,11 +8,11 @@ import { ArchipelagoError } from '../../base/index.ts';
 import { type Result, sheet, table } from '../../terminal/output.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 import { quoted } from '../../terminal/text.ts';
-import { addLeaf, type Call, type CliSession } from './leaf.ts';
+import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { progressOf } from './progress.ts';
 
 const FIRST_USER = 'admin';
-const NAMING = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
+const USER_SYNTAX = 'Specify the user as ACCOUNT:USER, or as ACCOUNT or USER alone if that is unambiguous.';
 
 const userOption = () => new Option('--user <name>', 'user name, if the argument is an account');
 const keyOption = () =>
@@ -66,7 +66,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     usage: 'key <user>',
     summary: "Rotate a user's key and print the new one",
     details:
-      `${NAMING} For an account with several users, the default is ${FIRST_USER}. ` +
+      `${USER_SYNTAX} For an account with several users, the default is ${FIRST_USER}. ` +
       'The old key and all tokens issued for it become invalid.',
     options: [userOption(), keyOption()],
     examples: ['account key demo:anna', 'account key demo --user anna'],
@@ -80,7 +80,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
     usage: 'rm <user>',
     summary: 'Remove a user, or purge an account',
     details:
-      `${NAMING} An account without users keeps its objects and volumes, and only operators can access it. ` +
+      `${USER_SYNTAX} An account without users keeps its objects and volumes, and only operators can access it. ` +
       '--purge takes an account name only; it is safe to interrupt and repeat.',
     options: [
       userOption(),
@@ -101,7 +101,7 @@ export function addAccountCommands(account: Command, session: CliSession): void 
 
 async function purge(
   account: string,
-  { api, clock, asJson }: Pick<Call<unknown>, 'api' | 'clock' | 'asJson'>,
+  { api, clock, asJson }: Pick<CommandContext<unknown>, 'api' | 'clock' | 'asJson'>,
 ): Promise<Result> {
   if (account.includes(':')) {
     const hint = 'to remove only this user, omit --purge';
@@ -138,21 +138,21 @@ async function findUser(
   api: AdminRequest,
   named: string,
   option: string | undefined,
-  usual: string | null,
+  defaultUser: string | null,
 ): Promise<Pick<UserView, 'account' | 'user'>> {
   if (option !== undefined) return { account: named, user: option };
   const users = await api('listUsers');
   const ofAccount = users.filter(({ account }) => account === named);
-  const fitting =
+  const matching =
     ofAccount.length > 0 ? ofAccount : users.filter((each) => each.user === named || fullName(each) === named);
-  const meant = fitting.length === 1 ? fitting[0] : ofAccount.find(({ user }) => user === usual);
-  if (meant !== undefined) return meant;
-  if (fitting.length === 0)
+  const selected = matching.length === 1 ? matching[0] : ofAccount.find(({ user }) => user === defaultUser);
+  if (selected !== undefined) return selected;
+  if (matching.length === 0)
     throw new ArchipelagoError('not-found', `there is no account or user '${named}'`, {
       hint: 'list them with `archipelago account ls`',
     });
-  throw new ArchipelagoError('conflict', `'${named}' is ambiguous: it matches ${fitting.length} users`, {
-    hint: `specify one as ACCOUNT:USER, for example ${fullName(fitting[0]!)}`,
+  throw new ArchipelagoError('conflict', `'${named}' is ambiguous: it matches ${matching.length} users`, {
+    hint: `specify one as ACCOUNT:USER, for example ${fullName(matching[0]!)}`,
   });
 }
 

@@ -40,8 +40,8 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
 
 /** Replaces a file atomically: readers see the old or the new content, even after a power failure. */
 async function replaceFile(file: string, bytes: Uint8Array): Promise<void> {
-  const folder = dirname(resolve(file));
-  const written = join(folder, `.archipelago-${process.pid}.new`);
+  const directory = dirname(resolve(file));
+  const written = join(directory, `.archipelago-${process.pid}.new`);
   try {
     const handle = await open(written, 'w', 0o600);
     await handle
@@ -49,7 +49,7 @@ async function replaceFile(file: string, bytes: Uint8Array): Promise<void> {
       .then(() => handle.sync())
       .finally(() => handle.close());
     await rename(written, file);
-    const entry = await open(folder);
+    const entry = await open(directory);
     await entry.sync().finally(() => entry.close());
   } catch (error) {
     await rm(written, { force: true });

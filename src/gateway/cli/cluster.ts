@@ -98,7 +98,7 @@ export interface CliHandlers {
 
 /** Returns the `cluster` group, to which `members.ts` adds more commands. */
 export function addClusterCommands(program: Command, session: CliSession, handlers: CliHandlers): Command {
-  addStarting(program, session, handlers);
+  addUpAndDown(program, session, handlers);
   const cluster = addGroup(program, 'cluster', 'Manage cluster membership, upgrades and backups');
   addInit(cluster, session, handlers);
   addLeaf(cluster, session, {
@@ -169,7 +169,7 @@ const configOption = () =>
 
 const dataOption = () => new Option('--data <dir>', 'cluster data directory').default(DEFAULT_DIRECTORY);
 
-function addStarting(program: Command, session: CliSession, handlers: CliHandlers): void {
+function addUpAndDown(program: Command, session: CliSession, handlers: CliHandlers): void {
   addLeaf<UpFlags>(program, session, {
     usage: 'up',
     summary: 'Start or resume a cluster on this host',

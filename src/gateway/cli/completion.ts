@@ -9,13 +9,13 @@ import { connect, type LocateOptions, surroundings } from '../../api/locate.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { addLeaf, type CliSession } from './leaf.ts';
 
-const ASK = '_complete';
+const COMPLETE_COMMAND = '_complete';
 
 const SCRIPTS: Readonly<Record<string, string>> = {
   bash: `# archipelago completion for bash: source <(archipelago completion bash)
 _archipelago() {
   local candidates
-  mapfile -t candidates < <(archipelago ${ASK} -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
+  mapfile -t candidates < <(archipelago ${COMPLETE_COMMAND} -- "\${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null)
   COMPREPLY=()
   local candidate
   for candidate in "\${candidates[@]}"; do COMPREPLY+=("$(printf '%q' "$candidate")"); done
@@ -27,7 +27,7 @@ complete -F _archipelago archipelago
 # archipelago completion for zsh: source <(archipelago completion zsh)
 _archipelago() {
   local -a candidates
-  candidates=("\${(@f)$(archipelago ${ASK} -- "\${(@)words[2,CURRENT]}" 2>/dev/null)}")
+  candidates=("\${(@f)$(archipelago ${COMPLETE_COMMAND} -- "\${(@)words[2,CURRENT]}" 2>/dev/null)}")
   if [[ -z "\${candidates[1]}" ]]; then _files; else compadd -a candidates; fi
 }
 compdef _archipelago archipelago
@@ -35,7 +35,7 @@ compdef _archipelago archipelago
   fish: `# archipelago completion for fish: archipelago completion fish | source
 function __archipelago_candidates
   set -l words (commandline -opc) (commandline -ct)
-  archipelago ${ASK} -- $words[2..-1] 2>/dev/null
+  archipelago ${COMPLETE_COMMAND} -- $words[2..-1] 2>/dev/null
 end
 complete -c archipelago -f
 complete -c archipelago -n 'test -n "$(__archipelago_candidates)"' -a '(__archipelago_candidates)'
@@ -60,7 +60,7 @@ export function addCompletion(program: Command, session: CliSession): void {
     },
   });
   program
-    .command(`${ASK} [words...]`, { hidden: true })
+    .command(`${COMPLETE_COMMAND} [words...]`, { hidden: true })
     .helpOption(false)
     .action(async (words: string[]) => {
       const candidates = await candidatesFor(program, words, session);
@@ -72,20 +72,20 @@ export function addCompletion(program: Command, session: CliSession): void {
 async function candidatesFor(program: Command, words: readonly string[], session: CliSession): Promise<string[]> {
   const current = words.at(-1) ?? '';
   const { command, values, pending } = walk(program, words.slice(0, -1));
-  const fitting = (all: readonly string[]) => all.filter((each) => each.startsWith(current));
+  const matching = (all: readonly string[]) => all.filter((each) => each.startsWith(current));
   const options: LocateOptions = command.opts();
   if (pending !== null) {
     const option = optionOf(command, pending);
-    return fitting(
+    return matching(
       option?.argChoices ??
         (option?.long === '--node' || option?.long === '--to' ? await nodeNames(options, session) : []),
     );
   }
-  if (current.startsWith('-')) return fitting(visibleOptions(command));
+  if (current.startsWith('-')) return matching(visibleOptions(command));
   if (command.commands.length > 0)
-    return fitting(command.commands.map((each) => each.name()).filter((name) => name !== ASK));
+    return matching(command.commands.map((each) => each.name()).filter((name) => name !== COMPLETE_COMMAND));
   const argument = command.registeredArguments[Math.min(values, command.registeredArguments.length - 1)];
-  return fitting(
+  return matching(
     argument === undefined || values >= command.registeredArguments.length
       ? []
       : await namesFor(argument, options, session),

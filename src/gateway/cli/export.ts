@@ -18,9 +18,9 @@ export interface ExportRequest extends Pick<DestinationOptions, 'destination' | 
   name: string;
 }
 
-export type Exported = VolumeView & { destination: string };
+export type ExportResult = VolumeView & { destination: string };
 
-export async function exportVolume(request: ExportRequest, context: TransferContext): Promise<Exported> {
+export async function exportVolume(request: ExportRequest, context: TransferContext): Promise<ExportResult> {
   const { client, clock } = context;
   const { name, destination } = request;
   return interruptible('the export', async (signal) => {
@@ -84,7 +84,7 @@ async function copyOut(
       }
       await sink.keep?.();
     } catch (error) {
-      throw await afterFailure(sink, request.destination, error);
+      throw await discardPartialImage(sink, request.destination, error);
     }
   } finally {
     progress.stop();
@@ -93,7 +93,11 @@ async function copyOut(
 }
 
 /** Discards the partial image. If that is not possible, the returned error reports the incomplete destination. */
-async function afterFailure({ discard }: Destination, destination: string, error: unknown): Promise<ArchipelagoError> {
+async function discardPartialImage(
+  { discard }: Destination,
+  destination: string,
+  error: unknown,
+): Promise<ArchipelagoError> {
   const failure = ArchipelagoError.from(error, 'the export');
   try {
     if (discard !== undefined) {

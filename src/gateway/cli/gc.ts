@@ -14,7 +14,7 @@ const DOUBTFUL_ADVICE =
   'Doubtful volumes are not served. Run `volume check` on each, then `volume accept` or `volume rm`. ' +
   'For /files, run `objects check`.';
 
-export function addCollectionCommands(program: Command, session: CliSession): void {
+export function addGcCommands(program: Command, session: CliSession): void {
   const gc = addGroup(program, 'gc', 'Run and monitor garbage collection');
   addAdopt(gc, session);
   addLeaf<{ now?: true }>(gc, session, {
@@ -39,7 +39,7 @@ export function addCollectionCommands(program: Command, session: CliSession): vo
     examples: ['gc status', 'gc status --json'],
     async run({ api }) {
       const view = await api('collectionStatus');
-      return { json: view, text: collectionReport(view) };
+      return { json: view, text: gcReport(view) };
     },
   });
 }
@@ -141,7 +141,7 @@ function freedText({ freedBytes, freedObjects }: { freedBytes: number; freedObje
   return `${formatSize(freedBytes)} in ${freedObjects} object${freedObjects === 1 ? '' : 's'}`;
 }
 
-function collectionReport({ running, last, cycles, freedBytes, freedObjects }: CollectionView): string {
+function gcReport({ running, last, cycles, freedBytes, freedObjects }: CollectionView): string {
   const now =
     running === null
       ? 'nothing'

@@ -5,7 +5,7 @@ import { hostPaths, serviceNodes, unitOf } from '../../base/index.ts';
 import { formatSize } from '../../terminal/sizes.ts';
 
 /** Fraction of free space below which the store counts as nearly full. */
-const SCARCE_PART = 0.15;
+const LOW_SPACE_FRACTION = 0.15;
 
 /** Returns at least one line. `isService` means that systemd runs the local node, and so probably the others too. */
 export function healthLines(view: ClusterView, isService = serviceNodes(hostPaths()).length > 0): string[] {
@@ -49,11 +49,12 @@ function quorumLines(view: ClusterView, isService: boolean): string[] {
         'if it takes longer, check the network between the nodes.',
     ];
   const down = view.nodes.filter((node) => node.role !== 'learner' && !node.up).map(({ name }) => name);
+  const unit = unitOf(down.length === 1 ? down[0]! : 'NODE');
+  const command = isService ? `systemctl start ${unit}, on its host` : 'archipelago node start --config FILE';
   return [
     `NO QUORUM: ${up} of ${count(all, 'voter')} up, and ${needed} are needed. ` +
       'Client I/O is blocked, and no volume can be created, changed or moved.',
-    `  Start ${down.join(' or ')}: ` +
-      `${isService ? `systemctl start ${unitOf(down.length === 1 ? down[0]! : 'NODE')}, on its host` : 'archipelago node start --config FILE'}`,
+    `  Start ${down.join(' or ')}: ${command}`,
     '  Only if they are permanently lost: archipelago node recover --help',
   ];
 }
@@ -70,9 +71,8 @@ function nodeLines(view: ClusterView): string[] {
   if (down.length === 0) return lines;
   const names = down.map(({ name }) => name).join(' and ');
   return [
-    `${names} ${down.length === 1 ? 'IS' : 'ARE'} ` +
-      `DOWN${isLast ? ', AND THE NEXT FAILURE STOPS THE CLUSTER' : ''}. Restart each failed node, or replace it if ` +
-      'it is permanently lost:',
+    `${names} ${down.length === 1 ? 'IS' : 'ARE'} DOWN${isLast ? ', AND THE NEXT FAILURE STOPS THE CLUSTER' : ''}. ` +
+      'Restart each failed node, or replace it if it is permanently lost:',
     '  archipelago cluster invite              join the replacement node first',
     ...down.map(({ name }) => `  archipelago cluster remove ${name}`),
     ...lines,
@@ -93,7 +93,8 @@ export function isStoreScarce({
   availableBytes,
 }: Pick<ClusterView['store'], 'usedBytes' | 'availableBytes'>): boolean {
   return (
-    availableBytes !== null && (availableBytes === 0 || availableBytes < SCARCE_PART * (usedBytes + availableBytes))
+    availableBytes !== null &&
+    (availableBytes === 0 || availableBytes < LOW_SPACE_FRACTION * (usedBytes + availableBytes))
   );
 }
 

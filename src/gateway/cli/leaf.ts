@@ -13,7 +13,7 @@ export interface GlobalOptions {
 }
 
 /** The context of a command's action. */
-export interface Call<O> {
+export interface CommandContext<O> {
   args: readonly string[];
   /** The values of a variadic last argument. */
   rest: readonly string[];
@@ -37,9 +37,9 @@ export interface Leaf<O> {
   /** The command contacts no node, and so has no --socket or --node option. */
   local?: true;
   /** --node is a request parameter, and does not select the node to connect to. */
-  nodeIsAsked?: true;
+  nodeIsParameter?: true;
   /** Resolves to null if the action has printed its own output. */
-  run(call: Call<O>): Promise<Result | null>;
+  run(call: CommandContext<O>): Promise<Result | null>;
 }
 
 /** State shared by all actions of one CLI run. */
@@ -88,7 +88,7 @@ export function addLeaf<O extends object>(parent: Command, session: CliSession, 
     const last = given.at(-1);
     const { node, ...anyNode } = options;
     const client = () =>
-      connect(leaf.nodeIsAsked === true ? anyNode : { ...anyNode, node }, session.clock, surroundings());
+      connect(leaf.nodeIsParameter === true ? anyNode : { ...anyNode, node }, session.clock, surroundings());
     const result = await leaf.run({
       args: given.filter((arg): arg is string => typeof arg === 'string'),
       rest: Array.isArray(last) ? (last as string[]) : [],

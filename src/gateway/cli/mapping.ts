@@ -9,7 +9,7 @@ import type { HostDevices, HostDevicesOptions, MappedDevice } from '../../integr
 import type { HostDeviceDriver } from '../../integrations/host-device/record.ts';
 import { printDiagnostic, type Result, table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
-import { addLeaf, type Call, type CliSession } from './leaf.ts';
+import { addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { checkedName } from './volume-names.ts';
 
 /** `unmap` and `mapped` also work without a node, so they wait for one only briefly. */
@@ -88,7 +88,7 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
       const { findVolume } = await import('../../integrations/host-device/temporary-volumes.ts');
       const withCurrentName = async (mapped: MappedDevice) => {
         // If no node responds, fall back to the name at the time of mapping.
-        const volume = await findVolume(briefly(call), `id:${mapped.id}`).catch(() => null);
+        const volume = await findVolume(withLookupTimeout(call), `id:${mapped.id}`).catch(() => null);
         return { ...mapped, name: volume?.name ?? mapped.name };
       };
       const devices = await Promise.all((await (await hostDevices(call)).list()).map(withCurrentName));
@@ -97,12 +97,12 @@ export function addMappingCommands(volume: Command, session: CliSession): void {
   });
 }
 
-async function unmap(call: Call<object>): Promise<Result> {
+async function unmap(call: CommandContext<object>): Promise<Result> {
   const { releaseMapped, unmountMapped } = await import('../../integrations/host-device/mounted-volumes.ts');
-  const devices = await hostDevices({ api: briefly(call), clock: call.clock });
+  const devices = await hostDevices({ api: withLookupTimeout(call), clock: call.clock });
   const wanted = call.args[0]!;
   const mapped = await devices.list();
-  const target = await identify(briefly(call), wanted, mapped);
+  const target = await identify(withLookupTimeout(call), wanted, mapped);
   const found = mapped.find(({ id }) => id === target?.id);
   if (found !== undefined) {
     await unmountMapped(devices, found);
@@ -110,7 +110,7 @@ async function unmap(call: Call<object>): Promise<Result> {
   }
   const name = target?.name ?? wanted;
   if (target !== undefined) {
-    await releaseMapped(devices, target.id, call.clock, found === undefined ? briefly(call) : null).catch(
+    await releaseMapped(devices, target.id, call.clock, found === undefined ? withLookupTimeout(call) : null).catch(
       (error: unknown) => {
         const { message } = ArchipelagoError.from(error, 'releasing the volume');
         const remedy = `run \`archipelago volume unmap id:${target.id}\` again when the node is up`;
@@ -152,13 +152,13 @@ async function identify(
   }
 }
 
-function briefly({ client }: Pick<Call<object>, 'client'>): AdminRequest {
+function withLookupTimeout({ client }: Pick<CommandContext<object>, 'client'>): AdminRequest {
   return lazyRequest(client, { timeoutMs: LOOKUP_TIMEOUT_MS });
 }
 
 /** Imports the device code lazily, so that other commands start faster. */
 async function hostDevices(
-  { api, clock }: Pick<Call<object>, 'api' | 'clock'>,
+  { api, clock }: Pick<CommandContext<object>, 'api' | 'clock'>,
   options: Partial<HostDevicesOptions> = {},
 ): Promise<HostDevices> {
   const { openHostDevices } = await import('../../integrations/host-device/host-devices.ts');

@@ -4,7 +4,7 @@ import type { IndexCheckView } from '../../api/admin.ts';
 import { pause } from '../../base/index.ts';
 import { table } from '../../terminal/output.ts';
 import { visible } from '../../terminal/text.ts';
-import { addGroup, addLeaf, type Call, type CliSession } from './leaf.ts';
+import { addGroup, addLeaf, type CliSession, type CommandContext } from './leaf.ts';
 import { progressOf } from './progress.ts';
 
 const POLL_MS = 500;
@@ -52,7 +52,7 @@ export function addObjectCommands(program: Command, session: CliSession): void {
 
 async function withProgress<View>(
   title: string,
-  { api, clock, asJson }: Call<object>,
+  { api, clock, asJson }: CommandContext<object>,
   work: Promise<View>,
 ): Promise<View> {
   const progress = progressOf(title, clock, asJson ? 'none' : 'bar', (records) => `${records} records`);

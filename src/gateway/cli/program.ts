@@ -10,7 +10,7 @@ import { addCsiCommand } from './csi.ts';
 import { addDiffCommand } from './diff.ts';
 import { addDoctorCommand } from './doctor.ts';
 import { addGanetiCommands } from './ganeti.ts';
-import { addCollectionCommands } from './gc.ts';
+import { addGcCommands } from './gc.ts';
 import { addGroup, type CliSession, jsonOption, nodeOptions } from './leaf.ts';
 import { addMappingCommands } from './mapping.ts';
 import { addMemberCommands } from './members.ts';
@@ -82,7 +82,7 @@ export function makeProgram(session: CliSession, handlers: CliHandlers, version:
   addRestoreCommand(cluster, session, handlers.restore);
   addRotateSecretCommand(cluster, session);
   addDoctorCommand(program, session, handlers.doctor);
-  addCollectionCommands(program, session);
+  addGcCommands(program, session);
   addAccountCommands(addGroup(program, 'account', 'Manage object storage accounts and users'), session);
   addObjectCommands(program, session);
   addGanetiCommands(program, session);
@@ -98,7 +98,7 @@ Examples:
 
 Exit status: 0 success, 1 failure, 2 usage error, 3 not found, 4 conflict, 5 unavailable.`,
   );
-  for (const command of [program, ...program.commands]) refuseToDoNothing(command);
+  for (const command of [program, ...program.commands]) requireSubcommand(command);
   return program;
 }
 
@@ -106,7 +106,7 @@ Exit status: 0 success, 1 failure, 2 usage error, 3 not found, 4 conflict, 5 una
  * Makes a missing subcommand a usage error, like an unknown one. Commander would print the help and fail without a
  * message.
  */
-function refuseToDoNothing(command: Command): void {
+function requireSubcommand(command: Command): void {
   if (command.commands.length === 0) return;
   command.action(() => {
     const [unknown] = command.args;

@@ -78,9 +78,9 @@ function lines(): Display {
 function bar(title: string, formatAmount: (amount: number) => string): Display {
   let shown: { update(value: number, payload: object): void; setTotal(total: number): void; stop(): void } | null =
     null;
-  let began = false;
+  let started = false;
   let stopped = false;
-  const begin = async () => {
+  const start = async () => {
     // Imported lazily: short operations never show a bar.
     const { SingleBar, Presets } = (await import('cli-progress')).default;
     if (stopped) return;
@@ -94,9 +94,9 @@ function bar(title: string, formatAmount: (amount: number) => string): Display {
   };
   return {
     show({ doneBytes, totalBytes, bytesPerSecond, secondsLeft }) {
-      if (!began) {
-        began = true;
-        void begin();
+      if (!started) {
+        started = true;
+        void start();
       }
       shown?.setTotal(Math.max(totalBytes ?? doneBytes, 1));
       shown?.update(doneBytes, {

@@ -44,11 +44,11 @@ export function addRecover(node: Command, session: CliSession, recover: Recover)
     async run({ options, asJson }) {
       const found = await recover(options.config, options.iAcceptLoss === true);
       if (found.incarnation !== null)
-        return { json: found, text: `${lackTable(found)}\n\n${nextSteps(found, options.config)}` };
-      if (!asJson) process.stderr.write(`${lackTable(found)}\n\n`);
+        return { json: found, text: `${missingChangesTable(found)}\n\n${nextSteps(found, options.config)}` };
+      if (!asJson) process.stderr.write(`${missingChangesTable(found)}\n\n`);
       throw new ArchipelagoError(
         'conflict',
-        `nothing was changed: ${found.node} would become the only member, and ${lackOf(found)}`,
+        `nothing was changed: ${found.node} would become the only member, and ${missingChangesText(found)}`,
         {
           hint: 'if no surviving node is more up to date, add --i-accept-loss',
         },
@@ -57,7 +57,7 @@ export function addRecover(node: Command, session: CliSession, recover: Recover)
   });
 }
 
-function lackTable({ node, members }: Recovery): string {
+function missingChangesTable({ node, members }: Recovery): string {
   const words = (missing: number | null) =>
     missing === null ? 'unknown' : missing === 0 ? 'nothing' : `${missing} changes`;
   return table(
@@ -66,7 +66,7 @@ function lackTable({ node, members }: Recovery): string {
   );
 }
 
-function lackOf({ members, source }: Recovery): string {
+function missingChangesText({ members, source }: Recovery): string {
   if (source === 'store') return 'uses the registry backup in the store, which is newer than its own log';
   const most = Math.max(...members.map(({ missing }) => missing ?? 0));
   return most === 0 ? 'is missing no known registry changes' : `is missing ${most} registry changes`;
@@ -74,7 +74,7 @@ function lackOf({ members, source }: Recovery): string {
 
 function nextSteps(found: Recovery, configFile: string): string {
   return [
-    `${found.node} is now the only member, and ${lackOf(found)}.`,
+    `${found.node} is now the only member, and ${missingChangesText(found)}.`,
     '',
     'Next steps:',
     `  ${startCommand(configFile)}`,

@@ -69,13 +69,13 @@ function addImportCommand(volume: Command, session: CliSession): void {
         ...sizeField('size', options.size, (text) => parseSize(text, '--size')),
       };
       const { importVolume } = await import('./import.ts');
-      const made = await importVolume(request, {
+      const created = await importVolume(request, {
         client: await client(),
         clock,
         progress: progressForm(options, asJson),
       });
-      const allocated = made.allocatedBytes === null ? '' : `, ${allocatedText(made, formatSize)} allocated`;
-      return { json: made, text: `Imported '${visible(made.name)}', ${formatSize(made.size)}${allocated}.` };
+      const allocated = created.allocatedBytes === null ? '' : `, ${allocatedText(created, formatSize)} allocated`;
+      return { json: created, text: `Imported '${visible(created.name)}', ${formatSize(created.size)}${allocated}.` };
     },
   });
 }

@@ -17,7 +17,7 @@ const NOTHING = '-';
 /** A full PeerId would make the status table wider than 100 columns, and all PeerIds share their prefix. */
 const PEER_ID_SUFFIX = 8;
 /** A registry backup that lags by less than this is still being written, and is not reported. */
-const COPY_BEHIND_MS = 10_000;
+const BACKUP_LAG_WARNING_MS = 10_000;
 
 export function volumeTable(volumes: readonly VolumeView[], isPart: boolean): string {
   if (volumes.length === 0 && isPart) return 'No matching volumes.';
@@ -52,7 +52,7 @@ export function volumeSheet(volume: VolumeView & Partial<VolumeInfoView>): strin
     ['owner', volume.owner === null ? NOTHING : `${volume.owner.node}, epoch ${volume.owner.epoch}`],
     ['clients', [volume.clients, ...(volume.attached ?? []).map(clientText)].join(', ')],
     ...(volume.hold && (volume.hold.mode !== null || volume.hold.fenced.length > 0)
-      ? [['open', holdText(volume.hold)] as const]
+      ? [['open', openModeText(volume.hold)] as const]
       : []),
     ['created', volume.createdAt],
     ['labels', labelsText(volume) || NOTHING],
@@ -72,7 +72,7 @@ function clientText({ node, address }: ClientView): string {
   return address.startsWith(`${node}/`) ? address : `${address} at ${node}`;
 }
 
-function holdText({ mode, nodes, sticky, fenced }: HoldView): string {
+function openModeText({ mode, nodes, sticky, fenced }: HoldView): string {
   const how = { shared: 'at', exclusive: 'exclusively at', locked: 'locked by' };
   const open = mode === null ? 'no' : `${how[mode]} ${nodes.join(', ')}`;
   const kept = sticky.length > 0 ? `, sticky at ${sticky.join(', ')}` : '';
@@ -120,7 +120,7 @@ export function clusterReport(view: ClusterView): string {
     ['volumes', String(volumes)],
     ['store', `${store.kind} ${store.location}`.trimEnd()],
     ['', `${formatSize(store.usedBytes)} used${available}`],
-    ...((store.copyBehindMs ?? 0) > COPY_BEHIND_MS
+    ...((store.copyBehindMs ?? 0) > BACKUP_LAG_WARNING_MS
       ? [['', `its registry backup is ${Math.round((store.copyBehindMs ?? 0) / 1000)} s behind`] as const]
       : []),
   ]).replace(/^: +/gm, (colon) => ' '.repeat(colon.length));
@@ -135,10 +135,8 @@ export function clusterReport(view: ClusterView): string {
     [node.pids.control, ...node.pids.data].filter((pid) => pid !== null).join(' ') || NOTHING,
     node.peerId.length > PEER_ID_SUFFIX ? `…${node.peerId.slice(-PEER_ID_SUFFIX)}` : node.peerId,
   ]);
-  return (
-    `${healthLines(view).join('\n')}\n\n${head}\n\n` +
-    `${table(['NODE', 'ROLE', 'UP', 'LEASE', 'VOLUMES', 'CLIENTS', 'VERSION', 'PIDS', 'PEER ID'], rows, ['VOLUMES', 'CLIENTS'])}`
-  );
+  const header = ['NODE', 'ROLE', 'UP', 'LEASE', 'VOLUMES', 'CLIENTS', 'VERSION', 'PIDS', 'PEER ID'];
+  return [healthLines(view).join('\n'), head, table(header, rows, ['VOLUMES', 'CLIENTS'])].join('\n\n');
 }
 
 export function upgradeReport({ nodes, level, latestLevel }: ClusterView): string {

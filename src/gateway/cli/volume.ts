@@ -21,7 +21,7 @@ import {
 import { checkedName } from './volume-names.ts';
 
 /** Timeout of the optional lookup for similar names. */
-const LOOK_TIMEOUT_MS = 1_000;
+const LOOKALIKE_TIMEOUT_MS = 1_000;
 
 const sizeOption = () =>
   new Option('--size <size>', 'size in bytes, or a number with K, M, G, T or P (powers of 1024)');
@@ -45,15 +45,15 @@ const accountOption = () => new Option('--account <name>', "account that may dow
 const parseSizeOption = (text: string) => parseSize(text, '--size');
 
 export function addVolumeCommands(volume: Command, session: CliSession): void {
-  addMaking(volume, session);
-  addShowing(volume, session);
-  addChanging(volume, session);
-  addServing(volume, session);
+  addCreateCommands(volume, session);
+  addInspectCommands(volume, session);
+  addModifyCommands(volume, session);
+  addServeCommands(volume, session);
   addLockCommands(volume, session);
   addDisconnect(volume, session);
 }
 
-function addMaking(volume: Command, session: CliSession): void {
+function addCreateCommands(volume: Command, session: CliSession): void {
   addLeaf<{ size: string; blockSize?: string; account?: string; ifMissing?: true }>(volume, session, {
     usage: 'create <name>',
     summary: 'Create an empty volume',
@@ -67,9 +67,9 @@ function addMaking(volume: Command, session: CliSession): void {
         ...sizeField('blockSize', options.blockSize, parseBlockSize),
         account: options.account,
       };
-      const made = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
-      if (!asJson) await warnOfLookalike(made.name, await client());
-      return { json: made, text: volumeLine(madeVerb(options), made) };
+      const created = await api('createVolume', { query: { ifMissing: options.ifMissing }, body });
+      if (!asJson) await warnOfLookalike(created.name, await client());
+      return { json: created, text: volumeLine(createdVerb(options), created) };
     },
   });
   addLeaf<{ size?: string; format?: 'auto' | 'raw'; account?: string; ifMissing?: true }>(volume, session, {
@@ -107,13 +107,14 @@ function addMaking(volume: Command, session: CliSession): void {
       const { format, ifMissing } = options;
       if (file === undefined && format !== undefined)
         throw new ArchipelagoError('invalid-argument', '--format applies only to objects, not to snapshots');
-      const made =
+      const created =
         file === undefined
           ? await api('cloneSnapshot', { name: checkedName(args[0]!, 'snapshot'), query: { ifMissing }, body })
           : await api('cloneFile', { query: { ifMissing }, body: { ...body, file, format } });
       // Older nodes send no warnings.
-      if (!asJson) for (const warning of made.warnings ?? []) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
-      return { json: made, text: cloneLine(madeVerb(options), made) };
+      if (!asJson)
+        for (const warning of created.warnings ?? []) printDiagnostic(`warning: ${visible(warning)}`, 'warn');
+      return { json: created, text: cloneLine(createdVerb(options), created) };
     },
   });
   addLeaf<{ ifMissing?: true }>(volume, session, {
@@ -125,24 +126,24 @@ function addMaking(volume: Command, session: CliSession): void {
     options: [new Option('--if-missing', 'succeed if the snapshot already exists for the same volume')],
     examples: ['volume snapshot disk1 disk1@clean'],
     async run({ args, options, api }) {
-      const made = await api('snapshotVolume', {
+      const created = await api('snapshotVolume', {
         name: checkedName(args[0]!, 'volume'),
         query: { ifMissing: options.ifMissing },
         body: { name: checkedName(args[1]!) },
       });
-      return { json: made, text: volumeLine(madeVerb(options), made) };
+      return { json: created, text: volumeLine(createdVerb(options), created) };
     },
   });
 }
 
 /** With --if-missing, the response does not indicate whether the volume already existed. */
-function madeVerb({ ifMissing }: { ifMissing?: true }): string {
+function createdVerb({ ifMissing }: { ifMissing?: true }): string {
   return ifMissing ? 'Ensured' : 'Created';
 }
 
 /** Warns about a new name that differs from an existing one in its bytes, but looks the same. */
 async function warnOfLookalike(name: string, client: AdminClient): Promise<void> {
-  const volumes = await client.request('listVolumes', {}, { timeoutMs: LOOK_TIMEOUT_MS }).catch((error) => {
+  const volumes = await client.request('listVolumes', {}, { timeoutMs: LOOKALIKE_TIMEOUT_MS }).catch((error) => {
     // The volume already exists: an optional warning must not fail or delay the command.
     if (error instanceof ArchipelagoError) return [];
     throw error;
@@ -155,7 +156,7 @@ async function warnOfLookalike(name: string, client: AdminClient): Promise<void>
     );
 }
 
-function addShowing(volume: Command, session: CliSession): void {
+function addInspectCommands(volume: Command, session: CliSession): void {
   addLeaf<{ label?: string; origin?: string; limit?: string; after?: string }>(volume, session, {
     usage: 'ls',
     summary: 'List volumes and snapshots',
@@ -222,7 +223,7 @@ function addShowing(volume: Command, session: CliSession): void {
   });
 }
 
-function addChanging(volume: Command, session: CliSession): void {
+function addModifyCommands(volume: Command, session: CliSession): void {
   addLeaf<{ size: string; shrink?: true; force?: true }>(volume, session, {
     usage: 'resize <volume>',
     summary: 'Grow or shrink a volume',
@@ -290,7 +291,7 @@ function addChanging(volume: Command, session: CliSession): void {
   });
 }
 
-function addServing(volume: Command, session: CliSession): void {
+function addServeCommands(volume: Command, session: CliSession): void {
   addLeaf<{ node?: string; format: AttachFormat }>(volume, session, {
     usage: 'uri <volume>',
     summary: "Print a volume's NBD URI, or its QEMU, libvirt or Ganeti configuration",
@@ -303,7 +304,7 @@ function addServing(volume: Command, session: CliSession): void {
       new Option('--node <name>', 'node that the URI points to'),
       new Option('--format <program>', 'output format').choices(ATTACH_FORMATS).default('uri'),
     ],
-    nodeIsAsked: true,
+    nodeIsParameter: true,
     examples: ['volume uri disk1', 'volume uri disk1 --node n2 --json', 'volume uri disk1 --format qemu'],
     async run({ args, options, api }) {
       const input = { name: checkedName(args[0]!), query: { node: options.node } };

@@ -1,25 +1,25 @@
 /** Serializes calls per key, so that a retry that arrives while the original is in flight finds the work done. */
 import { status } from '@grpc/grpc-js';
 import { OneAtATime } from '../../base/index.ts';
-import { Refusal } from './errors.ts';
+import { StatusError } from './errors.ts';
 
 /** Queue limit per key. Callers time out and retry, so a call that hangs would otherwise grow the queue forever. */
 const MAX_WAITING = 8;
 
-export class InOrder {
+export class CallQueues {
   private readonly last = new Map<string, { waiting: number; readonly line: OneAtATime }>();
 
   async run<Result>(key: string, work: () => Promise<Result>): Promise<Result> {
-    const turn = this.last.get(key) ?? { waiting: 0, line: new OneAtATime() };
-    if (turn.waiting >= MAX_WAITING)
-      throw new Refusal(status.ABORTED, `${MAX_WAITING} calls for ${key} are already pending`);
-    turn.waiting++;
-    this.last.set(key, turn);
+    const queue = this.last.get(key) ?? { waiting: 0, line: new OneAtATime() };
+    if (queue.waiting >= MAX_WAITING)
+      throw new StatusError(status.ABORTED, `${MAX_WAITING} calls for ${key} are already pending`);
+    queue.waiting++;
+    this.last.set(key, queue);
     try {
-      return await turn.line.run(work);
+      return await queue.line.run(work);
     } finally {
-      turn.waiting--;
-      if (turn.waiting === 0) this.last.delete(key);
+      queue.waiting--;
+      if (queue.waiting === 0) this.last.delete(key);
     }
   }
 }

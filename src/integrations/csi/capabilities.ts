@@ -3,7 +3,7 @@
  */
 import { status } from '@grpc/grpc-js';
 import { FILE_SYSTEMS, type FileSystem } from '../host-device/file-system-names.ts';
-import { Refusal } from './errors.ts';
+import { StatusError } from './errors.ts';
 import { ACCESS_MODE, type VolumeCapability } from './messages.ts';
 
 const READERS: readonly number[] = [ACCESS_MODE.singleNodeReaderOnly, ACCESS_MODE.multiNodeReaderOnly];
@@ -39,9 +39,9 @@ export function capabilityProblem(capability: VolumeCapability): string | null {
 }
 
 /** Returns the capability, or throws if it is missing or unsupported. */
-export function checked(capability: VolumeCapability | null): VolumeCapability {
-  if (capability === null) throw new Refusal(status.INVALID_ARGUMENT, 'the request lacks a volume capability');
+export function checkCapability(capability: VolumeCapability | null): VolumeCapability {
+  if (capability === null) throw new StatusError(status.INVALID_ARGUMENT, 'the request lacks a volume capability');
   const problem = capabilityProblem(capability);
-  if (problem !== null) throw new Refusal(status.INVALID_ARGUMENT, `unsupported volume capability: ${problem}`);
+  if (problem !== null) throw new StatusError(status.INVALID_ARGUMENT, `unsupported volume capability: ${problem}`);
   return capability;
 }

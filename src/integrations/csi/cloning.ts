@@ -7,7 +7,7 @@ import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
-import { Refusal } from './errors.ts';
+import { StatusError } from './errors.ts';
 
 const SOURCE_LABEL = 'kubernetes/clone-of';
 export const ACCOUNT_LABEL = 'archipelago/account';
@@ -31,12 +31,12 @@ export async function cloneVolume(
   if (before?.labels[SOURCE_LABEL] === source.id) {
     await removeSnapshot();
     if (account !== undefined && before.labels[ACCOUNT_LABEL] !== account)
-      throw new Refusal(
+      throw new StatusError(
         status.ALREADY_EXISTS,
         `volume '${name}' already exists, and does not belong to account '${account}'`,
       );
     if (before.size === size) return before;
-    throw new Refusal(status.ALREADY_EXISTS, `volume '${name}' already exists with ${before.size} bytes`);
+    throw new StatusError(status.ALREADY_EXISTS, `volume '${name}' already exists with ${before.size} bytes`);
   }
   const snapshot = await api('snapshotVolume', {
     name: `id:${source.id}`,

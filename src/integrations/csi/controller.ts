@@ -10,9 +10,9 @@ import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { findVolume, removeTemporary } from '../host-device/temporary-volumes.ts';
-import { capabilityProblem, checked, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
+import { capabilityProblem, checkCapability, fileSystemOf, isForSeveralNodes } from './capabilities.ts';
 import { ACCOUNT_LABEL, cloneOfDeleted, cloneSnapshot, cloneVolume, type NewClone } from './cloning.ts';
-import { isFinal, need, Refusal } from './errors.ts';
+import { isFinal, requireFields, StatusError } from './errors.ts';
 import { list } from './lists.ts';
 import {
   type CapacityRange,
@@ -26,13 +26,13 @@ import { isForReaders, prepareForReaders } from './readers.ts';
 import { sizeIn } from './sizes.ts';
 import { find, get, numberOf, topologyOf, volumeIdOf } from './volume-ids.ts';
 
-const USUAL_BYTES = 2 ** 30;
+const DEFAULT_SIZE_BYTES = 2 ** 30;
 /** mkfs.xfs refuses a smaller device. */
 const MIN_XFS_BYTES = 300 * 2 ** 20;
 const MAX_LABEL_LENGTH = 255;
 /** Claim parameters that the provisioner passes with `--extra-create-metadata`. */
 const CLAIM = { namespace: 'csi.storage.k8s.io/pvc/namespace', name: 'csi.storage.k8s.io/pvc/name' };
-const OF_KUBERNETES = 'csi.storage.k8s.io/';
+const KUBERNETES_PREFIX = 'csi.storage.k8s.io/';
 const CLAIM_LABEL = 'kubernetes/claim';
 /** CreateVolume created this volume, and has not returned it yet. */
 const UNFINISHED_LABEL = 'kubernetes/unfinished';
@@ -49,31 +49,37 @@ function volumeMethods(
 ): Pick<Controller, 'CreateVolume' | 'DeleteVolume' | 'ControllerExpandVolume' | 'ValidateVolumeCapabilities'> {
   return {
     async CreateVolume({ name, capacityRange, volumeCapabilities, parameters, volumeContentSource: contentSource }) {
-      need({ name, 'a volume capability': volumeCapabilities.length > 0 });
-      const forReaders = volumeCapabilities.map(checked).find(isForReaders);
-      const unknown = Object.keys(parameters).filter((key) => key !== 'account' && !key.startsWith(OF_KUBERNETES));
-      if (unknown.length > 0) throw new Refusal(status.INVALID_ARGUMENT, `unknown parameter ${unknown.join(', ')}`);
+      requireFields({ name, 'a volume capability': volumeCapabilities.length > 0 });
+      const forReaders = volumeCapabilities.map(checkCapability).find(isForReaders);
+      const unknown = Object.keys(parameters).filter((key) => key !== 'account' && !key.startsWith(KUBERNETES_PREFIX));
+      if (unknown.length > 0) throw new StatusError(status.INVALID_ARGUMENT, `unknown parameter ${unknown.join(', ')}`);
       const isUnfinished = forReaders !== undefined && (await isNewOrUnfinished(api, name));
-      const leastBytes = volumeCapabilities.some((each) => fileSystemOf(each) === 'xfs') ? MIN_XFS_BYTES : 0;
-      const made = await make(api, { name, account: parameters.account }, capacityRange, contentSource, leastBytes);
-      const volume = { ...(await volumesOf(api))(made), contentSource };
+      const minBytes = volumeCapabilities.some((each) => fileSystemOf(each) === 'xfs') ? MIN_XFS_BYTES : 0;
+      const created = await provision(
+        api,
+        { name, account: parameters.account },
+        capacityRange,
+        contentSource,
+        minBytes,
+      );
+      const volume = { ...(await volumesOf(api))(created), contentSource };
       const [namespace, claim] = [parameters[CLAIM.namespace], parameters[CLAIM.name]];
       const label = `${namespace}/${claim}`.slice(0, MAX_LABEL_LENGTH);
-      if (namespace && claim) await api('labelVolume', { name: `id:${made.id}`, body: { [CLAIM_LABEL]: label } });
+      if (namespace && claim) await api('labelVolume', { name: `id:${created.id}`, body: { [CLAIM_LABEL]: label } });
       if (forReaders) {
         const prepare = () => prepareForReaders(api, devices, volume.volumeId, forReaders);
-        await (isUnfinished ? removingIfRefused(api, made, prepare) : prepare());
+        await (isUnfinished ? removingIfRefused(api, created, prepare) : prepare());
       }
       return { volume };
     },
 
     async DeleteVolume({ volumeId }) {
-      need({ volumeId });
+      requireFields({ volumeId });
       const volume = await find(api, volumeId, 'volume');
       if (volume === null) return {};
       const { nodes } = volume.hold;
       if (nodes.length > 0)
-        throw new Refusal(
+        throw new StatusError(
           status.FAILED_PRECONDITION,
           `volume '${volume.name}' is still published to ${nodes.join(', ')}`,
         );
@@ -82,7 +88,7 @@ function volumeMethods(
     },
 
     async ControllerExpandVolume({ volumeId, capacityRange, volumeCapability }) {
-      need({ volumeId, capacityRange });
+      requireFields({ volumeId, capacityRange });
       const { id, size } = await get(api, volumeId, 'volume');
       const wanted = sizeIn(capacityRange, size, size);
       if (wanted > size) await api('resizeVolume', { name: `id:${id}`, body: { size: wanted } });
@@ -90,7 +96,7 @@ function volumeMethods(
     },
 
     async ValidateVolumeCapabilities({ volumeId, volumeCapabilities, volumeContext, parameters }) {
-      need({ volumeId, 'a volume capability': volumeCapabilities.length > 0 });
+      requireFields({ volumeId, 'a volume capability': volumeCapabilities.length > 0 });
       await get(api, volumeId, 'volume');
       const problem = volumeCapabilities.map(capabilityProblem).find((each) => each !== null);
       return problem === undefined
@@ -116,17 +122,17 @@ async function removingIfRefused(api: AdminRequest, { id }: VolumeView, prepare:
   await mark(null);
 }
 
-/** Creates or clones a volume. `leastBytes` applies only to an empty volume: a clone already has its file system. */
-async function make(
+/** Creates or clones a volume. `minBytes` applies only to an empty volume: a clone already has its file system. */
+async function provision(
   api: AdminRequest,
   wanted: Omit<NewClone, 'size'>,
   range: CapacityRange | null,
   source: ContentSource | null,
-  leastBytes: number,
+  minBytes: number,
 ): Promise<VolumeView> {
   const sourceId = source?.snapshot?.snapshotId ?? source?.volume?.volumeId;
   if (sourceId === undefined) {
-    const body = { ...wanted, size: sizeIn(range, USUAL_BYTES, leastBytes) };
+    const body = { ...wanted, size: sizeIn(range, DEFAULT_SIZE_BYTES, minBytes) };
     return api('createVolume', { query: { ifMissing: true }, body });
   }
   const kind = source?.snapshot ? 'snapshot' : 'volume';
@@ -138,17 +144,20 @@ async function make(
     });
   }
   const clone = await cloneOfDeleted(api, wanted.name, await numberOf(api, sourceId), kind);
-  if (clone === null) throw new Refusal(status.NOT_FOUND, `there is no ${kind} ${sourceId}`);
+  if (clone === null) throw new StatusError(status.NOT_FOUND, `there is no ${kind} ${sourceId}`);
   const fitsRange = clone.size >= (range?.requiredBytes ?? 0) && clone.size <= (range?.limitBytes || clone.size);
   if (fitsRange && (wanted.account === undefined || wanted.account === clone.labels[ACCOUNT_LABEL])) return clone;
-  throw new Refusal(status.ALREADY_EXISTS, `volume '${clone.name}' already exists with a different size or account`);
+  throw new StatusError(
+    status.ALREADY_EXISTS,
+    `volume '${clone.name}' already exists with a different size or account`,
+  );
 }
 
 function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishVolume' | 'ControllerUnpublishVolume'> {
   return {
     async ControllerPublishVolume({ volumeId, nodeId, volumeCapability }) {
-      need({ volumeId, nodeId });
-      const shared = isForSeveralNodes(checked(volumeCapability));
+      requireFields({ volumeId, nodeId });
+      const shared = isForSeveralNodes(checkCapability(volumeCapability));
       const { id } = await get(api, volumeId, 'volume');
       // Sticky: the pod outlives a restart of the node's daemon.
       await api('openVolume', { name: `id:${id}`, body: { shared, sticky: true, node: nodeId } });
@@ -157,7 +166,7 @@ function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishV
 
     /** Returns once the node is fenced and can no longer write. An empty `nodeId` unpublishes from all nodes. */
     async ControllerUnpublishVolume({ volumeId, nodeId }) {
-      need({ volumeId });
+      requireFields({ volumeId });
       const volume = await find(api, volumeId, 'volume');
       if (volume === null) return {};
       for (const node of volume.hold.nodes) {
@@ -172,14 +181,14 @@ function publishMethods(api: AdminRequest): Pick<Controller, 'ControllerPublishV
 function snapshotMethods(api: AdminRequest): Pick<Controller, 'CreateSnapshot' | 'DeleteSnapshot' | 'ListSnapshots'> {
   return {
     async CreateSnapshot({ sourceVolumeId, name }) {
-      need({ sourceVolumeId, name });
+      requireFields({ sourceVolumeId, name });
       const { id } = await get(api, sourceVolumeId, 'volume');
       const snapshot = await api('snapshotVolume', { name: `id:${id}`, query: { ifMissing: true }, body: { name } });
       return { snapshot: (await snapshotsOf(api))(snapshot) };
     },
 
     async DeleteSnapshot({ snapshotId }) {
-      need({ snapshotId });
+      requireFields({ snapshotId });
       const snapshot = await find(api, snapshotId, 'snapshot');
       if (snapshot !== null) await api('removeVolume', { name: `id:${snapshot.id}`, query: { ifExists: true } });
       return {};

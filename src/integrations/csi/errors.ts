@@ -3,7 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { ArchipelagoError, type ErrorCode } from '../../base/index.ts';
 
 /** An error with an explicit gRPC status, for cases that no ErrorCode expresses. */
-export class Refusal extends Error {
+export class StatusError extends Error {
   readonly status: status;
 
   constructor(code: status, message: string) {
@@ -39,7 +39,7 @@ export interface Failure {
 }
 
 export function failureOf(error: unknown, doing: string): Failure {
-  if (error instanceof Refusal) return { code: error.status, details: error.message };
+  if (error instanceof StatusError) return { code: error.status, details: error.message };
   const { code, message, hint } = ArchipelagoError.from(error, doing);
   return { code: STATUSES[code], details: hint === null ? message : `${message} (${hint})` };
 }
@@ -52,7 +52,7 @@ export function isFinal(error: unknown): boolean {
 }
 
 /** Rejects a request that lacks any of these fields. */
-export function need(fields: Readonly<Record<string, unknown>>): void {
+export function requireFields(fields: Readonly<Record<string, unknown>>): void {
   const missing = Object.keys(fields).filter((name) => !fields[name]);
-  if (missing.length > 0) throw new Refusal(status.INVALID_ARGUMENT, `the request lacks ${missing.join(', ')}`);
+  if (missing.length > 0) throw new StatusError(status.INVALID_ARGUMENT, `the request lacks ${missing.join(', ')}`);
 }

@@ -2,12 +2,12 @@
 import { status } from '@grpc/grpc-js';
 import type { VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
-import { Refusal } from './errors.ts';
+import { StatusError } from './errors.ts';
 
 /** The admin API's maximum page size. */
 const PAGE = 1000;
 /** Prefix of this driver's tokens. No volume name contains it. */
-const TOKEN_MARK = '/';
+const TOKEN_PREFIX = '/';
 
 export interface Listing {
   readonly maxEntries: number;
@@ -21,19 +21,19 @@ export async function list(
   { maxEntries, startingToken }: Listing,
   origin?: string,
 ): Promise<{ found: VolumeView[]; nextToken: string }> {
-  if (startingToken !== '' && !startingToken.startsWith(TOKEN_MARK)) {
-    throw new Refusal(
+  if (startingToken !== '' && !startingToken.startsWith(TOKEN_PREFIX)) {
+    throw new StatusError(
       status.ABORTED,
       `'${startingToken}' is not a token of this driver: restart the listing without a token`,
     );
   }
   const wanted = maxEntries || Number.POSITIVE_INFINITY;
   const found: VolumeView[] = [];
-  let after = startingToken.slice(TOKEN_MARK.length);
+  let after = startingToken.slice(TOKEN_PREFIX.length);
   for (;;) {
     const page = await api('listVolumes', { query: { origin, limit: PAGE, after: after || undefined } });
     for (const each of page.filter((view) => view.kind === kind)) {
-      if (found.length === wanted) return { found, nextToken: `${TOKEN_MARK}${found.at(-1)?.name}` };
+      if (found.length === wanted) return { found, nextToken: `${TOKEN_PREFIX}${found.at(-1)?.name}` };
       found.push(each);
     }
     if (page.length < PAGE) return { found, nextToken: '' };

@@ -78,13 +78,13 @@ const volumeUsage = message('VolumeUsage', {
 });
 const volumeCondition = message('VolumeCondition', { abnormal: [1, FLAG], message: [2, TEXT] });
 
-export type CapacityRange = Sent<typeof capacityRange>;
-export type VolumeCapability = Sent<typeof volumeCapability>;
-export type ContentSource = Sent<typeof contentSource>;
-export type Volume = Sent<typeof volume>;
-export type Snapshot = Sent<typeof snapshot>;
+export type CapacityRange = MessageValue<typeof capacityRange>;
+export type VolumeCapability = MessageValue<typeof volumeCapability>;
+export type ContentSource = MessageValue<typeof contentSource>;
+export type Volume = MessageValue<typeof volume>;
+export type Snapshot = MessageValue<typeof snapshot>;
 
-type Sent<M> = M extends Message<infer Value> ? Value : never;
+type MessageValue<M> = M extends Message<infer Value> ? Value : never;
 
 function call<Request, Response>(request: Message<Request>, response: Message<Response>) {
   return { request, response };

@@ -12,10 +12,10 @@ import { growFileSystem, mountVolume, sizeOf } from '../host-device/file-systems
 import type { HostDevices } from '../host-device/host-devices.ts';
 import { mountProblem, probeMount } from '../host-device/mount-health.ts';
 import { type Mount, mountAt, mounts, unmount } from '../host-device/mounts.ts';
-import { checked, fileSystemOf, isForReading } from './capabilities.ts';
-import { need, Refusal } from './errors.ts';
+import { checkCapability, fileSystemOf, isForReading } from './capabilities.ts';
+import { requireFields, StatusError } from './errors.ts';
 import { ACCESS_MODE, type Methods, NODE_CAPABILITY, USAGE_UNIT, type VolumeCapability } from './messages.ts';
-import { alsoAt, publish, unpublish } from './target-mounts.ts';
+import { findOtherMount, publish, unpublish } from './target-mounts.ts';
 import { get, numberIn, topologyOf } from './volume-ids.ts';
 
 const GROWN_TIMEOUT_MS = 30_000;
@@ -36,13 +36,13 @@ export function nodeService(options: NodeServiceOptions): Node {
 function stagingMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeStageVolume' | 'NodeUnstageVolume'> {
   return {
     async NodeStageVolume({ volumeId, stagingTargetPath: path, volumeCapability }) {
-      need({ volumeId, 'the staging path': path });
-      await stage(api, devices, volumeId, path, checked(volumeCapability));
+      requireFields({ volumeId, 'the staging path': path });
+      await stage(api, devices, volumeId, path, checkCapability(volumeCapability));
       return {};
     },
 
     async NodeUnstageVolume({ volumeId, stagingTargetPath }) {
-      need({ volumeId, 'the staging path': stagingTargetPath });
+      requireFields({ volumeId, 'the staging path': stagingTargetPath });
       await unmount(stagingTargetPath);
       const id = numberIn(volumeId);
       if (id !== null) await devices.detach(id);
@@ -81,9 +81,9 @@ async function unmountIfBroken(path: string): Promise<void> {
   const staged = await mountAt(path);
   const problem = staged === null ? null : await probeMount(staged);
   if (problem === null) return;
-  const pod = await alsoAt(path);
+  const pod = await findOtherMount(path);
   if (pod !== null)
-    throw new Refusal(
+    throw new StatusError(
       status.FAILED_PRECONDITION,
       `${problem}, and is still mounted at ${pod}: delete the pods that use it`,
     );
@@ -102,7 +102,7 @@ async function attach(
   const node = (await api('identity')).name;
   const opening = hold.openings[node];
   if (opening === undefined)
-    throw new Refusal(status.FAILED_PRECONDITION, `volume '${name}' is not published to node ${node}`);
+    throw new StatusError(status.FAILED_PRECONDITION, `volume '${name}' is not published to node ${node}`);
   const { device } = await devices.attach({ id, name, readOnly: isForReading(capability), opening });
   return { volume, device };
 }
@@ -110,19 +110,19 @@ async function attach(
 function publishMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodePublishVolume' | 'NodeUnpublishVolume'> {
   return {
     async NodePublishVolume({ volumeId, stagingTargetPath, targetPath: path, volumeCapability, readonly: readOnly }) {
-      need({ volumeId, 'the target path': path });
-      const capability = checked(volumeCapability);
-      const alone = capability.accessMode?.mode === ACCESS_MODE.singleNodeSingleWriter;
+      requireFields({ volumeId, 'the target path': path });
+      const capability = checkCapability(volumeCapability);
+      const exclusive = capability.accessMode?.mode === ACCESS_MODE.singleNodeSingleWriter;
       if (capability.block !== null) {
         const { volume, device } = await attach(api, devices, volumeId, capability);
         const source = readOnly && !isForReading(capability) ? await devices.readOnlyView(volume.id, device) : device;
-        await publish({ source, kind: 'device', path, readOnly, alone });
+        await publish({ source, kind: 'device', path, readOnly, exclusive });
         return {};
       }
-      need({ 'the staging path': stagingTargetPath });
+      requireFields({ 'the staging path': stagingTargetPath });
       const staged = await mountAt(stagingTargetPath);
       if (staged === null) {
-        throw new Refusal(
+        throw new StatusError(
           status.FAILED_PRECONDITION,
           `nothing is staged at ${stagingTargetPath}: stage the volume first`,
         );
@@ -131,12 +131,12 @@ function publishMethods({ api, devices }: NodeServiceOptions): Pick<Node, 'NodeP
       const { device } = await attach(api, devices, volumeId, capability);
       if (staged.source !== device || (await probeMount(staged)) !== null)
         await stage(api, devices, volumeId, stagingTargetPath, capability);
-      await publish({ source: stagingTargetPath, kind: 'directory', path, readOnly, alone });
+      await publish({ source: stagingTargetPath, kind: 'directory', path, readOnly, exclusive });
       return {};
     },
 
     async NodeUnpublishVolume({ volumeId, targetPath }) {
-      need({ volumeId, 'the target path': targetPath });
+      requireFields({ volumeId, 'the target path': targetPath });
       await unpublish(targetPath);
       return {};
     },
@@ -149,7 +149,7 @@ function volumeMethods({
 }: NodeServiceOptions): Pick<Node, 'NodeGetVolumeStats' | 'NodeExpandVolume' | 'NodeGetCapabilities' | 'NodeGetInfo'> {
   return {
     async NodeGetVolumeStats({ volumeId, volumePath: path }) {
-      need({ volumeId, 'the path': path });
+      requireFields({ volumeId, 'the path': path });
       const problem = await mountProblem(await mountedAt(volumeId, path));
       const volumeCondition = { abnormal: problem !== null, message: problem ?? 'the volume is mounted' };
       // Kubelet ignores a response without usage.
@@ -170,20 +170,23 @@ function volumeMethods({
     },
 
     async NodeExpandVolume({ volumeId, volumePath: path, capacityRange }) {
-      need({ volumeId, 'the path': path });
+      requireFields({ volumeId, 'the path': path });
       const { source, fileSystem } = await mountedAt(volumeId, path);
       const isDevice = (await stat(path)).isBlockDevice();
       const device = isDevice ? path : source;
       const { name, size } = await get(api, volumeId, 'volume');
       if ((capacityRange?.requiredBytes ?? 0) > size) {
-        throw new Refusal(
+        throw new StatusError(
           status.OUT_OF_RANGE,
           `volume '${name}' has ${size} bytes: the controller must expand it first`,
         );
       }
       const hasGrown = async () => (await sizeOf(device)) >= size;
       if (!(await retryUntil({ clock, timeoutMs: GROWN_TIMEOUT_MS, intervalMs: POLL_MS }, hasGrown)))
-        throw new Refusal(status.UNAVAILABLE, `${device} has not yet grown to the ${size} bytes of volume '${name}'`);
+        throw new StatusError(
+          status.UNAVAILABLE,
+          `${device} has not yet grown to the ${size} bytes of volume '${name}'`,
+        );
       // The pod's own mount may be read-only.
       const writable = (await mounts()).findLast((each) => each.source === source && each.options.includes('rw'));
       if (!isDevice) await growFileSystem(device, writable?.path ?? path, fileSystem);
@@ -202,6 +205,6 @@ function volumeMethods({
 
 async function mountedAt(volumeId: string, path: string): Promise<Mount> {
   const mount = await mountAt(path);
-  if (mount === null) throw new Refusal(status.NOT_FOUND, `volume ${volumeId} is not mounted at ${path}`);
+  if (mount === null) throw new StatusError(status.NOT_FOUND, `volume ${volumeId} is not mounted at ${path}`);
   return mount;
 }

@@ -6,7 +6,7 @@ import { lazyRequest } from '../../api/lazy-request.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { bindUnixSocket } from '../../gateway/sockets/unix-socket.ts';
 import { openHostDevices } from '../host-device/host-devices.ts';
-import { InOrder } from './call-queues.ts';
+import { CallQueues } from './call-queues.ts';
 import { controllerService } from './controller.ts';
 import { failureOf } from './errors.ts';
 import { identityService } from './identity.ts';
@@ -33,10 +33,10 @@ export interface DriverOptions {
 }
 
 /** Longer than any admin request that the driver makes. By then the CSI caller has timed out and will retry. */
-const ASK_TIMEOUT_MS = 150_000;
+const REQUEST_TIMEOUT_MS = 150_000;
 const READY_TIMEOUT_MS = 5_000;
 /** Read-only calls are neither serialized nor logged on success. */
-const LOOKS = /Get|List|Validate|Probe/;
+const READ_ONLY_CALLS = /Get|List|Validate|Probe/;
 
 interface Call {
   readonly request: Message<unknown>;
@@ -49,14 +49,14 @@ type Handlers = Readonly<Record<string, (request: never) => Promise<object>>>;
 export async function startDriver(options: DriverOptions): Promise<() => Promise<void>> {
   const { mode, version, clock, client } = options;
   const path = socketPath(options.endpoint);
-  const api = lazyRequest(client, { timeoutMs: ASK_TIMEOUT_MS });
+  const api = lazyRequest(client, { timeoutMs: REQUEST_TIMEOUT_MS });
   const devices = openHostDevices({ api, clock });
   const watch = new NodeWatch(
     async () => (await client()).call('GET', '/readyz', undefined, { timeoutMs: READY_TIMEOUT_MS }),
     clock,
   );
   const grpc = new Server();
-  const calls = new InOrder();
+  const calls = new CallQueues();
   const add = (service: keyof typeof SERVICES, handlers: Handlers) =>
     grpc.addService(definitionOf(service), implement(handlers, calls, options));
   add('Identity', identityService(watch, version));
@@ -120,26 +120,30 @@ function definitionOf(service: keyof typeof SERVICES): ServiceDefinition {
   );
 }
 
-function implement(handlers: Handlers, calls: InOrder, { note, clock }: DriverOptions): UntypedServiceImplementation {
+function implement(
+  handlers: Handlers,
+  calls: CallQueues,
+  { note, clock }: DriverOptions,
+): UntypedServiceImplementation {
   return Object.fromEntries(
     Object.entries(handlers).map(([name, handler]) => [
       name,
-      ({ request }: { request: unknown }, answer: (error: object | null, response?: object) => void) => {
+      ({ request }: { request: unknown }, respond: (error: object | null, response?: object) => void) => {
         const subject = subjectOf(request as Subject);
-        const beganMs = clock.nowMs();
-        const tell = (outcome: string) =>
-          note(`${name} ${subject}: ${outcome}, after ${Math.round(clock.nowMs() - beganMs)} ms`);
+        const startMs = clock.nowMs();
+        const logOutcome = (outcome: string) =>
+          note(`${name} ${subject}: ${outcome}, after ${Math.round(clock.nowMs() - startMs)} ms`);
         const work = () => handler(request as never);
-        const looks = LOOKS.test(name);
-        (looks ? work() : calls.run(subject, work)).then(
+        const isReadOnly = READ_ONLY_CALLS.test(name);
+        (isReadOnly ? work() : calls.run(subject, work)).then(
           (response) => {
-            if (!looks) tell('done');
-            answer(null, response);
+            if (!isReadOnly) logOutcome('done');
+            respond(null, response);
           },
           (error: unknown) => {
             const failure = failureOf(error, name);
-            tell(`failed with ${failure.code}: ${failure.details}`);
-            answer(failure);
+            logOutcome(`failed with ${failure.code}: ${failure.details}`);
+            respond(failure);
           },
         );
       },

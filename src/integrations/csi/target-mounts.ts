@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import { mountPointIdentity } from '../host-device/mount-table.ts';
 import { mount, mountAt, mounts, realPath, unmount } from '../host-device/mounts.ts';
-import { Refusal } from './errors.ts';
+import { StatusError } from './errors.ts';
 
 export interface Publication {
   /** A directory, or a device. */
@@ -13,16 +13,16 @@ export interface Publication {
   readonly path: string;
   readonly readOnly: boolean;
   /** No other pod may use the volume at the same time. */
-  readonly alone: boolean;
+  readonly exclusive: boolean;
 }
 
-export async function publish({ source, kind, path, readOnly, alone }: Publication): Promise<void> {
+export async function publish({ source, kind, path, readOnly, exclusive }: Publication): Promise<void> {
   const inherited = kind === 'directory' ? ((await mountAt(source))?.options ?? []) : [];
   const existing = await mountAt(path);
   if (existing !== null) {
     const isReadOnly = existing.options.includes('ro');
     if (isReadOnly === (readOnly || inherited.includes('ro'))) return;
-    throw new Refusal(
+    throw new StatusError(
       status.ALREADY_EXISTS,
       `the volume is already published at ${path}, ${isReadOnly ? 'read-only' : 'for writing'}`,
     );
@@ -32,10 +32,10 @@ export async function publish({ source, kind, path, readOnly, alone }: Publicati
   if (kind === 'device') await writeFile(path, '', { flag: 'a', mode: 0o660 });
   // A read-only bind is a remount, which drops the flags that it does not name, such as `nosuid`.
   await mount(source, path, readOnly ? ['bind', ...inherited.filter((option) => option !== 'rw'), 'ro'] : ['bind']);
-  const other = alone ? await alsoAt(path, source) : null;
+  const other = exclusive ? await findOtherMount(path, source) : null;
   if (other === null) return;
   await unpublish(path);
-  throw new Refusal(
+  throw new StatusError(
     status.FAILED_PRECONDITION,
     `the volume is limited to one pod, and is already published at ${other}`,
   );
@@ -52,7 +52,7 @@ export async function unpublish(path: string): Promise<void> {
 }
 
 /** Returns another mount of the same directory or device, ignoring `source` and propagated copies of either. */
-export async function alsoAt(path: string, source = path): Promise<string | null> {
+export async function findOtherMount(path: string, source = path): Promise<string | null> {
   const [here, from, all] = [await realPath(path), await realPath(source), await mounts()];
   const own = all.findLast((each) => each.path === here);
   const known = [here, from].map((each) => mountPointIdentity(all, each));

@@ -6,7 +6,7 @@ import { status } from '@grpc/grpc-js';
 import type { Output, VolumeInfoView, VolumeView } from '../../api/admin.ts';
 import type { AdminRequest } from '../../api/client.ts';
 import { findVolume } from '../host-device/temporary-volumes.ts';
-import { Refusal } from './errors.ts';
+import { StatusError } from './errors.ts';
 
 /** Returns the topology of a cluster's hosts. Kubernetes schedules pods with its volumes only on those. */
 export function topologyOf({ clusterId }: Pick<Output<'identity'>, 'clusterId'>): { segments: Record<string, string> } {
@@ -30,7 +30,7 @@ export async function numberOf(api: AdminRequest, volumeId: string): Promise<str
   if (number === undefined) return null;
   const { clusterId } = await api('identity');
   if (clusterId === cluster) return number;
-  throw new Refusal(status.FAILED_PRECONDITION, `${volumeId} belongs to another cluster; this one is ${clusterId}`);
+  throw new StatusError(status.FAILED_PRECONDITION, `${volumeId} belongs to another cluster; this one is ${clusterId}`);
 }
 
 /** Looks up a volume or snapshot. Returns null if it does not exist. */
@@ -47,6 +47,6 @@ export async function find(
 /** Like `find`, but fails with NOT_FOUND. */
 export async function get(api: AdminRequest, volumeId: string, kind: 'volume' | 'snapshot'): Promise<VolumeInfoView> {
   const found = await find(api, volumeId, kind);
-  if (found === null) throw new Refusal(status.NOT_FOUND, `there is no ${kind} ${volumeId}`);
+  if (found === null) throw new StatusError(status.NOT_FOUND, `there is no ${kind} ${volumeId}`);
   return found;
 }

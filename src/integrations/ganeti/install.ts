@@ -25,7 +25,7 @@ reuse_data true: take the volume that has the disk's name, with its data; removi
  * Installs the provider and returns its directory. Each file is replaced atomically, because Ganeti may be running it.
  */
 export function installProvider(directory: string, adminSocket: string): string {
-  const folder = join(directory, NAME);
+  const providerDirectory = join(directory, NAME);
   const settings = Object.entries({
     socket: adminSocket,
     node: process.execPath,
@@ -34,9 +34,9 @@ export function installProvider(directory: string, adminSocket: string): string 
     ganetiConfig: GANETI_CONFIG,
   });
   try {
-    mkdirSync(folder, { recursive: true });
+    mkdirSync(providerDirectory, { recursive: true });
     const write = (name: string, make: (path: string) => void) => {
-      const path = join(folder, name);
+      const path = join(providerDirectory, name);
       rmSync(`${path}.new`, { force: true });
       make(`${path}.new`);
       renameSync(`${path}.new`, path);
@@ -51,15 +51,15 @@ export function installProvider(directory: string, adminSocket: string): string 
     });
     for (const script of SCRIPTS) write(script, (path) => symlinkSync('provider.py', path));
   } catch (error) {
-    const hint = isThere(directory) ? 'run the command as root, as Ganeti does' : 'choose another directory with --dir';
-    throw new ArchipelagoError('io-error', `cannot write to ${folder}: ${(error as Error).message}`, {
+    const hint = exists(directory) ? 'run the command as root, as Ganeti does' : 'choose another directory with --dir';
+    throw new ArchipelagoError('io-error', `cannot write to ${providerDirectory}: ${(error as Error).message}`, {
       cause: error,
       hint,
     });
   }
-  return folder;
+  return providerDirectory;
 }
 
-function isThere(path: string): boolean {
+function exists(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
 }

@@ -10,13 +10,13 @@ const PROGRAM = join(import.meta.dirname, 'keeper.pl');
 
 /** Error codes by the helper's exit status. */
 const CODES: Readonly<Record<number, ErrorCode>> = { 3: 'not-found', 5: 'unavailable' };
-const HAS_ANOTHER = 4;
+const ALREADY_RUNNING = 4;
 
 /**
  * Resolves when the device exists or, with `forget`, has been removed. Resolves to false if another helper has this
  * volume or is starting.
  */
-export async function startKeeper(values: Readonly<Record<string, string>>): Promise<boolean> {
+export async function startHelper(values: Readonly<Record<string, string>>): Promise<boolean> {
   const words = [
     'perl',
     PROGRAM,
@@ -44,7 +44,7 @@ export async function startKeeper(values: Readonly<Record<string, string>>): Pro
     return true;
   }
   if (outcome === 0) return true;
-  if (outcome === HAS_ANOTHER) return false;
+  if (outcome === ALREADY_RUNNING) return false;
   throw new ArchipelagoError(
     CODES[outcome ?? 1] ?? 'io-error',
     complaint.trim() || `the device helper exited with status ${outcome}`,

@@ -12,7 +12,7 @@ import { probeMount } from './mount-health.ts';
 import { mount, mountAt, unmount } from './mounts.ts';
 import { run, tryRun } from './programs.ts';
 import { attachReplayClone } from './replay.ts';
-import { isClaimed } from './users.ts';
+import { isBusy } from './users.ts';
 
 /** fsck exits with this status or higher if errors remain uncorrected. */
 const FSCK_FAILED = 4;
@@ -36,7 +36,7 @@ export async function mountVolume(api: AdminRequest, request: FileSystemMount, d
   if (!(await devices.isMountedAt(volume.id, path))) {
     // Remove a stale mount of a device whose helper has died.
     await unmount(path);
-    await mountAnew(api, request, devices);
+    await checkAndMount(api, request, devices);
   }
   const mounted = await mountAt(path);
   if (mounted === null) throw new ArchipelagoError('io-error', `${path} was unmounted by another program`);
@@ -49,10 +49,10 @@ export async function mountVolume(api: AdminRequest, request: FileSystemMount, d
   if (!readOnly && !mounted.options.includes('ro')) await growFileSystem(device, path, mounted.fileSystem);
 }
 
-async function mountAnew(api: AdminRequest, request: FileSystemMount, devices: HostDevices): Promise<void> {
+async function checkAndMount(api: AdminRequest, request: FileSystemMount, devices: HostDevices): Promise<void> {
   const { volume, device, path, readOnly, options } = request;
   const fileSystem = await ensureFileSystem(api, request, devices);
-  if (!readOnly && !(await isClaimed(device))) await check(device);
+  if (!readOnly && !(await isBusy(device))) await check(device);
   // A clone has the UUID of its source, which may be mounted here as well.
   const all = [...options, ...(fileSystem === 'xfs' ? ['nouuid'] : []), ...(readOnly ? ['ro'] : [])];
   try {

@@ -1,11 +1,11 @@
 import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, pause, retryUntil } from '../../base/index.ts';
 import { parseNbdUri } from '../../gateway/nbd/uri.ts';
-import { startKeeper } from './device-helper.ts';
+import { startHelper } from './device-helper.ts';
 import { mountAt } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
 import { attachReadOnlyView, detachReadOnlyView } from './read-only-view.ts';
-import { type DeviceRecord, type HostDeviceDriver, isKept, readRecord, readRecords } from './record.ts';
+import { type DeviceRecord, type HostDeviceDriver, isHelperRunning, readRecord, readRecords } from './record.ts';
 import { removeTemporary } from './temporary-volumes.ts';
 import { mountsOf, userOf } from './users.ts';
 
@@ -30,7 +30,7 @@ export interface MappedDevice {
   readonly kept: boolean;
 }
 
-export interface Attaching {
+export interface AttachRequest {
   readonly id: string;
   readonly name: string;
   readonly readOnly: boolean;
@@ -53,7 +53,7 @@ export interface HostDevices {
    * Maps a volume. Repeated and concurrent calls return the same device. Fails with `in-use` while a device from an
    * earlier open is in use.
    */
-  attach(volume: Attaching): Promise<{ device: string; driver: HostDeviceDriver }>;
+  attach(volume: AttachRequest): Promise<{ device: string; driver: HostDeviceDriver }>;
   /** Unmaps a volume; does nothing if it is not mapped. Fails with `in-use` while the device is in use. */
   detach(id: string): Promise<void>;
   /** Detaches and removes the temporary clone of a volume, if it has one. */
@@ -75,10 +75,10 @@ export interface HostDevicesOptions {
 }
 
 export function openHostDevices(options: HostDevicesOptions): HostDevices {
-  return new KeptDevices(options);
+  return new HelperDevices(options);
 }
 
-class KeptDevices implements HostDevices {
+class HelperDevices implements HostDevices {
   private readonly options: HostDevicesOptions;
   readonly directory: string;
 
@@ -87,7 +87,7 @@ class KeptDevices implements HostDevices {
     this.directory = options.directory ?? (process.env['ARCHIPELAGO_MAPPED'] || DEFAULT_DIRECTORY);
   }
 
-  async attach(volume: Attaching): Promise<{ device: string; driver: HostDeviceDriver }> {
+  async attach(volume: AttachRequest): Promise<{ device: string; driver: HostDeviceDriver }> {
     const { clock } = this.options;
     const deadline = clock.nowMs() + START_TIMEOUT_MS;
     const values = await this.valuesFor(volume);
@@ -101,10 +101,10 @@ class KeptDevices implements HostDevices {
           continue;
         }
         refuseOtherAccess(known, volume);
-        if (await isKept(known)) return { device: known.device, driver: known.driver };
+        if (await isHelperRunning(known)) return { device: known.device, driver: known.driver };
       }
       // Only a helper with the same driver can take over the device of a dead one.
-      if (await startKeeper({ ...values, driver: known?.driver ?? this.options.driver ?? 'auto' })) continue;
+      if (await startHelper({ ...values, driver: known?.driver ?? this.options.driver ?? 'auto' })) continue;
       // Another process won the race, and its helper is not ready yet.
       if (clock.nowMs() >= deadline)
         throw new ArchipelagoError('timeout', `timed out waiting for another process to map '${volume.name}'`);
@@ -119,9 +119,9 @@ class KeptDevices implements HostDevices {
     if (record === null) return;
     await detachReadOnlyView(this.directory, id, record.device);
     await this.whenFree(record);
-    if (await isKept(record)) process.kill(record.keeper, 'SIGTERM');
-    else await startKeeper({ directory: this.directory, id, forget: 'yes' });
-    const isGone = async () => (await readRecord(this.directory, id))?.keeper !== record.keeper;
+    if (await isHelperRunning(record)) process.kill(record.helperPid, 'SIGTERM');
+    else await startHelper({ directory: this.directory, id, forget: 'yes' });
+    const isGone = async () => (await readRecord(this.directory, id))?.helperPid !== record.helperPid;
     if (await retryUntil({ clock, timeoutMs: END_TIMEOUT_MS, intervalMs: POLL_MS }, isGone)) return;
     const hint = 'it may be in use again';
     throw new ArchipelagoError('timeout', `timed out waiting for ${record.device} to be removed`, { hint });
@@ -162,13 +162,19 @@ class KeptDevices implements HostDevices {
           driver,
           readOnly,
           mounts,
-          kept: (await Promise.all(parts.map(isKept))).every(Boolean),
+          kept: (await Promise.all(parts.map(isHelperRunning))).every(Boolean),
         };
       }),
     );
   }
 
-  private async valuesFor({ id, name, readOnly, opening, standsInFor }: Attaching): Promise<Record<string, string>> {
+  private async valuesFor({
+    id,
+    name,
+    readOnly,
+    opening,
+    standsInFor,
+  }: AttachRequest): Promise<Record<string, string>> {
     // Address the volume by id: when the helper reconnects, the name may belong to another volume.
     const { uri, reconnectSeconds = 300 } = await this.options.api('volumeUri', { name: `id:${id}` });
     const target = parseNbdUri(uri);
@@ -208,7 +214,7 @@ function refuseOtherNode({ id, device, server }: DeviceRecord, values: Readonly<
   );
 }
 
-function refuseOtherAccess(known: DeviceRecord, wanted: Attaching): void {
+function refuseOtherAccess(known: DeviceRecord, wanted: AttachRequest): void {
   const { name, device } = known;
   if (known.readOnly === wanted.readOnly) return;
   const how = known.readOnly ? 'read-only' : 'read-write';

@@ -11,7 +11,7 @@ import { ArchipelagoError } from '../../base/index.ts';
 /** The value is `VOLUME NODE OPENING EARLIER`. A clone or a later open does not match it. */
 const LABEL = 'archipelago/mounted';
 
-/** The node's previous open mode, which `releaseHold` restores. */
+/** The node's previous open mode, which `releaseMountLock` restores. */
 const EARLIER = {
   none: null,
   exclusive: { shared: false },
@@ -20,9 +20,9 @@ const EARLIER = {
 } as const;
 type Earlier = keyof typeof EARLIER;
 
-type HeldVolume = Pick<VolumeInfoView, 'id' | 'name' | 'labels' | 'hold'>;
+type LockableVolume = Pick<VolumeInfoView, 'id' | 'name' | 'labels' | 'hold'>;
 
-export interface MountHold {
+export interface MountLock {
   /** As in `HoldView`. Undefined for a lock, and below feature level 3. */
   readonly opening: number | undefined;
   /** Whether this call opened the volume. */
@@ -33,7 +33,7 @@ export interface MountHold {
  * Opens the volume exclusively for the node behind `api`. `isMounted` means that the host already has the volume
  * mounted.
  */
-export async function takeHold(api: AdminRequest, volume: HeldVolume, isMounted: boolean): Promise<MountHold> {
+export async function takeMountLock(api: AdminRequest, volume: LockableVolume, isMounted: boolean): Promise<MountLock> {
   const { id, name, hold } = volume;
   const { name: node } = await api('identity');
   if (isMounted && hold.fenced.includes(node)) {
@@ -69,8 +69,8 @@ export async function takeHold(api: AdminRequest, volume: HeldVolume, isMounted:
   return { opening: opened.openings[node], isNew: true };
 }
 
-/** Releases the open, but only if `takeHold` took the current one for the node behind `api`. */
-export async function releaseHold(api: AdminRequest, { id, labels, hold }: HeldVolume): Promise<void> {
+/** Releases the open, but only if `takeMountLock` took the current one for the node behind `api`. */
+export async function releaseMountLock(api: AdminRequest, { id, labels, hold }: LockableVolume): Promise<void> {
   const [volumeId, node, opening, earlier = ''] = labels[LABEL]?.split(' ') ?? [];
   if (volumeId !== id || node !== (await api('identity')).name) return;
   const isCurrent = hold.mode === 'exclusive' && String(hold.openings[node]) === opening;

@@ -9,7 +9,7 @@ import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { FileSystem } from './file-system-names.ts';
 import { mountVolume } from './file-systems.ts';
 import type { HostDevices, MappedDevice } from './host-devices.ts';
-import { releaseHold, takeHold } from './mount-locks.ts';
+import { releaseMountLock, takeMountLock } from './mount-locks.ts';
 import { mountAt, realPath, unmount } from './mounts.ts';
 import { makePrivateDirectory } from './private-directory.ts';
 import { readIfPresent, readRecord } from './record.ts';
@@ -39,16 +39,16 @@ export async function mountMapped(
   const path = await realPath(request.path);
   const before = (await devices.list()).find((each) => each.id === id);
   await refuseUsed(devices, path, request, before);
-  const hold = readOnly ? null : await takeHold(api, volume, (before?.mounts.length ?? 0) > 0);
+  const lock = readOnly ? null : await takeMountLock(api, volume, (before?.mounts.length ?? 0) > 0);
   try {
     await makePrivateDirectory(devices.directory);
     // A device that is tied to the open fails permanently once the open is broken. A device from a plain `map` stays
     // untied.
-    const opening = (await readRecord(devices.directory, id))?.opening === null ? undefined : hold?.opening;
+    const opening = (await readRecord(devices.directory, id))?.opening === null ? undefined : lock?.opening;
     const attached = await devices.attach({ id, name, readOnly, ...(opening !== undefined && { opening }) });
     // Write the state files first, so that every mount is recorded.
-    if (hold !== null) await writeFile(noteOf(devices, id, 'node'), admin.socketPath);
-    await writeFile(noteOf(devices, id, 'mount'), path);
+    if (lock !== null) await writeFile(stateFileOf(devices, id, 'node'), admin.socketPath);
+    await writeFile(stateFileOf(devices, id, 'mount'), path);
     await mountVolume(api, { ...request, path, device: attached.device, options: [] }, devices);
     return attached;
   } catch (error) {
@@ -57,7 +57,7 @@ export async function mountMapped(
       await unmountMapped(devices, now);
       await devices.detach(id);
     }
-    if (hold?.isNew) await release(api, devices, id);
+    if (lock?.isNew) await release(api, devices, id);
     throw error;
   }
 }
@@ -72,7 +72,7 @@ export async function releaseMapped(
   clock: Clock,
   api: AdminRequest | null,
 ): Promise<void> {
-  const socketPath = await readIfPresent(noteOf(devices, id, 'node'));
+  const socketPath = await readIfPresent(stateFileOf(devices, id, 'node'));
   if (socketPath !== null) {
     const admin = new AdminClient(socketPath, clock);
     await release(
@@ -84,20 +84,20 @@ export async function releaseMapped(
     const volume = await findVolume(api, `id:${id}`);
     // A client on the holder's node may be a mount that this record directory does not list.
     if (volume !== null && !volume.attached.some(({ node }) => node === volume.hold.holder))
-      await releaseHold(api, volume);
+      await releaseMountLock(api, volume);
   }
 }
 
 async function release(api: AdminRequest, devices: HostDevices, id: string): Promise<void> {
   const volume = await findVolume(api, `id:${id}`);
-  if (volume !== null) await releaseHold(api, volume);
-  await rm(noteOf(devices, id, 'node'), { force: true });
+  if (volume !== null) await releaseMountLock(api, volume);
+  await rm(stateFileOf(devices, id, 'node'), { force: true });
 }
 
 /** Unmounts a device. Does nothing unless `mountMapped` mounted it. */
 export async function unmountMapped(devices: HostDevices, mapped: MappedDevice): Promise<void> {
-  const note = noteOf(devices, mapped.id, 'mount');
-  const path = await readIfPresent(note);
+  const stateFile = stateFileOf(devices, mapped.id, 'mount');
+  const path = await readIfPresent(stateFile);
   if (path === null) return;
   if (await devices.isMountedAt(mapped.id, path)) {
     await unmount(path).catch((error: Error) => {
@@ -105,14 +105,14 @@ export async function unmountMapped(devices: HostDevices, mapped: MappedDevice):
       throw new ArchipelagoError('in-use', `${path} is in use: ${error.message}`, { cause: error, hint });
     });
   }
-  await rm(note, { force: true });
+  await rm(stateFile, { force: true });
 }
 
 /**
  * Returns the path of a state file next to the device record: the mount point, or the admin socket of the node that
  * opened the volume.
  */
-function noteOf({ directory }: HostDevices, id: string, kind: 'mount' | 'node'): string {
+function stateFileOf({ directory }: HostDevices, id: string, kind: 'mount' | 'node'): string {
   return join(directory, `${id}.${kind}`);
 }
 

@@ -51,15 +51,15 @@ export async function mountAt(path: string): Promise<Mount | null> {
  * that has shut down.
  */
 export async function realPath(path: string, symlinksLeft = MAX_SYMLINKS): Promise<string> {
-  const folder = await realpath(dirname(path)).catch((error: NodeJS.ErrnoException) => {
+  const directory = await realpath(dirname(path)).catch((error: NodeJS.ErrnoException) => {
     // A path that does not exist cannot be a mount point.
     if (error.code === 'ENOENT') return dirname(path);
     throw error;
   });
-  const real = join(folder, basename(path));
+  const real = join(directory, basename(path));
   // Every failure means that there is no symlink to follow.
   const target = await readlink(real).catch(() => null);
-  return target === null || symlinksLeft === 0 ? real : realPath(resolve(folder, target), symlinksLeft - 1);
+  return target === null || symlinksLeft === 0 ? real : realPath(resolve(directory, target), symlinksLeft - 1);
 }
 
 /** `options` are passed to `mount -o`. */

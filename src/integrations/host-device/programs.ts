@@ -4,13 +4,13 @@ import { ArchipelagoError } from '../../base/index.ts';
 
 const MAX_OUTPUT_LENGTH = 1_000;
 
-export interface Ended {
+export interface ProgramResult {
   readonly status: number;
   readonly output: string;
 }
 
 /** Runs a program to completion. A non-zero exit status is not an error. */
-export function tryRun(program: string, ...args: readonly string[]): Promise<Ended> {
+export function tryRun(program: string, ...args: readonly string[]): Promise<ProgramResult> {
   return new Promise((resolve, reject) => {
     execFile(program, args, { env: { ...process.env, LC_ALL: 'C' } }, (error, stdout, stderr) => {
       if (error !== null && typeof error.code !== 'number') {

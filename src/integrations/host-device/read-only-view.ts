@@ -17,7 +17,7 @@ export async function attachReadOnlyView(directory: string, id: string, device: 
     return known;
   }
   const view = await run('losetup', '--find', '--show', '--read-only', '--direct-io=on', device);
-  await writeFile(noteOf(directory, id), view);
+  await writeFile(stateFileOf(directory, id), view);
   return view;
 }
 
@@ -29,17 +29,17 @@ export async function detachReadOnlyView(directory: string, id: string, device: 
       throw new ArchipelagoError('in-use', `${view}, the read-only view of ${device}, is in use: ${user}`);
     await run('losetup', '--detach', view);
   }
-  await rm(noteOf(directory, id), { force: true });
+  await rm(stateFileOf(directory, id), { force: true });
 }
 
 /** Returns the recorded loop device, or null if there is none or it has been reused for another file. */
 async function viewOf(directory: string, id: string, device: string): Promise<string | null> {
-  const view = await readIfPresent(noteOf(directory, id));
+  const view = await readIfPresent(stateFileOf(directory, id));
   return view !== null && (await readIfPresent(`/sys/block/${basename(view)}/loop/backing_file`)) === `${device}\n`
     ? view
     : null;
 }
 
-function noteOf(directory: string, id: string): string {
+function stateFileOf(directory: string, id: string): string {
   return join(directory, `${id}.read-only`);
 }

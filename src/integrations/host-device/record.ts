@@ -21,7 +21,7 @@ export interface DeviceRecord {
   /** NBD address of the serving node: a socket path or HOST:PORT. */
   readonly server: string;
   /** The helper's pid; `started` is its start time in clock ticks since boot. */
-  readonly keeper: number;
+  readonly helperPid: number;
   readonly started: string;
 }
 
@@ -63,14 +63,14 @@ function parseRecord(text: string, path: string): DeviceRecord {
     driver: value('driver') as HostDeviceDriver,
     device: value('device'),
     server: value('server'),
-    keeper: Number(value('keeper')),
+    helperPid: Number(value('keeper')),
     started: value('started'),
   };
 }
 
 /** Returns whether the record's helper is running. The start time guards against pid reuse. */
-export async function isKept({ keeper, started }: DeviceRecord): Promise<boolean> {
-  const stat = await readFile(`/proc/${keeper}/stat`, 'latin1').catch((error: NodeJS.ErrnoException) => {
+export async function isHelperRunning({ helperPid, started }: DeviceRecord): Promise<boolean> {
+  const stat = await readFile(`/proc/${helperPid}/stat`, 'latin1').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT' || error.code === 'ESRCH') return '';
     throw error;
   });

@@ -22,13 +22,13 @@ export async function userOf(device: string): Promise<string | null> {
   for (const pid of (await readdir('/proc')).filter((name) => /^\d+$/.test(name))) {
     if (await hasOpen(pid, number, table)) return `${await nameOf(pid)} (pid ${pid}) has it open`;
   }
-  return (await isClaimed(device))
+  return (await isBusy(device))
     ? 'the kernel uses it, for a mount in another namespace, as swap, or for another device'
     : null;
 }
 
 /** Whether the kernel uses the device: for a mount in any namespace, as swap, or as part of another device. */
-export function isClaimed(device: string): Promise<boolean> {
+export function isBusy(device: string): Promise<boolean> {
   return open(device, constants.O_RDONLY | constants.O_EXCL).then(
     (file) => file.close().then(() => false),
     (error: NodeJS.ErrnoException) => error.code === 'EBUSY',
@@ -37,7 +37,7 @@ export function isClaimed(device: string): Promise<boolean> {
 
 /** Returns MAJOR:MINOR, or null if the path does not exist. */
 async function numberOf(device: string): Promise<string | null> {
-  const found = await stat(device).catch(whereGone);
+  const found = await stat(device).catch(nullIfGone);
   return found === null ? null : numberIn(found);
 }
 
@@ -47,24 +47,24 @@ function numberIn({ rdev }: Stats): string {
 }
 
 async function hasOpen(pid: string, device: string | null, table: readonly Mount[]): Promise<boolean> {
-  const descriptors = (await readdir(`/proc/${pid}/fd`).catch(whereGone)) ?? [];
+  const descriptors = (await readdir(`/proc/${pid}/fd`).catch(nullIfGone)) ?? [];
   const found = await Promise.all(descriptors.map((descriptor) => statIfLocal(`/proc/${pid}/fd/${descriptor}`, table)));
   return found.some((each) => each?.isBlockDevice() === true && numberIn(each) === device);
 }
 
 async function statIfLocal(link: string, table: readonly Mount[]): Promise<Stats | null> {
-  const path = await readlink(link).catch(whereGone);
+  const path = await readlink(link).catch(nullIfGone);
   if (!path?.startsWith('/') || REMOTE_FILE_SYSTEMS.test(mountContaining(table, path)?.fileSystem ?? '')) return null;
   // A file that cannot be examined is on a broken file system, and is not the device.
   return stat(link).catch(() => null);
 }
 
 async function nameOf(pid: string): Promise<string> {
-  return ((await readFile(`/proc/${pid}/comm`, 'utf8').catch(whereGone)) ?? 'a process').trim();
+  return ((await readFile(`/proc/${pid}/comm`, 'utf8').catch(nullIfGone)) ?? 'a process').trim();
 }
 
 /** Ignores errors from processes and descriptors that disappear, or are inaccessible, during the scan. */
-function whereGone(error: NodeJS.ErrnoException): null {
+function nullIfGone(error: NodeJS.ErrnoException): null {
   if (['ENOENT', 'ESRCH', 'ENXIO', 'ENODEV', 'EACCES', 'EPERM', 'ENOTCONN'].includes(error.code ?? '')) return null;
   throw error;
 }

@@ -1,7 +1,7 @@
 /** The command line of the original Archipelago's `vlmc`. */
 import { type ArgumentOptions, ArgumentParser } from 'argparse';
 
-export interface Given {
+export interface Arguments {
   readonly command: string;
   readonly name: string;
   readonly snap_name: string;
@@ -67,7 +67,7 @@ class Parser extends ArgumentParser {
 }
 
 /** Parses the arguments. Exits with 2 on a usage error, and with 0 after `--help`. */
-export function parseArguments(words: readonly string[]): Given {
+export function parseArguments(words: readonly string[]): Arguments {
   const parser = new Parser({ prog: 'vlmc', description: 'vlmc tool', color: false });
   parser.add_argument('-c', '--config', {
     nargs: '?',
@@ -78,5 +78,5 @@ export function parseArguments(words: readonly string[]): Given {
     const command = commands.add_parser(name, { help, color: false });
     for (const each of taken) command.add_argument(...each);
   }
-  return parser.parse_args<Given>([...words]);
+  return parser.parse_args<Arguments>([...words]);
 }

@@ -7,7 +7,7 @@ import type { AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import { NbdClient } from '../../gateway/nbd/client.ts';
 import type { HostDevices } from '../host-device/host-devices.ts';
-import type { Given } from './arguments.ts';
+import type { Arguments } from './arguments.ts';
 import { hashOf } from './hash.ts';
 
 const MIB = 1 << 20;
@@ -22,7 +22,7 @@ export interface Tools {
 }
 
 /** Resolves to the command's standard output. */
-type Command = (given: Given, tools: Tools) => Promise<string>;
+type Command = (args: Arguments, tools: Tools) => Promise<string>;
 
 export const COMMANDS: Readonly<Record<string, Command>> = {
   async create({ name, size, snap, account }, { api, warn }) {
@@ -32,11 +32,11 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     const body = { name, account, size: size ? size * MIB : undefined };
     // The node rejects a missing size, as after `--size 0`.
     const create = () => api('createVolume', { body: body as typeof body & { size: number } });
-    const made: Partial<CloneView> = await doing(
+    const created: Partial<CloneView> = await withFailureMessage(
       'creation',
       snap ? api('cloneSnapshot', { name: snap, body }) : create(),
     );
-    if (made.accountInherited) warn(`${name} belongs to account ${made.account}, as its snapshot does\n`);
+    if (created.accountInherited) warn(`${name} belongs to account ${created.account}, as its snapshot does\n`);
     return '';
   },
 
@@ -44,7 +44,7 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     checkLength(name);
     checkName(name);
     checkName(snapshot, 'snapshot');
-    await doing('snapshot', api('snapshotVolume', { name, body: { name: snapshot } }));
+    await withFailureMessage('snapshot', api('snapshotVolume', { name, body: { name: snapshot } }));
     return `Snapshot name: ${snapshot}\n`;
   },
 
@@ -54,7 +54,7 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     if ((await deviceOf(devices, name)) !== null) throw refusal('Cannot rename a mapped resource');
     checkName(name);
     checkName(newname, 'new');
-    await doing('rename', api('renameVolume', { name, body: { name: newname } }));
+    await withFailureMessage('rename', api('renameVolume', { name, body: { name: newname } }));
     return `Renamed ${name} to ${newname}\n`;
   },
 
@@ -65,14 +65,14 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
 
   async resize({ name, size }, { api }) {
     if (size === undefined) throw refusal('The new size must be provided');
-    await doing('resize', api('resizeVolume', { name, body: { size: size * MIB } }));
+    await withFailureMessage('resize', api('resizeVolume', { name, body: { size: size * MIB } }));
     return '';
   },
 
   async info({ name }, { api }) {
     checkLength(name);
     checkName(name);
-    const { size } = await doing('info', api('volumeInfo', { name }));
+    const { size } = await withFailureMessage('info', api('volumeInfo', { name }));
     return `Volume ${name}: size: ${size}\n`;
   },
 
@@ -102,20 +102,20 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
     return '';
   },
 
-  async showmapped(_given, { devices }) {
+  async showmapped(_args, { devices }) {
     const mapped = await devices.list();
     if (mapped.length === 0) return 'No volumes mapped\n\n';
     const lines = mapped.map(({ name, device }) => `${/\d*$/.exec(device)?.[0]}\t${name}\t${device}\n`);
     return `id\timage\t\tdevice\n${lines.join('')}`;
   },
 
-  open: holding('open', 'Volume opened', (api, name) =>
+  open: lockCommand('open', 'Volume opened', (api, name) =>
     api('openVolume', { name, body: { shared: false, sticky: true } }),
   ),
-  close: holding('close', 'Volume closed', (api, name) => api('closeVolume', { name })),
-  lock: holding('lock', 'Volume locked', (api, name) => api('lockVolume', { name })),
+  close: lockCommand('close', 'Volume closed', (api, name) => api('closeVolume', { name })),
+  lock: lockCommand('lock', 'Volume locked', (api, name) => api('lockVolume', { name })),
 
-  unlock: holding('unlock', 'Volume unlocked', unlock),
+  unlock: lockCommand('unlock', 'Volume unlocked', unlock),
 
   async hash({ name }, { api }) {
     checkLength(name);
@@ -130,24 +130,24 @@ export const COMMANDS: Readonly<Record<string, Command>> = {
       const client = await NbdClient.connect(uri);
       return hashOf(client).finally(() => client.close());
     };
-    return `Hash name: ${await doing('hash', hashed())}\n`;
+    return `Hash name: ${await withFailureMessage('hash', hashed())}\n`;
   },
 };
 
-async function list(_given: Given, { api }: Tools): Promise<string> {
+async function list(_args: Arguments, { api }: Tools): Promise<string> {
   return (await api('listVolumes')).map(({ name }) => `${name}\n`).join('');
 }
 
-async function remove({ name }: Given, { api, devices }: Tools): Promise<string> {
+async function remove({ name }: Arguments, { api, devices }: Tools): Promise<string> {
   checkName(name);
   const device = await deviceOf(devices, name);
   if (device !== null) throw refusal(`Volume ${name} mapped on device ${device}`);
-  await doing('removal', api('removeVolume', { name }));
+  await withFailureMessage('removal', api('removeVolume', { name }));
   return '';
 }
 
 /** Opens and locks belong to the local node, as the original's belonged to a host. */
-function holding(
+function lockCommand(
   operation: string,
   done: string,
   send: (api: AdminRequest, name: string, force: boolean) => Promise<unknown>,
@@ -155,7 +155,7 @@ function holding(
   return async ({ name, force }, { api }) => {
     checkLength(name);
     checkName(name);
-    await doing(operation, send(api, name, force));
+    await withFailureMessage(operation, send(api, name, force));
     return `${done}\n`;
   };
 }
@@ -182,7 +182,7 @@ function checkName(name: string, what = 'volume'): void {
   if (RESERVED.test(name)) throw refusal(`Invalid ${what} name`);
 }
 
-function doing<Value>(what: string, work: Promise<Value>): Promise<Value> {
+function withFailureMessage<Value>(what: string, work: Promise<Value>): Promise<Value> {
   return work.catch((error: unknown) => Promise.reject(failure(`vlmc ${what} failed`, error)));
 }
 

@@ -17,7 +17,7 @@ const FAILED = 255;
 /** Resolves to the exit status. */
 export async function runVlmc(words: readonly string[], clock: Clock): Promise<number> {
   const allPrinted = watchOutput();
-  const given = parseArguments(words);
+  const args = parseArguments(words);
   const api = lazyRequest(() => connect({}, clock, surroundings()));
   const tools: Tools = {
     api,
@@ -25,7 +25,7 @@ export async function runVlmc(words: readonly string[], clock: Clock): Promise<n
     warn: (text) => void process.stderr.write(text),
   };
   try {
-    process.stdout.write(await COMMANDS[given.command]!(given, tools));
+    process.stdout.write(await COMMANDS[args.command]!(args, tools));
     await allPrinted();
     return 0;
   } catch (error) {

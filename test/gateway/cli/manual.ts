@@ -12,9 +12,11 @@ import { makeProgram } from '../../../src/gateway/cli/program.ts';
 
 const INTRODUCTION = `# Commands
 
-\`archipelago COMMAND --help\` prints the same text in a terminal. Exit status: 0 success, 1 failure, 2 usage error, 3 not found, 4 conflict, 5 unavailable.
+\`archipelago COMMAND --help\` prints the same text in a terminal.
+Exit status: 0 success, 1 failure, 2 usage error, 3 not found, 4 conflict, 5 unavailable.
 
-\`$ARCHIPELAGO_RUN_DIR\` replaces \`/run/archipelago\` and \`/srv/archipelago-data\` as the last place where a command looks for a node.
+\`$ARCHIPELAGO_RUN_DIR\` replaces \`/run/archipelago\` and \`/srv/archipelago-data\` as the last place
+where a command looks for a node.
 
 This page is generated from the command definitions in \`src/gateway/cli\`; a test keeps it up to date.
 `;
@@ -33,7 +35,8 @@ export function renderManual(): string {
   const alone = groups.get('') ?? [];
   groups.delete('');
   const sections = [...groups].map(([name, commands]) => `## ${name}\n\n${commands.map(entryOf).join('\n\n')}`);
-  return `${[INTRODUCTION.trimEnd(), commonOptions, ...sections, `## Others\n\n${alone.map(entryOf).join('\n\n')}`].join('\n\n')}\n`;
+  const others = `## Others\n\n${alone.map(entryOf).join('\n\n')}`;
+  return `${[INTRODUCTION.trimEnd(), commonOptions, ...sections, others].join('\n\n')}\n`;
 }
 
 function entryOf(command: Command): string {

@@ -10,14 +10,14 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type Clock } from '../../../src/base/index.ts';
 import { nodeService } from '../../../src/integrations/csi/node.ts';
 import type { FileSystemMount } from '../../../src/integrations/host-device/file-systems.ts';
-import type { Attaching, HostDevices } from '../../../src/integrations/host-device/host-devices.ts';
+import type { AttachRequest, HostDevices } from '../../../src/integrations/host-device/host-devices.ts';
 import type { Mount } from '../../../src/integrations/host-device/mounts.ts';
 import { block, fileSystem, MIB, MODE, range, shareDriver } from './driver.ts';
 
 const host = vi.hoisted(() => ({
   directory: '',
   mounts: [] as (Mount & { options: readonly string[] })[],
-  attach: vi.fn(async ({ id }: Attaching) => ({ device: `/dev/fake${id}` })),
+  attach: vi.fn(async ({ id }: AttachRequest) => ({ device: `/dev/fake${id}` })),
   detach: vi.fn(async (_id: string) => undefined),
   mountVolume: vi.fn(async (_request: FileSystemMount) => undefined),
   growFileSystem: vi.fn(async () => undefined),

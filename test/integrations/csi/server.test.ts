@@ -8,7 +8,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { ManualClock } from '../../../chaos/sim/manual-clock.ts';
 import type { AdminRequest } from '../../../src/api/client.ts';
 import { ArchipelagoError, type ErrorCode, nextTurn } from '../../../src/base/index.ts';
-import { InOrder } from '../../../src/integrations/csi/call-queues.ts';
+import { CallQueues } from '../../../src/integrations/csi/call-queues.ts';
 import { failureOf } from '../../../src/integrations/csi/errors.ts';
 import { list } from '../../../src/integrations/csi/lists.ts';
 import { SERVICES } from '../../../src/integrations/csi/messages.ts';
@@ -202,7 +202,7 @@ describe('changes to one volume', () => {
   });
 
   it('are aborted beyond 8 in the queue, and accepted again afterwards', async () => {
-    const calls = new InOrder();
+    const calls = new CallQueues();
     const gates = Array.from({ length: 8 }, () => Promise.withResolvers<void>());
     const queued = Promise.allSettled(gates.map((gate) => calls.run('a', () => gate.promise)));
     await expect(calls.run('a', async () => 1)).rejects.toMatchObject({ status: status.ABORTED });
