@@ -1,6 +1,7 @@
-# One Archipelago daemon, or its command line. BASE is an image with Node 24, npm and a shell; where none can be pulled,
-# scripts/base-image.sh makes one.
-# The image supports only the `file` store: it has no RADOS binding, and no tools for host devices or file systems. The Kubernetes manifests do not use it.
+# An Archipelago node, or the CLI. BASE must be an image with Node 24, npm and a shell; if none can be pulled,
+# scripts/base-image.sh builds one.
+# The image supports only the `file` store: it has no RADOS binding, and no tools for host devices or file systems. The
+# Kubernetes manifests do not use it.
 ARG BASE=node:24-bookworm-slim
 FROM ${BASE}
 LABEL org.opencontainers.image.title="Archipelago" \
@@ -9,13 +10,13 @@ LABEL org.opencontainers.image.title="Archipelago" \
 
 WORKDIR /opt/archipelago
 COPY package.json package-lock.json .npmrc ./
-# The Node among the optional packages would be a second one. Native packages come built, so no script has to run.
+# Omit the optional Node package: the base image has Node. Native packages are prebuilt and need no install scripts.
 RUN npm ci --omit=dev --omit=optional --ignore-scripts && npm cache clean --force
 COPY LICENSE ./
 COPY bin bin
 COPY src src
 
-# Where `up` keeps its data unless it is told otherwise.
+# The default data directory of `up`.
 WORKDIR /var/lib/archipelago
 RUN chown 1000:1000 .
 USER 1000:1000

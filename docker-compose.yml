@@ -1,16 +1,17 @@
-# Three daemons on this host, each in a container of its own, over one `file` store in ./archipelago-data:
+# Three nodes on this host, one per container, sharing a `file` store in ./archipelago-data:
 #
 #   docker compose up --detach
 #   npx archipelago cluster status
 #
-# The same over a real Ceph, of one monitor and one OSD, with everything in ./ceph-data:
+# The same on a Ceph cluster with one monitor and one OSD, with all data in ./ceph-data:
 #
 #   docker compose --profile ceph up --detach c1 c2 c3
 #   ARCHIPELAGO_SOCKET=ceph-data/archipelago/n1/admin.sock npx archipelago cluster status
 #
-# The file store is for the daemons of one host. They share its network, and its process ids, by which a node proves that another
-# one's process is dead. The directory has the same path inside as outside, so that sockets are found from both sides. Its owner, who
-# may open them, is user 1000, as the first user of most hosts is; another one says `ARCHIPELAGO_USER=$(id -u):$(id -g)` before each command.
+# This file store is local to one host. The containers share the host's network and PID namespaces; a node uses the
+# latter to prove that another node's process is dead. The data directory has the same path inside and outside the
+# containers, so that socket paths work on both sides. Only its owner can open the sockets. The default is uid 1000, the
+# first user on most hosts; other users must set `ARCHIPELAGO_USER=$(id -u):$(id -g)` for each command.
 
 x-daemon: &daemon
   build: &build
@@ -34,7 +35,7 @@ x-ceph-daemon: &ceph-daemon
   volumes:
     - ${PWD}/ceph-data:${PWD}/ceph-data
 
-# Docker makes the directory for root.
+# Docker creates the directory with root as its owner.
 x-directory: &directory
   user: "0"
   entrypoint:
@@ -42,7 +43,7 @@ x-directory: &directory
     - -ec
     - '[ "$$(stat -c %u:%g "$$DATA")" = "$$OWNER" ] || chown -R "$$OWNER" "$$DATA"'
 
-# Makes identities, ports and the configuration of each node, once. A setup that was interrupted is continued.
+# Creates each node's identity, ports and configuration once. An interrupted setup is resumed.
 x-setup: &setup
   entrypoint:
     - sh
@@ -66,7 +67,7 @@ x-file-node: &file-node
 
 x-ceph-node: &ceph-node
   <<: [*node, *ceph-daemon]
-  # So it ends after them.
+  # Makes Ceph stop after the nodes.
   depends_on:
     ceph:
       condition: service_healthy

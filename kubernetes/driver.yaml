@@ -1,5 +1,5 @@
-# The driver. Both parts run the archipelago that is installed on the host, beside its node in /srv/archipelago-data: devices and mounts belong to the host
-# and outlive these pods.
+# The CSI driver. The controller and the node plugin both run the host's archipelago installation, and use its node in
+# /srv/archipelago-data. Devices and mounts therefore belong to the host, and outlive these pods.
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata:
@@ -100,8 +100,9 @@ subjects:
     name: controller
     namespace: archipelago
 ---
-# Serves the whole cluster. Two pods on different hosts elect a leader. The driver exits when its host's node has been down for 20 seconds, and the
-# sidecars exit with their connection and lose the lease. A liveness probe would do the same, but restart the waiting driver with a backoff of minutes.
+# The controller serves the whole cluster. Two pods on different hosts elect a leader. The driver exits when its host's
+# node has been down for 20 seconds; the sidecars then lose their connection, exit and give up the lease. A liveness
+# probe would do the same, but would restart the waiting driver with a backoff of minutes.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -176,7 +177,7 @@ spec:
             path: /var/lib/kubelet/plugins/csi.archipelago/controller
             type: DirectoryOrCreate
 ---
-# Brings volumes to the pods of each host.
+# The node plugin: maps and mounts volumes for the pods of each host.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

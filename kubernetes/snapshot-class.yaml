@@ -1,4 +1,4 @@
-# Needs Kubernetes' snapshot controller and its resource types, which many distributions bring.
+# Requires the Kubernetes snapshot controller and its CRDs, which many distributions include.
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshotClass
 metadata:
