@@ -24,8 +24,8 @@ function placeholderOf(argument: Argument): string {
 }
 
 export function describeOption({ description, defaultValue, argChoices }: Option): string {
-  const values = argChoices === undefined ? '' : ` (${argChoices.join(', ')})`;
-  const usual = defaultValue === undefined ? '' : `; ${JSON.stringify(defaultValue)} by default`;
+  const values = argChoices === undefined ? '' : `; one of ${argChoices.join(', ')}`;
+  const usual = defaultValue === undefined ? '' : ` (default: ${defaultValue})`;
   return `${description}${values}${usual}`;
 }
 

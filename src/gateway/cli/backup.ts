@@ -12,10 +12,10 @@ export function addBackupCommand(cluster: Command, session: CliSession): void {
     usage: 'backup <file>',
     summary: 'Back up the registry (cluster metadata) to a file',
     details:
-      'The backup contains the names and sizes of volumes and snapshots, and the list of nodes. It does not ' +
-      'contain volume data, which is in the store. The file is replaced atomically; use - for standard output. ' +
-      'The cluster also keeps a more recent registry backup in the store, so the file is needed only if that one ' +
-      'is damaged.',
+      'The backup contains the names and sizes of volumes and snapshots, and the list of nodes, but no volume data. ' +
+      'Keep it private: it also has the token signing secret and the hashes of user keys. ' +
+      'The file is replaced atomically; use - for standard output. The cluster keeps a more recent registry backup ' +
+      'in the store, so the file is needed only if that one is damaged.',
     examples: [
       'cluster backup /mnt/backup/archipelago.gz',
       'archipelago cluster backup - | ssh backup "cat > archipelago.gz"',

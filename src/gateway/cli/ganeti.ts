@@ -14,9 +14,7 @@ export function addGanetiCommands(program: Command, session: CliSession): void {
     details:
       'Run it on every Ganeti node. The provider connects to the Archipelago node on the same host; ' +
       "install it again if that node's admin socket moves.",
-    options: [
-      new Option('--dir <folder>', "a directory in Ganeti's ExtStorage search path").default(DEFAULT_DIRECTORY),
-    ],
+    options: [new Option('--dir <dir>', "a directory in Ganeti's ExtStorage search path").default(DEFAULT_DIRECTORY)],
     examples: ['ganeti install', 'ganeti install --dir /srv/ganeti/extstorage --socket /run/archipelago/n1/admin.sock'],
     async run({ options, client }) {
       const { socketPath } = await client();

@@ -32,7 +32,7 @@ export function addLockCommands(volume: Command, session: CliSession): void {
   });
   addLeaf<{ ifOpen?: true }>(volume, session, {
     usage: 'close <volume>',
-    summary: "Release a node's open of a volume",
+    summary: 'Close a volume that a node has opened',
     options: [new Option('--if-open', 'succeed if the node does not have the volume open')],
     examples: ['volume close disk1 --node n1'],
     async run({ args, options, api }) {

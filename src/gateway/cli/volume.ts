@@ -316,7 +316,7 @@ function addServeCommands(volume: Command, session: CliSession): void {
   });
   addLeaf<{ to: string }>(volume, session, {
     usage: 'migrate <volume>',
-    summary: "Move a volume's ownership to another node while it stays online",
+    summary: "Move a volume's ownership to another node while I/O continues",
     options: [new Option('--to <node>', 'node that becomes the owner').makeOptionMandatory()],
     examples: ['volume migrate disk1 --to n2'],
     async run({ args, options, api }) {

@@ -50,7 +50,7 @@ it.each<[string, Partial<ClusterView>, string]>([
   ['the leader', { quorum: false, leader: null }, 'NO LEADER: client I/O and all changes are blocked'],
   ['a lease', { nodes: [node('n1'), node('n2', { lease: false })] }, 'n2 HAS NO LEASE'],
   [
-    'room for clients',
+    'free client slots',
     { nodes: [node('n1', { clients: { attached: 9, limit: 9 } }), node('n2', { clients: { attached: 8, limit: 9 } })] },
     'n1 IS AT ITS CLIENT LIMIT',
   ],
@@ -60,7 +60,7 @@ it.each<[string, Partial<ClusterView>, string]>([
     'THE STORE IS UNRESPONSIVE',
   ],
   [
-    'room',
+    'free space',
     { store: { kind: 'file', location: '', usedBytes: 90_000_000, availableBytes: 10_000_000 } },
     'THE STORE IS NEARLY FULL: 9.5M left.',
   ],
