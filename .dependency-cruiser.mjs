@@ -15,7 +15,7 @@ const COMPONENTS = {
   mapper: below('mapper'),
   volume: below('volume'),
   objects: below('objects'),
-  api: ['base', 'objects'],
+  api: ['base'],
   'gateway/sockets': ['base', 'api'],
   'gateway/nbd': ['base', 'volume', 'gateway/sockets'],
   'gateway/admin': ['base', 'api', 'gateway/sockets'],

@@ -32,7 +32,7 @@ export class Client {
 
   async create(name: string, blocks: number): Promise<void> {
     const size = blocks * BLOCK_BYTES;
-    await this.cluster.until(this.admin.createVolume({ name, size, blockSize: BLOCK_BYTES }));
+    await this.cluster.until(this.admin.request('createVolume', { body: { name, size, blockSize: BLOCK_BYTES } }));
     this.contents.disks.set(name, { sizeBytes: size, sectors: new Map() });
   }
 
@@ -51,29 +51,31 @@ export class Client {
   }
 
   async snapshot(volume: string, name: string): Promise<void> {
-    await this.cluster.until(this.admin.snapshotVolume(volume, { name }));
+    await this.cluster.until(this.admin.request('snapshotVolume', { name: volume, body: { name } }));
     this.contents.disks.set(name, structuredClone(this.disk(volume)));
   }
 
   async clone(snapshot: string, name: string): Promise<void> {
-    await this.cluster.until(this.admin.cloneSnapshot(snapshot, { name }));
+    await this.cluster.until(this.admin.request('cloneSnapshot', { name: snapshot, body: { name } }));
     this.contents.disks.set(name, structuredClone(this.disk(snapshot)));
   }
 
   async revert(name: string, snapshot: string): Promise<void> {
-    await this.cluster.until(this.admin.revertVolume(name, { snapshot }));
+    await this.cluster.until(this.admin.request('revertVolume', { name, body: { snapshot } }));
     this.contents.disks.set(name, structuredClone(this.disk(snapshot)));
   }
 
   async resize(name: string, blocks: number): Promise<void> {
     const disk = this.disk(name);
     disk.sizeBytes = blocks * BLOCK_BYTES;
-    await this.cluster.until(this.admin.resizeVolume(name, { size: disk.sizeBytes, shrink: true, force: false }));
+    await this.cluster.until(
+      this.admin.request('resizeVolume', { name, body: { size: disk.sizeBytes, shrink: true, force: false } }),
+    );
     for (const offset of disk.sectors.keys()) if (offset >= disk.sizeBytes) disk.sectors.set(offset, [0]);
   }
 
   async removeDisk(name: string): Promise<void> {
-    await this.cluster.until(this.admin.removeVolume(name, { ifExists: false }));
+    await this.cluster.until(this.admin.request('removeVolume', { name, query: { ifExists: false } }));
     this.contents.disks.delete(name);
   }
 
@@ -117,7 +119,9 @@ export class Client {
   /** Uploads the object too. */
   async cloneFromObject(name: string, value: number): Promise<void> {
     await this.upload(name, value);
-    await this.cluster.until(this.admin.cloneFile({ file: `/${ACCOUNT}/${CONTAINER}/${name}`, name, format: 'raw' }));
+    await this.cluster.until(
+      this.admin.request('cloneFile', { body: { file: `/${ACCOUNT}/${CONTAINER}/${name}`, name, format: 'raw' } }),
+    );
     const sectors = new Map([0, SECTOR_BYTES].map((offset) => [offset, [value]]));
     this.contents.disks.set(name, { sizeBytes: 2 * SECTOR_BYTES, sectors });
   }
@@ -148,7 +152,7 @@ export class Client {
    */
   async collect(now = false): Promise<void> {
     const { cluster } = this;
-    const { cycle } = await cluster.until(this.admin.collect({ now }));
+    const { cycle } = await cluster.until(this.admin.request('collect', { query: { now } }));
     const { registry } = cluster.log;
     const hasEnded = () => (registry.collection().last?.cycle ?? 0) >= cycle;
     if (!hasEnded()) {

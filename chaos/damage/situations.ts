@@ -31,9 +31,11 @@ const SITUATIONS: readonly Situation[] = [
       const { admin } = cluster.node;
       // A drain would release a volume that has no client, and that writes a checkpoint.
       for (const volume of [...cluster.log.registry.volumesOf(name)].filter(({ kind }) => kind === 'volume')) {
-        await trial.attempt('a handover', () => cluster.until(admin.migrateVolume(volume.name, { to: 'n2' })));
+        await trial.attempt('a handover', () =>
+          cluster.until(admin.request('migrateVolume', { name: volume.name, body: { to: 'n2' } })),
+        );
       }
-      await trial.attempt('a drain', () => cluster.until(admin.drainNode(name)));
+      await trial.attempt('a drain', () => cluster.until(admin.request('drainNode', { body: { node: name } })));
     },
   },
   {

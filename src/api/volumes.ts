@@ -163,6 +163,7 @@ export const volumeOperations = {
     summary:
       'Create a volume from a stored object; the first clone may unpack the image, which is as slow as an import',
     role: 'admin',
+    kind: 'job',
     status: 201,
     query: createQuery,
     body: (z) =>

@@ -2,7 +2,6 @@
 import type { Epoch } from '../../../src/base/index.ts';
 import { Collection, OpenMap } from '../../../src/mapper/index.ts';
 import { AccountRemoval } from '../../../src/node/control/admin/account-removal.ts';
-import { NodeAdminService } from '../../../src/node/control/admin/admin-service.ts';
 import { AdoptionPlanner } from '../../../src/node/recovery/adoption-planner.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
 import { findCopies, type StoredPart } from '../../../src/node/recovery/registry-backup/reader.ts';
@@ -13,6 +12,7 @@ import { encodeCommand } from '../../../src/registry/codec.ts';
 import { COMMANDS } from '../../../src/registry/commands.ts';
 import { logEpochOf, logOf } from '../../../src/registry/generations.ts';
 import type { PlantedBug } from '../scenario.ts';
+import { Node } from './cluster/node.ts';
 
 interface ModelBug extends PlantedBug {
   /** Returns the function that restores the product. */
@@ -36,7 +36,7 @@ function replace<Target extends object, Method extends (...parameters: never[]) 
 
 const collector = Collection.prototype;
 const planner = AdoptionPlanner.prototype;
-const admin = NodeAdminService.prototype;
+const node = Node.prototype;
 const objects = ObjectService.prototype;
 
 const COLLECTION_BUGS: readonly ModelBug[] = [
@@ -84,14 +84,9 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     seed: 10,
     caughtBy: 'newest-state-wins',
     plant: () =>
-      replace(admin, admin.adopt, function (original, request) {
-        const options = this['options'];
-        const oldestOnly = (async (method, parameters) => {
-          const answer = await options.request(method, parameters);
-          return method === 'readCopies' ? oldestSet(answer as StoredPart[], options.config.clusterId) : answer;
-        }) as typeof options.request;
-        Reflect.set(this, 'options', { ...options, request: oldestOnly });
-        return original(request).finally(() => Reflect.set(this, 'options', options));
+      replace(node, node.requestForAdoption, async function (original, method, parameters) {
+        const result = await original(method, parameters);
+        return method === 'readCopies' ? oldestSet(result as StoredPart[], this['config'].clusterId) : result;
       }),
   },
   {
@@ -161,7 +156,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     seed: 30,
     caughtBy: 'dry-run-is-the-plan',
     plant: () =>
-      replace(admin, admin.adopt, (original, request) => {
+      replace(node, node.adopt, (original, request) => {
         if (!request.dryRun) return original(request);
         return original(request).finally(
           replace(planner, planner.plan, (plan, backups) => plan({ ...backups, mayBeOutdated: false })),
@@ -212,17 +207,18 @@ const REPAIR_BUGS: readonly ModelBug[] = [
     caughtBy: 'closed-account-stays-closed',
     plant: () =>
       replace(AccountRemoval.prototype, AccountRemoval.prototype.purge, function (original, account, request) {
-        const options = this['options'];
+        const cluster = this['cluster'];
+        const { raft, registry } = cluster;
         const keepsLabel = (command: Uint8Array) => Buffer.from(command).includes(USERS_LOST_LABEL);
-        const propose: typeof options.raft.propose = (command, ...rest) => {
-          const id = options.registry.table()?.id;
-          return options.raft.propose(
+        const propose: typeof raft.propose = (command, ...rest) => {
+          const id = registry.table()?.id;
+          return raft.propose(
             id && keepsLabel(command) ? encodeCommand({ type: 'label', id, labels: {} }) : command,
             ...rest,
           );
         };
-        Reflect.set(this, 'options', { ...options, raft: { ...options.raft, propose } });
-        return original(account, request).finally(() => Reflect.set(this, 'options', options));
+        Reflect.set(this, 'cluster', Object.create(cluster, { raft: { value: { ...raft, propose } } }));
+        return original(account, request).finally(() => Reflect.set(this, 'cluster', cluster));
       }),
   },
 ];

@@ -8,6 +8,7 @@ import type { OpenMap } from '../../../src/mapper/index.ts';
 import { revertVolume } from '../../../src/node/control/admin/reverting.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, IO_ZERO } from '../../../src/volume/device.ts';
 import { SECTOR_BYTES } from '../../checkers/never-torn-nor-foreign.ts';
+import { fakeClusterAccess } from '../local-admin.ts';
 import { Stuck } from '../scenario.ts';
 import type { Fence } from '../volume/disk.ts';
 import { type HistoryBug, watchServed, wrap } from './bugs/bug.ts';
@@ -199,21 +200,19 @@ export class Story {
   async revert(name: string, content: readonly (readonly [Place, number])[]): Promise<void> {
     const { registry, host } = this.cluster;
     this.cluster.raiseLevel();
-    const reverted = revertVolume(
-      {
-        clock: host.clock,
-        raft: { propose: async (command) => this.cluster.take(command) },
-        registry,
-        members: () => this.cluster.nodes.map((node) => node.name),
-        find: async (called) => (called === name ? this.cluster.record(name) : this.volume),
-        clientsAt: async (node, id) => this.node(node).volumes.stats([id])[0]?.clients ?? 0,
-        release: (node, id) => this.node(node).volumes.release(id),
+    const { id } = this.volume;
+    const access = fakeClusterAccess({
+      clock: host.clock,
+      registry,
+      propose: async (command) => this.cluster.take(command),
+      members: () => this.cluster.nodes.map((node) => node.name),
+      methods: (node) => ({
+        stats: () => this.node(node).volumes.stats([id]),
+        release: () => this.node(node).volumes.release(id),
         settle: () => this.rest(),
-      },
-      'v',
-      name,
-    );
-    await this.settle(reverted);
+      }),
+    });
+    await this.settle(revertVolume(access, `id:${id}`, name));
     this.ledger.beginAnew();
     for (const [place, write] of content) this.ledger.holds(placeOf(this.volume.id, sectorNumber(place)), write);
   }

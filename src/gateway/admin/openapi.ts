@@ -1,6 +1,6 @@
 /** The OpenAPI document, made of the route table. */
 import { z } from 'zod';
-import { errorView } from '../../api/schemas.ts';
+import { errorBody } from '../../api/fields.ts';
 import type { Route } from './routes.ts';
 
 interface JsonSchema {
@@ -27,7 +27,7 @@ function parametersOf(type: z.ZodType, place: 'path' | 'query') {
 function operationOf(route: Route, hasBody: boolean) {
   const content = (schema: JsonSchema, type = 'application/json') => ({ [type]: { schema } });
   return {
-    operationId: route.operationId,
+    operationId: route.id,
     summary: route.summary,
     parameters: [...parametersOf(route.params, 'path'), ...parametersOf(route.query, 'query')],
     ...(hasBody
@@ -43,7 +43,7 @@ function operationOf(route: Route, hasBody: boolean) {
         description: 'done',
         content: content(
           schemaOf(route.response, 'output'),
-          route.answer === 'stream' ? 'application/x-ndjson' : 'application/json',
+          route.kind === 'stream' ? 'application/x-ndjson' : 'application/json',
         ),
       },
       default: { description: 'failed', content: content({ $ref: '#/components/schemas/Error' }) },
@@ -62,7 +62,7 @@ export function openApiDocument(routes: readonly Route[], version: string): obje
     openapi: '3.1.0',
     info: { title: 'Archipelago admin API', version },
     components: {
-      schemas: { Error: schemaOf(errorView, 'output') },
+      schemas: { Error: schemaOf(z.object({ error: errorBody(z) }), 'output') },
       securitySchemes: {
         token: { type: 'http', scheme: 'bearer', description: 'on TCP; the Unix socket asks for none' },
       },

@@ -1,13 +1,11 @@
 /** The admin HTTP server: routes from the table, errors in their one form, probes and metrics. */
-import type { Server, ServerResponse } from 'node:http';
+import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import type { z } from 'zod';
-import type { AdminService } from '../../api/admin.ts';
+import { OPERATIONS } from '../../api/admin.ts';
+import type { AdminHandlers, Principal } from '../../api/handlers.ts';
 import { ArchipelagoError, abbreviate, isLoopback, type Log } from '../../base/index.ts';
 import { listenOnTcp, listenOnUnix, type TcpListen } from '../sockets/listeners.ts';
 import type { SocketAccess } from '../sockets/unix-socket.ts';
-import { Imports } from './imports.ts';
-import type { Route } from './routes.ts';
 
 /** Of a body, in the log. */
 const MAX_NOTED_CHARACTERS = 500;
@@ -16,9 +14,11 @@ const MAX_ERROR_CHARACTERS = 2_000;
 const MAX_BODY_BYTES = 1024 * 1024;
 /** Three characters for each byte of a percent-encoded name. */
 const MAX_PARAMETER_LENGTH = 3 * 255;
+const SOCKET_CLIENT: Principal = { via: 'socket', role: 'admin' };
+const TOKEN_HOLDER: Principal = { via: 'token', role: 'admin' };
 
 export interface HttpServerOptions {
-  service: AdminService;
+  handlers: AdminHandlers;
   socketPath: string;
   access: SocketAccess;
   tcp: TcpListen | null;
@@ -35,18 +35,27 @@ export interface HttpServer {
   url: string | null;
   /** Reloads the TLS certificate, if there is one. */
   reload(): void;
-  /** Stops listening, aborts the imports that are open and cuts what is still under way. */
+  /** Stops listening, cancels running jobs and closes all connections. */
   close(): Promise<void>;
 }
 
 export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
   // Imported here, so that the CLI, which shares the door with this file, does not pay for it.
-  const [{ fastify }, { ROUTES }, { openApiDocument }] = await Promise.all([
+  const [{ fastify }, { Dispatcher }, { ROUTES }, { openApiDocument }] = await Promise.all([
     import('fastify'),
+    import('./dispatch.ts'),
     import('./routes.ts'),
     import('./openapi.ts'),
   ]);
-  const imports = new Imports(options.service);
+  const dispatcher = new Dispatcher(options.handlers, options.log);
+  const principals = new WeakMap<IncomingMessage, Principal>();
+  /** The listeners authenticate a request before it is routed. */
+  const routeAs =
+    (principal: Principal): RequestListener =>
+    (request, response) => {
+      principals.set(request, principal);
+      app.routing(request, response);
+    };
   const app = fastify({
     logger: false,
     bodyLimit: MAX_BODY_BYTES,
@@ -61,16 +70,26 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     });
   });
   app.addHook('preHandler', async (request, reply) => audit(request, reply, options.log));
-  for (const route of ROUTES) addRoute(app, route, options.service, imports);
+  for (const route of ROUTES) {
+    app.route({
+      method: route.method,
+      url: route.path,
+      handler: (request, reply) => dispatcher.serve(route, principals.get(request.raw)!, request, reply),
+    });
+  }
   const document = openApiDocument(ROUTES, options.version);
   app.get('/v1/openapi.json', () => document);
   addProbes(app, options);
   await app.ready();
 
   const servers: Server[] = [];
+  const close = () => {
+    dispatcher.cancelJobs();
+    return closeAll(app, servers);
+  };
   try {
-    servers.push(await listenOnUnix(options.socketPath, options.access, app.routing));
-    const tcp = options.tcp === null ? null : await listenOnTcp(options.tcp, app.routing, options.log);
+    servers.push(await listenOnUnix(options.socketPath, options.access, routeAs(SOCKET_CLIENT)));
+    const tcp = options.tcp === null ? null : await listenOnTcp(options.tcp, routeAs(TOKEN_HOLDER), options.log);
     if (tcp !== null) servers.push(tcp.server);
     if (options.tcp !== null && !options.tcp.tls && !isLoopback(options.tcp.host)) {
       const { host, port } = options.tcp;
@@ -79,23 +98,23 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
         "the admin API is on the network without TLS, and its token can be read there: set 'http.cert' and 'http.key'",
       );
     }
-    return { url: tcp?.url ?? null, reload: () => tcp?.reload(), close: () => closeAll(app, servers, imports) };
+    return { url: tcp?.url ?? null, reload: () => tcp?.reload(), close };
   } catch (error) {
-    await closeAll(app, servers, imports);
+    await close();
     throw error;
   }
 }
 
 /** Logs the client and the result of each change, and of each backup download, which holds the token signing secret. */
-function audit({ method, url, body, socket, routeOptions }: FastifyRequest, reply: FastifyReply, log: Log): void {
+function audit({ id, method, url, body, socket, routeOptions }: FastifyRequest, reply: FastifyReply, log: Log): void {
   const isChange = method !== 'GET' && method !== 'HEAD';
-  if (!isChange && routeOptions.url !== '/v1/cluster/backup') return;
+  if (!isChange && `GET ${routeOptions.url}` !== OPERATIONS.backup.route) return;
   const from = socket.remoteAddress === undefined ? 'admin socket' : `${socket.remoteAddress}:${socket.remotePort}`;
   const asked = body == null ? undefined : excerpt(body);
   reply.raw.once('close', () => {
     const { statusCode, writableFinished } = reply.raw;
     const message = isChange ? 'a change was asked for' : 'a backup was requested';
-    log.info({ from, method, url, asked, status: statusCode, answered: writableFinished }, message);
+    log.info({ from, method, url, asked, status: statusCode, answered: writableFinished, requestId: id }, message);
   });
 }
 
@@ -110,8 +129,7 @@ function excerpt(body: unknown): string {
   return JSON.stringify(body, replacer).slice(0, MAX_NOTED_CHARACTERS);
 }
 
-async function closeAll(app: FastifyInstance, servers: readonly Server[], imports: Imports): Promise<void> {
-  imports.close();
+async function closeAll(app: FastifyInstance, servers: readonly Server[]): Promise<void> {
   await Promise.all(
     servers.map((server) => {
       const closed = new Promise<void>((resolve) => server.close(() => resolve()));
@@ -136,53 +154,12 @@ function addProbes(app: FastifyInstance, options: HttpServerOptions): void {
   });
 }
 
-function addRoute(app: FastifyInstance, route: Route, service: AdminService, imports: Imports): void {
-  app.route({
-    method: route.method,
-    url: route.path,
-    handler: async (request, reply) => {
-      const params = parsed(route.params, request.params, 'the path');
-      const query = parsed(route.query, request.query, 'the query');
-      // An empty body is undefined here and null in fastify.
-      const body = parsed(route.body, request.body ?? undefined, 'the body');
-      if (route.operationId === 'finishImport') return imports.finish((params as { name: string }).name);
-      if (route.answer === 'stream') {
-        const response = reply.raw as ServerResponse;
-        const accept = () => void reply.hijack();
-        if (route.operationId === 'beginExport')
-          await imports.beginExport(body as { volume: string; name: string }, response, accept);
-        else await imports.begin(definedImport(body), response, accept);
-        return reply;
-      }
-      const answer = await route.handle({ service, params, query, body });
-      reply.status(route.status);
-      return answer;
-    },
-  });
-}
-
-function definedImport(body: unknown): { name: string; size: number; blockSize?: number } {
-  const { name, size, blockSize } = body as { name: string; size: number; blockSize?: number };
-  return blockSize === undefined ? { name, size } : { name, size, blockSize };
-}
-
-function parsed(schema: z.ZodType, value: unknown, place: string): unknown {
-  const result = schema.safeParse(value);
-  if (result.success) return result.data;
-  const problems = result.error.issues.map((issue) => {
-    const { path, message } = issue;
-    const where = path.length === 0 ? place : `'${path.map(String).join('.')}' in ${place}`;
-    return `${where}: ${message}`;
-  });
-  throw new ArchipelagoError('invalid-argument', problems.join('; '), { hint: 'see /v1/openapi.json' });
-}
-
 function answerError(thrown: unknown, request: FastifyRequest, reply: FastifyReply, log: Log): void {
   // Whoever asked is gone; there is nobody to tell.
   if (reply.raw.destroyed) return;
   const error = asCoded(thrown);
   if (error.code === 'internal')
-    log.error({ err: thrown, method: request.method, url: request.url }, 'a request failed');
+    log.error({ err: thrown, method: request.method, url: request.url, requestId: request.id }, 'a request failed');
   const { code, message, hint } = error;
   const body = {
     code,

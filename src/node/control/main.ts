@@ -28,8 +28,10 @@ import { notifyWhenReady } from '../service-manager.ts';
 import { DATA_PID_FILE, markRemoved, refuseRemoved, refuseWithoutLog, warnOfClosedWays } from '../start-checks.ts';
 import { VERSION } from '../version.ts';
 import { AccountList } from './admin/accounts.ts';
-import { NodeAdminService } from './admin/admin-service.ts';
+import { ClusterAccess } from './admin/cluster-access.ts';
 import { Diagnostics } from './admin/diagnostics.ts';
+import { ExportSnapshots } from './admin/export-snapshots.ts';
+import { adminHandlers } from './admin/handlers.ts';
 import { ClusterLinks } from './cluster-links.ts';
 import { type DataChannel, DataChild } from './data-child.ts';
 import { raiseDiskPriority } from './disk-priority.ts';
@@ -249,12 +251,12 @@ class ControlProcess {
     node.leases = node.makeLeases();
     node.registry.onChange((change) => node.registryChanged(change));
     node.files.update();
-    const service = await node.serveHttp();
+    const exports = await node.serveHttp();
     // Not awaited: it needs a quorum, and the admin API must respond without one.
     void node.child
       .start()
       .catch((error: unknown) => log.error({ error: String(error) }, 'the data process is not in use yet'))
-      .then(() => service.removeLeftExports());
+      .then(() => exports.removeLeftovers());
   }
 
   private startMembership(): void {
@@ -297,19 +299,19 @@ class ControlProcess {
     process.exit(1);
   }
 
-  private async serveHttp(): Promise<NodeAdminService> {
+  private async serveHttp(): Promise<ExportSnapshots> {
     const { config, raft, registry, links, log } = this;
-    const service = new NodeAdminService({
+    const livenessEpoch = () => this.life.livenessEpoch;
+    const cluster = new ClusterAccess({ node: config.name, clock: systemClock, raft, registry, links, livenessEpoch });
+    const exports = new ExportSnapshots(cluster);
+    const handlers = adminHandlers(cluster, {
       config,
-      clock: systemClock,
       raft,
-      registry,
+      exports,
       links,
       invitations: this.invitations,
       members: this.members,
-      diagnostics: () => this.diagnostics.view(),
-      livenessEpoch: () => this.life.livenessEpoch,
-      serve: (...call) => links.call(config.name, ...call),
+      diagnostics: this.diagnostics,
       request: this.child.request,
       files: this.askFiles,
       layOut: (request) => this.files.layOut(request),
@@ -318,7 +320,7 @@ class ControlProcess {
     const tcp = listen && tokenFile ? { ...listen, token: tokenReader(tokenFile, log) } : null;
     const metrics = this.makeMetrics();
     this.http = await startHttpServer({
-      service,
+      handlers,
       socketPath,
       access,
       tcp,
@@ -328,7 +330,7 @@ class ControlProcess {
       version: VERSION,
     });
     warnOfClosedWays(config, log);
-    return service;
+    return exports;
   }
 
   private makeMetrics(): NodeMetrics {

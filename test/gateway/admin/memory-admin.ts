@@ -1,16 +1,32 @@
 /**
- * An AdminService that keeps everything in a Map: enough to see that the plumbing before it asks for the right things.
+ * Admin handlers over a Map, for tests of the server and its clients. It implements only the operations that those
+ * tests call.
  */
-
-import type { AdminService, ClusterView, VolumeView } from '../../../src/api/admin.ts';
+import { type LocalAdmin, localAdmin } from '../../../chaos/sim/local-admin.ts';
+import type { ClusterView, Contract, OperationId, Output, VolumeView } from '../../../src/api/admin.ts';
+import type { AdminHandlers, Input, RequestContext, Stream } from '../../../src/api/handlers.ts';
+import { onAbort, startJob } from '../../../src/api/job.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
+import { ROUTES } from '../../../src/gateway/admin/routes.ts';
 import { NO_INDEX_REPORT } from '../../../src/objects/index.ts';
 
-export interface MemoryAdmin extends AdminService {
-  /** Volumes, imports included. */
+/** Like the handlers, but a job is a plain function. */
+type Implementations = {
+  [Id in OperationId]?: (
+    input: Input<Id>,
+  ) => Promise<Contract[Id] extends { kind: 'stream' } ? Stream<Output<Id>> : Output<Id>>;
+};
+
+export type MemoryAdmin = ReturnType<typeof memoryAdmin>;
+
+interface State {
+  /** Includes the volumes of imports. */
   readonly volumes: Map<string, VolumeView>;
-  readonly importing: Set<string>;
-  readonly calls: { method: string; args: unknown[] }[];
+  /** The function that ends the job of each open import. */
+  readonly importing: Map<string, () => void>;
+  readonly calls: { method: string; input: object }[];
+  /** The context of each call. */
+  readonly contexts: RequestContext[];
   uriOf: (name: string, node: string | null) => string;
   cluster: ClusterView;
   checkProblems: string[];
@@ -22,9 +38,9 @@ export interface MemoryAdmin extends AdminService {
 
 const anna = { account: 'demo', user: 'anna', operator: false, member: false, keyChangedAt: new Date(0).toISOString() };
 
-export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): MemoryAdmin {
+export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
   const volumes = new Map<string, VolumeView>();
-  const importing = new Set<string>();
+  const importing = new Map<string, () => void>();
   let nextId = 1;
   const find = (name: string): VolumeView => {
     const volume = volumes.get(name);
@@ -61,11 +77,19 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
     warnings: [],
   });
 
-  const service = {
-    async createVolume({ name, size, blockSize, labels }) {
+  const withCleanup = <Value>(value: Value, cleanUp: () => void, ended = Promise.withResolvers<void>()) => ({
+    value,
+    job: startJob('transfer', (signal) => {
+      onAbort(signal, ended.resolve);
+      return ended.promise.then(cleanUp);
+    }),
+  });
+
+  const implementations = {
+    async createVolume({ body: { name, size, blockSize, labels } }) {
       return add(name, size, { ...(blockSize === undefined ? {} : { blockSize }), labels: labels ?? {} });
     },
-    async cloneSnapshot(snapshot, { name, size, account }) {
+    async cloneSnapshot({ name: snapshot, body: { name, size, account } }) {
       const origin = find(snapshot);
       if (size !== undefined && size < origin.size)
         throw new ArchipelagoError('invalid-argument', 'a clone cannot be smaller than its snapshot');
@@ -74,17 +98,17 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
         ...ownership(account, origin.labels['archipelago/account']),
       };
     },
-    async cloneFile({ name, size = 0, account }) {
+    async cloneFile({ body: { name, size = 0, account } }) {
       return { ...add(name, size, {}), ...ownership(account) };
     },
-    async snapshotVolume(volume, { name }) {
+    async snapshotVolume({ name: volume, body: { name } }) {
       return add(name, find(volume).size, { kind: 'snapshot', origin: volume });
     },
-    async listVolumes({ label, after = '', limit }) {
+    async listVolumes({ query: { label, after = '', limit } }) {
       const shown = [...volumes.values()].filter(({ name }) => !importing.has(name) && name > after).slice(0, limit);
-      return label === undefined ? shown : shown.filter(({ labels }) => labels[label.key] === label.value);
+      return shown.filter(({ labels }) => !label || Object.entries(labels).some((pair) => pair.join('=') === label));
     },
-    async volumeInfo(name) {
+    async volumeInfo({ name }) {
       return {
         ...find(name),
         attached: [],
@@ -92,7 +116,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
         lostWritesAt: null,
       };
     },
-    async resizeVolume(name, { size, shrink }) {
+    async resizeVolume({ name, body: { size, shrink } }) {
       const volume = find(name);
       if (volume.kind === 'snapshot') throw new ArchipelagoError('read-only', `'${name}' is a snapshot`);
       if (size < volume.size && !shrink)
@@ -100,10 +124,10 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
       volume.size = size;
       return volume;
     },
-    async revertVolume(name, { snapshot }) {
+    async revertVolume({ name, body: { snapshot } }) {
       return Object.assign(find(name), { size: find(snapshot).size });
     },
-    async renameVolume(name, request) {
+    async renameVolume({ name, body: request }) {
       const volume = find(name);
       if (volumes.has(request.name)) throw new ArchipelagoError('exists', `the name '${request.name}' is taken`);
       volumes.delete(name);
@@ -111,7 +135,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
       volumes.set(request.name, volume);
       return volume;
     },
-    async labelVolume(name, labels) {
+    async labelVolume({ name, body: labels }) {
       const volume = find(name);
       for (const [key, value] of Object.entries(labels)) {
         if (value === null) delete volume.labels[key];
@@ -119,27 +143,27 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
       }
       return volume;
     },
-    async removeVolume(name, { ifExists }) {
+    async removeVolume({ name, query: { ifExists } }) {
       if (ifExists && !volumes.has(name)) return null;
       const volume = find(name);
       if (volume.clients > 0) throw new ArchipelagoError('in-use', `'${name}' has ${volume.clients} client`);
       volumes.delete(name);
       return volume;
     },
-    async volumeUri(name, node) {
+    async volumeUri({ name, query: { node = null } }) {
       const { id, labels } = find(name);
-      return { uri: admin.uriOf(name, node), reconnectSeconds: 300, id, labels };
+      return { uri: state.uriOf(name, node), reconnectSeconds: 300, id, labels };
     },
-    async migrateVolume(name, { to }) {
+    async migrateVolume({ name, body: { to } }) {
       find(name);
       if (!nodes.includes(to)) throw new ArchipelagoError('not-found', `there is no node '${to}'`);
       return { name, from: nodes[0]!, to, epoch: '7', pauseMs: 3.25 };
     },
-    async disconnectClients(name, { client }) {
+    async disconnectClients({ name, body: { client } }) {
       find(name);
       return { name, disconnected: 1, clients: [{ node: nodes[0]!, address: client ?? `${nodes[0]}/1` }] };
     },
-    async openVolume(name, { shared, node = nodes[0]! }) {
+    async openVolume({ name, body: { shared, node = nodes[0]! } }) {
       find(name);
       return {
         name,
@@ -151,47 +175,42 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
         fenced: [],
       };
     },
-    async closeVolume(name) {
+    async closeVolume({ name }) {
       find(name);
       return { name, mode: null, holder: null, nodes: [], sticky: [], openings: {}, fenced: [] };
     },
-    async lockVolume(name) {
+    async lockVolume({ name }) {
       find(name);
       return { name, mode: 'locked', holder: nodes[0]!, nodes: [nodes[0]!], sticky: [], openings: {}, fenced: [] };
     },
-    async unlockVolume(name, { force }) {
+    async unlockVolume({ name, body: { force } }) {
       find(name);
       return { name, mode: null, holder: null, nodes: [], sticky: [], openings: {}, fenced: force ? [nodes[0]!] : [] };
     },
-    async checkVolume(name) {
+    async checkVolume({ name }) {
       find(name);
-      return { name, ok: admin.checkProblems.length === 0, blocks: 12, pages: 3, problems: admin.checkProblems };
+      return { name, ok: state.checkProblems.length === 0, blocks: 12, pages: 3, problems: state.checkProblems };
     },
-    async acceptVolume(name) {
+    async acceptVolume({ name }) {
       return find(name);
     },
-    async beginImport({ name, size, blockSize }, signal) {
+    async beginImport({ body: { name, size, blockSize } }) {
       const volume = add(name, size, blockSize === undefined ? {} : { blockSize });
-      importing.add(name);
-      const remove = () => {
-        if (importing.delete(name)) volumes.delete(name);
-      };
-      if (signal.aborted) remove();
-      else signal.addEventListener('abort', remove);
-      return { ...volume, uri: admin.uriOf(name, null) };
+      const ended = Promise.withResolvers<void>();
+      importing.set(name, ended.resolve);
+      const remove = () => importing.delete(name) && volumes.delete(name);
+      return withCleanup({ ...volume, uri: state.uriOf(name, null) }, remove, ended);
     },
-    async finishImport(name) {
+    async finishImport({ name }) {
+      importing.get(name)?.();
       if (!importing.delete(name)) throw new ArchipelagoError('not-found', `no import of '${name}'`);
       return find(name);
     },
-    async beginExport({ volume, name }, signal) {
-      const snapshot = await admin.snapshotVolume(volume, { name });
-      const remove = () => void volumes.delete(name);
-      if (signal.aborted) remove();
-      else signal.addEventListener('abort', remove);
-      return snapshot;
+    async beginExport({ body: { volume, name } }) {
+      const snapshot = await client.request('snapshotVolume', { name: volume, body: { name } });
+      return withCleanup(snapshot, () => volumes.delete(name));
     },
-    async diffVolume(from: string, to: string, cursor: string | null) {
+    async diffVolume({ name: from, query: { to, cursor } }) {
       find(from);
       find(to);
       const page = Number(cursor ?? 0);
@@ -211,7 +230,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
       const times = { startedAt: '2026-01-31T12:00:00.000Z', finishedAt: '2026-01-31T12:00:01.000Z' };
       return { running: null, last: { cycle: 1, node: 'n1', ...times, ...freed, error: null }, cycles: 1, ...freed };
     },
-    async adopt({ dryRun }) {
+    async adopt({ body: { dryRun } }) {
       const made = { kind: 'volume' as const, size: 1024 ** 3 };
       return {
         copy: { savedAt: '2026-01-31T12:00:00.000Z', index: 9 },
@@ -232,61 +251,61 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
       return { configFile: '/srv/n1/node.toml', gc: { suspended: false, pending: false }, nodes: [] };
     },
     async clusterStatus() {
-      return admin.cluster;
+      return state.cluster;
     },
     async backup() {
       const origin = { clusterId: 'c', incarnation: 0, index: 9, term: 3, savedAt: '2026-01-31T12:00:00.000Z' };
       return { ...origin, level: 3, volumes: 2, snapshots: 1, content: Buffer.from('all').toString('base64') };
     },
-    async drainNode(node) {
+    async drainNode({ body: { node } }) {
       return { node: node ?? nodes[0]!, moved: 2 };
     },
-    async invite({ expiresMs }) {
+    async invite({ body: { expiresMs } }) {
       return { id: 'i1', token: 'abc', expiresAt: new Date(expiresMs ?? 3_600_000).toISOString() };
     },
-    async invitations() {
+    async listInvitations() {
       return [{ id: 'i1', expiresAt: new Date(0).toISOString() }];
     },
-    async revokeInvitation(id) {
+    async revokeInvitation({ id }) {
       if (id !== 'i1') throw new ArchipelagoError('not-found', `there is no invitation '${id}'`);
       return { id, expiresAt: new Date(0).toISOString() };
     },
-    async removeNode(node) {
+    async removeNode({ node }) {
       if (!nodes.includes(node)) throw new ArchipelagoError('not-found', `there is no node '${node}'`);
       return { node, voters: [nodes[0]!], learners: nodes.filter((each) => each !== node).slice(1) };
     },
-    async transferLeader({ to }) {
+    async transferLeader({ body: { to } }) {
       return { from: nodes[0]!, to, term: 4 };
     },
     async finishUpgrade() {
-      admin.cluster.level = admin.cluster.latestLevel;
-      return { level: admin.cluster.level };
+      state.cluster.level = state.cluster.latestLevel;
+      return { level: state.cluster.level };
     },
-    users: {
-      add: async ({ account, user, operator, key }) => ({
-        ...anna,
-        account,
-        user,
-        operator,
-        key: key ?? 'made',
-        authUrl: null,
-      }),
-      list: async () => [anna],
-      changeKey: async (account, user, key) => ({
-        ...anna,
-        account,
-        user,
-        key: key ?? 'made',
-        authUrl: 'http://127.0.0.1:8080/auth/v1.0',
-      }),
-      remove: async (account, user) => ({ ...anna, account, user }),
-      rotateSecret: async () => ({ rotated: true }),
-    },
+    addUser: async ({ body: { account, user, operator, key } }) => ({
+      ...anna,
+      account,
+      user,
+      operator,
+      key: key ?? 'made',
+      authUrl: null,
+    }),
+    listUsers: async () => [anna],
+    changeKey: async ({ account, user, body: { key } }) => ({
+      ...anna,
+      account,
+      user,
+      key: key ?? 'made',
+      authUrl: 'http://127.0.0.1:8080/auth/v1.0',
+    }),
+    removeUser: async ({ account, user }) => ({ ...anna, account, user }),
+    rotateSecret: async () => ({ rotated: true }),
     listAccounts: async () => [
       { account: anna.account, users: 1, volumes: 0, containers: 1, objects: 2, bytes: 3072, unpackedBytes: 0 },
     ],
-    objects: { check: async () => NO_INDEX_REPORT, repair: async () => NO_INDEX_REPORT, progress: async () => null },
-    purgeAccount: async (account) => ({
+    checkObjects: async () => NO_INDEX_REPORT,
+    repairObjects: async () => NO_INDEX_REPORT,
+    objectsProgress: async () => null,
+    purgeAccount: async ({ account }) => ({
       account,
       users: 1,
       volumes: 0,
@@ -296,7 +315,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
       remainingBytes: 0,
       done: true,
     }),
-  } satisfies AdminService;
+  } satisfies Implementations;
 
   const cluster: ClusterView = {
     leader: nodes[0]!,
@@ -317,11 +336,11 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
     volumes: 0,
     store: { kind: 'memory', location: '', usedBytes: 0, availableBytes: null },
   };
-  const calls: MemoryAdmin['calls'] = [];
-  const admin: MemoryAdmin = Object.assign(recorded(service), {
+  const state: State = Object.assign(implementations, {
     volumes,
     importing,
-    calls,
+    calls: [],
+    contexts: [],
     cluster,
     checkProblems: [],
     failure: undefined,
@@ -329,21 +348,26 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']): Memo
     uriOf: (name: string, node: string | null) =>
       `nbd+unix:///${encodeURIComponent(name)}?socket=/nowhere/${node ?? nodes[0]}/nbd.sock`,
   });
-  return admin;
+  const handlers = handlersOf(implementations, state);
+  const client: LocalAdmin = localAdmin(handlers);
+  const operations: Required<Pick<Implementations, keyof typeof implementations>> = implementations;
+  return Object.assign(operations, state, client, { handlers });
+}
 
-  function recorded(plain: AdminService): AdminService {
-    const wrap =
-      (method: string, call: (...args: unknown[]) => Promise<unknown>) =>
-      async (...args: unknown[]) => {
-        calls.push({ method, args });
-        await admin.gate;
-        if (admin.failure !== undefined) throw admin.failure;
-        return structuredClone(await call(...args));
-      };
-    const members = Object.entries(plain).map(([name, member]) => [
-      name,
-      typeof member === 'function' ? wrap(name, member) : recorded(member),
-    ]);
-    return Object.fromEntries(members) as AdminService;
-  }
+/** Records each call, and applies `gate` and `failure`. A test may replace an implementation at any time. */
+function handlersOf(implementations: Implementations, state: State): AdminHandlers {
+  const handlerOf = (method: OperationId) => (input: { query: object }, context: RequestContext) => {
+    const { query, ...rest } = input;
+    state.calls.push({ method, input: Object.keys(query).length === 0 ? rest : input });
+    state.contexts.push(context);
+    const run = async () => {
+      await state.gate;
+      if (state.failure !== undefined) throw state.failure;
+      const result = await implementations[method]!(input as never);
+      return kind === 'stream' ? result : structuredClone(result);
+    };
+    const { kind } = ROUTES.find(({ id }) => id === method)!;
+    return kind === 'job' ? startJob(method, run) : run();
+  };
+  return Object.fromEntries(ROUTES.map(({ id }) => [id, handlerOf(id)])) as unknown as AdminHandlers;
 }

@@ -31,7 +31,7 @@ export async function serve(options: Partial<HttpServerOptions> = {}): Promise<S
     },
   };
   const server = await startHttpServer({
-    service: admin,
+    handlers: admin.handlers,
     socketPath,
     access: { group: null, mode: 0o660 },
     tcp: null,

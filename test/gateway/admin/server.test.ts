@@ -4,6 +4,7 @@ import { request } from 'node:http';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { OPERATIONS } from '../../../src/api/admin.ts';
 import { AdminClient } from '../../../src/api/client.ts';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
@@ -103,7 +104,7 @@ describe('the admin API', () => {
     expect(refused.status).toBe(409);
     expect(served.admin.calls.at(-1)).toEqual({
       method: 'resizeVolume',
-      args: ['d', { size: 512, shrink: false, force: false }],
+      input: { name: 'd', body: { size: 512, shrink: false, force: false } },
     });
   });
 
@@ -219,7 +220,7 @@ describe('probes, metrics and the OpenAPI document', () => {
     const operations = Object.entries<object>(json.paths).flatMap(([path, methods]) =>
       Object.keys(methods).map((method) => `${method.toUpperCase()} ${path}`),
     );
-    expect(operations).toHaveLength(48);
+    expect(operations).toHaveLength(Object.keys(OPERATIONS).length);
     expect(operations).toContain('POST /v1/imports/{name}/finish');
     const create = json.paths['/v1/volumes'].post;
     expect(create.requestBody.required).toBe(true);
@@ -233,11 +234,12 @@ describe('probes, metrics and the OpenAPI document', () => {
 });
 
 describe('an import', () => {
-  const begin = (name = 'i') => new AdminClient(served.socketPath, systemClock).openImport({ name, size: GIB });
+  const begin = (name = 'i') =>
+    new AdminClient(served.socketPath, systemClock).open('beginImport', { body: { name, size: GIB } });
 
   it('hands the volume out at once and keeps it when it is finished', async () => {
     const session = await begin();
-    expect(session.volume).toMatchObject({ name: 'i', size: GIB, uri: expect.stringContaining('nbd+unix:///i') });
+    expect(session.value).toMatchObject({ name: 'i', size: GIB, uri: expect.stringContaining('nbd+unix:///i') });
     expect((await call('GET', '/v1/volumes')).json).toEqual([]);
     const finished = await call('POST', '/v1/imports/i/finish');
     expect(finished.json.name).toBe('i');
@@ -269,29 +271,14 @@ describe('an import', () => {
     sent.on('error', () => undefined);
     sent.end(JSON.stringify({ name: 'i', size: 512 }));
     await waitFor(() => expect(served.admin.calls).toHaveLength(1));
-    const signal = served.admin.calls[0]!.args[1] as AbortSignal;
+    const { signal } = served.admin.contexts[0]!;
     sent.destroy();
     await waitFor(() => expect(signal.aborted).toBe(true));
     open();
     await waitFor(async () => {
       expect(served.admin.volumes.size).toBe(0);
-      expect((await begin()).volume.name).toBe('i');
+      expect((await begin()).value.name).toBe('i');
     });
-  });
-
-  it('is kept when its connection is cut while the service finishes it', async () => {
-    const session = await begin();
-    let open = () => {};
-    served.admin.gate = new Promise((resolve) => {
-      open = resolve;
-    });
-    const finishing = call('POST', '/v1/imports/i/finish');
-    await waitFor(() => expect(served.admin.calls.at(-1)!.method).toBe('finishImport'));
-    session.close();
-    await call('GET', '/healthz');
-    open();
-    expect((await finishing).json.name).toBe('i');
-    expect(served.admin.volumes.has('i')).toBe(true);
   });
 
   it('fails as a plain error when its name is taken', async () => {

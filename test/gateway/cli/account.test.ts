@@ -13,7 +13,7 @@ beforeEach(async () => {
 afterEach(() => node.stop());
 
 it('lists usage, accounts without users, and unknown counts', async () => {
-  const [known] = await node.admin.listAccounts();
+  const [known] = await node.admin.request('listAccounts');
   const closed = {
     account: 'gone',
     users: 0,
@@ -46,7 +46,7 @@ it('prints the credentials as a shell command, for any key', async () => {
 });
 
 it('purges in steps, and only by account name', async () => {
-  const step = await node.admin.purgeAccount('demo', { resume: false });
+  const step = await node.admin.request('purgeAccount', { account: 'demo', body: { resume: false } });
   const purge = vi.spyOn(node.admin, 'purgeAccount').mockResolvedValueOnce({ ...step, done: false });
   expect((await run('account', 'rm', 'demo:anna', '--purge', '--json')).json).toMatchObject({
     error: { code: 'invalid-argument' },
@@ -57,11 +57,13 @@ it('purges in steps, and only by account name', async () => {
     objects: 4,
     bytes: 6144,
   });
-  expect(purge.mock.calls.map(([, { resume }]) => resume)).toEqual([false, true]);
+  expect(purge.mock.calls.map(([{ body }]) => body.resume)).toEqual([false, true]);
 });
 
 it('reports the account that a clone inherited', async () => {
-  await node.admin.createVolume({ name: 'base', size: 512, labels: { 'archipelago/account': 'demo' } });
+  await node.admin.request('createVolume', {
+    body: { name: 'base', size: 512, labels: { 'archipelago/account': 'demo' } },
+  });
   expect((await run('volume', 'clone', 'base', 'first')).stdout).toContain("belongs to account 'demo' (inherited");
   expect((await run('volume', 'clone', 'base', 'second', '--account', 'other')).stdout).toContain(
     "belongs to account 'other'.",

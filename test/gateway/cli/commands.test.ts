@@ -12,8 +12,8 @@ const GIB = 1024 ** 3;
 let node: Served;
 beforeEach(async () => {
   node = await serve();
-  await node.admin.createVolume({ name: 'd', size: 10 * GIB, labels: { tier: 'fast' } });
-  await node.admin.snapshotVolume('d', { name: 'd@1' });
+  await node.admin.request('createVolume', { body: { name: 'd', size: 10 * GIB, labels: { tier: 'fast' } } });
+  await node.admin.request('snapshotVolume', { name: 'd', body: { name: 'd@1' } });
   node.admin.calls.length = 0;
 });
 afterEach(() => node.stop());
@@ -25,164 +25,164 @@ describe('a command', () => {
     [
       'volume create v --size 1G',
       'createVolume',
-      [{ name: 'v', size: GIB }],
+      { body: { name: 'v', size: GIB }, query: { ifMissing: false } },
       { name: 'v', kind: 'volume', size: GIB },
       "Created volume 'v', 1G.",
     ],
     [
       'volume create v --size 512 --block-size 64K',
       'createVolume',
-      [{ name: 'v', size: 512, blockSize: 65536 }],
+      { body: { name: 'v', size: 512, blockSize: 65536 }, query: { ifMissing: false } },
       { blockSize: 65536 },
       'Created',
     ],
-    ['volume create --size 1K -- -v', 'createVolume', [{ name: '-v', size: 1024 }], { name: '-v' }, "'-v'"],
+    [
+      'volume create --size 1K -- -v',
+      'createVolume',
+      { body: { name: '-v', size: 1024 }, query: { ifMissing: false } },
+      { name: '-v' },
+      "'-v'",
+    ],
     [
       'volume clone d@1 c',
       'cloneSnapshot',
-      ['d@1', { name: 'c' }],
+      { name: 'd@1', body: { name: 'c' }, query: { ifMissing: false } },
       { name: 'c', origin: 'd@1' },
       "Created volume 'c', 10G.",
     ],
     [
       'volume clone d@1 c --size 11G',
       'cloneSnapshot',
-      ['d@1', { name: 'c', size: 11 * GIB }],
+      { name: 'd@1', body: { name: 'c', size: 11 * GIB }, query: { ifMissing: false } },
       { size: 11 * GIB },
       '11G',
     ],
     [
       'volume snapshot d s',
       'snapshotVolume',
-      ['d', { name: 's' }],
+      { name: 'd', body: { name: 's' }, query: { ifMissing: false } },
       { name: 's', kind: 'snapshot' },
       "Created snapshot 's', 10G.",
     ],
-    [
-      'volume ls --label tier=fast',
-      'listVolumes',
-      [{ label: { key: 'tier', value: 'fast' } }],
-      [{ name: 'd' }],
-      'tier=fast',
-    ],
-    ['volume info d@1', 'volumeInfo', ['d@1'], { name: 'd@1', origin: 'd' }, 'origin:     d'],
+    ['volume ls --label tier=fast', 'listVolumes', { query: { label: 'tier=fast' } }, [{ name: 'd' }], 'tier=fast'],
+    ['volume info d@1', 'volumeInfo', { name: 'd@1' }, { name: 'd@1', origin: 'd' }, 'origin:     d'],
     [
       'volume resize d --size 20G',
       'resizeVolume',
-      ['d', { size: 20 * GIB, shrink: false, force: false }],
+      { name: 'd', body: { size: 20 * GIB, shrink: false, force: false } },
       { size: 20 * GIB },
       "Resized volume 'd', 20G.",
     ],
     [
       'volume resize d --size 1G --shrink',
       'resizeVolume',
-      ['d', { size: GIB, shrink: true, force: false }],
+      { name: 'd', body: { size: GIB, shrink: true, force: false } },
       { size: GIB },
       '1G',
     ],
     [
       'volume resize d --size 1G --shrink --force',
       'resizeVolume',
-      ['d', { size: GIB, shrink: true, force: true }],
+      { name: 'd', body: { size: GIB, shrink: true, force: true } },
       { size: GIB },
       '1G',
     ],
     [
       'volume disconnect d',
       'disconnectClients',
-      ['d', { client: null }],
+      { name: 'd', body: { client: null } },
       { name: 'd' },
       "Disconnected from 'd': n1/1. Writes from earlier connections",
     ],
     [
       'volume disconnect d --client 10.0.0.7',
       'disconnectClients',
-      ['d', { client: '10.0.0.7' }],
+      { name: 'd', body: { client: '10.0.0.7' } },
       { name: 'd' },
       '10.0.0.7 at n1',
     ],
     [
       'volume open d --sticky --force',
       'openVolume',
-      ['d', { shared: false, sticky: true, force: true }],
+      { name: 'd', body: { shared: false, sticky: true, force: true } },
       { mode: 'exclusive' },
       "'d' is open exclusively at n1.",
     ],
-    ['volume rename d e', 'renameVolume', ['d', { name: 'e' }], { name: 'e' }, "Renamed volume 'e'"],
+    ['volume rename d e', 'renameVolume', { name: 'd', body: { name: 'e' } }, { name: 'e' }, "Renamed volume 'e'"],
     [
       'volume label d a=1 b=x=y tier-',
       'labelVolume',
-      ['d', { a: '1', b: 'x=y', tier: null }],
+      { name: 'd', body: { a: '1', b: 'x=y', tier: null } },
       { labels: { a: '1', b: 'x=y' } },
       'labels:     a=1 b=x=y',
     ],
     [
       'volume revert d d@1',
       'revertVolume',
-      ['d', { snapshot: 'd@1' }],
+      { name: 'd', body: { snapshot: 'd@1' } },
       { name: 'd' },
       "Reverted volume 'd', 10G, to 'd@1'.",
     ],
-    ['volume rm d', 'removeVolume', ['d', { ifExists: false }], { name: 'd' }, "Removed volume 'd'"],
+    ['volume rm d', 'removeVolume', { name: 'd', query: { ifExists: false } }, { name: 'd' }, "Removed volume 'd'"],
     [
       'volume uri d',
       'volumeUri',
-      ['d', null],
+      { name: 'd' },
       { uri: 'nbd+unix:///d?socket=/nowhere/n1/nbd.sock' },
       'nbd+unix:///d?socket=/nowhere/n1/nbd.sock',
     ],
     [
       'volume migrate d --to n2',
       'migrateVolume',
-      ['d', { to: 'n2' }],
+      { name: 'd', body: { to: 'n2' } },
       { name: 'd', from: 'n1', to: 'n2', epoch: '7', pauseMs: 3.25 },
       'from n1 to n2, epoch 7',
     ],
     [
       'volume check d',
       'checkVolume',
-      ['d'],
+      { name: 'd' },
       { name: 'd', ok: true, blocks: 12, pages: 3, problems: [] },
       "'d' passed the check",
     ],
     [
       'cluster status',
       'clusterStatus',
-      [],
+      {},
       { leader: 'n1', term: 3, quorum: true, nodes: [{ name: 'n1' }, { name: 'n2' }, { name: 'n3' }] },
       'leader:  n1, term 3',
     ],
     [
       'cluster remove n2',
       'removeNode',
-      ['n2', { force: false }],
+      { node: 'n2', query: { force: false } },
       { node: 'n2', voters: ['n1'], learners: ['n3'] },
       'Removed n2. Voters: n1; learners: n3.',
     ],
-    ['cluster remove n2 --force', 'removeNode', ['n2', { force: true }], { node: 'n2' }, 'Removed n2.'],
+    ['cluster remove n2 --force', 'removeNode', { node: 'n2', query: { force: true } }, { node: 'n2' }, 'Removed n2.'],
     [
       'cluster upgrade --finish',
       'finishUpgrade',
-      [],
+      {},
       { level: 2 },
       'The cluster is at feature level 2. It can no longer be downgraded.',
     ],
     [
       'cluster transfer-leader n2',
       'transferLeader',
-      [{ to: 'n2' }],
+      { body: { to: 'n2' } },
       { from: 'n1', to: 'n2', term: 4 },
       'n2 is now the leader, term 4.',
     ],
     [
       'gc adopt --dry-run',
       'adopt',
-      [{ dryRun: true, acceptLoss: false }],
+      { body: { dryRun: true, acceptLoss: false } },
       { collects: false },
       "adopted; formerly 'web'",
     ],
-    ['node drain n2', 'drainNode', ['n2'], { node: 'n2', moved: 2 }, 'Moved 2 volumes off n2.'],
-  ])('%s', async (line, method, args, json, text) => {
+    ['node drain n2', 'drainNode', { body: { node: 'n2' } }, { node: 'n2', moved: 2 }, 'Moved 2 volumes off n2.'],
+  ])('%s', async (line, method, input, json, text) => {
     const words = line.split(' -- ');
     const asJson = await cli([...words[0]!.split(' '), '--json', ...(words[1] === undefined ? [] : ['--', words[1]])], {
       socket: node.socketPath,
@@ -190,10 +190,10 @@ describe('a command', () => {
     expect([asJson.stderr, asJson.status]).toEqual(['', 0]);
     expect(asJson.json).toMatchObject(json);
     expect(asJson.stdout.trimEnd().split('\n')).toHaveLength(1);
-    expect(node.admin.calls).toEqual([{ method, args }]);
+    expect(node.admin.calls).toEqual([{ method, input }]);
     // Repeating a command that changed a name would fail.
     for (const name of ['v', '-v', 'c', 's', 'e']) node.admin.volumes.delete(name);
-    if (!node.admin.volumes.has('d')) await node.admin.createVolume({ name: 'd', size: 512 });
+    if (!node.admin.volumes.has('d')) await node.admin.request('createVolume', { body: { name: 'd', size: 512 } });
     const forEyes = await run(line);
     expect([forEyes.stderr, forEyes.status]).toEqual(['', 0]);
     expect(forEyes.stdout).toContain(text);
@@ -218,7 +218,10 @@ describe('a command', () => {
     const forEyes = await run('cluster invite --expires 30m');
     expect([forEyes.status, forEyes.stdout]).toEqual([0, 'abc\n']);
     expect(forEyes.stderr).toContain('valid for one use, until 1970-01-01T00:30:00.000Z');
-    expect(node.admin.calls.map(({ args }) => args)).toEqual([[{ expiresMs: null }], [{ expiresMs: 1_800_000 }]]);
+    expect(node.admin.calls.map(({ input }) => input)).toEqual([
+      { body: { expiresMs: null } },
+      { body: { expiresMs: 1_800_000 } },
+    ]);
     for (const time of ['soon', '1', '1y', '-1h'])
       expect((await run(`cluster invite --expires=${time}`)).status).toBe(2);
     expect((await run('cluster invite --expires 8d')).status).toBe(2);

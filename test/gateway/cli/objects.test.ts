@@ -31,7 +31,7 @@ it('exits with 0 for an intact index', async () => {
 });
 
 it('exits with 1 on damage, and prints the lost ranges', async () => {
-  vi.spyOn(node.admin.objects, 'check').mockResolvedValue(DAMAGED);
+  vi.spyOn(node.admin, 'checkObjects').mockResolvedValue(DAMAGED);
   const { status, stdout } = await run('check');
   expect(status).toBe(1);
   expect(stdout).toContain('page 1/2 does not exist\n  and 2 more');
@@ -41,9 +41,9 @@ it('exits with 1 on damage, and prints the lost ranges', async () => {
 });
 
 it('accepts a loss only with the flag', async () => {
-  vi.spyOn(node.admin.objects, 'repair').mockImplementation(async ({ acceptLoss }) => ({
+  vi.spyOn(node.admin, 'repairObjects').mockImplementation(async ({ body }) => ({
     ...DAMAGED,
-    repaired: acceptLoss,
+    repaired: body.acceptLoss,
   }));
   expect(await run('repair')).toMatchObject({ status: 1, stdout: expect.stringContaining('Nothing was changed') });
   expect(await run('repair', '--i-accept-loss')).toMatchObject({

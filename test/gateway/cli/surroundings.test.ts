@@ -10,8 +10,8 @@ import { type TestNode, testNode } from './test-node.ts';
 let node: TestNode;
 beforeAll(async () => {
   node = await testNode();
-  await node.admin.createVolume({ name: 'disk', size: 1024 * 1024 });
-  await node.admin.snapshotVolume('disk', { name: 'disk@then' });
+  await node.admin.request('createVolume', { body: { name: 'disk', size: 1024 * 1024 } });
+  await node.admin.request('snapshotVolume', { name: 'disk', body: { name: 'disk@then' } });
 });
 afterAll(() => node.stop());
 
@@ -101,13 +101,13 @@ describe('in a deleted working directory', () => {
 
 describe('in a non-UTF-8 locale', () => {
   it('prints names unchanged', async () => {
-    await node.admin.createVolume({ name: 'Größe Ω', size: 1024 });
+    await node.admin.request('createVolume', { body: { name: 'Größe Ω', size: 1024 } });
     const { stdout } = await shell('"$@"', ['volume', 'info', 'Größe Ω'], { env: { LC_ALL: 'C' } });
     expect(stdout).toMatch(/^name: +Größe Ω$/m);
   });
 
   it('rejects a name that is not UTF-8, and leaves other volumes alone', async () => {
-    await node.admin.createVolume({ name: 'caf\ufffd', size: 1024 });
+    await node.admin.request('createVolume', { body: { name: 'caf\ufffd', size: 1024 } });
     for (const command of ['volume rm', 'volume info', 'volume export']) {
       const { status, stderr } = await shell(`"$@" "$(printf 'caf\\351')" out`, command.split(' '));
       expect([status, stderr]).toEqual([

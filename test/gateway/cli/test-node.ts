@@ -40,11 +40,11 @@ export async function testNode(): Promise<TestNode> {
   };
   admin.uriOf = (name) => unixNbdUri(nbdPath, name);
   const snapshotVolume = admin.snapshotVolume.bind(admin);
-  admin.snapshotVolume = async (name, request) => {
-    const view = await snapshotVolume(name, request);
+  admin.snapshotVolume = async (input) => {
+    const view = await snapshotVolume(input);
     contents.set(
       view.id,
-      new Map([...contentOf(volumeOf(name).id)].map(([index, grain]) => [index, Buffer.from(grain)])),
+      new Map([...contentOf(volumeOf(input.name).id)].map(([index, grain]) => [index, Buffer.from(grain)])),
     );
     return view;
   };

@@ -111,7 +111,7 @@ describe('volume import', () => {
     await writeImage('empty.raw', Buffer.alloc(0));
     await writeImage('disk.raw', Buffer.alloc(512, 1));
     await writeImage('magic.img', Buffer.from('QFI\xfb\0\0\0\x03 and so on', 'latin1'));
-    await node.admin.createVolume({ name: 'taken', size: 512 });
+    await node.admin.request('createVolume', { body: { name: 'taken', size: 512 } });
     const result = await run(['volume', 'import', ...args]);
     expect(result.stderr).toContain(message);
     expect(result.status).toBe(status);
@@ -172,7 +172,7 @@ describe('volume import', () => {
 describe('volume export', () => {
   const bytes = image().subarray(0, 3 * MIB);
   beforeEach(async () => {
-    await node.admin.createVolume({ name: 'd', size: bytes.length });
+    await node.admin.request('createVolume', { body: { name: 'd', size: bytes.length } });
     node.write('d', 0, bytes.subarray(0, MIB));
     node.write('d', 3 * MIB - 4, bytes.subarray(3 * MIB - 4));
   });
@@ -187,10 +187,11 @@ describe('volume export', () => {
     expect((await readFile(path)).equals(bytes)).toBe(true);
     expect((await stat(path)).blocks * 512).toBeLessThan(2 * MIB);
     expect(names()).toEqual(['d']);
-    expect(node.admin.calls.find(({ method }) => method === 'snapshotVolume')!.args).toEqual([
-      'd',
-      { name: expect.stringMatching(/^d@export-[0-9a-f]{8}$/) },
-    ]);
+    expect(node.admin.calls.find(({ method }) => method === 'snapshotVolume')!.input).toEqual({
+      name: 'd',
+      query: { ifMissing: false },
+      body: { name: expect.stringMatching(/^d@export-[0-9a-f]{8}$/) },
+    });
   });
 
   it('fully replaces a longer existing file', async () => {
@@ -232,13 +233,13 @@ describe('volume export', () => {
   });
 
   it('writes to an NBD export', async () => {
-    await node.admin.createVolume({ name: 'copy', size: bytes.length });
+    await node.admin.request('createVolume', { body: { name: 'copy', size: bytes.length } });
     expect((await run(['volume', 'export', 'd', node.admin.uriOf('copy', null)])).status).toBe(0);
     expect(node.read('copy', bytes.length).equals(bytes)).toBe(true);
   });
 
   it('exports a snapshot directly', async () => {
-    await node.admin.snapshotVolume('d', { name: 's' });
+    await node.admin.request('snapshotVolume', { name: 'd', body: { name: 's' } });
     expect((await run(['volume', 'export', 's', 'out.raw'])).status).toBe(0);
     expect(node.admin.calls.filter(({ method }) => method === 'snapshotVolume')).toHaveLength(1);
     expect(names()).toEqual(['d', 's']);
@@ -246,12 +247,11 @@ describe('volume export', () => {
 
   it('shortens the snapshot name for a volume name of maximum length', async () => {
     const name = 'ä'.repeat(127);
-    await node.admin.renameVolume('d', { name });
+    await node.admin.request('renameVolume', { name: 'd', body: { name } });
     expect((await run(['volume', 'export', name, 'out.raw'])).status).toBe(0);
-    const [, request] = node.admin.calls.find(({ method }) => method === 'snapshotVolume')!.args as [
-      string,
-      { name: string },
-    ];
+    const { body: request } = node.admin.calls.find(({ method }) => method === 'snapshotVolume')!.input as {
+      body: { name: string };
+    };
     expect(Buffer.byteLength(request.name)).toBeLessThanOrEqual(255);
     expect(request.name).toMatch(/^ä+@export-/);
   });
@@ -264,7 +264,7 @@ describe('volume export', () => {
   });
 
   it('removes its snapshot and its file after a failure', async () => {
-    await node.admin.createVolume({ name: 'small', size: 512 });
+    await node.admin.request('createVolume', { body: { name: 'small', size: 512 } });
     const short = await run(['volume', 'export', 'd', node.admin.uriOf('small', null)]);
     expect(short.status).not.toBe(0);
     const nowhere = await run(['volume', 'export', 'd', 'no/such/folder']);
@@ -276,7 +276,7 @@ describe('volume export', () => {
   });
 
   it('stops on SIGTERM, and leaves neither a snapshot nor a partial file', async () => {
-    await node.admin.createVolume({ name: 'large', size: 2 ** 40 });
+    await node.admin.request('createVolume', { body: { name: 'large', size: 2 ** 40 } });
     const reader = spawn(process.execPath, [LAUNCHER, 'volume', 'export', 'large', '-', '--socket', node.socketPath], {
       stdio: ['ignore', 'pipe', 'ignore'],
     });

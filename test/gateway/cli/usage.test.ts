@@ -157,8 +157,9 @@ describe('completion', () => {
     symlinkSync(process.execPath, join(bin, 'node'));
     writeFileSync(join(bin, 'archipelago'), `#!/bin/sh\nexec ${process.execPath} ${LAUNCHER} "$@"\n`);
     chmodSync(join(bin, 'archipelago'), 0o755);
-    for (const name of ['disk1', 'disk two', '$(touch hacked)']) await node.admin.createVolume({ name, size: 512 });
-    await node.admin.snapshotVolume('disk1', { name: 'disk1@a' });
+    for (const name of ['disk1', 'disk two', '$(touch hacked)'])
+      await node.admin.request('createVolume', { body: { name, size: 512 } });
+    await node.admin.request('snapshotVolume', { name: 'disk1', body: { name: 'disk1@a' } });
   });
   afterAll(async () => {
     await node.stop();

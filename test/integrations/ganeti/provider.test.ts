@@ -53,7 +53,7 @@ requireTools(['python3'])('the provider', () => {
       admin.uriOf = (name) => `nbd+unix:///${name}?socket=/run/nbd.sock`;
       const folder = installProvider(home, socketPath);
       set(folder, 'node', '/bin/false');
-      await admin.createVolume({ name: 'd', size: 2 ** 20 });
+      await admin.request('createVolume', { body: { name: 'd', size: 2 ** 20 } });
       const refused = await call(folder, 'attach');
       expect([refused.status, refused.stdout, refused.stderr]).toEqual([
         1,
@@ -74,7 +74,9 @@ requireTools(['python3'])('the provider', () => {
     const { admin, socketPath, stop } = await serve();
     try {
       const folder = installProvider(home, socketPath);
-      await admin.createVolume({ name: 'base', size: 2 ** 20, labels: { 'archipelago/account': 'demo' } });
+      await admin.request('createVolume', {
+        body: { name: 'base', size: 2 ** 20, labels: { 'archipelago/account': 'demo' } },
+      });
       const cloned = vi.spyOn(admin, 'cloneSnapshot');
       // The in-memory admin service cannot find volumes by id, so `create` fails after the clone.
       expect((await call(folder, 'create', { EXTP_ORIGIN: 'base' })).stderr).toContain(
@@ -83,7 +85,7 @@ requireTools(['python3'])('the provider', () => {
       expect(
         (await call(folder, 'create', { VOL_NAME: 'e', EXTP_ORIGIN: 'base', EXTP_ACCOUNT: 'other' })).stderr,
       ).not.toContain('belongs');
-      expect(cloned.mock.calls.map(([, { account }]) => account)).toEqual([undefined, 'other']);
+      expect(cloned.mock.calls.map(([{ body }]) => body.account)).toEqual([undefined, 'other']);
     } finally {
       await stop();
     }
@@ -108,7 +110,7 @@ requireTools(['python3'])('the provider', () => {
     const { admin, socketPath, stop } = await serve();
     try {
       admin.uriOf = (name) => `nbd+unix:///${name}?socket=/run/nbd.sock`;
-      await admin.createVolume({ name: 'd', size: 2 ** 20 });
+      await admin.request('createVolume', { body: { name: 'd', size: 2 ** 20 } });
       const folder = installProvider(home, socketPath);
       // A file in place of the directory fails for root too.
       const ended = await call(folder, 'attach', { ARCHIPELAGO_MAPPED: join(folder, 'settings') });

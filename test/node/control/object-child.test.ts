@@ -17,16 +17,19 @@ it('serves no doubtful snapshot as an object until it is accepted, and hides it 
     log: silentLog,
   });
   const lookUp = (account: string | null) => child['handlers'].snapshot({ account, name: 'monday' });
-  await admin.createVolume({ name: 'disk', size: 8 * MIB });
+  await admin.request('createVolume', { body: { name: 'disk', size: 8 * MIB } });
   await snapshot('disk', 'monday');
-  await admin.labelVolume('monday', { [ACCOUNT_LABEL]: 'demo', ...doubtLabel('a page is missing') });
+  await admin.request('labelVolume', {
+    name: 'monday',
+    body: { [ACCOUNT_LABEL]: 'demo', ...doubtLabel('a page is missing') },
+  });
   for (const account of ['demo', null])
     await expect(lookUp(account)).rejects.toMatchObject({
       code: 'conflict',
       message: expect.stringContaining('a page is missing'),
     });
   expect(await lookUp('other')).toBeNull();
-  await admin.acceptVolume('monday', { acceptLoss: false });
+  await admin.request('acceptVolume', { name: 'monday', body: { acceptLoss: false } });
   expect(await lookUp('demo')).toMatchObject({ name: 'monday' });
 });
 
@@ -36,7 +39,7 @@ it('returns the token signing secret only when it has caught up with a rotation'
   const { registry, clock } = follower;
   const catchUp = async () => registry.load(leader.registry.entries());
   await catchUp();
-  await leader.finish(leader.admin.users.rotateSecret());
+  await leader.finish(leader.admin.request('rotateSecret'));
   expect(registry.tokenSecret).not.toBe(leader.registry.tokenSecret);
   const child = new ObjectChild({ config: {} as NodeConfig, registry, barrier: catchUp, clock, log: silentLog });
   expect(await child['handlers'].tokenSecret({})).toBe(leader.registry.tokenSecret);

@@ -26,7 +26,7 @@ async function upload(name: string, body: string | Uint8Array): Promise<string> 
 
 /** Concatenated gzip members are one stream. */
 const compressed = (byte: number, mib: number) => Buffer.concat(Array(mib).fill(gzipSync(Buffer.alloc(MIB, byte))));
-const unpackedBytes = async () => (await cluster.admin.listAccounts())[0]?.unpackedBytes;
+const unpackedBytes = async () => (await cluster.admin.request('listAccounts'))[0]?.unpackedBytes;
 
 it.each([
   ['data', 0xff, 2],
@@ -34,9 +34,11 @@ it.each([
 ])('unpacking stops when its %s pass the requested size, and releases its blocks', async (_, byte, blocks) => {
   const file = await upload('flash.raw.gz', compressed(byte, 256));
   const writes = vi.spyOn(cluster.blockStore, 'writeBlock');
-  await expect(cluster.admin.cloneFile({ file, name: 'vm', size: 8 * MIB })).rejects.toMatchObject({
-    code: 'invalid-argument',
-  });
+  await expect(cluster.admin.request('cloneFile', { body: { file, name: 'vm', size: 8 * MIB } })).rejects.toMatchObject(
+    {
+      code: 'invalid-argument',
+    },
+  );
   expect([writes.mock.calls.length, cluster.calls.count('keepGenerations'), cluster.calls.count('layOut')]).toEqual([
     blocks,
     1,
@@ -49,7 +51,7 @@ it('unpacking stops when a compressed image file outgrows the requested size', a
     'disk.qcow2.gz',
     Buffer.concat([gzipSync(Buffer.from('QFI\xfb', 'latin1')), compressed(0, 128)]),
   );
-  await expect(cluster.admin.cloneFile({ file, name: 'vm', size: MIB })).rejects.toMatchObject({
+  await expect(cluster.admin.request('cloneFile', { body: { file, name: 'vm', size: MIB } })).rejects.toMatchObject({
     hint: 'request a larger size',
   });
 });
@@ -57,11 +59,13 @@ it('unpacking stops when a compressed image file outgrows the requested size', a
 it('a clone succeeds although a concurrent one with a smaller size fails, and the account is charged until the object is deleted', async () => {
   const file = await upload('disk.raw.gz', Buffer.concat([compressed(1, 4), compressed(0, 4), compressed(1, 4)]));
   const clones = await Promise.allSettled(
-    [MIB, 12 * MIB].map((size) => cluster.admin.cloneFile({ file, name: `vm${size}`, size })),
+    [MIB, 12 * MIB].map((size) => cluster.admin.request('cloneFile', { body: { file, name: `vm${size}`, size } })),
   );
   expect(clones.map(({ status }) => status)).toEqual(['rejected', 'fulfilled']);
   // A large raw image shares its blocks with the disk.
-  await cluster.admin.cloneFile({ file: await upload('large.raw', Buffer.alloc(17 * MIB, 1)), name: 'raw' });
+  await cluster.admin.request('cloneFile', {
+    body: { file: await upload('large.raw', Buffer.alloc(17 * MIB, 1)), name: 'raw' },
+  });
   expect(await unpackedBytes()).toBe(8 * MIB);
   await cluster.store(anna, { method: 'DELETE', path: file.slice(1) });
   expect(await unpackedBytes()).toBe(0);
@@ -91,14 +95,19 @@ it.each([
   ['x.qcow2.gz', gzipSync(PAGE)],
 ])('an error page that was saved as %s is refused, unless it is taken as raw', async (name, body) => {
   const file = await upload(name, body);
-  await expect(cluster.admin.cloneFile({ file, name: 'vm' })).rejects.toMatchObject({
+  await expect(cluster.admin.request('cloneFile', { body: { file, name: 'vm' } })).rejects.toMatchObject({
     message: `${file} holds HTML or XML, not a disk image`,
   });
-  expect(await cluster.admin.cloneFile({ file, name: 'vm', format: 'raw' })).toMatchObject({ size: 512, warnings: [] });
+  expect(await cluster.admin.request('cloneFile', { body: { file, name: 'vm', format: 'raw' } })).toMatchObject({
+    size: 512,
+    warnings: [],
+  });
 });
 
 it('other raw content under the name of a format causes a warning', async () => {
-  const { warnings } = await cluster.admin.cloneFile({ file: await upload('x.qcow2', 'Not Found'), name: 'vm' });
+  const { warnings } = await cluster.admin.request('cloneFile', {
+    body: { file: await upload('x.qcow2', 'Not Found'), name: 'vm' },
+  });
   expect(warnings).toEqual([expect.stringContaining('is named like qcow2, but its content is not')]);
 });
 
@@ -115,7 +124,7 @@ it('the refusal of an image with a backing file names no option of another comma
     image.writeUInt32BE(value, at);
   image.write('base', 512);
   await expect(
-    cluster.admin.cloneFile({ file: await upload('overlay.qcow2', image), name: 'vm' }),
+    cluster.admin.request('cloneFile', { body: { file: await upload('overlay.qcow2', image), name: 'vm' } }),
   ).rejects.toMatchObject({
     message: expect.stringContaining("refers to a backing file, 'base'"),
     hint: expect.stringContaining('qemu-img convert'),

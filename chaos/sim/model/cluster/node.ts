@@ -1,10 +1,15 @@
 /**
- * One start of a simulated node: the production admin service, registry backup writer, GC schedule and drain over its
+ * One start of a simulated node: the production admin handlers, registry backup writer, GC schedule and drain over its
  * data process. Its lease never ends.
  */
+
+import type { AdoptionView } from '../../../../src/api/admin.ts';
+import type { Input } from '../../../../src/api/handlers.ts';
 import { ArchipelagoError, type Log, silentLog } from '../../../../src/base/index.ts';
 import type { NodeConfig } from '../../../../src/node/config.ts';
-import { type AdminServiceOptions, NodeAdminService } from '../../../../src/node/control/admin/admin-service.ts';
+import { AccountRemoval } from '../../../../src/node/control/admin/account-removal.ts';
+import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
+import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 import { NodeLife } from '../../../../src/node/control/leases/life.ts';
@@ -13,6 +18,7 @@ import { CopyWriter } from '../../../../src/node/recovery/registry-backup/writer
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { type Command, type CommandValues, propose, type Registry } from '../../../../src/registry/index.ts';
 import { Host } from '../../host.ts';
+import { type LocalAdmin, localAdmin } from '../../local-admin.ts';
 import type { Cluster } from './cluster.ts';
 import { configOf, VERSION } from './config.ts';
 import { DataProcess } from './data-process.ts';
@@ -23,7 +29,8 @@ export class Node {
   readonly name: string;
   readonly data: DataProcess;
   readonly gateway: Gateway;
-  readonly admin: NodeAdminService;
+  readonly admin: LocalAdmin;
+  readonly accountRemoval: AccountRemoval;
   readonly backups: CopyWriter;
   wasDrained = false;
   private readonly cluster: Cluster;
@@ -84,7 +91,17 @@ export class Node {
       others: () => cluster.names.filter((other) => other !== name),
       stateOf: (other) => this.call(other)('drainState', {}),
     });
-    this.admin = this.createAdmin();
+    const access = new ClusterAccess({
+      ...shared,
+      raft: this.raft,
+      links: {
+        memberNames: () => cluster.names,
+        call: (node, method, parameters) => this.call(node)(method, parameters),
+      },
+      livenessEpoch: () => this.life.livenessEpoch,
+    });
+    this.admin = this.createAdmin(access);
+    this.accountRemoval = new AccountRemoval(access, this.gateway.ask);
   }
 
   async start(): Promise<void> {
@@ -115,6 +132,15 @@ export class Node {
   leaderChanged(isLeader: boolean): void {
     this.schedule.leaderChanged(isLeader);
     this.backups.leaderChanged(isLeader);
+  }
+
+  /** This method and the next exist so that planted bugs can replace them. */
+  adopt(body: Input<'adopt'>['body']): Promise<AdoptionView> {
+    return this.admin.request('adopt', { body });
+  }
+
+  requestForAdoption(method: keyof DataMethods, parameters: unknown): Promise<unknown> {
+    return this.request(method, parameters as never);
   }
 
   readonly propose = <Type extends Command['type']>(
@@ -164,28 +190,16 @@ export class Node {
     );
   }
 
-  private createAdmin(): NodeAdminService {
-    const { config, registry, raft, serve, request, gateway } = this;
-    const links: Pick<AdminServiceOptions['links'], 'memberNames' | 'call'> = {
-      memberNames: () => this.cluster.names,
-      call: (node, method, parameters) => this.call(node)(method, parameters),
-    };
-    // Membership and diagnostics are not simulated here.
-    const network = { links, invitations: null, members: null, diagnostics: null } as unknown as Pick<
-      AdminServiceOptions,
-      'links' | 'invitations' | 'members' | 'diagnostics'
-    >;
-    return new NodeAdminService({
-      ...network,
+  private createAdmin(access: ClusterAccess): LocalAdmin {
+    const { config, raft, gateway } = this;
+    // Membership, diagnostics and exports are not simulated here.
+    const options: Partial<AdminOptions> = {
       config,
-      clock: this.host.clock,
       raft,
-      registry,
-      serve,
-      request,
-      livenessEpoch: () => this.life.livenessEpoch,
+      request: (method, parameters) => this.requestForAdoption(method, parameters) as never,
       files: gateway.ask,
       layOut: async (layOut) => void (await gateway.disks.layOut(layOut)),
-    });
+    };
+    return localAdmin(adminHandlers(access, options as AdminOptions));
   }
 }

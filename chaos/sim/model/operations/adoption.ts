@@ -10,7 +10,8 @@ import { remove, resize } from './volumes.ts';
 /** Kills the only node after one of the first commands of the adoption, and starts it again. */
 export async function interruptAdoption(run: Run): Promise<void> {
   const { cluster } = run;
-  const { admin, name } = run.anyNode();
+  const node = run.anyNode();
+  const { name } = node;
   const killed = Promise.withResolvers<void>();
   let commands = 1 + run.random.below(3);
   run.note('interrupted gc adopt', `after ${commands} commands`);
@@ -19,25 +20,25 @@ export async function interruptAdoption(run: Run): Promise<void> {
     cluster.kill(name);
     killed.resolve();
   };
-  await run.succeed(Promise.race([admin.adopt({ dryRun: false, acceptLoss: true }), killed.promise]));
+  await run.succeed(Promise.race([node.adopt({ dryRun: false, acceptLoss: true }), killed.promise]));
   cluster.log.afterCommit = null;
   await run.succeed(cluster.restart(name));
 }
 
 /** Returns whether the store had a registry backup that a leader wrote. */
 export async function adopt(run: Run): Promise<boolean> {
-  const { admin } = run.anyNode();
+  const node = run.anyNode();
   run.note('gc adopt');
   const before = [...run.registry.volumes(), ...run.registry.users()];
-  const plan = await run.succeed(admin.adopt({ dryRun: true, acceptLoss: false }));
+  const plan = await run.succeed(node.adopt({ dryRun: true, acceptLoss: false }));
   const after = [...run.registry.volumes(), ...run.registry.users()];
   if (!isDeepStrictEqual(before, after)) run.violate('dry-run-is-the-plan', 'the dry run has changed the registry');
   // The command itself decides whether there is a loss to accept. What it then gives up is checked like everything
   // else.
-  let adoption = await run.attempt(admin.adopt({ dryRun: false, acceptLoss: false }), true);
+  let adoption = await run.attempt(node.adopt({ dryRun: false, acceptLoss: false }), true);
   if (adoption === FAILED) {
     run.note('gc adopt --i-accept-loss');
-    adoption = await run.succeed(admin.adopt({ dryRun: false, acceptLoss: true }));
+    adoption = await run.succeed(node.adopt({ dryRun: false, acceptLoss: true }));
   }
   for (const list of ['adopted', 'changed', 'gone', 'doubtful'] as const) {
     for (const entry of adoption[list] ?? [])
@@ -76,7 +77,7 @@ export async function finishRecovery(run: Run, { live }: Rollback): Promise<void
     }
     if (isDoubtful) {
       run.note('volume accept', disk.name);
-      await run.succeed(run.anyNode().admin.acceptVolume(disk.name, { acceptLoss: false }));
+      await run.succeed(run.anyNode().admin.request('acceptVolume', { name: disk.name, body: { acceptLoss: false } }));
     }
     if (disk.sizeBytes < sizeBytes) await resize(run, disk, sizeBytes);
   }

@@ -21,7 +21,7 @@ function nodeForRepair(run: Run): Node {
 }
 
 function repair(run: Run): Promise<IndexCheckView> {
-  const send = () => nodeForRepair(run).admin.objects.repair({ acceptLoss: true });
+  const send = () => nodeForRepair(run).admin.request('repairObjects', { body: { acceptLoss: true } });
   return send().catch((error: ArchipelagoError) => {
     // Another node has acquired the index meanwhile, and the error names it.
     if (error.code !== 'conflict' || run.registry.level >= 4) throw error;
@@ -32,7 +32,10 @@ function repair(run: Run): Promise<IndexCheckView> {
 async function examineSoundIndex(run: Run): Promise<void> {
   const acceptLoss = run.random.chance(0.3);
   run.note(acceptLoss ? 'objects repair of a sound index' : 'objects check');
-  const report = await run.attempt(acceptLoss ? repair(run) : run.anyNode().admin.objects.check(), run.mayFail('read'));
+  const report = await run.attempt(
+    acceptLoss ? repair(run) : run.anyNode().admin.request('checkObjects'),
+    run.mayFail('read'),
+  );
   if (report === FAILED) return;
   if (!report.ok || report.repaired)
     run.violate('repair-loses-only-damage', `the sound index has problems: ${report.problems.join('; ')}`);
@@ -68,14 +71,14 @@ async function loseAndRepair(run: Run, event: string, lose: Loss): Promise<void>
   if (run.random.chance(0.5)) await download(run);
   if (run.random.chance(0.5)) await collect(run, false);
 
-  const found = await run.succeed(run.anyNode().admin.objects.check());
+  const found = await run.succeed(run.anyNode().admin.request('checkObjects'));
   run.note('objects repair', found.problems.join('; '));
   const report = await run.succeed(repair(run));
   run.damaged.delete(id);
   if (report.repaired) run.count('objects repair that rewrote the index');
   if (lose === loseHeader && report.lost.length > 0)
     run.violate('repair-loses-only-damage', `the repair of a header loses ${JSON.stringify(report.lost)}`);
-  const after = await run.succeed(run.anyNode().admin.objects.check());
+  const after = await run.succeed(run.anyNode().admin.request('checkObjects'));
   if (!after.ok)
     run.violate('repair-loses-only-damage', `the repaired index has problems: ${after.problems.join('; ')}`);
   await allowLosses(run, report);

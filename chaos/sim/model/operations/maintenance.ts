@@ -16,12 +16,12 @@ export async function collect(run: Run, now = run.random.chance(0.6)): Promise<v
   const { clock } = new Host('operator', cluster.time.scheduler, 1, () => undefined);
   const collecting = async () => {
     const { admin } = run.anyNode();
-    const { cycle } = await admin.collect({ now }).catch(async (error: ArchipelagoError) => {
+    const { cycle } = await admin.request('collect', { query: { now } }).catch(async (error: ArchipelagoError) => {
       if (error.code !== 'unavailable') throw error;
       // A new owner of the object index refuses `--now` until the uploads that began under its predecessor have had
       // time to end.
       await pause(clock, NEW_OWNER_MS);
-      return admin.collect({ now });
+      return admin.request('collect', { query: { now } });
     });
     while ((registry.collection().last?.cycle ?? 0) < cycle) await pause(clock, 50);
     return registry.collection().last!;
@@ -41,7 +41,13 @@ export async function collect(run: Run, now = run.random.chance(0.6)): Promise<v
 async function drain(run: Run): Promise<void> {
   const node = run.anyNode();
   run.note('drain', node.name);
-  if ((await run.attempt(run.anyNode().admin.drainNode(node.name), run.mayFail('read'))) === FAILED) return;
+  if (
+    (await run.attempt(
+      run.anyNode().admin.request('drainNode', { body: { node: node.name } }),
+      run.mayFail('read'),
+    )) === FAILED
+  )
+    return;
   await checkObject(run, run.pick(OBJECT_NAMES)!, node);
   const hasAlternative = [...run.cluster.nodes.values()].some(({ wasDrained }) => !wasDrained);
   if (hasAlternative && !run.mayFail('read') && run.registry.table()?.owner?.node === node.name) {
@@ -69,7 +75,7 @@ export async function raiseLevel(run: Run, level: number = LATEST_LEVEL): Promis
 
 export async function backUp(run: Run): Promise<void> {
   run.note('cluster backup');
-  const backup = await run.succeed(run.anyNode().admin.backup());
+  const backup = await run.succeed(run.anyNode().admin.request('backup'));
   run.backupFiles.push({ bytes: Buffer.from(backup.content, 'base64'), state: run.cluster.log.stateAt(backup) });
 }
 

@@ -95,7 +95,7 @@ async function cloneFromObject(run: Run): Promise<void> {
   const size = anySize(run, sizeBytes);
   run.note('clone from object', `${objectName} as ${name} of ${size / BLOCK_BYTES} blocks`);
   const request = { file: `/${ACCOUNT}/${CONTAINER}/${objectName}`, name, size, format: 'raw' } as const;
-  const view = await run.attempt(run.anyNode().admin.cloneFile(request), run.mayFail('write'));
+  const view = await run.attempt(run.anyNode().admin.request('cloneFile', { body: request }), run.mayFail('write'));
   if (view !== FAILED)
     addDisk(
       run,

@@ -18,7 +18,7 @@ async function changeUser(run: Run): Promise<void> {
   const key = { keyHash: `key${run.uniqueNumber()}`, changedAtMs: 0 };
   if (users.has(user) && run.random.chance(0.5)) {
     run.note('remove user', user);
-    await run.succeed(node.admin.users.remove(account, name));
+    await run.succeed(node.admin.request('removeUser', { account, user: name }));
     users.delete(user);
     forgetLostUsers(run);
     return;
@@ -83,9 +83,9 @@ async function hasContainer(run: Run, account: string): Promise<boolean> {
 }
 
 /** The step of `account create` that decides whether the name needs `--reuse`. */
-async function needsReuse({ admin }: Node, account: string): Promise<boolean> {
+async function needsReuse({ accountRemoval }: Node, account: string): Promise<boolean> {
   try {
-    await admin['accountRemoval'].prepareForUser(account, false);
+    await accountRemoval.prepareForUser(account, false);
     return false;
   } catch (error) {
     if (error instanceof ArchipelagoError && error.code === 'exists') return true;
@@ -124,7 +124,7 @@ export async function purgeAccount(run: Run): Promise<void> {
     wasClosed = await needsReuse(node, account);
   };
   if (hasRemains) node.gateway.interruption = { kind: 'delay', meanwhile };
-  await run.succeed(node.admin.purgeAccount(account, { resume: false }));
+  await run.succeed(node.admin.request('purgeAccount', { account, body: { resume: false } }));
   if (!wasClosed)
     run.violate('closed-account-stays-closed', `the remains of account ${account} need no --reuse during its purge`);
   if (await hasContainer(run, account))

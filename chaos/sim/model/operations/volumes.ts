@@ -44,7 +44,7 @@ async function create(run: Run): Promise<void> {
   if (name === undefined) return;
   const size = anySize(run);
   run.note('create', `${name} of ${size / BLOCK_BYTES} blocks`);
-  const view = await run.succeed(run.anyNode().admin.createVolume({ name, size }));
+  const view = await run.succeed(run.anyNode().admin.request('createVolume', { body: { name, size } }));
   addDisk(run, view, { kind: 'volume', name, sizeBytes: size, labels: {}, originId: null }, ZEROS);
 }
 
@@ -86,7 +86,10 @@ async function snapshot(run: Run): Promise<void> {
   if (volume === undefined || name === undefined) return;
   run.note('snapshot', `${volume.name} as ${name}`);
   run.model.contentOf(volume).unshared.clear();
-  const view = await run.attempt(run.anyNode().admin.snapshotVolume(volume.name, { name }), run.mayFail('write'));
+  const view = await run.attempt(
+    run.anyNode().admin.request('snapshotVolume', { name: volume.name, body: { name } }),
+    run.mayFail('write'),
+  );
   if (view === FAILED) return;
   const disk = {
     kind: 'snapshot',
@@ -103,7 +106,9 @@ async function clone(run: Run): Promise<void> {
   if (origin === undefined || name === undefined) return;
   const size = anySize(run, origin.sizeBytes);
   run.note('clone', `${origin.name} as ${name} of ${size / BLOCK_BYTES} blocks`);
-  const view = await run.succeed(run.anyNode().admin.cloneSnapshot(origin.name, { name, size }));
+  const view = await run.succeed(
+    run.anyNode().admin.request('cloneSnapshot', { name: origin.name, body: { name, size } }),
+  );
   addDisk(
     run,
     view,
@@ -122,7 +127,7 @@ async function revert(run: Run): Promise<void> {
   run.note('revert', `${volume.name} to ${origin.name}`);
   if (
     (await run.attempt(
-      run.anyNode().admin.revertVolume(volume.name, { snapshot: origin.name }),
+      run.anyNode().admin.request('revertVolume', { name: volume.name, body: { snapshot: origin.name } }),
       run.mayFail('write'),
     )) === FAILED
   )
@@ -137,7 +142,7 @@ export async function resize(run: Run, volume: Disk, size: number): Promise<void
   if (size === volume.sizeBytes) return;
   run.note(size > volume.sizeBytes ? 'grow' : 'shrink', `${volume.name} to ${size / BLOCK_BYTES} blocks`);
   const result = await run.attempt(
-    run.anyNode().admin.resizeVolume(volume.name, { size, shrink: true, force: false }),
+    run.anyNode().admin.request('resizeVolume', { name: volume.name, body: { size, shrink: true, force: false } }),
     run.mayFail('write'),
   );
   if (result === FAILED && run.registry.byId(volume.id)?.sizeBytes !== size) return;
@@ -161,7 +166,7 @@ async function rename(run: Run): Promise<void> {
   const [disk, name] = [run.pick(run.model.disks.values()), freeName(run)];
   if (disk === undefined || name === undefined) return;
   run.note('rename', `${disk.name} to ${name}`);
-  await run.succeed(run.anyNode().admin.renameVolume(disk.name, { name }));
+  await run.succeed(run.anyNode().admin.request('renameVolume', { name: disk.name, body: { name } }));
   disk.name = name;
 }
 
@@ -171,7 +176,7 @@ async function label(run: Run): Promise<void> {
   const key = run.pick(['tier', ACCOUNT_LABEL])!;
   const value = key in disk.labels && run.random.chance(0.4) ? null : run.pick(ACCOUNTS)!;
   run.note('label', `${disk.name} ${key}=${value}`);
-  await run.succeed(run.anyNode().admin.labelVolume(disk.name, { [key]: value }));
+  await run.succeed(run.anyNode().admin.request('labelVolume', { name: disk.name, body: { [key]: value } }));
   const { [key]: _, ...others } = disk.labels;
   disk.labels = value === null ? others : { ...others, [key]: value };
 }
@@ -180,7 +185,7 @@ export async function remove(run: Run, disk = run.pick(run.model.disks.values())
   if (disk === undefined) return;
   run.note('remove', disk.name);
   const result = await run.attempt(
-    run.anyNode().admin.removeVolume(disk.name, { ifExists: false }),
+    run.anyNode().admin.request('removeVolume', { name: disk.name, query: { ifExists: false } }),
     run.mayFail('read'),
   );
   if (result !== FAILED || run.registry.byId(disk.id) === null) run.model.disks.delete(disk.id);

@@ -1,6 +1,7 @@
 /** The control process of a simulated node, put together as `src/node/control/main.ts` does it. */
-import { ArchipelagoError, type ErrorBody, type Prng, silentLog, type VolumeId } from '../../../../src/base/index.ts';
-import { VolumeLocks } from '../../../../src/node/control/admin/locks.ts';
+import { ArchipelagoError, type ErrorBody, type Prng, silentLog } from '../../../../src/base/index.ts';
+import { ClusterAccess, type ClusterAccessOptions } from '../../../../src/node/control/admin/cluster-access.ts';
+import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
 import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
 import { type Drained, drain } from '../../../../src/node/control/jobs/drain.ts';
@@ -29,6 +30,7 @@ import {
   type ResultOf,
 } from '../../../../src/rpc/index.ts';
 import type { Host } from '../../host.ts';
+import { type LocalAdmin, localAdmin } from '../../local-admin.ts';
 import { onTransmit } from '../../raft/inside.ts';
 import type { Setting } from './setting.ts';
 
@@ -87,7 +89,8 @@ export class ControlProcess implements ControlPatient {
   raft!: RaftNode;
   leases!: NodeLeases;
   private readonly life: NodeLife;
-  private locks!: VolumeLocks;
+  private access!: ClusterAccess;
+  private locks!: LocalAdmin;
   private channel: DataChannel | null = null;
   private readonly options: ControlProcessOptions;
   private readonly calls = new Map<number, (answer: AnswerFrame) => void>();
@@ -137,17 +140,18 @@ export class ControlProcess implements ControlPatient {
     });
     this.leases = this.makeLeases();
     this.registry.onChange((change) => this.life.registryChanged(change));
-    this.locks = new VolumeLocks({
+    this.access = new ClusterAccess({
       node: name,
       clock: host.clock,
       raft: this.raft,
       registry: this.registry,
       livenessEpoch: () => this.life.livenessEpoch,
-      find: () => this.find(),
-      clientsAt: () => Promise.resolve(null),
-      settle: (node, timeoutMs) => this.atNode(node, 'settle', {}, timeoutMs),
-      release: (node, id, timeoutMs) => this.atNode(node, 'release', { id }, timeoutMs),
+      links: {
+        memberNames: () => this.registry.nodes().map((node) => node.name),
+        call: this.atNode.bind(this) as ClusterAccessOptions['links']['call'],
+      },
     });
+    this.locks = localAdmin(lockHandlers(this.access));
   }
 
   private makeLeases(): NodeLeases {
@@ -226,35 +230,23 @@ export class ControlProcess implements ControlPatient {
   async revert(snapshot: string): Promise<VolumeRecord> {
     while (this.registry.level < LATEST_LEVEL)
       await this.propose<'raiseLevel'>({ type: 'raiseLevel', level: this.registry.level + 1 });
-    const options = {
-      clock: this.host.clock,
-      raft: this.raft,
-      registry: this.registry,
-      members: () => this.registry.nodes().map(({ name }) => name),
-      find: (name: string) => this.find(name === snapshot ? snapshot : VOLUME),
-      clientsAt: async (node: string, id: VolumeId) =>
-        (await this.atNode(node, 'stats', { ids: [id] }))[0]?.clients ?? 0,
-      release: (node: string, id: VolumeId, timeoutMs: number) => this.atNode(node, 'release', { id }, timeoutMs),
-      // One that does not answer hears of it later.
-      settle: (node: string) => this.atNode(node, 'settle', {}).catch(() => undefined),
-    };
-    return revertVolume(options, VOLUME, snapshot);
+    return revertVolume(this.access, VOLUME, snapshot);
   }
 
   open(shared: boolean): Promise<unknown> {
-    return this.locks.open(VOLUME, { shared, sticky: false, force: false });
+    return this.locks.request('openVolume', { name: VOLUME, body: { shared } });
   }
 
   close(): Promise<unknown> {
-    return this.locks.close(VOLUME, { ifOpen: false });
+    return this.locks.request('closeVolume', { name: VOLUME });
   }
 
   lock(): Promise<unknown> {
-    return this.locks.lock(VOLUME);
+    return this.locks.request('lockVolume', { name: VOLUME });
   }
 
   unlock(force: boolean): Promise<unknown> {
-    return this.locks.unlock(VOLUME, force);
+    return this.locks.request('unlockVolume', { name: VOLUME, body: { force } });
   }
 
   drain(targets: readonly string[]): Promise<Drained> {

@@ -1,32 +1,24 @@
 /** `volume accept`: the operator's decision to serve a doubtful volume, or one whose log has lost data, as it is. */
 import { ArchipelagoError } from '../../../base/index.ts';
-import type { RaftNode } from '../../../raft/index.ts';
-import {
-  DOUBT_LABEL,
-  doubtOf,
-  LOG_END_LEVEL,
-  propose,
-  type Registry,
-  type VolumeRecord,
-} from '../../../registry/index.ts';
-
-const PROPOSE = { timeoutMs: 10_000 };
-
-export interface AcceptingOptions {
-  readonly raft: Pick<RaftNode, 'propose' | 'readBarrier'>;
-  readonly registry: Pick<Registry, 'level' | 'byId'>;
-  /** Has the volume's owner open its log. */
-  readonly open: (record: VolumeRecord) => Promise<unknown>;
-}
+import { DOUBT_LABEL, doubtOf, LOG_END_LEVEL, type VolumeRecord } from '../../../registry/index.ts';
+import { NODE_METHODS } from '../../protocol.ts';
+import type { ClusterAccess } from './cluster-access.ts';
 
 export async function acceptVolume(
-  options: AcceptingOptions,
+  cluster: ClusterAccess,
   record: VolumeRecord,
   acceptsLoss: boolean,
 ): Promise<VolumeRecord> {
-  const { raft, registry, open } = options;
+  const { registry } = cluster;
   const { id, kind } = record;
-  const clearMark = () => propose<'label'>(raft, { type: 'label', id, labels: { [DOUBT_LABEL]: null } }, PROPOSE);
+  // Makes the owner open the log, which may take as long as a check.
+  const open = (current: VolumeRecord) =>
+    cluster.atNode(cluster.ownerOf(current), 'root', { id }, NODE_METHODS.check.timeoutMs);
+  const latest = async () => {
+    await cluster.barrier();
+    return registry.byId(id) ?? record;
+  };
+  const clearMark = () => cluster.propose({ type: 'label', id, labels: { [DOUBT_LABEL]: null } });
   const damage = kind === 'volume' ? await open(record).then(() => null, asDamage) : null;
   // A log that opens keeps its record in the registry, which is what detects a later loss.
   if (damage === null) return clearMark();
@@ -39,16 +31,11 @@ export async function acceptVolume(
   // needs.
   if (registry.level >= LOG_END_LEVEL || doubtOf(record) === null) {
     // The attempt to open the log has used an epoch.
-    await propose(raft, { type: 'forgetLog', id, epoch: (await latest(options, record)).epoch }, PROPOSE);
+    await cluster.propose({ type: 'forgetLog', id, epoch: (await latest()).epoch });
   }
   // The owner records the log again when it opens it.
   await open(await clearMark());
-  return latest(options, record);
-}
-
-async function latest({ raft, registry }: AcceptingOptions, record: VolumeRecord): Promise<VolumeRecord> {
-  await raft.readBarrier(PROPOSE);
-  return registry.byId(record.id) ?? record;
+  return latest();
 }
 
 function asDamage(error: unknown): ArchipelagoError {

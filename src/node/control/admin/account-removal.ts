@@ -4,7 +4,7 @@
  */
 
 import type { PurgeView } from '../../../api/admin.ts';
-import { ArchipelagoError, type Clock, pause } from '../../../base/index.ts';
+import { ArchipelagoError, pause, retryUntil } from '../../../base/index.ts';
 import {
   type AccountRecord,
   type AskFiles,
@@ -16,38 +16,30 @@ import {
   REMOVED_AT_ONCE,
   REVOCATION_MS,
 } from '../../../objects/index.ts';
-import type { RaftNode } from '../../../raft/index.ts';
-import { ACCOUNT_LABEL, propose, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import { ACCOUNT_LABEL, type VolumeRecord } from '../../../registry/index.ts';
 import { beforeUserRemoval, hasLostUsers } from '../../recovery/lost-users.ts';
+import type { ClusterAccess } from './cluster-access.ts';
 
-const BARRIER = { timeoutMs: 5_000 };
-const PROPOSE = { timeoutMs: 10_000 };
 /** An expired object cannot be deleted, and occupies its container until the index owner's next maintenance run. */
-const STALL_TIMEOUT_MS = 60_000;
-const STALL_RETRY_MS = 500;
+const STALL_RETRY = { timeoutMs: 60_000, intervalMs: 500 };
 const EVERYTHING = { prefix: '', delimiter: '', marker: '', endMarker: '', reverse: false };
 const TEMPORARY_URL_KEY = /-meta-temp-url-key(-2)?$/;
 
-export interface AccountRemovalOptions {
-  readonly raft: Pick<RaftNode, 'propose' | 'readBarrier'>;
-  readonly registry: Registry;
-  readonly files: AskFiles;
-  readonly clock: Clock;
-}
-
 export class AccountRemoval {
-  private readonly options: AccountRemovalOptions;
+  private readonly cluster: ClusterAccess;
+  private readonly files: AskFiles;
 
-  constructor(options: AccountRemovalOptions) {
-    this.options = options;
+  constructor(cluster: ClusterAccess, files: AskFiles) {
+    this.cluster = cluster;
+    this.files = files;
   }
 
   /**
    * Must succeed before a user is added. With `reuse`, it deletes the temporary URL keys that the previous users know.
    */
   async prepareForUser(account: string, reuse: boolean): Promise<void> {
-    const { raft, registry } = this.options;
-    await raft.readBarrier(BARRIER);
+    const { registry } = this.cluster;
+    await this.cluster.barrier();
     if (this.usersOf(account).length > 0) return;
     if (!reuse && registry.table() === null && registry.collection().suspended) {
       const hint = 'run `archipelago gc adopt` first, or add --reuse';
@@ -71,19 +63,18 @@ export class AccountRemoval {
    * whose name is reserved.
    */
   async purge(account: string, { resume }: { resume: boolean }): Promise<PurgeView> {
-    const { raft, clock } = this.options;
-    await raft.readBarrier(BARRIER);
+    const { cluster } = this;
+    await cluster.barrier();
     const users = resume ? [] : this.usersOf(account);
     // Also without users: the remains of an interrupted purge must not pass for an account whose users a recovery has
     // lost.
     if (users.length > 0 || (await this.recordOf(account)) !== null)
-      await beforeUserRemoval(raft, this.options.registry);
-    for (const name of users)
-      await ignoreMissing(propose<'removeUser'>(raft, { type: 'removeUser', account, name }, PROPOSE));
+      await beforeUserRemoval(cluster.raft, cluster.registry);
+    for (const name of users) await ignoreMissing(cluster.propose({ type: 'removeUser', account, name }));
     if (!resume) {
       // Until then, gateways may still accept requests of users who were removed by this call or just before it.
-      await pause(clock, REVOCATION_MS);
-      await raft.readBarrier(BARRIER);
+      await pause(cluster.clock, REVOCATION_MS);
+      await cluster.barrier();
     }
     if (this.usersOf(account).length > 0)
       throw new ArchipelagoError(
@@ -116,37 +107,31 @@ export class AccountRemoval {
     // A snapshot that is taken meanwhile inherits the label.
     for (let volumes = this.volumesOf(account); volumes.length > 0; volumes = this.volumesOf(account)) {
       for (const { id } of volumes)
-        await ignoreMissing(
-          propose<'label'>(this.options.raft, { type: 'label', id, labels: { [ACCOUNT_LABEL]: null } }, PROPOSE),
-        );
+        await ignoreMissing(this.cluster.propose({ type: 'label', id, labels: { [ACCOUNT_LABEL]: null } }));
       count += volumes.length;
-      await this.options.raft.readBarrier(BARRIER);
+      await this.cluster.barrier();
     }
     return count;
   }
 
   /** Returns the account's record once it has fewer objects or containers. */
   private async deleteSome(account: string, before: AccountRecord): Promise<AccountRecord | null> {
-    const { clock } = this.options;
-    const deadlineMs = clock.nowMs() + STALL_TIMEOUT_MS;
-    for (;;) {
+    let remains = before;
+    const result = await retryUntil({ clock: this.cluster.clock, ...STALL_RETRY }, async () => {
       await this.deleteBatch(account);
       const after = await this.recordOf(account);
       if (after === null || after.objects < before.objects || after.containers < before.containers) return after;
-      if (clock.nowMs() >= deadlineMs) {
-        const hint = 'stop operators that upload to it, and run `archipelago objects check`';
-        throw new ArchipelagoError(
-          'conflict',
-          `account '${account}' still has ${describeRemains(after, 0)} that could not be deleted`,
-          { hint },
-        );
-      }
-      await pause(clock, STALL_RETRY_MS);
-    }
+      remains = after;
+      return false;
+    });
+    if (result !== false) return result;
+    const message = `account '${account}' still has ${describeRemains(remains, 0)} that could not be deleted`;
+    const hint = 'stop operators that upload to it, and run `archipelago objects check`';
+    throw new ArchipelagoError('conflict', message, { hint });
   }
 
   private async deleteBatch(account: string): Promise<void> {
-    const { files } = this.options;
+    const { files } = this;
     const targets: { container: string; name: string | null }[] = [];
     for (const { name: container } of await this.containersOf(account, '')) {
       const limit = REMOVED_AT_ONCE - targets.length - 1;
@@ -162,7 +147,7 @@ export class AccountRemoval {
   }
 
   private async deleteTemporaryUrlKeys(account: string, record: AccountRecord): Promise<void> {
-    const { files } = this.options;
+    const { files } = this;
     await this.deleteAccountHeaders(account, record.headers, TEMPORARY_URL_KEY);
     for (
       let page = await this.containersOf(account, '');
@@ -179,28 +164,28 @@ export class AccountRemoval {
 
   private async deleteAccountHeaders(account: string, present: Headers, names: RegExp): Promise<void> {
     const headers = removalOf(present, names);
-    if (headers !== null) await this.options.files('changeAccount', { account, headers });
+    if (headers !== null) await this.files('changeAccount', { account, headers });
   }
 
   private async containersOf(account: string, marker: string): Promise<ListedContainer[]> {
     const rows = containersIn(
-      await this.options.files('containers', { account, query: { ...EVERYTHING, marker, limit: LISTED_AT_ONCE } }),
+      await this.files('containers', { account, query: { ...EVERYTHING, marker, limit: LISTED_AT_ONCE } }),
     );
     return rows.filter((row) => 'name' in row);
   }
 
   private async recordOf(account: string): Promise<AccountRecord | null> {
     // A request would create the index.
-    if (this.options.registry.table() === null) return null;
-    return (await this.options.files('look', { account, container: null, name: null })).account;
+    if (this.cluster.registry.table() === null) return null;
+    return (await this.files('look', { account, container: null, name: null })).account;
   }
 
   private usersOf(account: string): string[] {
-    return this.options.registry.users().flatMap((user) => (user.account === account ? user.name : []));
+    return this.cluster.registry.users().flatMap((user) => (user.account === account ? user.name : []));
   }
 
   private volumesOf(account: string): VolumeRecord[] {
-    return [...this.options.registry.volumes()].filter(({ labels }) => labels[ACCOUNT_LABEL] === account);
+    return [...this.cluster.registry.volumes()].filter(({ labels }) => labels[ACCOUNT_LABEL] === account);
   }
 }
 

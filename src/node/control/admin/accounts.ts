@@ -4,16 +4,41 @@
  */
 
 import type { AccountView } from '../../../api/admin.ts';
+import type { AdminHandlers } from '../../../api/handlers.ts';
 import { ArchipelagoError, type Clock, withTimeout } from '../../../base/index.ts';
 import { ACCOUNT_USAGE_LEVEL, type AskFiles } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, type Registry } from '../../../registry/index.ts';
+import type { NodeConfig } from '../../config.ts';
+import { AccountRemoval } from './account-removal.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { userHandlers } from './users.ts';
 
+/** How long `listAccounts` waits for the object index. */
+const USAGE_TIMEOUT_MS = 3_000;
 /** Concurrent lookups below feature level 4, where the index cannot list its accounts. */
 const LOOKUPS_IN_FLIGHT = 64;
 const NO_USAGE = { containers: 0, objects: 0, bytes: 0, unpackedBytes: 0 };
 const UNKNOWN_USAGE = { containers: null, objects: null, bytes: null, unpackedBytes: null };
 
 type Usage = Pick<AccountView, keyof typeof NO_USAGE>;
+
+export interface AccountOptions {
+  readonly config: NodeConfig;
+  readonly files: AskFiles;
+}
+
+export function accountHandlers(cluster: ClusterAccess, { config, files }: AccountOptions) {
+  const accounts = new AccountList({ registry: cluster.registry, clock: cluster.clock, files });
+  const removal = new AccountRemoval(cluster, files);
+  return {
+    ...userHandlers(cluster, config, removal),
+    async listAccounts() {
+      await cluster.barrier();
+      return accounts.list(USAGE_TIMEOUT_MS);
+    },
+    purgeAccount: ({ account, body }) => removal.purge(account, body),
+  } satisfies Partial<AdminHandlers>;
+}
 
 export interface AccountListOptions {
   readonly registry: Pick<Registry, 'level' | 'table' | 'users' | 'volumes'>;

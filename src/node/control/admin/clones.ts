@@ -3,59 +3,83 @@
  * source, so nothing is copied.
  */
 import { posix } from 'node:path';
-import type { CloneFileRequest, CloneRequest } from '../../../api/admin.ts';
-import { ArchipelagoError, SECTOR_BYTES, type VolumeId } from '../../../base/index.ts';
+import type { CloneView } from '../../../api/admin.ts';
+import type { AdminHandlers, Input } from '../../../api/handlers.ts';
+import { startJob } from '../../../api/job.ts';
+import { ArchipelagoError, SECTOR_BYTES } from '../../../base/index.ts';
 import { formatByName } from '../../../images/formats.ts';
 import type { AskFiles, DiskMap, DiskQuery, Place } from '../../../objects/index.ts';
 import { isReadableByOthers } from '../../../objects/index.ts';
-import type { RaftNode } from '../../../raft/index.ts';
-import { ACCOUNT_LABEL, propose, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
 import type { LayoutRequest } from '../../objects/questions.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { createIfMissing } from './repeats.ts';
 
-const PROPOSE = { timeoutMs: 10_000 };
 /** From this feature level on, one command creates a clone together with its account. */
 const ATOMIC_ACCOUNT_LEVEL = 4;
 /** A client may replace the object while its disk is being laid out. */
 const MAX_LAYOUTS = 5;
 
 export interface CloneOptions {
-  readonly raft: Pick<RaftNode, 'propose'>;
-  readonly registry: Pick<Registry, 'level' | 'users'>;
   readonly files: AskFiles;
   readonly layOut: (request: LayoutRequest) => Promise<void>;
 }
 
-export async function cloneSnapshot(
-  options: CloneOptions,
-  snapshotId: VolumeId,
-  request: CloneRequest,
-  createdAt: string,
-): Promise<VolumeRecord> {
-  const { raft, registry } = options;
-  const { name, size = null, account } = request;
-  const fields = { snapshotId, name, sizeBytes: size, createdAt };
-  if (account !== undefined && registry.level >= ATOMIC_ACCOUNT_LEVEL)
-    return propose<'cloneForAccount'>(raft, { type: 'cloneForAccount', ...fields, account }, PROPOSE);
-  const record = await propose<'clone'>(raft, { type: 'clone', ...fields }, PROPOSE);
-  return account === undefined ? record : assignAccount(options, record, account);
+export function cloneHandlers(cluster: ClusterAccess, options: CloneOptions) {
+  return {
+    cloneSnapshot: (input) => createClone(cluster, input, input.name, () => cloneSnapshot(cluster, input)),
+    cloneFile: (input) =>
+      startJob('clone', (signal) =>
+        createClone(cluster, input, null, (warnings) => cloneObject(cluster, options, input.body, warnings, signal)),
+      ),
+  } satisfies Partial<AdminHandlers>;
+}
+
+async function createClone(
+  cluster: ClusterAccess,
+  { query, body }: Omit<Input<'cloneSnapshot'>, 'name'>,
+  origin: string | null,
+  create: (warnings: string[]) => Promise<VolumeRecord>,
+): Promise<CloneView> {
+  const spec = { name: body.name, kind: 'volume', origin, sizeBytes: body.size, account: body.account } as const;
+  const warnings: string[] = [];
+  const view = await createIfMissing(cluster, spec, query, () => create(warnings));
+  const account = view.labels[ACCOUNT_LABEL] || null;
+  // The account may be created later, so an unknown name is not an error.
+  if (body.account !== undefined && !cluster.registry.users().some((user) => user.account === account))
+    warnings.push(`account '${account}' has no user`);
+  return { ...view, account, accountInherited: account !== null && body.account === undefined, warnings };
+}
+
+async function cloneSnapshot(cluster: ClusterAccess, input: Input<'cloneSnapshot'>): Promise<VolumeRecord> {
+  const snapshot = await cluster.find(input.name);
+  refuseDoubtful(snapshot);
+  const { name, size = null, account } = input.body;
+  const fields = { snapshotId: snapshot.id, name, sizeBytes: size, createdAt: cluster.now() };
+  if (account !== undefined && cluster.registry.level >= ATOMIC_ACCOUNT_LEVEL)
+    return cluster.propose({ type: 'cloneForAccount', ...fields, account });
+  const record = await cluster.propose({ type: 'clone', ...fields });
+  return account === undefined ? record : assignAccount(cluster, record, account);
 }
 
 /** Adds to `warnings` what the operator should know about the clone. */
-export async function cloneObject(
+async function cloneObject(
+  cluster: ClusterAccess,
   options: CloneOptions,
-  request: CloneFileRequest,
-  createdAt: string,
+  request: Input<'cloneFile'>['body'],
   warnings: string[],
+  signal: AbortSignal,
 ): Promise<VolumeRecord> {
-  const { raft, registry, files } = options;
-  const { file, name, size, format = 'auto' } = request;
+  const { registry } = cluster;
+  const { file, name, size, format } = request;
+  const createdAt = cluster.now();
   const place = placeOf(file);
-  const disk = await mapOf(options, { ...place, reading: format }, size ?? null);
+  const disk = await mapOf(options, { ...place, reading: format }, size ?? null, signal);
   const least = Math.ceil(disk.size / SECTOR_BYTES) * SECTOR_BYTES;
   if (size !== undefined && size < least)
     throw new ArchipelagoError('invalid-argument', `size ${size} is below that of the disk in ${file}, ${least}`);
   // Read after the layout, which may take minutes.
-  const { container, object } = await files('look', place);
+  const { container, object } = await options.files('look', place);
   const isShared = container === null || isReadableByOthers(container.headers, place.account, registry.users());
   const account = request.account ?? (isShared ? null : place.account);
   const fields = {
@@ -66,13 +90,13 @@ export async function cloneObject(
     blockSizeBytes: disk.blockBytes,
     createdAt,
   };
-  const record = await propose<'cloneFile'>(raft, { type: 'cloneFile', ...fields, account: account ?? '' }, PROPOSE);
+  const record = await cluster.propose({ type: 'cloneFile', ...fields, account: account ?? '' });
   if (account === null)
     warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
   const named = formatByName(posix.basename(place.name));
   if (format === 'auto' && named !== 'raw' && object?.size === disk.size)
     warnings.push(`${file} is named like ${named}, but its content is not: its bytes were taken as a raw disk`);
-  return assignAccount(options, record, account);
+  return assignAccount(cluster, record, account);
 }
 
 /**
@@ -80,16 +104,22 @@ export async function cloneObject(
  * matches no account.
  */
 async function assignAccount(
-  { raft }: CloneOptions,
+  cluster: ClusterAccess,
   record: VolumeRecord,
   account: string | null,
 ): Promise<VolumeRecord> {
   if ((record.labels[ACCOUNT_LABEL] ?? null) === account) return record;
-  return propose<'label'>(raft, { type: 'label', id: record.id, labels: { [ACCOUNT_LABEL]: account } }, PROPOSE);
+  return cluster.propose({ type: 'label', id: record.id, labels: { [ACCOUNT_LABEL]: account } });
 }
 
-async function mapOf({ files, layOut }: CloneOptions, query: DiskQuery, maxBytes: number | null): Promise<DiskMap> {
+async function mapOf(
+  { files, layOut }: CloneOptions,
+  query: DiskQuery,
+  maxBytes: number | null,
+  signal: AbortSignal,
+): Promise<DiskMap> {
   for (let layouts = 0; ; layouts++) {
+    signal.throwIfAborted();
     const disk = await files('mapDisk', query);
     if (disk !== null) return disk;
     if (layouts === MAX_LAYOUTS) {

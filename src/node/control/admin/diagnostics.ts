@@ -1,18 +1,18 @@
 /**
- * Serves `GET /v1/diagnostics`: measures this node, and collects the measurements of the others. It needs no quorum.
+ * Serves the `diagnostics` operation: measures this node, and collects the measurements of the others. It needs no quorum.
  */
 import { readFileSync } from 'node:fs';
 import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../../api/diagnostics.ts';
 import type { Clock } from '../../../base/index.ts';
 import type { Registry } from '../../../registry/index.ts';
+import type { ResultOf } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { openFileLimit } from '../../data/open-files.ts';
-import type { Answer, NodeMethods } from '../../protocol.ts';
+import { NODE_METHODS, type NodeMethods } from '../../protocol.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 
 /** The feature level of the request `measure`. */
-export const MEASURE_LEVEL = 4;
-const RESPONSE_TIMEOUT_MS = 3000;
+export const MEASURE_LEVEL = NODE_METHODS.measure.level!;
 const MAX_SYNCS = 20;
 const MAX_SYNC_AGE_MS = 15 * 60_000;
 
@@ -37,7 +37,7 @@ export class Diagnostics {
     if (this.syncs.push({ atMs: this.options.clock.nowMs(), elapsedMs }) > MAX_SYNCS) this.syncs.shift();
   }
 
-  measure(): Answer<NodeMethods, 'measure'> {
+  measure(): ResultOf<NodeMethods, 'measure'> {
     const { config, clock, dataPid } = this.options;
     const recent = this.syncs.filter(({ atMs }) => clock.nowMs() - atMs <= MAX_SYNC_AGE_MS);
     return {
@@ -70,7 +70,7 @@ export class Diagnostics {
     const { links, clock } = this.options;
     const sentMs = clock.nowMs();
     try {
-      const { wallMs, ...measurements } = await links().call(name, 'measure', {}, RESPONSE_TIMEOUT_MS);
+      const { wallMs, ...measurements } = await links().call(name, 'measure', {});
       const roundTripMs = clock.nowMs() - sentMs;
       return { name, ...measurements, clockOffsetMs: wallMs + roundTripMs / 2 - clock.wallMs(), roundTripMs };
     } catch {

@@ -1,6 +1,10 @@
-/** Where a comparison goes on, as its client keeps it: opaque text, so that no node has to remember anything. */
+/** Compares two maps page by page. The client keeps the position in an opaque cursor, so the nodes keep no state. */
 import { z } from 'zod';
+import type { Output } from '../../../api/admin.ts';
+import type { Input } from '../../../api/handlers.ts';
 import { ArchipelagoError, type Generation, type PageRef, type VolumeId } from '../../../base/index.ts';
+import type { VolumeRecord } from '../../../registry/index.ts';
+import type { ClusterAccess } from './cluster-access.ts';
 
 const counter = z.int().min(0);
 const cursorSchema = z.strictObject({
@@ -12,7 +16,7 @@ const cursorSchema = z.strictObject({
   start: counter,
 });
 
-export interface DiffCursor {
+interface DiffCursor {
   readonly from: VolumeId;
   readonly to: VolumeId;
   readonly root: PageRef | null;
@@ -20,12 +24,41 @@ export interface DiffCursor {
   readonly start: number;
 }
 
-export function encodeCursor(cursor: DiffCursor): string {
+export async function diffVolume(
+  cluster: ClusterAccess,
+  { name, query }: Input<'diffVolume'>,
+): Promise<Output<'diffVolume'>> {
+  const from = await cluster.find(name);
+  const to = await cluster.find(query.to);
+  if (from.kind !== 'snapshot') {
+    const hint = 'make a snapshot of it first; only a snapshot stays what it is';
+    const message = `'${name}' is a volume, and what is compared with has to be a snapshot`;
+    throw new ArchipelagoError('invalid-argument', message, { hint });
+  }
+  if (from.blockSizeBytes !== to.blockSizeBytes) {
+    const sizes = `${from.blockSizeBytes} and ${to.blockSizeBytes} bytes`;
+    const hint = 'their maps have nothing in common; compare the data itself';
+    throw new ArchipelagoError('invalid-argument', `'${name}' and '${query.to}' have blocks of ${sizes}`, { hint });
+  }
+  const cursor =
+    query.cursor === undefined ? await firstCursor(cluster, from, to) : decodeCursor(query.cursor, from.id, to.id);
+  const { root, sizeBytes, start } = cursor;
+  const request = { from: from.root, to: root, sizeBytes, blockSizeBytes: to.blockSizeBytes, start };
+  const { extents, next } = await cluster.atNode(cluster.node, 'diff', request);
+  return { extents, next: next === null ? null : encodeCursor({ ...cursor, start: next }) };
+}
+
+async function firstCursor(cluster: ClusterAccess, from: VolumeRecord, to: VolumeRecord): Promise<DiffCursor> {
+  const root = to.kind === 'snapshot' ? to.root : await cluster.atOwner(to.name, 'root', ({ id }) => ({ id }));
+  return { from: from.id, to: to.id, root, sizeBytes: to.sizeBytes, start: 0 };
+}
+
+function encodeCursor(cursor: DiffCursor): string {
   return Buffer.from(JSON.stringify(cursor)).toString('base64url');
 }
 
 /** Throws `invalid-argument` for what is none, or one of another comparison. */
-export function decodeCursor(text: string, from: VolumeId, to: VolumeId): DiffCursor {
+function decodeCursor(text: string, from: VolumeId, to: VolumeId): DiffCursor {
   let value: unknown = null;
   try {
     value = JSON.parse(Buffer.from(text, 'base64url').toString());

@@ -1,43 +1,40 @@
 /**
- * The end of an ownership as a boundary: whatever any node had under way for the volume has ended with it or is
- * refused, and whoever goes on needs the next epoch, which it learns only after all that was decided before.
+ * Ending an ownership as a barrier. All I/O that any node had in flight for the volume completes with the ownership or
+ * is rejected. Further I/O needs the next epoch, which a node receives only after all earlier registry changes.
  */
-import { ArchipelagoError, type Clock, pause, type VolumeId } from '../../../base/index.ts';
-import type { Registry, VolumeRecord } from '../../../registry/index.ts';
+import { ArchipelagoError, retryUntil } from '../../../base/index.ts';
+import type { VolumeRecord } from '../../../registry/index.ts';
+import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
 
-/** An owner that has died or was paused is replaced well within this. */
+/** A dead or paused owner is replaced well within this time. */
 const END_TIMEOUT_MS = 30_000;
-const RETRY_MS = 50;
 
-export interface EndingOptions {
-  readonly clock: Clock;
-  readonly registry: Registry;
-  /** Asks the owner to give the volume up. */
-  readonly release: (owner: string, id: VolumeId, timeoutMs: number) => Promise<void>;
-}
-
-/**
- * `decided` is the record as the decision has left it. An owner that does not answer loses the volume with its lease.
- */
-export async function endOwnership({ clock, registry, release }: EndingOptions, decided: VolumeRecord): Promise<void> {
-  const { id, name, epoch } = decided;
-  const deadlineMs = clock.nowMs() + END_TIMEOUT_MS;
-  for (let reason = 'it does not answer'; ; ) {
-    const record = registry.byId(id);
-    if (record === null || record.owner === null || record.epoch !== epoch) return;
-    const restMs = deadlineMs - clock.nowMs();
-    if (restMs <= 0) {
-      const message = `it is decided, but node ${record.owner.node}, the owner of volume '${name}', has not given the volume up: ${reason}`;
-      throw new ArchipelagoError('timeout', message, {
-        hint: 'see `archipelago cluster status`; the command may be given again',
-      });
-    }
-    // One whose lock was broken gives it up by itself.
-    if (!record.revoked) {
-      await release(record.owner.node, id, restMs).catch((error: unknown) => {
+/** Ends the ownership in the given record. An unresponsive owner loses the volume when its lease expires. */
+export async function endOwnership(cluster: ClusterAccess, { id, name, epoch, owner }: VolumeRecord): Promise<void> {
+  let reason = 'it does not answer';
+  const currentOwnership = () => {
+    const record = cluster.registry.byId(id);
+    return record?.owner && record.epoch === epoch ? record : null;
+  };
+  await retryUntil({ clock: cluster.clock, timeoutMs: END_TIMEOUT_MS, intervalMs: RETRY_MS }, async (remainingMs) => {
+    const record = currentOwnership();
+    // An owner whose lock was broken releases the volume without a request.
+    if (record !== null && !record.revoked && remainingMs > 0) {
+      await cluster.atNode(cluster.ownerOf(record), 'release', { id }, remainingMs).catch((error: unknown) => {
         reason = ArchipelagoError.from(error, 'release').message;
       });
     }
-    await pause(clock, RETRY_MS);
-  }
+    return record === null;
+  });
+  if (currentOwnership() === null) return;
+  throw committedButPending(
+    `node ${owner?.node}, the owner of volume '${name}', has not given the volume up: ${reason}`,
+  );
+}
+
+/** Returns the error for a change that is committed, but not yet in effect. */
+export function committedButPending(cause: string): ArchipelagoError {
+  return new ArchipelagoError('timeout', `it is decided, but ${cause}`, {
+    hint: 'see `archipelago cluster status`; the command may be given again',
+  });
 }

@@ -1,81 +1,65 @@
 /**
- * Snapshots that exports read, each kept by its export's connection: when that ends, whatever has ended it, the
- * snapshot goes. A label tells of those that a node leaves behind when it dies itself, and its next start removes them.
+ * Temporary snapshots for exports. Each is removed when its job is cancelled, that is, when the client's connection
+ * closes. A label identifies those that a crashed node leaves behind, and its next start removes them.
  */
-
 import type { VolumeView } from '../../../api/admin.ts';
-import { type Clock, pause, type VolumeId } from '../../../base/index.ts';
-import type { Registry } from '../../../registry/index.ts';
+import type { Input, Stream } from '../../../api/handlers.ts';
+import { onAbort, startJob } from '../../../api/job.ts';
+import { retryUntil } from '../../../base/index.ts';
+import type { VolumeRecord } from '../../../registry/index.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { labelVolume, removeUnowned, takeSnapshot } from './volumes.ts';
 
 const LABEL = 'archipelago/export';
-const RETRY_MS = 200;
-/**
- * A reader is gone soon, and a cluster without a quorum later. What is still there after this goes at the next start.
- */
-const REMOVE_TIMEOUT_MS = 10 * 60_000;
-
-export interface ExportSnapshotsOptions {
-  readonly node: string;
-  readonly clock: Clock;
-  readonly registry: Registry;
-  readonly volumes: {
-    snapshotVolume(volume: string, request: { name: string }): Promise<VolumeView>;
-    labelVolume(name: string, labels: Record<string, string | null>): Promise<VolumeView>;
-    /** Resolves also when there is no such snapshot any more. */
-    removeSnapshot(id: VolumeId, name: string): Promise<void>;
-  };
-}
+/** A removal fails while the reader is attached or there is no quorum. After the timeout, the next start retries it. */
+const REMOVAL = { timeoutMs: 10 * 60_000, intervalMs: 200, retryOn: () => true };
 
 export class ExportSnapshots {
-  private readonly options: ExportSnapshotsOptions;
-  /** Of this life of the node. */
-  private readonly begun = new Set<string>();
+  private readonly cluster: ClusterAccess;
+  /** The names of the snapshots that this process has taken and not yet removed. */
+  private readonly active = new Set<string>();
 
-  constructor(options: ExportSnapshotsOptions) {
-    this.options = options;
+  constructor(cluster: ClusterAccess) {
+    this.cluster = cluster;
   }
 
-  async begin(volume: string, name: string, signal: AbortSignal): Promise<VolumeView> {
-    const { volumes, node } = this.options;
-    this.begun.add(name);
-    const made = await volumes.snapshotVolume(volume, { name }).catch((error: unknown) => {
-      this.begun.delete(name);
+  async begin({ volume, name }: Input<'beginExport'>['body'], connection: AbortSignal): Promise<Stream<VolumeView>> {
+    this.active.add(name);
+    const snapshot = await takeSnapshot(this.cluster, volume, name).catch((error: unknown) => {
+      this.active.delete(name);
       throw error;
     });
-    const id = Number(made.id) as VolumeId;
+    const job = startJob('export', async (signal) => {
+      await new Promise<void>((resolve) => onAbort(signal, resolve));
+      await this.remove(snapshot);
+    });
     try {
-      const view = await volumes.labelVolume(name, { [LABEL]: node });
-      signal.throwIfAborted();
-      signal.addEventListener('abort', () => void this.remove(id, name), { once: true });
-      return view;
+      const value = await labelVolume(this.cluster, name, { [LABEL]: this.cluster.node });
+      connection.throwIfAborted();
+      return { value, job };
     } catch (error) {
-      void this.remove(id, name);
+      job.cancel();
       throw error;
     }
   }
 
-  /** What exports of an earlier life have left. Needs a quorum. */
-  async removeLeft(): Promise<void> {
-    const { registry, node } = this.options;
-    const left = [...registry.volumes()].filter(
-      ({ kind, name, labels }) => kind === 'snapshot' && labels[LABEL] === node && !this.begun.has(name),
+  /** Removes the snapshots that exports left behind before this start of the node. Needs a quorum. */
+  async removeLeftovers(): Promise<void> {
+    const { registry, node } = this.cluster;
+    const leftovers = [...registry.volumes()].filter(
+      ({ kind, name, labels }) => kind === 'snapshot' && labels[LABEL] === node && !this.active.has(name),
     );
-    for (const { id, name } of left) await this.remove(id, name);
+    for (const snapshot of leftovers) await this.remove(snapshot);
   }
 
-  /** One that somebody has renamed, to keep it, stays, and so does what has its name now. */
-  private async remove(id: VolumeId, name: string): Promise<void> {
-    const { clock, volumes } = this.options;
-    const deadlineMs = clock.nowMs() + REMOVE_TIMEOUT_MS;
-    while (clock.nowMs() < deadlineMs) {
-      try {
-        await volumes.removeSnapshot(id, name);
-        break;
-      } catch {
-        // In use until its reader has gone, or there is no quorum.
-        await pause(clock, RETRY_MS);
-      }
-    }
-    this.begun.delete(name);
+  /** Keeps a snapshot that the operator has renamed, and any other volume that has its name now. Never rejects. */
+  private async remove({ id, name }: VolumeRecord): Promise<void> {
+    const { cluster } = this;
+    await retryUntil({ clock: cluster.clock, ...REMOVAL }, async () => {
+      await cluster.barrier();
+      const record = cluster.registry.byId(id);
+      if (record?.name === name) await removeUnowned(cluster, record);
+    }).catch(() => undefined); // The label makes the next start remove it.
+    this.active.delete(name);
   }
 }

@@ -1,12 +1,17 @@
 /**
- * Requests that are sent again because nobody knows what became of the first. Who asks with `ifMissing` gets what is
- * there by the name, if it is what was asked for.
+ * Idempotent creation, for a client that retries after a timeout. With `ifMissing`, an existing volume or snapshot that
+ * matches the request is the result.
  */
+import type { VolumeView } from '../../../api/admin.ts';
 import { ArchipelagoError } from '../../../base/index.ts';
 import { ACCOUNT_LABEL, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { viewVolume } from './volume-lists.ts';
+import { volumeView } from './volume-views.ts';
 
-/** What is undefined was left open. */
-export interface Wanted {
+/** The requested properties. An undefined one matches any value. */
+interface VolumeSpec {
+  readonly name: string;
   readonly kind: VolumeRecord['kind'];
   /** A name, or an id as `id:42`; null for an empty volume. */
   readonly origin: string | null;
@@ -15,13 +20,28 @@ export interface Wanted {
   readonly account?: string | undefined;
 }
 
-/** What is there by the name, after `error` has kept it from being made. Throws that, or how the two differ. */
-export function madeBefore(registry: Registry, name: string, wanted: Wanted, error: unknown): VolumeRecord {
+export async function createIfMissing(
+  cluster: ClusterAccess,
+  spec: VolumeSpec,
+  { ifMissing }: { ifMissing: boolean },
+  create: () => Promise<VolumeRecord>,
+): Promise<VolumeView> {
+  try {
+    return volumeView(cluster.registry, await create());
+  } catch (error) {
+    if (!ifMissing) throw error;
+    return viewVolume(cluster, findMatching(cluster.registry, spec, error));
+  }
+}
+
+/** Returns the existing record after `error` has prevented its creation. Otherwise throws that or the mismatch. */
+function findMatching(registry: Registry, spec: VolumeSpec, error: unknown): VolumeRecord {
+  const { name } = spec;
   const { code } = ArchipelagoError.from(error, 'making a volume');
   // The origin may have been removed since the first request.
   const there = (code === 'exists' || code === 'not-found') && registry.isTaken(name) ? registry.byName(name) : null;
   if (there === null || there.importer !== null) throw error;
-  const difference = differenceOf(registry, there, wanted);
+  const difference = differenceOf(registry, there, spec);
   if (difference === null) return there;
   throw new ArchipelagoError('exists', `there is another ${there.kind} '${name}': ${difference}`, {
     cause: error,
@@ -32,7 +52,7 @@ export function madeBefore(registry: Registry, name: string, wanted: Wanted, err
 function differenceOf(
   registry: Registry,
   there: VolumeRecord,
-  { kind, origin, sizeBytes, blockSizeBytes, account }: Wanted,
+  { kind, origin, sizeBytes, blockSizeBytes, account }: VolumeSpec,
 ): string | null {
   if (there.kind !== kind) return `what was asked for is a ${kind}`;
   if (there.originId !== (origin === null ? null : registry.idOf(origin))) {

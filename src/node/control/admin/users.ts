@@ -1,102 +1,67 @@
 /** Users of files, as an administrator adds and removes them. */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
-import type { KeyView, NewUser, RotationView, UserView } from '../../../api/admin.ts';
-import { ArchipelagoError, type Clock, pause } from '../../../base/index.ts';
+import type { KeyView, UserView } from '../../../api/admin.ts';
+import type { AdminHandlers } from '../../../api/handlers.ts';
+import { ArchipelagoError, pause } from '../../../base/index.ts';
 import { hashGeneratedKey, hashKey, newKey, REVOCATION_MS } from '../../../objects/index.ts';
-import type { RaftNode } from '../../../raft/index.ts';
-import { propose, type Registry, type User } from '../../../registry/index.ts';
+import type { User } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { beforeUserRemoval } from '../../recovery/lost-users.ts';
 import type { AccountRemoval } from './account-removal.ts';
+import type { ClusterAccess } from './cluster-access.ts';
 
-const BARRIER_TIMEOUT_MS = 5_000;
-const PROPOSE = { timeoutMs: 10_000 };
 const SECRET_BYTES = 32;
 /** Version 0.3.0 reads only scrypt hashes. */
 const FAST_HASH_LEVEL = 4;
 /** HTTP forbids control characters in a header value, and strips white space from its ends. */
 const UNUSABLE_KEY = /(?!\t)[^ -~\u0080-\uffff]|^[ \t]|[ \t]$/;
 
-export interface UsersOptions {
-  readonly config: Pick<NodeConfig, 'objects'>;
-  readonly raft: Pick<RaftNode, 'propose' | 'readBarrier'>;
-  readonly registry: Registry;
-  readonly clock: Clock;
-  readonly removal: Pick<AccountRemoval, 'prepareForUser'>;
+export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal: AccountRemoval) {
+  const { registry, clock } = cluster;
+  const now = () => Math.floor(clock.wallMs());
+  const keyView = (user: User, key: string): KeyView => ({ ...userView(user), key, authUrl: authUrl(config.objects) });
+  return {
+    async listUsers() {
+      await cluster.barrier();
+      return registry.users().map(userView);
+    },
+    async addUser({ body }) {
+      const { account, user: name, operator, member } = body;
+      if (operator && member)
+        throw new ArchipelagoError('invalid-argument', 'a user is an operator or a member, not both');
+      const role = operator ? 'operator' : member ? 'member' : 'owner';
+      const { key, keyHash } = await prepareKey(body.key, registry.level);
+      await removal.prepareForUser(account, body.reuse);
+      const user = { account, name, role, keyHash, changedAtMs: now() } as const;
+      return keyView(await cluster.propose({ type: 'addUser', user, tokenSecret: newSecret() }), key);
+    },
+    async changeKey({ account, user: name, body }) {
+      const { key, keyHash } = await prepareKey(body.key, registry.level);
+      return keyView(await cluster.propose({ type: 'changeKey', account, name, keyHash, changedAtMs: now() }), key);
+    },
+    async removeUser({ account, user: name }) {
+      await beforeUserRemoval(cluster.raft, registry);
+      return userView(await cluster.propose({ type: 'removeUser', account, name }));
+    },
+    async rotateSecret() {
+      const view = await cluster.propose({ type: 'rotateSecret', tokenSecret: newSecret() });
+      // The object gateways cache verified tokens.
+      if (view.rotated) await pause(clock, REVOCATION_MS);
+      return view;
+    },
+  } satisfies Partial<AdminHandlers>;
 }
 
-export class Users {
-  private readonly options: UsersOptions;
-
-  constructor(options: UsersOptions) {
-    this.options = options;
+/** Validates and hashes a key. Generates one if `supplied` is null. */
+async function prepareKey(supplied: string | null, level: number): Promise<{ key: string; keyHash: string }> {
+  if (supplied !== null && UNUSABLE_KEY.test(supplied)) {
+    const message = 'the key has a line break, a control character or outer white space, which X-Auth-Key cannot carry';
+    const hint = 'use one line of text without white space at its ends';
+    throw new ArchipelagoError('invalid-argument', message, { hint });
   }
-
-  async add({ account, user: name, operator, member, key, reuse }: NewUser): Promise<KeyView> {
-    if (operator && member)
-      throw new ArchipelagoError('invalid-argument', 'a user is an operator or a member, not both');
-    const role = operator ? 'operator' : member ? 'member' : 'owner';
-    const { given, keyHash } = await this.keyAndHash(key);
-    await this.options.removal.prepareForUser(account, reuse);
-    const user = { account, name, role, keyHash, changedAtMs: this.now() } as const;
-    return this.withKey(
-      await propose<'addUser'>(this.options.raft, { type: 'addUser', user, tokenSecret: newSecret() }, PROPOSE),
-      given,
-    );
-  }
-
-  async list(): Promise<UserView[]> {
-    await this.options.raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
-    return this.options.registry.users().map(userView);
-  }
-
-  async changeKey(account: string, name: string, key: string | null): Promise<KeyView> {
-    const { given, keyHash } = await this.keyAndHash(key);
-    const command = { type: 'changeKey', account, name, keyHash, changedAtMs: this.now() } as const;
-    return this.withKey(await propose<'changeKey'>(this.options.raft, command, PROPOSE), given);
-  }
-
-  async remove(account: string, name: string): Promise<UserView> {
-    await beforeUserRemoval(this.options.raft, this.options.registry);
-    return userView(await propose<'removeUser'>(this.options.raft, { type: 'removeUser', account, name }, PROPOSE));
-  }
-
-  async rotateSecret(): Promise<RotationView> {
-    const view = await propose<'rotateSecret'>(
-      this.options.raft,
-      { type: 'rotateSecret', tokenSecret: newSecret() },
-      PROPOSE,
-    );
-    // The object gateways cache verified tokens.
-    if (view.rotated) await pause(this.options.clock, REVOCATION_MS);
-    return view;
-  }
-
-  private async keyAndHash(key: string | null): Promise<{ given: string; keyHash: string }> {
-    if (key !== null && UNUSABLE_KEY.test(key)) {
-      const hint = 'use one line of text without white space at its ends';
-      throw new ArchipelagoError(
-        'invalid-argument',
-        'the key has a line break, a control character or outer white space, which X-Auth-Key cannot carry',
-        { hint },
-      );
-    }
-    const given = key ?? newKey();
-    return {
-      given,
-      keyHash:
-        key === null && this.options.registry.level >= FAST_HASH_LEVEL ? hashGeneratedKey(given) : await hashKey(given),
-    };
-  }
-
-  private now(): number {
-    return Math.floor(this.options.clock.wallMs());
-  }
-
-  private withKey(user: User, key: string): KeyView {
-    return { ...userView(user), key, authUrl: authUrl(this.options.config.objects) };
-  }
+  const key = supplied ?? newKey();
+  return { key, keyHash: supplied === null && level >= FAST_HASH_LEVEL ? hashGeneratedKey(key) : await hashKey(key) };
 }
 
 const newSecret = () => randomBytes(SECRET_BYTES).toString('hex');

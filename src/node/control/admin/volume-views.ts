@@ -1,9 +1,8 @@
 /** Volumes as the admin API shows them: what the registry says, with what the nodes know of those that are open. */
 
-import type { CloneRequest, CloneView, CollectionView, HoldView, VolumeView } from '../../../api/admin.ts';
+import type { HoldView, VolumeView } from '../../../api/admin.ts';
 import { assert, type VolumeId } from '../../../base/index.ts';
-import type { CollectionProgress } from '../../../mapper/index.ts';
-import { ACCOUNT_LABEL, type CollectionRecord, type Registry, type VolumeRecord } from '../../../registry/index.ts';
+import type { Registry, VolumeRecord } from '../../../registry/index.ts';
 import type { VolumeStats } from '../../../volume/index.ts';
 
 /** Of a volume that the store was too slow to tell of. */
@@ -24,9 +23,10 @@ export function gatherStats(answers: readonly (readonly VolumeStats[])[]): Gathe
   return gathered;
 }
 
-export function volumeView(registry: Registry, record: VolumeRecord, stats: GatheredStats): VolumeView {
+/** `stats` may be omitted for a volume that no node can have open. */
+export function volumeView(registry: Registry, record: VolumeRecord, stats?: GatheredStats): VolumeView {
   assert(record.kind !== 'table', 'people see no tables');
-  const known = stats.get(record.id);
+  const known = stats?.get(record.id);
   const blocks = record.kind === 'snapshot' ? (record.root?.blocks ?? 0) : (known?.blocks ?? record.root?.blocks ?? 0);
   return {
     name: record.name,
@@ -50,19 +50,6 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats: Gath
   };
 }
 
-export function cloneView(
-  registry: Registry,
-  view: VolumeView,
-  request: CloneRequest,
-  warnings: readonly string[],
-): CloneView {
-  const account = view.labels[ACCOUNT_LABEL] || null;
-  // The account may be created later, so a name that is mistyped is not an error.
-  const isUnknown = request.account !== undefined && !registry.users().some((user) => user.account === account);
-  const all = [...warnings, ...(isUnknown ? [`account '${account}' has no user`] : [])];
-  return { ...view, account, accountInherited: account !== null && request.account === undefined, warnings: all };
-}
-
 export function holdView({ hold, fenced }: VolumeRecord): HoldView {
   const nodes = hold?.holders.map(({ node }) => node) ?? [];
   const sticky = hold?.holders.flatMap((holder) => (holder.sticky ? holder.node : [])) ?? [];
@@ -71,36 +58,4 @@ export function holdView({ hold, fenced }: VolumeRecord): HoldView {
     hold?.holders.flatMap(({ node, opening }) => (opening === undefined ? [] : [[node, opening]])) ?? [],
   );
   return { mode: hold?.mode ?? null, holder, nodes, sticky, openings, fenced: [...fenced] };
-}
-
-/**
- * `progress` is null where the node does not answer; it may be of an older cycle, if that node has not heard of the
- * newer one.
- */
-export function collectionView(
-  running: CollectionRecord['running'],
-  progress: CollectionProgress | null,
-  last: CollectionRecord['last'],
-  totals: CollectionRecord['totals'],
-): CollectionView {
-  const known = running !== null && progress?.cycle === running.cycle ? progress : null;
-  return {
-    running: running && {
-      cycle: running.cycle,
-      node: running.node,
-      startedAt: running.startedAt,
-      phase: known?.phase ?? 'unknown',
-      pass: known?.pass ?? 0,
-      volumesRead: known?.volumesRead ?? 0,
-      volumes: known?.volumes ?? 0,
-      pagesRead: known?.pagesRead ?? 0,
-      listed: known?.listed ?? 0,
-      freedBytes: known?.freedBytes ?? 0,
-      freedObjects: known?.freedObjects ?? 0,
-    },
-    last,
-    cycles: totals.cycles,
-    freedBytes: totals.freedBytes,
-    freedObjects: totals.freedObjects,
-  };
 }

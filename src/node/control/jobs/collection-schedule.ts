@@ -3,10 +3,12 @@
  * its cycle, and its successor begins another; should both run for a while, neither does harm
  * (`src/mapper/collection`).
  */
+import { type Job, onAbort, startJob } from '../../../api/job.ts';
 import { ArchipelagoError, type Clock, type LivenessEpoch, type Log, type Timer } from '../../../base/index.ts';
 import type { BegunCycle, Command, CommandValues, Registry } from '../../../registry/index.ts';
+import type { Caller } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
-import type { Ask, DataMethods } from '../../protocol.ts';
+import type { DataMethods } from '../../protocol.ts';
 
 /** After a removal: others often follow it. Also before a cycle that did not end is tried again. */
 const SOON_MS = 3000;
@@ -18,7 +20,7 @@ export interface CollectionScheduleOptions {
   /** Of this node's data process; null while it is being started. */
   readonly livenessEpoch: () => LivenessEpoch | null;
   /** Has the data process do something. */
-  readonly request: Ask<DataMethods>;
+  readonly request: Caller<DataMethods>;
   readonly propose: <Type extends Command['type']>(
     command: Extract<Command, { type: Type }>,
   ) => Promise<CommandValues[Type]>;
@@ -31,7 +33,7 @@ export class CollectionSchedule {
   /** Objects and pages that cycles here have looked at. */
   seen = 0;
   private leading = false;
-  private running = false;
+  private cycle: Job<void> | null = null;
   /** Somebody waits for a cycle. */
   private urgent = false;
   private timer: Timer | null = null;
@@ -50,7 +52,7 @@ export class CollectionSchedule {
 
   /** The registry's record of collection has changed. */
   changed(): void {
-    if (this.leading && !this.running) this.plan();
+    if (this.leading && this.cycle === null) this.plan();
   }
 
   /** A cycle begins as soon as none runs. Only the leader can promise that. */
@@ -58,7 +60,7 @@ export class CollectionSchedule {
     if (!this.leading)
       throw new ArchipelagoError('unavailable', `node ${this.options.node} does not lead`, { hint: 'ask the leader' });
     this.urgent = true;
-    if (!this.running) this.plan();
+    if (this.cycle === null) this.plan();
   }
 
   stop(): void {
@@ -69,10 +71,7 @@ export class CollectionSchedule {
   private suspend(): void {
     this.cancel();
     this.urgent = false;
-    if (!this.running) return;
-    this.options.request('stopCollecting', {}).catch(() => {
-      // The data process is gone, and its cycle with it.
-    });
+    this.cycle?.cancel();
   }
 
   private plan(): void {
@@ -105,23 +104,27 @@ export class CollectionSchedule {
   }
 
   private async run(): Promise<void> {
-    if (!this.leading || this.running) return;
-    this.running = true;
+    if (!this.leading || this.cycle !== null) return;
     this.urgent = false;
+    const cycle = startJob('gc', (signal) => this.runCycle(signal));
+    this.cycle = cycle;
     let failed = false;
     try {
-      await this.runCycle();
+      await cycle.result;
     } catch (error) {
       failed = true;
-      this.options.log.warn({ error: String(error) }, 'a cycle of collection did not come to its end; another follows');
+      this.options.log.warn(
+        { job: cycle.id, error: String(error) },
+        'a cycle of collection did not come to its end; another follows',
+      );
     }
-    this.running = false;
+    this.cycle = null;
     if (!this.leading) return;
     this.plan();
     if (failed) this.wake(SOON_MS);
   }
 
-  private async runCycle(): Promise<void> {
+  private async runCycle(signal: AbortSignal): Promise<void> {
     const { node, propose, request, livenessEpoch: current } = this.options;
     const livenessEpoch = current();
     if (livenessEpoch === null) throw new ArchipelagoError('unavailable', 'the data process is being started');
@@ -131,7 +134,9 @@ export class CollectionSchedule {
       livenessEpoch,
       startedAt: this.now(),
     });
-    if (!this.leading) return;
+    if (signal.aborted) return;
+    // If the call fails, the data process has exited, and its cycle has ended with it.
+    onAbort(signal, () => void request('stopCollecting', {}).catch(() => undefined));
     const { freedObjects, freedBytes, seen, error } = await request('collect', begun);
     this.seen += seen;
     // Of a cycle that was stopped its successor tells.

@@ -1,6 +1,7 @@
 /** Gives away what this node owns, many volumes at a time. */
 import { ArchipelagoError, type Clock, type Log, withTimeout } from '../../../base/index.ts';
-import type { Answer, NodeMethods } from '../../protocol.ts';
+import type { ResultOf } from '../../../rpc/index.ts';
+import type { NodeMethods } from '../../protocol.ts';
 import type { DataChild } from '../data-child.ts';
 
 /** Handovers and releases under way at a time: each mostly waits for disks and Raft. */
@@ -64,7 +65,7 @@ export async function drain({ child, targets, last, clock, log }: DrainOptions):
 
 /** Asks a node to drain as often as something moves, and fails when anything is left. */
 export async function drainWhole(
-  ask: () => Promise<Answer<NodeMethods, 'drain'>>,
+  ask: () => Promise<ResultOf<NodeMethods, 'drain'>>,
 ): Promise<{ node: string; moved: number }> {
   for (let before = 0; ; ) {
     const { node, moved, left = 0 } = await ask();

@@ -1,6 +1,8 @@
 /** What an operator can do with a doubtful volume. */
 import { expect, it } from 'vitest';
+import { fakeClusterAccess } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
+import { systemClock } from '../../../../src/node/clock.ts';
 import { acceptVolume } from '../../../../src/node/control/admin/accepting.ts';
 import { doubtLabel, doubtOf, LOG_IS_MISSING } from '../../../../src/registry/index.ts';
 import { MIB, Story } from '../../../registry/story.ts';
@@ -15,10 +17,6 @@ function doubtful(level: number, reason: string) {
   const { id } = story.create('disk', { labels: doubtLabel(reason) });
   const { epoch } = story.acquire(id, 'a').record;
   if (level >= 4) story.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
-  const raft = {
-    propose: async (command: Uint8Array) => story.registry.apply(command, 1, 1).result,
-    readBarrier: async () => undefined,
-  };
   /** As an owner does: each attempt uses an epoch, and a log without a record gets one. */
   const open = async () => {
     story.do({ type: 'releaseUnclean', id, epoch: story.volume(id).epoch });
@@ -26,9 +24,16 @@ function doubtful(level: number, reason: string) {
     if (reason === LOG_IS_MISSING && (doubtOf(record) !== null || record.logEnd))
       throw new ArchipelagoError('corrupt', 'the log is missing');
     if (level >= 4 && !record.logEnd) story.do({ type: 'noteLog', id, epoch: record.epoch, end: NEW_LOG });
+    return null;
   };
-  const accept = (acceptsLoss: boolean) =>
-    acceptVolume({ raft, registry: story.registry, open }, story.volume(id), acceptsLoss);
+  const access = fakeClusterAccess({
+    clock: systemClock,
+    registry: story.registry,
+    propose: async (command) => story.registry.apply(command, 1, 1).result,
+    members: () => ['a'],
+    methods: () => ({ root: open }),
+  });
+  const accept = (acceptsLoss: boolean) => acceptVolume(access, story.volume(id), acceptsLoss);
   return { accept, record: () => story.volume(id) };
 }
 
@@ -57,12 +62,18 @@ it('shortens a reason to a valid label', () => {
 
 it('makes no clone of a doubtful snapshot, and reverts to none, until it is accepted', async () => {
   const { admin, snapshot } = await newAccountCluster();
-  await admin.createVolume({ name: 'disk', size: 8 * MIB });
+  await admin.request('createVolume', { body: { name: 'disk', size: 8 * MIB } });
   await snapshot('disk', 'monday');
-  await admin.labelVolume('monday', doubtLabel('a page is missing'));
+  await admin.request('labelVolume', { name: 'monday', body: doubtLabel('a page is missing') });
   const refusal = { code: 'conflict', message: expect.stringContaining('a page is missing') };
-  await expect(admin.cloneSnapshot('monday', { name: 'clone' })).rejects.toMatchObject(refusal);
-  await expect(admin.revertVolume('disk', { snapshot: 'monday' })).rejects.toMatchObject(refusal);
-  await admin.acceptVolume('monday', { acceptLoss: false });
-  expect(await admin.cloneSnapshot('monday', { name: 'clone' })).toMatchObject({ name: 'clone' });
+  await expect(admin.request('cloneSnapshot', { name: 'monday', body: { name: 'clone' } })).rejects.toMatchObject(
+    refusal,
+  );
+  await expect(admin.request('revertVolume', { name: 'disk', body: { snapshot: 'monday' } })).rejects.toMatchObject(
+    refusal,
+  );
+  await admin.request('acceptVolume', { name: 'monday', body: { acceptLoss: false } });
+  expect(await admin.request('cloneSnapshot', { name: 'monday', body: { name: 'clone' } })).toMatchObject({
+    name: 'clone',
+  });
 });

@@ -3,10 +3,11 @@
  * over a store in memory.
  */
 
-import type { NewUser } from '../../../../src/api/admin.ts';
+import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';
+import type { Input } from '../../../../src/api/handlers.ts';
 import { ArchipelagoError, type Generation } from '../../../../src/base/index.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
-import { type AdminServiceOptions, NodeAdminService } from '../../../../src/node/control/admin/admin-service.ts';
+import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { accountUsage } from '../../../../src/objects/account-usage.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
@@ -93,28 +94,40 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   const files = ((name, request) => calls.run(name, () => indexCalls[name](request))) as AskFiles;
   const data = new ObjectData({ blockStore, names, clock, uploadBytes: 8 << 20, pageCache: new PageCache() });
   const layouts = new DiskLayouts({ blockStore, data, files, clock });
-  const admin = new NodeAdminService({
-    config: { name: 'n1', objects: null },
+  const access = fakeClusterAccess({
     clock,
-    raft,
     registry,
-    links: { memberNames: () => ['n1'] },
-    serve: async () => [],
+    propose: raft.propose,
+    members: () => ['n1'],
+    methods: () => ({
+      stats: () => [],
+      storedBlocks: () => [],
+      async remove({ id }) {
+        await propose(raft, { type: 'remove', id, epoch: registry.byId(id)!.epoch });
+        return { blocks: 0 } as never;
+      },
+    }),
+  });
+  const handlers = adminHandlers(access, {
+    config: { objects: null, nbd: { socket: '/run/nbd.sock' } },
     files,
     layOut: layouts.layOut.bind(layouts),
-  } as unknown as AdminServiceOptions);
+  } as unknown as AdminOptions);
+  const admin = localAdmin(handlers);
 
   /** Adds `ACCOUNT:USER`, and returns the header with its token. */
-  async function addUser(fullName: string, fields: Partial<NewUser> = {}): Promise<RequestHeaders> {
+  async function addUser(fullName: string, fields: Partial<Input<'addUser'>['body']> = {}): Promise<RequestHeaders> {
     const [account = '', user = ''] = fullName.split(':');
-    const { key } = await admin.users.add({
-      account,
-      user,
-      operator: false,
-      member: false,
-      key: null,
-      reuse: false,
-      ...fields,
+    const { key } = await admin.request('addUser', {
+      body: {
+        account,
+        user,
+        operator: false,
+        member: false,
+        key: null,
+        reuse: false,
+        ...fields,
+      },
     });
     const issued = await authentication.signIn(account, user, key);
     if (issued === null || issued === 'busy')
@@ -140,6 +153,7 @@ export async function newAccountCluster(level: number = LATEST_LEVEL) {
   }
   return {
     admin,
+    handlers,
     registry,
     clock,
     calls,

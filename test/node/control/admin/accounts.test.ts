@@ -40,7 +40,7 @@ const statusOf = async (request: Request, credentials?: RequestHeaders) =>
   (await cluster.request(request, credentials)).status;
 
 async function removeAnna(): Promise<void> {
-  await cluster.admin.users.remove('demo', 'anna');
+  await cluster.admin.request('removeUser', { account: 'demo', user: 'anna' });
   cluster.clock.advance(REVOCATION_MS);
 }
 
@@ -56,8 +56,9 @@ function temporaryUrl(method: string, key: string): Request {
 
 /** Runs all steps, and returns their results. */
 async function purge(account = 'demo') {
-  const steps = [await cluster.finish(cluster.admin.purgeAccount(account, { resume: false }))];
-  while (!steps.at(-1)!.done) steps.push(await cluster.finish(cluster.admin.purgeAccount(account, { resume: true })));
+  const steps = [await cluster.finish(cluster.admin.request('purgeAccount', { account, body: { resume: false } }))];
+  while (!steps.at(-1)!.done)
+    steps.push(await cluster.finish(cluster.admin.request('purgeAccount', { account, body: { resume: true } })));
   return steps;
 }
 
@@ -87,7 +88,7 @@ describe('an account whose last user is removed', () => {
       await statusOf({ method: 'GET', path: REPORT }, root),
     ];
     await cluster.addUser('demo:carl');
-    await cluster.admin.users.remove('demo', 'carl');
+    await cluster.admin.request('removeUser', { account: 'demo', user: 'carl' });
     expect(await statuses()).toEqual([200, 200, 200, 201, 200, 201, 201, 200]);
     await removeAnna();
     expect(await statuses()).toEqual([401, 401, 401, 401, 401, 403, 403, 200]);
@@ -97,7 +98,7 @@ describe('an account whose last user is removed', () => {
     ['1 object, 1 container, metadata', fill],
     ['1 container', () => cluster.store(anna, { method: 'PUT', path: 'demo/box' })],
     ['metadata', () => cluster.store(anna, ACCOUNT_METADATA)],
-    ['1 volume', () => cluster.admin.createVolume({ name: 'vm', size: 512, account: 'demo' })],
+    ['1 volume', () => cluster.admin.request('createVolume', { body: { name: 'vm', size: 512, account: 'demo' } })],
   ])('and that has %s gets a user only with reuse', async (remains, prepare) => {
     await prepare();
     await removeAnna();
@@ -176,7 +177,9 @@ describe.each([3, 4])('at feature level %d', (level) => {
   beforeEach(async () => {
     await start(level);
     await fill();
-    await cluster.admin.createVolume({ name: 'vm', size: 512, account: 'demo', labels: { tier: 'fast' } });
+    await cluster.admin.request('createVolume', {
+      body: { name: 'vm', size: 512, account: 'demo', labels: { tier: 'fast' } },
+    });
     await cluster.snapshot('vm', 'monday');
   });
 
@@ -227,8 +230,10 @@ describe.each([3, 4])('at feature level %d', (level) => {
 
   it('a purge refuses the name of a user, and stops when the account is reused', async () => {
     await expect(purge('anna')).rejects.toMatchObject({ code: 'not-found' });
-    await expect(cluster.admin.purgeAccount('demo', { resume: true })).rejects.toMatchObject({ code: 'conflict' });
-    const firstStep = cluster.admin.purgeAccount('demo', { resume: false });
+    await expect(
+      cluster.admin.request('purgeAccount', { account: 'demo', body: { resume: true } }),
+    ).rejects.toMatchObject({ code: 'conflict' });
+    const firstStep = cluster.admin.request('purgeAccount', { account: 'demo', body: { resume: false } });
     await settle();
     const heir = await cluster.addUser('demo:new', { reuse: true });
     await expect(cluster.finish(firstStep)).rejects.toMatchObject({ code: 'conflict' });
@@ -250,7 +255,7 @@ describe.each([3, 4])('at feature level %d', (level) => {
     await cluster.addUser('idle:bob');
     await removeAnna();
     const unpackedBytes = level === 3 ? null : 0;
-    expect(await cluster.admin.listAccounts()).toEqual([
+    expect(await cluster.admin.request('listAccounts')).toEqual([
       { account: 'demo', users: 0, volumes: 2, containers: 1, objects: 1, bytes: 6, unpackedBytes },
       { account: 'idle', users: 1, volumes: 0, containers: 0, objects: 0, bytes: 0, unpackedBytes },
     ]);
@@ -260,11 +265,11 @@ describe.each([3, 4])('at feature level %d', (level) => {
       { account: 'idle', users: 1, bytes: null },
     ];
     cluster.calls.fail(call);
-    expect(await cluster.admin.listAccounts()).toMatchObject(unknown);
+    expect(await cluster.admin.request('listAccounts')).toMatchObject(unknown);
     cluster.calls.hold(call);
-    expect(await cluster.finish(cluster.admin.listAccounts())).toMatchObject(unknown);
+    expect(await cluster.finish(cluster.admin.request('listAccounts'))).toMatchObject(unknown);
     const sent = cluster.calls.count(call);
-    expect(await cluster.finish(cluster.admin.listAccounts())).toMatchObject(unknown);
+    expect(await cluster.finish(cluster.admin.request('listAccounts'))).toMatchObject(unknown);
     expect([cluster.calls.count(call), cluster.calls.count(level === 3 ? 'accountUsage' : 'none')]).toEqual([sent, 0]);
   });
 
@@ -282,7 +287,12 @@ it('the list of accounts includes those that have only objects, page by page', a
   for (const account of ['a', 'a.b', 'b'])
     await cluster.objects.changeContainer({ account, container: 'box', headers: {}, mayCreate: true });
   cluster.table.sliceEntries = 2;
-  expect((await cluster.admin.listAccounts()).map(({ account }) => account)).toEqual(['a', 'a.b', 'b', 'demo']);
+  expect((await cluster.admin.request('listAccounts')).map(({ account }) => account)).toEqual([
+    'a',
+    'a.b',
+    'b',
+    'demo',
+  ]);
 });
 
 it.each(['two\nlines', 'return\r', 'nul\0', 'del\x7f', ' leading', 'trailing\t'])(
@@ -290,7 +300,9 @@ it.each(['two\nlines', 'return\r', 'nul\0', 'del\x7f', ' leading', 'trailing\t']
   async (key) => {
     await start();
     await expect(cluster.addUser('demo:bob', { key })).rejects.toMatchObject({ code: 'invalid-argument' });
-    await expect(cluster.admin.users.changeKey('demo', 'anna', key)).rejects.toMatchObject({
+    await expect(
+      cluster.admin.request('changeKey', { account: 'demo', user: 'anna', body: { key } }),
+    ).rejects.toMatchObject({
       code: 'invalid-argument',
     });
   },

@@ -3,8 +3,10 @@
  * been.
  */
 import { expect, it } from 'vitest';
+import { type LocalAdmin, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError, type Clock } from '../../../../src/base/index.ts';
-import { type AdminServiceOptions, NodeAdminService } from '../../../../src/node/control/admin/admin-service.ts';
+import { ClusterAccess } from '../../../../src/node/control/admin/cluster-access.ts';
+import { type AdminOptions, adminHandlers } from '../../../../src/node/control/admin/handlers.ts';
 import { propose, Registry } from '../../../../src/registry/index.ts';
 
 type Answer = () => unknown;
@@ -37,7 +39,7 @@ class QuickClock implements Clock {
 async function atN1(
   answers: readonly Answer[],
   members: readonly string[] = ['n1', 'n2'],
-): Promise<{ service: NodeAdminService; asked: string[]; clock: Clock }> {
+): Promise<{ service: LocalAdmin; asked: string[]; clock: Clock }> {
   const registry = new Registry();
   let index = 0;
   const apply = {
@@ -69,6 +71,7 @@ async function atN1(
   const asked: string[] = [];
   const clock = new QuickClock();
   const call = async (node: string, method: string) => {
+    if (node === 'n1') return null;
     asked.push(`${method} at ${node}`);
     return (answers[Math.min(asked.length, answers.length) - 1] as Answer)();
   };
@@ -76,27 +79,31 @@ async function atN1(
     if (!members.includes(name)) throw new ArchipelagoError('not-found', `there is no node '${name}'`);
     return { name, peerId: `peer of ${name}` };
   };
-  const service = new NodeAdminService({
-    config: { name: 'n1', store: { kind: 'file' } },
-    clock,
-    raft: { readBarrier: async () => undefined, status: () => ({ leader: 'n1', term: 1, voters: ['n1', 'n2'] }) },
-    registry,
-    links: { call, memberNames: () => [...members], member, isConnected: () => true },
-    serve: async () => null,
-    livenessEpoch: () => epochs[0] ?? null,
-  } as unknown as AdminServiceOptions);
+  const raft = {
+    ...apply,
+    readBarrier: async () => undefined,
+    status: () => ({ leader: 'n1', term: 1, voters: ['n1', 'n2'] }),
+  };
+  const links = { call: call as never, memberNames: () => [...members], member, isConnected: () => true };
+  const access = new ClusterAccess({ node: 'n1', clock, raft, registry, links, livenessEpoch: () => null });
+  const options = { config: { store: { kind: 'file' } }, raft, links } as unknown as AdminOptions;
+  const service = localAdmin(adminHandlers(access, options));
   return { service, asked, clock };
 }
 
 it('asks the owner again while it cannot do it, for want of a link that is not up yet', async () => {
   const { service, asked } = await atN1([unavailable, unavailable, () => ({ epoch: 7, pauseMs: 1 })]);
-  expect(await service.migrateVolume('disk', { to: 'n1' })).toMatchObject({ from: 'n2', to: 'n1', epoch: '7' });
+  expect(await service.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).toMatchObject({
+    from: 'n2',
+    to: 'n1',
+    epoch: '7',
+  });
   expect(asked).toEqual(Array(3).fill('handOver at n2'));
 });
 
 it('gives up after a while, and says why', async () => {
   const { service, asked, clock } = await atN1([unavailable]);
-  await expect(service.migrateVolume('disk', { to: 'n1' })).rejects.toMatchObject({
+  await expect(service.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).rejects.toMatchObject({
     code: 'unavailable',
     message: expect.stringContaining('n1'),
   });
@@ -106,7 +113,9 @@ it('gives up after a while, and says why', async () => {
 
 it('asks nobody again when it may have been done', async () => {
   const { service, asked } = await atN1([lost, () => ({ epoch: 7, pauseMs: 1 })]);
-  await expect(service.migrateVolume('disk', { to: 'n1' })).rejects.toMatchObject({ code: 'timeout' });
+  await expect(service.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).rejects.toMatchObject({
+    code: 'timeout',
+  });
   expect(asked).toEqual(['handOver at n2']);
 });
 
@@ -117,7 +126,7 @@ it('tells the state of the cluster though a node leaves it meanwhile', async () 
     throw new ArchipelagoError('unavailable', 'node n2 cannot be reached');
   };
   const { service } = await atN1([left], members);
-  expect((await service.clusterStatus()).nodes).toMatchObject([
+  expect((await service.request('clusterStatus')).nodes).toMatchObject([
     { name: 'n1' },
     { name: 'n2', peerId: 'peer of n2', up: false },
   ]);

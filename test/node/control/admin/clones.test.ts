@@ -50,9 +50,11 @@ describe.each([3, 4])('at feature level %d', (level) => {
     ];
     for (const [place, acl] of [...inheriting, ...shared].entries()) {
       await setAcl({ 'x-container-read': acl, 'x-container-write': 'other' });
-      const { account, accountInherited, warnings } = await cluster.admin.cloneFile({
-        file: IMAGE,
-        name: `vm${place}`,
+      const { account, accountInherited, warnings } = await cluster.admin.request('cloneFile', {
+        body: {
+          file: IMAGE,
+          name: `vm${place}`,
+        },
       });
       expect([account, accountInherited, warnings, cluster.registry.byName(`vm${place}`)?.labels], acl).toEqual(
         inheriting.includes(acl)
@@ -65,23 +67,25 @@ describe.each([3, 4])('at feature level %d', (level) => {
   it("a clone of a public image never has the publisher's account, even if the request fails halfway", async () => {
     await setAcl({ 'x-container-read': '.r:*' });
     cluster.calls.fail('label');
-    await Promise.allSettled([cluster.admin.cloneFile({ file: IMAGE, name: 'vm' })]);
+    await Promise.allSettled([cluster.admin.request('cloneFile', { body: { file: IMAGE, name: 'vm' } })]);
     expect(cluster.registry.byName('vm')?.labels).toEqual(level === 3 ? { [ACCOUNT_LABEL]: '' } : {});
   });
 
   it('a named account overrides that of the source, and passes on to snapshots and their clones', async () => {
     const { admin, snapshot, calls } = cluster;
-    expect(await admin.cloneFile({ file: IMAGE, name: 'vm', account: 'other' })).toMatchObject({
+    expect(await admin.request('cloneFile', { body: { file: IMAGE, name: 'vm', account: 'other' } })).toMatchObject({
       account: 'other',
       accountInherited: false,
       warnings: [],
     });
     await snapshot('vm', 'monday');
-    expect(await admin.cloneSnapshot('monday', { name: 'same' })).toMatchObject({
+    expect(await admin.request('cloneSnapshot', { name: 'monday', body: { name: 'same' } })).toMatchObject({
       account: 'other',
       accountInherited: true,
     });
-    expect(await admin.cloneSnapshot('monday', { name: 'given', account: 'new' })).toMatchObject({
+    expect(
+      await admin.request('cloneSnapshot', { name: 'monday', body: { name: 'given', account: 'new' } }),
+    ).toMatchObject({
       labels: { [ACCOUNT_LABEL]: 'new' },
       origin: 'monday',
       accountInherited: false,
@@ -93,11 +97,14 @@ describe.each([3, 4])('at feature level %d', (level) => {
   it('a repeated request does not accept the volume of another account', async () => {
     const { admin, snapshot } = cluster;
     const requests = [
-      (account: string) => admin.createVolume({ name: 'empty', size: 512, account, ifMissing: true }),
-      (account: string) => admin.cloneFile({ file: IMAGE, name: 'vm', account, ifMissing: true }),
-      (account: string) => admin.cloneSnapshot('monday', { name: 'copy', account, ifMissing: true }),
+      (account: string) =>
+        admin.request('createVolume', { body: { name: 'empty', size: 512, account }, query: { ifMissing: true } }),
+      (account: string) =>
+        admin.request('cloneFile', { body: { file: IMAGE, name: 'vm', account }, query: { ifMissing: true } }),
+      (account: string) =>
+        admin.request('cloneSnapshot', { name: 'monday', body: { name: 'copy', account }, query: { ifMissing: true } }),
     ];
-    await admin.createVolume({ name: 'disk', size: 512 });
+    await admin.request('createVolume', { body: { name: 'disk', size: 512 } });
     await snapshot('disk', 'monday');
     for (const request of requests) {
       const { id, labels } = await request('other');

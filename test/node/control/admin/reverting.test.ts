@@ -1,5 +1,6 @@
 /** A volume that is taken back to its snapshot, where answers are lost and others are in the way. */
 import { expect, it } from 'vitest';
+import { fakeClusterAccess } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/node/clock.ts';
 import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
@@ -13,27 +14,25 @@ function cluster() {
   const { registry } = story;
   let index = 1_000;
   let answersLost = 0;
-  const options = {
+  const access = fakeClusterAccess({
     clock: systemClock,
-    raft: {
-      async propose(command: Uint8Array) {
-        const { result } = registry.apply(command, ++index, 1);
-        if (answersLost-- > 0) throw new ArchipelagoError('timeout', 'no answer');
-        return result;
-      },
-    },
     registry,
+    async propose(command) {
+      const { result } = registry.apply(command, ++index, 1);
+      if (answersLost-- > 0) throw new ArchipelagoError('timeout', 'no answer');
+      return result;
+    },
     members: () => ['a', 'b'],
-    find: async (name: string) =>
-      name.startsWith('id:') ? story.volume(id(Number(name.slice(3)))) : registry.byName(name)!,
-    clientsAt: async (node: string) => clients.get(node) ?? 0,
-    release: async () => void story.release(id(1)),
-    settle: async () => undefined,
-  };
+    methods: (node) => ({
+      stats: () => [{ id: id(1), clients: clients.get(node) ?? 0, blocks: null }],
+      release: () => void story.release(id(1)),
+      settle: () => undefined,
+    }),
+  });
   return {
     story,
     clients,
-    revert: () => revertVolume(options, 'disk', 'base'),
+    revert: () => revertVolume(access, 'disk', 'base'),
     loseAnswers: (count: number) => (answersLost = count),
   };
 }

@@ -19,6 +19,6 @@ it('refuses cached tokens, and tokens that are made with the old secret, as soon
     Promise.all(tokens.map(async (token) => (await cluster.request({ method: 'HEAD', path: 'demo' }, token)).status));
   expect(await statuses(anna, forged)).toEqual([204, 204]);
 
-  expect(await cluster.finish(cluster.admin.users.rotateSecret())).toEqual({ rotated: true });
+  expect(await cluster.finish(cluster.admin.request('rotateSecret'))).toEqual({ rotated: true });
   expect(await statuses(anna, forged, await cluster.addUser('demo:bob'))).toEqual([401, 401, 204]);
 });

@@ -1,7 +1,9 @@
 /** What a list says of volumes that nobody has open. */
 import { expect, test } from 'vitest';
+import { fakeClusterAccess } from '../../../../chaos/sim/local-admin.ts';
 import type { VolumeId } from '../../../../src/base/index.ts';
-import { VolumeLists } from '../../../../src/node/control/admin/volume-lists.ts';
+import { systemClock } from '../../../../src/node/clock.ts';
+import { listVolumes } from '../../../../src/node/control/admin/volume-lists.ts';
 import type { Registry, VolumeRecord } from '../../../../src/registry/index.ts';
 
 const volume = {
@@ -19,8 +21,14 @@ const volume = {
 
 async function allocated(stored: { id: VolumeId; clients: number; blocks: number }[] | null) {
   const registry = { volumes: () => [volume], originName: () => null } as unknown as Registry;
-  const ask = async (_: string, method: string) => (method === 'stats' ? [] : stored);
-  const [view] = await new VolumeLists({ node: 'a', registry, members: () => ['a'], ask: ask as never }).list({});
+  const access = fakeClusterAccess({
+    clock: systemClock,
+    registry,
+    propose: () => Promise.reject(new Error('a list proposes nothing')),
+    members: () => ['n1'],
+    methods: () => ({ stats: () => [], storedBlocks: () => stored ?? Promise.reject(new Error('no response')) }),
+  });
+  const [view] = await listVolumes(access, {});
   return view?.allocatedBytes;
 }
 

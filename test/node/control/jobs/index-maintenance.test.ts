@@ -1,8 +1,10 @@
 /** Which node checks and repairs the object index. */
 import { expect, it } from 'vitest';
+import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
-import { IndexMaintenance } from '../../../../src/node/control/jobs/index-maintenance.ts';
+import { indexHandlers } from '../../../../src/node/control/jobs/index-maintenance.ts';
 import { NO_INDEX_REPORT } from '../../../../src/objects/index.ts';
+import type { Registry } from '../../../../src/registry/index.ts';
 import { OwnerCluster } from '../../../objects/owner-cluster.ts';
 import { settle } from '../../../objects/support.ts';
 
@@ -12,45 +14,67 @@ async function withOwner(name: string, level: number) {
   const owner = cluster.start(name);
   await owner.owner.own();
   const sent: string[] = [];
-  const maintenance = new IndexMaintenance({
+  const record = (method: string, node: string) => {
+    sent.push(`${method} at ${node}`);
+    if (node !== 'gone') return NO_INDEX_REPORT;
+    cluster.expire(owner);
+    throw new ArchipelagoError('unavailable', 'no link');
+  };
+  const scan = { ended: Promise.resolve() };
+  const access = fakeClusterAccess({
     node: 'here',
     clock: cluster.clock,
-    raft: { readBarrier: async () => undefined },
-    registry: { table: () => cluster.record, level },
-    atNode: async (node, method) => {
-      sent.push(`${method} at ${node}`);
-      if (node !== 'gone') return NO_INDEX_REPORT as never;
-      cluster.expire(owner);
-      throw new ArchipelagoError('unavailable', 'no link');
-    },
+    registry: { table: () => cluster.record, level } as Registry,
+    propose: () => Promise.reject(new Error('only the owner proposes')),
+    members: () => ['here', name],
+    methods: (node) => ({
+      checkIndex: () => record('checkIndex', node),
+      repairIndex: () => scan.ended.then(() => record('repairIndex', node)),
+      indexProgress: () => (node === name ? { done: 1, total: 2 } : null),
+    }),
   });
-  return { cluster, maintenance, sent };
+  const maintenance = localAdmin(indexHandlers(access));
+  return { cluster, maintenance, sent, scan };
 }
 
 it('checks at this node, and repairs at the owner only if the loss is accepted', async () => {
   const { maintenance, sent } = await withOwner('there', 4);
-  await maintenance.check();
-  await maintenance.repair({ acceptLoss: false });
-  await maintenance.repair({ acceptLoss: true });
+  await maintenance.request('checkObjects');
+  await maintenance.request('repairObjects', { body: { acceptLoss: false } });
+  await maintenance.request('repairObjects', { body: { acceptLoss: true } });
   expect(sent).toEqual(['checkIndex at here', 'checkIndex at here', 'repairIndex at there']);
 });
 
 it('sends nothing to another node below level 4', async () => {
   const { maintenance, sent } = await withOwner('there', 3);
-  await expect(maintenance.repair({ acceptLoss: true })).rejects.toMatchObject({
+  await expect(maintenance.request('repairObjects', { body: { acceptLoss: true } })).rejects.toMatchObject({
     code: 'conflict',
     hint: expect.stringContaining('node there'),
   });
-  await maintenance.check();
+  await maintenance.request('checkObjects');
   expect(sent).toEqual(['checkIndex at here']);
-  expect(await (await withOwner('here', 3)).maintenance.repair({ acceptLoss: true })).toMatchObject({ ok: true });
+  expect(
+    await (await withOwner('here', 3)).maintenance.request('repairObjects', { body: { acceptLoss: true } }),
+  ).toMatchObject({ ok: true });
 });
 
 it('repairs here when the owner has died', async () => {
   const { cluster, maintenance, sent } = await withOwner('gone', 4);
-  const repaired = maintenance.repair({ acceptLoss: true });
+  const repaired = maintenance.request('repairObjects', { body: { acceptLoss: true } });
   await settle();
   await cluster.run(1000);
   await repaired;
   expect(sent).toEqual(['repairIndex at gone', 'repairIndex at here']);
+});
+
+it('reports the progress of the owner while a repair runs there', async () => {
+  const { maintenance, scan } = await withOwner('there', 4);
+  const { promise, resolve } = Promise.withResolvers<void>();
+  scan.ended = promise;
+  const repaired = maintenance.request('repairObjects', { body: { acceptLoss: true } });
+  await settle();
+  expect(await maintenance.request('objectsProgress')).toEqual({ done: 1, total: 2 });
+  resolve();
+  await repaired;
+  expect(await maintenance.request('objectsProgress')).toBeNull();
 });

@@ -1,0 +1,63 @@
+/** Serves one operation: authorization, validation, the handler, and the response for its kind. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { AdminHandlers, Principal, RequestContext, Stream } from '../../api/handlers.ts';
+import { type Job, onAbort } from '../../api/job.ts';
+import { ArchipelagoError, type Log } from '../../base/index.ts';
+import { parseInput, type Route } from './routes.ts';
+
+export function authorize(principal: Principal, { id, role }: Pick<Route, 'id' | 'role'>): void {
+  if (principal.role !== 'admin' && principal.role !== role)
+    throw new ArchipelagoError('forbidden', `${id} requires the role '${role}'`);
+}
+
+export class Dispatcher {
+  private readonly handlers: AdminHandlers;
+  private readonly log: Log;
+  private readonly jobs = new Set<Job<unknown>>();
+
+  constructor(handlers: AdminHandlers, log: Log) {
+    this.handlers = handlers;
+    this.log = log;
+  }
+
+  async serve(route: Route, principal: Principal, request: FastifyRequest, reply: FastifyReply): Promise<unknown> {
+    authorize(principal, route);
+    const input = parseInput(route, request);
+    const connection = new AbortController();
+    if (reply.raw.destroyed) connection.abort();
+    else reply.raw.once('close', () => connection.abort());
+    const context = { principal, signal: connection.signal, requestId: request.id };
+    // The input has passed the schemas from which the handler's type derives.
+    const handler = this.handlers[route.id] as (input: object, context: RequestContext) => unknown;
+    const result = await handler(input, context);
+    if (route.kind === 'stream') return this.stream(route, result as Stream<unknown>, context, reply);
+    const body = route.kind === 'job' ? await this.track(result as Job<unknown>, context) : result;
+    reply.status(route.status);
+    return body;
+  }
+
+  cancelJobs(): void {
+    for (const job of this.jobs) job.cancel();
+  }
+
+  /** A job continues when its client disconnects. */
+  private async track<Result>(job: Job<Result>, { requestId }: RequestContext): Promise<Result> {
+    this.log.debug({ job: job.id, requestId }, 'started a job');
+    this.jobs.add(job);
+    try {
+      return await job.result;
+    } finally {
+      this.jobs.delete(job);
+    }
+  }
+
+  private async stream(route: Route, { value, job }: Stream<unknown>, context: RequestContext, reply: FastifyReply) {
+    const { raw: response } = reply.hijack();
+    onAbort(context.signal, job.cancel);
+    response.writeHead(route.status, { 'content-type': 'application/x-ndjson' }).write(`${JSON.stringify(value)}\n`);
+    await this.track(job, context).catch((err: unknown) =>
+      this.log.error({ err, job: job.id, requestId: context.requestId }, 'a job failed'),
+    );
+    response.end();
+  }
+}

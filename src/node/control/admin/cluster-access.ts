@@ -1,0 +1,154 @@
+/**
+ * The admin handlers' access to the cluster. Registry changes are proposed on this node. Work on a volume is done by
+ * its owner, or by this node if it has none. Reads wait for a quorum, so they are linearizable across nodes.
+ */
+import { ArchipelagoError, type Clock, type LivenessEpoch, retryUntil } from '../../../base/index.ts';
+import type { RaftNode } from '../../../raft/index.ts';
+import {
+  type Command,
+  type CommandValues,
+  propose,
+  type Registry,
+  type VolumeRecord,
+} from '../../../registry/index.ts';
+import type { ParametersOf, ResultOf } from '../../../rpc/index.ts';
+import type { NodeMethods, VolumeMethods } from '../../protocol.ts';
+import type { ClusterLinks } from '../cluster-links.ts';
+
+const BARRIER_TIMEOUT_MS = 5000;
+const PROPOSE_TIMEOUT_MS = 10_000;
+/** How long a request follows an ownership that is moving. */
+const OWNER_TIMEOUT_MS = 10_000;
+/** How long a response waits for a node whose part is optional. */
+const GATHER_TIMEOUT_MS = 1000;
+export const RETRY_MS = 50;
+
+export interface ClusterAccessOptions {
+  readonly node: string;
+  readonly clock: Clock;
+  readonly raft: Pick<RaftNode, 'propose' | 'readBarrier'>;
+  readonly registry: Registry;
+  readonly links: Pick<ClusterLinks, 'call' | 'memberNames'>;
+  /** This node's liveness epoch; null while its data process is starting. */
+  readonly livenessEpoch: () => LivenessEpoch | null;
+}
+
+export class ClusterAccess {
+  /** The name of this node. */
+  readonly node: string;
+  readonly clock: Clock;
+  readonly raft: ClusterAccessOptions['raft'];
+  readonly registry: Registry;
+  private readonly options: ClusterAccessOptions;
+
+  constructor(options: ClusterAccessOptions) {
+    this.options = options;
+    this.node = options.node;
+    this.clock = options.clock;
+    this.raft = options.raft;
+    this.registry = options.registry;
+  }
+
+  propose<Type extends Command['type']>(command: Command & { type: Type }): Promise<CommandValues[Type]> {
+    return propose<Type>(this.raft, command as Extract<Command, { type: Type }>, { timeoutMs: PROPOSE_TIMEOUT_MS });
+  }
+
+  /** Waits until the local registry is up to date. Rejects with `unavailable` if there is no quorum. */
+  async barrier(): Promise<void> {
+    await this.raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
+  }
+
+  /** Returns the current record of a volume or snapshot, by name or as `id:42`. */
+  async find(name: string): Promise<VolumeRecord> {
+    await this.barrier();
+    const record = this.registry.byName(name);
+    if (record !== null) return record;
+    throw new ArchipelagoError('not-found', `there is no volume or snapshot '${name}'`, {
+      hint: 'list them with `archipelago volume ls`',
+    });
+  }
+
+  /** Returns the node that owns a volume, or this node if it has no owner. */
+  ownerOf({ owner }: VolumeRecord): string {
+    return owner?.node ?? this.node;
+  }
+
+  /** Calls the owner, and follows the ownership while it moves. `first` saves the lookup for the first attempt. */
+  atOwner<Name extends keyof VolumeMethods>(
+    name: string,
+    method: Name,
+    parameters: (record: VolumeRecord) => ParametersOf<NodeMethods, Name>,
+    first: VolumeRecord | null = null,
+  ): Promise<ResultOf<NodeMethods, Name>> {
+    let cached = first;
+    return this.followOwner(
+      async () => {
+        const record = cached ?? (await this.find(name));
+        cached = null;
+        return record;
+      },
+      (record) => this.atNode(this.ownerOf(record), method, parameters(record)),
+    );
+  }
+
+  /** Repeats `lookUp` and `call` while `call` fails with an error that `retryOn` selects. A failed lookup is final. */
+  followOwner<Target, Result>(
+    lookUp: () => Promise<Target>,
+    call: (target: Target) => Promise<Result>,
+    { timeoutMs = OWNER_TIMEOUT_MS, intervalMs = RETRY_MS, retryOn = hadNoEffect } = {},
+  ): Promise<Result> {
+    let wasCalled = false;
+    const retry = { clock: this.clock, timeoutMs, intervalMs };
+    return retryUntil({ ...retry, retryOn: (error) => wasCalled && retryOn(error) }, async () => {
+      wasCalled = false;
+      const target = await lookUp();
+      wasCalled = true;
+      return call(target);
+    });
+  }
+
+  /** Calls a node, which may be this one. */
+  readonly atNode: ClusterLinks['call'] = (...call) => this.options.links.call(...call);
+
+  /** Like `atNode`, but resolves to null if the call fails or times out. */
+  tryNode<Name extends keyof NodeMethods>(
+    node: string,
+    method: Name,
+    parameters: ParametersOf<NodeMethods, Name>,
+    timeoutMs = GATHER_TIMEOUT_MS,
+  ): Promise<ResultOf<NodeMethods, Name> | null> {
+    return this.atNode(node, method, parameters, timeoutMs).catch(() => null);
+  }
+
+  members(): string[] {
+    return this.options.links.memberNames();
+  }
+
+  /** Waits until every responsive node has applied all commands that are committed now. */
+  async settle(): Promise<void> {
+    await Promise.all(this.members().map((node) => this.tryNode(node, 'settle', {})));
+  }
+
+  /** Returns this node's liveness epoch. Throws `unavailable` while its data process is starting. */
+  livenessEpoch(): LivenessEpoch {
+    const livenessEpoch = this.options.livenessEpoch();
+    if (livenessEpoch !== null) return livenessEpoch;
+    throw new ArchipelagoError('unavailable', `node ${this.node} is being started`, { hint: 'try again in a second' });
+  }
+
+  /** Returns the wall-clock time in ISO 8601. */
+  now(): string {
+    return new Date(this.clock.wallMs()).toISOString();
+  }
+}
+
+/** The node is no longer the owner, is unreachable, or cannot reach another node that it needs. */
+export function hadNoEffect({ code }: ArchipelagoError): boolean {
+  return code === 'stale-epoch' || code === 'unavailable';
+}
+
+export function unknownNode(name: string): ArchipelagoError {
+  return new ArchipelagoError('not-found', `there is no node '${name}'`, {
+    hint: 'list them with `archipelago cluster status`',
+  });
+}

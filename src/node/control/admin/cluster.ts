@@ -1,0 +1,90 @@
+/** The handlers for the cluster, its members and its invitations. */
+import type { ClusterView, NodeView } from '../../../api/admin.ts';
+import type { AdminHandlers } from '../../../api/handlers.ts';
+import { startJob } from '../../../api/job.ts';
+import type { RaftNode } from '../../../raft/index.ts';
+import { LATEST_LEVEL } from '../../../registry/index.ts';
+import type { NodeConfig } from '../../config.ts';
+import { backupOf } from '../../recovery/registry-backup/backup.ts';
+import type { ClusterLinks } from '../cluster-links.ts';
+import { drainWhole } from '../jobs/drain.ts';
+import type { Invitations } from '../membership/invitations.ts';
+import type { MemberOperations } from '../membership/member-operations.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import type { Diagnostics } from './diagnostics.ts';
+
+export interface ClusterOptions {
+  readonly config: NodeConfig;
+  readonly raft: RaftNode;
+  readonly links: Pick<ClusterLinks, 'member' | 'isConnected'>;
+  readonly invitations: Invitations;
+  readonly members: MemberOperations;
+  readonly diagnostics: Diagnostics;
+}
+
+export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions) {
+  const { registry, clock } = cluster;
+  const { config, raft, invitations, members, diagnostics } = options;
+  return {
+    clusterStatus: () => clusterStatus(cluster, options),
+    identity: async () => ({ name: cluster.node, clusterId: config.clusterId }),
+    diagnostics: () => diagnostics.view(),
+    async backup() {
+      await cluster.barrier();
+      return backupOf({ clusterId: config.clusterId, registry, raft, clock });
+    },
+    drainNode: ({ body }) =>
+      startJob('drain', (signal) =>
+        drainWhole(() => cluster.atNode(body.node ?? cluster.node, 'drain', {}, undefined, signal)),
+      ),
+    removeNode: ({ node, query }) => members.remove(node, query),
+    transferLeader: ({ body }) => members.transferLeader(body.to),
+    finishUpgrade: () => members.finishUpgrade(),
+    invite: ({ body }) => invitations.invite(body),
+    async listInvitations() {
+      await cluster.barrier();
+      return invitations.open();
+    },
+    revokeInvitation: ({ id }) => invitations.revoke(id),
+  } satisfies Partial<AdminHandlers>;
+}
+
+async function clusterStatus(cluster: ClusterAccess, { config, raft, links }: ClusterOptions): Promise<ClusterView> {
+  const { registry } = cluster;
+  const { leader, term, voters } = raft.status();
+  // Looked up first, because a member may leave while the requests are in flight.
+  const members = cluster.members().map((name) => links.member(name));
+  const statuses = new Map(
+    await Promise.all(members.map(async ({ name }) => [name, await cluster.tryNode(name, 'status', {})] as const)),
+  );
+  const nodes = members.map(({ name, peerId }): NodeView => {
+    const status = statuses.get(name) ?? null;
+    return {
+      name,
+      peerId,
+      role: voters.includes(name) ? 'voter' : 'learner',
+      up: status !== null,
+      lease: status?.lease ?? false,
+      volumes: registry.volumesOf(name).filter(({ kind }) => kind === 'volume').length,
+      version: status?.version ?? registry.node(name)?.version ?? '',
+      pids: { control: status?.control ?? null, data: status?.data ?? [] },
+      ...(status?.clients && { clients: status.clients }),
+    };
+  });
+  const unknownStore = { kind: config.store.kind, location: '', usedBytes: 0, availableBytes: null };
+  const copyBehindMs = statuses.get(leader ?? '')?.store?.copyBehindMs;
+  return {
+    leader,
+    term,
+    // A learner has no election timeout, so it keeps reporting a leader that has failed.
+    quorum: leader !== null && (leader === cluster.node || links.isConnected(leader)),
+    nodes,
+    level: registry.level,
+    latestLevel: LATEST_LEVEL,
+    volumes: [...registry.volumes()].filter(({ importer }) => importer === null).length,
+    store: {
+      ...(statuses.get(cluster.node)?.store ?? unknownStore),
+      ...(copyBehindMs !== undefined && { copyBehindMs }),
+    },
+  };
+}

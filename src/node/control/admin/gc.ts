@@ -1,0 +1,78 @@
+/** The handlers for garbage collection. The cycles themselves are run by the leader's schedule. */
+import type { CollectionView } from '../../../api/admin.ts';
+import type { AdminHandlers } from '../../../api/handlers.ts';
+import { retryUntil } from '../../../base/index.ts';
+import type { AskFiles } from '../../../objects/index.ts';
+import type { RaftNode } from '../../../raft/index.ts';
+import { suspendedCollection } from '../../../registry/index.ts';
+import type { Caller } from '../../../rpc/index.ts';
+import type { NodeConfig } from '../../config.ts';
+import type { DataMethods } from '../../protocol.ts';
+import { type AdoptionOptions, adopt } from '../../recovery/adoption.ts';
+import { proposeUntilKnown } from '../proposing.ts';
+import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
+
+/** How long `collect` waits for its cycle to start. */
+const START_TIMEOUT_MS = 10_000;
+
+export interface GcOptions {
+  readonly config: NodeConfig;
+  readonly raft: RaftNode;
+  /** Calls this node's data process. */
+  readonly request: Caller<DataMethods>;
+  /** Calls the owner of the object index. */
+  readonly files: AskFiles;
+}
+
+export function gcHandlers(cluster: ClusterAccess, { config, raft, request, files }: GcOptions) {
+  const { registry, clock } = cluster;
+  return {
+    async collect({ query }) {
+      if (registry.collection().suspended) throw suspendedCollection();
+      if (query.now && registry.table() !== null) await files('giveUpGraves', {});
+      const cycle = await cluster.propose({ type: 'requestCollection' });
+      // The leader may change meanwhile, and a new leader would start the cycle only on its own schedule.
+      await retryUntil({ clock, timeoutMs: START_TIMEOUT_MS, intervalMs: RETRY_MS }, async () => {
+        if (registry.collection().cycle >= cycle) return true;
+        const { leader } = raft.status();
+        if (leader !== null) await cluster.tryNode(leader, 'collectNow', {});
+        return false;
+      });
+      return { cycle };
+    },
+    collectionStatus: () => gcStatus(cluster),
+    async adopt({ body: { dryRun, acceptLoss } }) {
+      await cluster.barrier();
+      const propose: AdoptionOptions['propose'] = (command) => proposeUntilKnown(raft, clock, command);
+      const options = { clusterId: config.clusterId, registry, clock, propose, request };
+      return adopt(options, { dryRun, acceptsLoss: acceptLoss });
+    },
+  } satisfies Partial<AdminHandlers>;
+}
+
+async function gcStatus(cluster: ClusterAccess): Promise<CollectionView> {
+  await cluster.barrier();
+  const { running, last, totals } = cluster.registry.collection();
+  const reported = running && (await cluster.tryNode(running.node, 'collection', {}));
+  // A node that has not yet started the current cycle may report an earlier one.
+  const progress = reported?.cycle === running?.cycle ? reported : null;
+  return {
+    running: running && {
+      cycle: running.cycle,
+      node: running.node,
+      startedAt: running.startedAt,
+      phase: progress?.phase ?? 'unknown',
+      pass: progress?.pass ?? 0,
+      volumesRead: progress?.volumesRead ?? 0,
+      volumes: progress?.volumes ?? 0,
+      pagesRead: progress?.pagesRead ?? 0,
+      listed: progress?.listed ?? 0,
+      freedBytes: progress?.freedBytes ?? 0,
+      freedObjects: progress?.freedObjects ?? 0,
+    },
+    last,
+    cycles: totals.cycles,
+    freedBytes: totals.freedBytes,
+    freedObjects: totals.freedObjects,
+  };
+}

@@ -1,0 +1,32 @@
+/** The admin API of this node: the handlers of all resources. */
+import type { AdminHandlers } from '../../../api/handlers.ts';
+import { indexHandlers } from '../jobs/index-maintenance.ts';
+import { type AccountOptions, accountHandlers } from './accounts.ts';
+import { type CloneOptions, cloneHandlers } from './clones.ts';
+import { type ClusterOptions, clusterHandlers } from './cluster.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import type { ExportSnapshots } from './export-snapshots.ts';
+import { type GcOptions, gcHandlers } from './gc.ts';
+import { Imports } from './imports.ts';
+import { lockHandlers } from './locks.ts';
+import { volumeHandlers } from './volumes.ts';
+
+export interface AdminOptions extends AccountOptions, CloneOptions, ClusterOptions, GcOptions {
+  readonly exports: ExportSnapshots;
+}
+
+export function adminHandlers(cluster: ClusterAccess, options: AdminOptions): AdminHandlers {
+  const imports = new Imports(cluster, options.config);
+  return {
+    ...volumeHandlers(cluster, options.config),
+    ...cloneHandlers(cluster, options),
+    ...lockHandlers(cluster),
+    beginImport: ({ body }) => imports.begin(body),
+    finishImport: ({ name }) => imports.finish(name),
+    beginExport: ({ body }, { signal }) => options.exports.begin(body, signal),
+    ...gcHandlers(cluster, options),
+    ...indexHandlers(cluster),
+    ...clusterHandlers(cluster, options),
+    ...accountHandlers(cluster, options),
+  };
+}

@@ -1,0 +1,79 @@
+/**
+ * Imports. The client writes a hidden volume through NBD, and then finishes the import. If the job is cancelled before
+ * that, it removes the volume. If the node stops first, its next start does.
+ */
+import type { Output, VolumeView } from '../../../api/admin.ts';
+import type { Input, Stream } from '../../../api/handlers.ts';
+import { onAbort, startJob } from '../../../api/job.ts';
+import { ArchipelagoError, retryUntil, type VolumeId } from '../../../base/index.ts';
+import type { NodeConfig } from '../../config.ts';
+import { type ClusterAccess, RETRY_MS } from './cluster-access.ts';
+import { viewVolume } from './volume-lists.ts';
+import { volumeView } from './volume-views.ts';
+import { createVolume, nbdUri } from './volumes.ts';
+
+/** The client of a cancelled import may still be attached for a moment. */
+const REMOVE_TIMEOUT_MS = 120_000;
+
+interface OpenImport {
+  /** The `finish` call in flight. Its outcome decides whether the volume stays, even if the job is cancelled. */
+  finishing: Promise<VolumeView> | null;
+  end(): void;
+}
+
+export class Imports {
+  private readonly cluster: ClusterAccess;
+  private readonly config: NodeConfig;
+  private readonly open = new Map<string, OpenImport>();
+
+  constructor(cluster: ClusterAccess, config: NodeConfig) {
+    this.cluster = cluster;
+    this.config = config;
+  }
+
+  async begin(body: Input<'beginImport'>['body']): Promise<Stream<Output<'beginImport'>>> {
+    const { cluster } = this;
+    const { name } = body;
+    if (this.open.has(name)) throw new ArchipelagoError('exists', `an import of '${name}' goes on already`);
+    const record = await createVolume(cluster, body, { node: cluster.node, livenessEpoch: cluster.livenessEpoch() });
+    const ended = Promise.withResolvers<void>();
+    const entry: OpenImport = { finishing: null, end: ended.resolve };
+    this.open.set(name, entry);
+    const job = startJob('import', async (signal) => {
+      onAbort(signal, entry.end);
+      await ended.promise;
+      await Promise.allSettled([entry.finishing]);
+      this.open.delete(name);
+      await this.removeUnfinished(record.id);
+    });
+    return { value: { ...volumeView(cluster.registry, record), uri: nbdUri(name, this.config.nbd.socket) }, job };
+  }
+
+  async finish(name: string): Promise<VolumeView> {
+    const { cluster } = this;
+    const entry = this.open.get(name);
+    if (entry === undefined)
+      throw new ArchipelagoError('not-found', `no import of '${name}' goes on here`, {
+        hint: 'finish it at the node that began it',
+      });
+    if (entry.finishing) throw new ArchipelagoError('in-use', `the import of '${name}' is being finished already`);
+    entry.finishing = cluster
+      .find(name)
+      .then(async ({ id }) => viewVolume(cluster, await cluster.propose({ type: 'finishImport', id })));
+    try {
+      const view = await entry.finishing;
+      entry.end();
+      return view;
+    } finally {
+      entry.finishing = null;
+    }
+  }
+
+  private async removeUnfinished(id: VolumeId): Promise<void> {
+    const { cluster } = this;
+    const retry = { clock: cluster.clock, timeoutMs: REMOVE_TIMEOUT_MS, intervalMs: RETRY_MS, retryOn: () => true };
+    await retryUntil(retry, async () => {
+      if (cluster.registry.byId(id)?.importer) await cluster.atNode(cluster.node, 'remove', { id });
+    });
+  }
+}
