@@ -1,5 +1,5 @@
 /** The request of a new node to join, sent to the members that its token names. */
-import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { askAsGuest, type Identity } from '../../net/index.ts';
 import type { FirstMember } from '../config.ts';
 import { askToJoin, type Joined, type Token } from '../joining.ts';
@@ -27,8 +27,8 @@ export async function askMembers(
   const { cluster, invitation, secret, members } = token;
   const { name, control, data } = self;
   const question = { ask: 'join', cluster, invitation, secret, name, control, data, version } as const;
-  const deadlineMs = clock.nowMs() + JOIN_TIMEOUT_MS;
-  for (;;) {
+  const retryOn = ({ code }: ArchipelagoError) => code === 'unavailable';
+  return retryUntil({ clock, timeoutMs: JOIN_TIMEOUT_MS, intervalMs: RETRY_MS, retryOn }, async () => {
     const failures: ArchipelagoError[] = [];
     for (const { peerId, addresses } of members) {
       try {
@@ -43,10 +43,8 @@ export async function askMembers(
     }
     // The inviting node is the first member in the token, and knows the invitation if it is still valid.
     const refused = failures.find(({ code }) => code === 'forbidden');
-    if (refused !== undefined) throw notLetIn(refused, token);
-    if (clock.nowMs() >= deadlineMs) throw nobodyAnswered(failures, members.length);
-    await pause(clock, RETRY_MS);
-  }
+    throw refused === undefined ? nobodyAnswered(failures, members.length) : notLetIn(refused, token);
+  });
 }
 
 function notLetIn(refused: ArchipelagoError, { expiresAt }: Token): ArchipelagoError {

@@ -1,7 +1,7 @@
 /** Starting and stopping the daemons of one data directory. */
 import { spawn } from 'node:child_process';
 import { existsSync, rmSync, statSync } from 'node:fs';
-import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
+import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { loadConfig, type NodeConfig } from '../config.ts';
 import { endFront, frontAnswers } from '../front/link.ts';
 import { type DirectoryFile, type NodePaths, presentNodes } from './layout.ts';
@@ -153,14 +153,9 @@ async function clearLeftovers({ paths, config }: Node, { clock, note }: ClusterE
 async function checkPorts({ paths, config }: Node, clock: Clock, timeoutMs: number, hasFront: boolean): Promise<void> {
   for (const { key, host, port } of listeners(config)) {
     if (port === 0 || (hasFront && key === 'nbd.listen')) continue;
-    const deadline = clock.nowMs() + timeoutMs;
-    while (!(await isFree(host, port))) {
-      if (clock.nowMs() >= deadline) {
-        const hint = `stop the program that has it, or change '${key}' in ${paths.config}`;
-        throw new ArchipelagoError('in-use', `port ${port} of node ${config.name} ('${key}') is in use`, { hint });
-      }
-      await pause(clock, POLL_MS);
-    }
+    if (await waitUntil(clock, timeoutMs, () => isFree(host, port))) continue;
+    const hint = `stop the program that has it, or change '${key}' in ${paths.config}`;
+    throw new ArchipelagoError('in-use', `port ${port} of node ${config.name} ('${key}') is in use`, { hint });
   }
 }
 
@@ -202,11 +197,6 @@ export async function endFronts(nodes: readonly Node[], { clock }: ClusterEnviro
   );
 }
 
-async function waitUntil(clock: Clock, timeoutMs: number, condition: () => boolean): Promise<boolean> {
-  const deadline = clock.nowMs() + timeoutMs;
-  while (!condition()) {
-    if (clock.nowMs() >= deadline) return false;
-    await pause(clock, POLL_MS);
-  }
-  return true;
+function waitUntil(clock: Clock, timeoutMs: number, condition: () => boolean | Promise<boolean>): Promise<boolean> {
+  return retryUntil({ clock, timeoutMs, intervalMs: POLL_MS }, condition);
 }

@@ -1,7 +1,7 @@
 /** `archipelago down`, and the end of an `up` in the foreground. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { ArchipelagoError, frontUnitOf, hostPaths, pause, serviceNodes } from '../../base/index.ts';
+import { ArchipelagoError, frontUnitOf, hostPaths, pause, retryUntil, serviceNodes } from '../../base/index.ts';
 import { type ClusterEnvironment, endFronts, inspect, runningDaemon, type Stopped, stopDaemons } from './daemons.ts';
 import { presentNodes, readDirectoryFile, removeClusterFile, wasRemoved } from './layout.ts';
 import { lockDirectory } from './lock.ts';
@@ -89,14 +89,8 @@ async function downWhenFree(directory: string, environment: ClusterEnvironment):
   return down(directory, environment);
 }
 
-async function lockWhenFree(directory: string, { clock }: ClusterEnvironment): Promise<() => Promise<void>> {
-  const deadline = clock.nowMs() + LOCK_TIMEOUT_MS;
-  for (;;) {
-    try {
-      return await lockDirectory(directory);
-    } catch (error) {
-      if (!(error instanceof ArchipelagoError) || clock.nowMs() >= deadline) throw error;
-      await pause(clock, WATCH_MS);
-    }
-  }
+function lockWhenFree(directory: string, { clock }: ClusterEnvironment): Promise<() => Promise<void>> {
+  const retryOn = ({ code }: ArchipelagoError) => code === 'in-use';
+  const retry = { clock, timeoutMs: LOCK_TIMEOUT_MS, intervalMs: WATCH_MS, retryOn };
+  return retryUntil(retry, () => lockDirectory(directory));
 }
