@@ -47,14 +47,17 @@ export interface AdminStream<Value> {
 export class AdminClient {
   readonly socketPath: string;
   readonly #clock: Clock;
+  readonly #defaults: { timeoutMs?: number };
 
-  constructor(socketPath: string, clock: Clock) {
+  /** `defaults` applies to each request that has no options of its own. */
+  constructor(socketPath: string, clock: Clock, defaults: { timeoutMs?: number } = {}) {
     this.socketPath = socketPath;
     this.#clock = clock;
+    this.#defaults = defaults;
   }
 
   /** Responses are not validated: a node of an older version may omit fields that were added later. */
-  readonly request: AdminRequest = async (id, ...[input, options]) => {
+  readonly request: AdminRequest = async (id, ...[input, options = this.#defaults]) => {
     const operation: Operation = OPERATIONS[id];
     const { method, path, body } = encodeRequest(operation, input ?? {});
     try {
@@ -64,6 +67,11 @@ export class AdminClient {
       throw isNotFound && operation.olderNodeHint !== undefined ? olderNode(operation.olderNodeHint) : error;
     }
   };
+
+  /** Rejects with `unavailable` while the node has no lease. */
+  async checkReady(): Promise<void> {
+    await this.call('GET', '/readyz', undefined, this.#defaults);
+  }
 
   async open<Id extends StreamId>(id: Id, input: ClientInput<Contract[Id]>): Promise<AdminStream<Output<Id>>> {
     const { path, body } = encodeRequest(OPERATIONS[id], input as object);

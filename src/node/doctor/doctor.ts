@@ -3,7 +3,6 @@
  * finding too.
  */
 
-import type { CollectionView } from '../../api/admin.ts';
 import { type Surroundings, surroundings } from '../../api/locate.ts';
 import { ArchipelagoError, type Clock, installation, serviceNodes } from '../../base/index.ts';
 import type { CheckName, DoctorOptions, Finding } from '../../gateway/cli/doctor.ts';
@@ -115,15 +114,13 @@ async function checkCluster(
       ),
     ];
   }
-  const { view, get } = best;
+  const { view, request } = best;
   const local = nodes.flatMap(({ name }) => name ?? []);
   const reported = nodes.flatMap(({ name, contact }) =>
     contact instanceof ArchipelagoError && contact.code !== 'forbidden' ? (name ?? []) : [],
   );
   const gc = view.quorum
-    ? await attempt('gc', 'Garbage collection', () =>
-        checkGcCycles(() => get<CollectionView>('/v1/gc'), clock, remedies),
-      )
+    ? await attempt('gc', 'Garbage collection', () => checkGcCycles(request, clock, remedies))
     : [unchecked('gc', 'Garbage collection', 'Its status needs a quorum.', 'Restore the quorum first.')];
   return [
     ...checkQuorum(view, remedies),

@@ -1,6 +1,6 @@
 /** Checks of garbage collection. */
 import { isDeepStrictEqual } from 'node:util';
-import type { CollectionView } from '../../api/admin.ts';
+import type { AdminRequest } from '../../api/client.ts';
 import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import { type Clock, pause } from '../../base/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
@@ -24,16 +24,11 @@ export function checkGcSchedule({ gc, nodes }: DiagnosticsView, leader: string |
   return [(gc.pending ? warning : note)('gc', finding, CONSEQUENCE, remedy)];
 }
 
-/** `status` requests `GET /v1/gc`. */
-export async function checkGcCycles(
-  status: () => Promise<CollectionView>,
-  clock: Clock,
-  remedies: Remedies,
-): Promise<Finding[]> {
-  const { running, last } = await status();
+export async function checkGcCycles(request: AdminRequest, clock: Clock, remedies: Remedies): Promise<Finding[]> {
+  const { running, last } = await request('collectionStatus');
   if (running !== null && clock.wallMs() - Date.parse(running.startedAt) > LONG_CYCLE_MS) {
     await pause(clock, WATCH_MS);
-    if (isDeepStrictEqual((await status()).running, running)) {
+    if (isDeepStrictEqual((await request('collectionStatus')).running, running)) {
       const finding = `Garbage collection is stalled: cycle ${running.cycle} on node ${running.node} began at ${running.startedAt} and makes no progress.`;
       return [
         warning(

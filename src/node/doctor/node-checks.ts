@@ -1,7 +1,7 @@
 /** Contacts a node of this host, and checks what belongs to it alone. */
 
-import type { ClusterView, IdentityView } from '../../api/admin.ts';
-import { AdminClient } from '../../api/client.ts';
+import type { ClusterView } from '../../api/admin.ts';
+import { AdminClient, type AdminRequest } from '../../api/client.ts';
 import type { DiagnosticsView } from '../../api/diagnostics.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
@@ -17,7 +17,7 @@ const STATUS_ATTEMPTS = 3;
 export const AS_NODE_USER = "Run this command as root or as the node's user.";
 
 export interface Contact {
-  get<Response>(path: string): Promise<Response>;
+  readonly request: AdminRequest;
   readonly view: ClusterView;
   /** An error from a node of version 0.3.0 or older. */
   readonly diagnostics: DiagnosticsView | ArchipelagoError;
@@ -30,22 +30,20 @@ export interface ContactedNode extends HostNode {
 }
 
 export async function contactNode(node: HostNode, clock: Clock): Promise<ContactedNode> {
-  const client = new AdminClient(node.socket, clock);
-  const get = <Response>(path: string) =>
-    client.call<Response>('GET', path, undefined, { timeoutMs: RESPONSE_TIMEOUT_MS });
+  const { request } = new AdminClient(node.socket, clock, { timeoutMs: RESPONSE_TIMEOUT_MS });
   const failure = (cause: unknown) => ArchipelagoError.from(cause, `a request to ${node.socket}`);
   const configured = configOf(node)?.name ?? null;
   try {
-    let view = await get<ClusterView>('/v1/cluster');
+    let view = await request('clusterStatus');
     for (let attempt = 1; attempt < STATUS_ATTEMPTS && view.nodes.some(({ up }) => !up); attempt++)
-      view = await get<ClusterView>('/v1/cluster');
-    const diagnostics = await get<DiagnosticsView>('/v1/diagnostics').catch(failure);
-    const name = configured ?? (await get<IdentityView>('/v1/node')).name;
+      view = await request('clusterStatus');
+    const diagnostics = await request('diagnostics').catch(failure);
+    const name = configured ?? (await request('identity')).name;
     const located =
       node.config === null && !(diagnostics instanceof ArchipelagoError)
         ? nodeAt(node.socket, diagnostics.configFile)
         : node;
-    return { ...located, name, contact: { get, view, diagnostics } };
+    return { ...located, name, contact: { request, view, diagnostics } };
   } catch (cause) {
     return { ...node, name: configured, contact: failure(cause) };
   }

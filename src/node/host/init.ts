@@ -6,7 +6,6 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { stringify } from 'smol-toml';
-import type { ClusterView } from '../../api/admin.ts';
 import { AdminClient } from '../../api/client.ts';
 import { ArchipelagoError, HOST_DIRECTORY, installation, nodeNameProblem, refuseProblem } from '../../base/index.ts';
 import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
@@ -162,8 +161,8 @@ async function createNode(
 /** The node raises the level by itself, unless it was restarted before that. */
 async function finish({ http, dataDirectory }: NodeConfig, { clock }: ServiceEnvironment): Promise<void> {
   const client = new AdminClient(http.socket, clock);
-  const { level, latestLevel, nodes } = await client.call<ClusterView>('GET', '/v1/cluster');
-  if (level < latestLevel && nodes.length === 1) await client.call('POST', '/v1/cluster/upgrade');
+  const { level, latestLevel, nodes } = await client.request('clusterStatus');
+  if (level < latestLevel && nodes.length === 1) await client.request('finishUpgrade');
   rmSync(join(dataDirectory, UNFINISHED_FILE));
 }
 

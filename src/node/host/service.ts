@@ -3,7 +3,6 @@
  * `node enable` share them.
  */
 import { chmodSync, existsSync, statSync } from 'node:fs';
-import type { ClusterView } from '../../api/admin.ts';
 import { AdminClient } from '../../api/client.ts';
 import {
   ArchipelagoError,
@@ -135,7 +134,7 @@ async function waitUntilServing(
   timeoutMs: number,
   { clock, note }: ServiceEnvironment,
 ): Promise<ArchipelagoError | null> {
-  const client = new AdminClient(config.http.socket, clock);
+  const client = new AdminClient(config.http.socket, clock, { timeoutMs: PROBE_TIMEOUT_MS });
   const startedMs = clock.nowMs();
   let reportedMs = 0;
   let restarts = Number.POSITIVE_INFINITY;
@@ -166,10 +165,8 @@ async function waitUntilServing(
 /** Why the node does not serve yet, or null. */
 async function obstacleOf(client: AdminClient): Promise<string | null> {
   // A failed request only means that the node is not ready.
-  const get = <Value>(path: string) =>
-    client.call<Value>('GET', path, undefined, { timeoutMs: PROBE_TIMEOUT_MS }).catch(() => null);
-  if ((await get('/readyz')) !== null) return null;
-  const view = await get<ClusterView>('/v1/cluster');
+  if ((await client.checkReady().catch(() => null)) !== null) return null;
+  const view = await client.request('clusterStatus').catch(() => null);
   if (view === null) return 'does not respond';
   return view.quorum ? 'has no lease' : 'has no connection to a leader';
 }

@@ -3,7 +3,6 @@
  * version.
  */
 
-import type { ClusterView } from '../../api/admin.ts';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { ReadyNode, StartingCluster } from './starting-cluster.ts';
 
@@ -31,7 +30,7 @@ export async function raiseNewCluster(
   // A follower refuses the commands of the new level until it has applied the change.
   for (const { node } of behind) {
     await starting.poll(async () =>
-      (await starting.request<ClusterView>(node, 'GET', '/v1/cluster')).level >= level ? true : null,
+      (await starting.retry(node, (request) => request('clusterStatus'))).level >= level ? true : null,
     );
   }
 }
@@ -62,7 +61,7 @@ export async function finishUpgrade(
 
 async function raise(starting: StartingCluster, members: readonly ReadyNode[]): Promise<number> {
   starting.beginStep('raising the feature level');
-  return (await starting.request<{ level: number }>(members[0]!.node, 'POST', '/v1/cluster/upgrade')).level;
+  return (await starting.retry(members[0]!.node, (request) => request('finishUpgrade'))).level;
 }
 
 /** Whether the cluster has a member outside this directory. */

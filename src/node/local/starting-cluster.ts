@@ -4,7 +4,7 @@
  */
 
 import type { ClusterView } from '../../api/admin.ts';
-import { AdminClient } from '../../api/client.ts';
+import { AdminClient, type AdminRequest } from '../../api/client.ts';
 import { ArchipelagoError, type Clock, type ErrorCode, pause } from '../../base/index.ts';
 import type { ClusterEnvironment, Daemon, Node } from './daemons.ts';
 import { wasRemoved } from './layout.ts';
@@ -66,10 +66,10 @@ export class StartingCluster {
   }
 
   /** Only for idempotent requests: the leader may change at any moment of a start. */
-  request<Value>(node: Node, method: 'GET' | 'POST', path: string, body?: object): Promise<Value> {
+  retry<Value>(node: Node, send: (request: AdminRequest) => Promise<Value>): Promise<Value> {
     return this.poll(() =>
-      this.send<Value>(node, method, path, body).catch((error: unknown) => {
-        const { code, message } = ArchipelagoError.from(error, path);
+      send(this.clientOf(node).request).catch((error: unknown) => {
+        const { code, message } = ArchipelagoError.from(error, `node ${node.paths.name}`);
         if (!isTransient(code)) throw error;
         this.monitor.stepFailed(message);
         return null;
@@ -98,7 +98,7 @@ export class StartingCluster {
       // The lease first: the registry of a node with a lease has that node's current version, so the view that follows
       // has it too.
       const hasLease = await this.hasLease(node);
-      const view = await this.send<ClusterView>(node, 'GET', '/v1/cluster');
+      const view = await this.clientOf(node).request('clusterStatus');
       const stage = view.leader === null ? 'noLeader' : !view.quorum ? 'noQuorum' : !hasLease ? 'noLease' : 'ready';
       this.monitor.setStage(name, stage);
       return stage === 'ready' ? view : null;
@@ -111,17 +111,17 @@ export class StartingCluster {
 
   private async hasLease(node: Node): Promise<boolean> {
     try {
-      await this.send(node, 'GET', '/readyz');
+      await this.clientOf(node).checkReady();
       return true;
     } catch (error) {
-      if (ArchipelagoError.from(error, '/readyz').code === 'unavailable') return false;
+      if (ArchipelagoError.from(error, 'the readiness probe').code === 'unavailable') return false;
       throw error;
     }
   }
 
-  private send<Value>({ config }: Node, method: 'GET' | 'POST', path: string, body?: object): Promise<Value> {
-    const client = new AdminClient(config.http.socket, expiringAt(this.signal, this.environment.clock));
-    return client.call<Value>(method, path, body, { timeoutMs: REQUEST_TIMEOUT_MS });
+  private clientOf({ config }: Node): AdminClient {
+    const clock = expiringAt(this.signal, this.environment.clock);
+    return new AdminClient(config.http.socket, clock, { timeoutMs: REQUEST_TIMEOUT_MS });
   }
 }
 

@@ -199,7 +199,7 @@ function clusterFileOf(nodes: readonly Node[]): ClusterFile {
 async function makeFirstVolume(starting: StartingCluster, node: Node): Promise<void> {
   starting.beginStep(`creating the volume '${FIRST_VOLUME.name}'`);
   try {
-    await starting.request(node, 'POST', '/v1/volumes', FIRST_VOLUME);
+    await starting.retry(node, (request) => request('createVolume', { body: FIRST_VOLUME }));
   } catch (error) {
     // An earlier attempt made it: one that timed out, or one of an `up` that was killed.
     if (ArchipelagoError.from(error, 'making the first volume').code !== 'exists') throw error;

@@ -3,7 +3,6 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import type { ClusterView } from '../../../src/api/admin.ts';
 import { AdminClient } from '../../../src/api/client.ts';
 import { loadOrCreateIdentity } from '../../../src/net/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
@@ -35,8 +34,7 @@ afterEach(async () => {
 });
 
 const level = async () =>
-  (await new AdminClient(join(directory, 'n1', 'admin.sock'), systemClock).call<ClusterView>('GET', '/v1/cluster'))
-    .level;
+  (await new AdminClient(join(directory, 'n1', 'admin.sock'), systemClock).request('clusterStatus')).level;
 const runUp = (keepLevel: boolean) =>
   up({ ...SHAPE, directory, keepLevel, timeoutMs: null }, environment, new AbortController().signal);
 
