@@ -31,7 +31,7 @@ suite('an earlier copy', () => {
     for (let attempt = 0; attempt < 2; attempt++) {
       const refused = await cluster.cli(['up', '--data', cluster.directory, '--detach']);
       expect(refused.error?.message).toMatch(
-        /directory of node n1 is an earlier copy: it knows of 1 starts, and the store of 2/,
+        /directory of node n1 is an earlier copy: its start count is 1, but the store has recorded 2/,
       );
       expect(refused.status).toBe(1);
     }
@@ -68,7 +68,7 @@ suite('of three nodes', () => {
     expect(await once(copy, 'exit')).toEqual([1, null]);
     // The copy ends the data process that it takes for its own, and the node goes on from there: it may be ahead by
     // then.
-    expect(said).toMatch(/node n3 (runs from another copy of its directory as well|is an earlier copy)/);
+    expect(said).toMatch(/node n3 (is also running from another copy of its directory|is an earlier copy)/);
 
     await cluster.kill('n2');
     await cluster.start('n2');

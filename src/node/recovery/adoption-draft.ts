@@ -1,5 +1,5 @@
 /**
- * The plan of a `gc adopt` while it is made: its commands, which are applied to a private copy of the registry, and its
+ * A `gc adopt` plan under construction: its commands, which are applied to a private copy of the registry, and its
  * report.
  */
 
@@ -24,7 +24,7 @@ import { bare } from './registry-backup/update-known.ts';
 
 export interface Step {
   readonly command: Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' }> | UserChange;
-  /** The log that the volume has after the command in the plan; null for a command that is not about a volume. */
+  /** The volume's expected log id after the command. Null for a command that does not concern a volume. */
   readonly expected: VolumeId | null;
 }
 
@@ -33,9 +33,9 @@ export interface Plan {
   readonly ordered: Step[];
   /** New records, independent of each other. */
   readonly additions: Step[];
-  /** Labels that a record among the additions gets later in the plan. They run last. */
+  /** Labels for records in `additions` that are set later in the plan. They run last. */
   readonly marks: Step[];
-  /** Data that is given up although nothing proves that it had been removed. The operator must accept these. */
+  /** Data that would be discarded without proof that it had been removed. The operator must accept these losses. */
   readonly losses: string[];
   readonly outcome: Required<
     Pick<AdoptionView, 'adopted' | 'changed' | 'gone' | 'doubtful' | 'users' | 'secretRotated'>
@@ -51,7 +51,7 @@ export interface PlannerOptions {
 type Subject = Pick<VolumeRecord, 'id' | 'name' | 'kind'>;
 
 export class AdoptionDraft {
-  /** As the commands so far would leave it. */
+  /** The registry as it would be after the commands so far. */
   readonly registry = new Registry();
   private readonly result: Plan = {
     ordered: [],
@@ -79,7 +79,7 @@ export class AdoptionDraft {
     return result;
   }
 
-  /** A command about a record or a user that the cluster's registry has, or about a new user. */
+  /** Adds a command for an existing record or user, or for a new user. */
   change<Type extends Step['command']['type']>(
     command: Extract<Step['command'], { type: Type }>,
   ): Promise<CommandValues[Type]> {
@@ -94,21 +94,22 @@ export class AdoptionDraft {
   async rotateSecret(tokenSecret: string): Promise<void> {
     if (this.registry.level < ROTATION_LEVEL) {
       return this.risk(
-        'the token signing secret had been rotated, and stays the old one unless `archipelago cluster upgrade --finish` runs first',
+        'the token signing secret was rotated after the recovered state, but the old one stays in use unless you ' +
+          'run `archipelago cluster upgrade --finish` first',
       );
     }
     await this.change<'rotateSecret'>({ type: 'rotateSecret', tokenSecret });
     this.result.outcome.secretRotated = true;
   }
 
-  /** Something may be lost, which the operator must accept. */
+  /** Records a possible loss that the operator must accept. */
   risk(reason: string): void {
     this.result.losses.push(reason);
   }
 
-  /** A doubtful volume is marked by the command that adds it, so it is never served unmarked. */
+  /** Adds a record. A doubtful volume is marked by the same command, so it is never served unmarked. */
   async add(record: VolumeRecord, from: AdoptedView['from'], doubt: string | null = null): Promise<VolumeRecord> {
-    // One that this incarnation had opened, and removed, is taken back above the epochs that it had here.
+    // If this incarnation had opened and then removed the volume, it must resume above the epochs used then.
     const epoch =
       record.kind !== 'snapshot' ? await this.options.request('epochOf', { id: logOf(record) }) : record.epoch;
     let { name } = record;
@@ -138,9 +139,9 @@ export class AdoptionDraft {
     return value;
   }
 
-  /** For a record that the registry has. */
+  /** Marks a registered volume as doubtful. */
   async doubt(record: VolumeRecord, reason: string): Promise<void> {
-    // That reason keeps an empty log from taking the place of the missing one.
+    // Keep this reason: it prevents an empty log from replacing the missing one.
     if (doubtOf(this.registry.byId(record.id) ?? record) === LOG_IS_MISSING) return;
     const labels = this.markOf(record, reason);
     if (labels !== null) await this.label(record, labels);
@@ -154,7 +155,8 @@ export class AdoptionDraft {
   private markOf(record: VolumeRecord, reason: string): Record<string, string> | null {
     if (canBeMarked(record)) return doubtLabel(reason);
     this.risk(
-      `${record.kind} '${record.name}' has too many labels to be marked as doubtful, and would be served although ${reason}`,
+      `${record.kind} '${record.name}' has too many labels to be marked as doubtful, and ` +
+        `would be served although ${reason}`,
     );
     this.reportDoubt(record, reason);
     return null;

@@ -1,8 +1,9 @@
 /**
- * Computes what `gc adopt` does. The planner only reads the store.
+ * Computes the plan for `gc adopt`. The planner only reads the store.
  *
- * A record leaves the registry only if a registry backup proves that it had been removed, its data is incomplete, and
- * no client has opened it since the recovery. Any other damaged volume stays, and is marked as doubtful.
+ * A record is removed from the registry only if a registry backup proves that it had been removed, its data is
+ * incomplete, and no client has opened it since the recovery. Any other damaged volume stays, and is marked as
+ * doubtful.
  */
 import { ArchipelagoError, MIN_BLOCK_BYTES, type VolumeId } from '../../base/index.ts';
 import type { SnapshotReferences } from '../../objects/index.ts';
@@ -33,20 +34,20 @@ import {
 } from './registry-backup/newer-changes.ts';
 import { updateKnown } from './registry-backup/update-known.ts';
 
-/** A log does not record the block size. */
+/** The block size assumed for a volume that is found by its log, which does not record it. */
 const USUAL_BLOCK_BYTES = 4 << 20;
 
 export interface Backups {
-  /** Of earlier incarnations, the last one first. */
+  /** Registry backups of earlier incarnations, newest first. */
   readonly copies: readonly Registry[];
-  /** The newest backup is missing or may be damaged, so the others may refer to collected data. */
+  /** True if the newest backup is missing or may be damaged, so the others may refer to data that GC has deleted. */
   readonly mayBeOutdated: boolean;
   /**
-   * By incarnation, oldest first: the state that it was recovered from, and the newer one that the store has of the
-   * time before.
+   * For each incarnation, oldest first: the state that it was recovered from, and the store's newer backup from before
+   * that recovery.
    */
   readonly since: ReadonlyMap<number, Omit<States, 'current'>>;
-  /** Without a backup in the store: the time of the recovered state. */
+  /** The time of the recovered state if the store has no backup, otherwise null. */
   readonly usersLostSince: string | null;
 }
 
@@ -54,10 +55,10 @@ export class AdoptionPlanner {
   private readonly options: PlannerOptions;
   private readonly logs: ReadonlySet<VolumeId>;
   private readonly draft: AdoptionDraft;
-  /** The draft's. */
+  /** The draft's private registry. */
   private readonly registry: Registry;
 
-  /** `logs` are all that the store has. */
+  /** `logs` lists all logs in the store. */
   constructor(options: PlannerOptions, logs: readonly VolumeId[]) {
     this.options = options;
     this.logs = new Set(logs);
@@ -88,7 +89,7 @@ export class AdoptionPlanner {
     return draft.finish();
   }
 
-  /** A backup that the recovery could not use has turned up. */
+  /** Applies the changes from a newer backup that was not available to the recovery. */
   private async planNewer(states: States): Promise<void> {
     for (const command of labelChanges(states)) {
       const record = await this.draft.change<'label'>(command);
@@ -103,8 +104,8 @@ export class AdoptionPlanner {
   }
 
   /**
-   * The recovery has marked volumes whose log was missing. It may have been put back since, or a later revert has
-   * replaced it by one that has no owner yet.
+   * Clears the mark from volumes whose log was missing at recovery, if the log has been restored since or a later
+   * revert has replaced it with one that has no owner yet.
    */
   private async planFoundLogs(copied: readonly VolumeRecord[]): Promise<void> {
     const neverCreated = new Set(copied.filter((record) => !hadLog(record)).map(logOf));
@@ -115,7 +116,7 @@ export class AdoptionPlanner {
     }
   }
 
-  /** The record was removed before the cluster was lost, so garbage collection may have deleted some of its data. */
+  /** Handles a record that was removed before the cluster was lost. GC may have deleted some of its data. */
   private async planRemoved(record: VolumeRecord): Promise<void> {
     if (wasOpenedSinceRecovery(record) || record.hold?.mode === 'locked')
       return this.draft.doubt(record, 'it had been removed, but a client has used it');
@@ -139,7 +140,7 @@ export class AdoptionPlanner {
     const lacksLog = logOf(known ?? copied) === logOf(copied) && hadLog(copied) && !this.logs.has(logOf(copied));
     // The owner of the object index verifies its pages when it reads them.
     const report = mayBeOutdated && !lacksLog && copied.kind !== 'table' ? await this.inspect(known ?? copied) : null;
-    // Nothing can be reached from a snapshot without its root page.
+    // No data of a snapshot is reachable without its root page.
     if (known === null && copied.kind === 'snapshot' && report?.isRootMissing)
       return this.draft.giveUp(copied, `${report.problem}`);
     const doubt = lacksLog ? LOG_IS_MISSING : report && doubtFrom(report, known ?? copied);
@@ -148,8 +149,8 @@ export class AdoptionPlanner {
   }
 
   /**
-   * A volume that was opened with its log from before a revert has two histories. The one after the revert becomes a
-   * volume of its own.
+   * Handles a volume that was opened with its log from before a revert, and so has two histories. The history after the
+   * revert becomes a separate volume.
    */
   private async planMissedRevert({ reverted, ...copied }: VolumeRecord): Promise<void> {
     const known = this.registry.byId(copied.id);
@@ -167,7 +168,7 @@ export class AdoptionPlanner {
     );
   }
 
-  /** The log belongs to no record of any registry. */
+  /** Handles a log that has no record in the registry or in any backup. */
   private async planUnknown(id: VolumeId): Promise<void> {
     const { request, clock } = this.options;
     const found = { ...UNUSED, id, name: `found-${id}`, createdAt: new Date(clock.wallMs()).toISOString() };
@@ -196,7 +197,8 @@ export class AdoptionPlanner {
   }
 
   /**
-   * The object index says which hidden snapshots are needed. One that was made after the last backup is in no registry.
+   * Plans the hidden snapshots that the object index refers to. Those created after the last backup have no record
+   * anywhere.
    */
   private async planKeptSnapshots(copied: readonly VolumeRecord[], mayBeOutdated: boolean): Promise<void> {
     const { registry } = this;
@@ -222,7 +224,7 @@ export class AdoptionPlanner {
     }
   }
 
-  /** Null where there is no index that could tell. */
+  /** Returns null if there is no readable object index. */
   private async referencesOfIndex(known: readonly VolumeId[]): Promise<SnapshotReferences | null> {
     const table = this.registry.table();
     if (table === null) return null;

@@ -1,7 +1,7 @@
 /**
- * `gc adopt`: adopts what earlier incarnations of the cluster have left in the store, and resumes garbage collection.
- * It first computes a plan without changing anything; a dry run stops there. An interrupted run can be repeated. It
- * removes nothing from the store.
+ * `gc adopt`: adopts the volumes that earlier incarnations of the cluster left in the store, and resumes garbage
+ * collection. It first computes a plan without changing anything, and a dry run stops there. An interrupted run can be
+ * repeated. It deletes nothing from the store.
  */
 
 import type { AdoptionView } from '../../api/admin.ts';
@@ -15,7 +15,7 @@ import type { States } from './registry-backup/newer-changes.ts';
 import { newestState, stateOfCopy } from './registry-backup/newest-state.ts';
 import { findCopies, type StoredPart } from './registry-backup/reader.ts';
 
-/** Commands in flight at a time. */
+/** Maximum number of commands in flight. */
 const PARALLEL = 64;
 
 export interface AdoptionOptions {
@@ -25,20 +25,20 @@ export interface AdoptionOptions {
   readonly propose: <Type extends Command['type']>(
     command: Extract<Command, { type: Type }>,
   ) => Promise<CommandValues[Type]>;
-  /** Of this node's data process. */
+  /** Calls this node's data process. */
   readonly request: Ask<DataMethods>;
 }
 
 export interface AdoptionRequest {
   readonly dryRun: boolean;
   /**
-   * Continues without a registry backup in the store, which loses unknown snapshots, and gives up unreadable logs that
-   * no registry has.
+   * Continue even if the store has no registry backup, which loses unregistered snapshots, and discard unreadable logs
+   * that have no record.
    */
   readonly acceptsLoss: boolean;
 }
 
-/** The registry is that of a moment ago at least. */
+/** The caller must first bring the local registry up to date. */
 export async function adopt(options: AdoptionOptions, { dryRun, acceptsLoss }: AdoptionRequest): Promise<AdoptionView> {
   const { registry, request, propose } = options;
   if (registry.collection().suspended !== true) return { ...NOTHING, collects: true };
@@ -78,7 +78,7 @@ function backupsIn(
   };
   const { copies, problems } = earlierIn(parts);
   const states = copies.map(stateOfCopy);
-  // A base may be an old file. Only what a leader wrote is known to be as new as the store.
+  // A base may come from an old backup file. Only a backup written by a leader is known to be as new as the store.
   const bases = new Set(Array.from({ length: registry.incarnation }, (_, before) => baseSetOf(before + 1)));
   const origin =
     earlierIn(parts.filter(({ set }) => !bases.has(set))).copies.length > 0 ? copies[0]?.origin : undefined;
@@ -104,8 +104,8 @@ function backupsIn(
 }
 
 /**
- * A client may have attached since the plan was computed. The registry then refuses a removal, and does not switch the
- * volume to another log.
+ * Executes one step. A client may have attached since the plan was computed. The registry then refuses a removal, and
+ * does not switch the volume to another log.
  */
 async function execute({ propose }: AdoptionOptions, { command, expected }: Step): Promise<void> {
   const record = await propose<Step['command']['type']>(command);
@@ -118,18 +118,20 @@ async function execute({ propose }: AdoptionOptions, { command, expected }: Step
 function lossRefusal(hasCopy: boolean, problems: readonly string[], losses: readonly string[]): ArchipelagoError {
   if (hasCopy) {
     return new ArchipelagoError('conflict', `nothing was adopted: ${losses.join('; ')}`, {
-      hint: 'put the missing or damaged objects back into the store, or give that data up with --i-accept-loss',
+      hint: 'restore the missing or damaged objects to the store, or accept the loss of that data with --i-accept-loss',
     });
   }
   const why =
     problems[0] === undefined
-      ? 'the store has no copy of the registry that was lost'
-      : `no copy of it can be read: ${problems[0]}`;
+      ? 'the store has no registry backup of the lost cluster'
+      : `the store has no readable registry backup: ${problems[0]}`;
   return new ArchipelagoError(
     'conflict',
-    [`snapshots that this registry does not know cannot be found: ${why}`, ...losses].join('; '),
+    [`snapshots that are missing from the registry cannot be recovered: ${why}`, ...losses].join('; '),
     {
-      hint: 'restore a newer backup of the registry instead; or give them up with --i-accept-loss, and volumes are found by their logs',
+      hint:
+        'restore from a newer registry backup, or accept the loss of these snapshots with --i-accept-loss; ' +
+        'volumes are still recovered from their logs',
     },
   );
 }

@@ -1,7 +1,7 @@
 /**
- * A new incarnation of a cluster, in which one node is all there is of it. It can be repeated after a death at any
- * step: the store comes first, and from then on no other node can start, and this one neither until its own log says
- * that it is alone.
+ * Starts a new incarnation of a cluster with a single node. It can be repeated after a crash at any step. The store
+ * gets the new incarnation number first. From then on no other node can start, and this node cannot start until its own
+ * log has the single-member configuration.
  */
 import { randomBytes } from 'node:crypto';
 import type { NodeStore } from '../../blocker/index.ts';
@@ -25,30 +25,30 @@ import type { Notes } from './other-nodes.ts';
 import { encodeNote, voteOf } from './status-records/note.ts';
 import { startFile } from './status-records/start-file.ts';
 
-/** Who the node is; it need not have been a member. */
+/** The surviving node's identity. It need not have been a member. */
 export type Identity = Omit<NodeRecord, 'livenessEpoch' | 'alive'>;
 export type Other = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;
 
 export interface LastNode {
   readonly config: Pick<NodeConfig, 'raftDirectory'>;
   readonly self: Identity;
-  /** They are removed for good. */
+  /** The other members, which are removed permanently. */
   readonly others: readonly Other[];
-  /** Of this node and the others. Nobody runs. */
+  /** Status records of this node and the others. None of them may be running. */
   readonly notes: Notes;
   readonly store: NodeStore;
   readonly registry: Registry;
-  /** Has the registry as its state machine. */
+  /** The node's Raft log, with `registry` as its state machine. */
   readonly survivor: Survivor;
 }
 
-/** Returns the number of the incarnation. */
+/** Returns the number of the new incarnation. */
 export async function goOnAlone({ config, self, others, notes, store, registry, survivor }: LastNode): Promise<number> {
   const { name } = self;
   const incarnation = (await store.incarnation()) + 1;
   for (const note of notes.values()) survivor.passTerm(note?.term ?? 0);
   const say = (command: Command) => propose(survivor, command);
-  // First: the last node is never removed, and what it owned is void.
+  // Register this node first: the last node cannot be removed, and this voids its ownerships.
   await say({ type: 'startNode', ...self });
   for (const other of others) {
     const record = registry.node(other.name);
@@ -59,7 +59,7 @@ export async function goOnAlone({ config, self, others, notes, store, registry, 
   const recover = { type: 'recover', incarnation } as const;
   // A raise cannot be undone, so recovery goes no higher than its own command requires.
   if (registry.level < levelOf(recover)) await say({ type: 'raiseLevel', level: levelOf(recover) });
-  // Before `recover`, which resets what the records say about their earlier owners.
+  // Must precede `recover`, which erases the records' evidence of earlier owners.
   for (const { id } of await withMissingLog(registry, store))
     await say({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
   await say(recover);
@@ -81,8 +81,8 @@ export async function goOnAlone({ config, self, others, notes, store, registry, 
 }
 
 /**
- * Such a volume was removed or reverted after this state, or the store has lost its log. Unmarked, it could be served
- * as empty.
+ * Returns the volumes whose log is missing: they were removed or reverted after this state, or the store lost the log.
+ * Unless marked, they could be served as empty.
  */
 async function withMissingLog(registry: Registry, store: NodeStore): Promise<VolumeRecord[]> {
   const logs = new Set(await listLogs(store));

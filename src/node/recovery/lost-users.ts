@@ -1,13 +1,13 @@
 /**
- * A recovery without the store's registry backup loses the users that were added after the restored state. Nobody has
- * removed them, so their accounts get a user again without `--reuse`. A label on the object index says since when users
- * are lost. It goes before any user is removed or account purged, because from then on an account without users may be
- * a closed one.
+ * A recovery without the store's registry backup loses the users that were added after the restored state. They were
+ * not removed deliberately, so their accounts can get a user again without `--reuse`. A label on the object index
+ * records the time from which users are lost. It is cleared before any user is removed or any account is purged,
+ * because an account without users may then be a closed one.
  */
 import type { RaftNode } from '../../raft/index.ts';
 import { propose, type Registry } from '../../registry/index.ts';
 
-/** Its value is the time of the restored state, in ISO 8601. */
+/** The label's value is the time of the restored state, in ISO 8601. */
 export const USERS_LOST_LABEL = 'archipelago/users-lost-since';
 
 export function hasLostUsers(registry: Pick<Registry, 'table'>, account: { readonly createdAtMs: number }): boolean {

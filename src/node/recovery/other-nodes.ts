@@ -1,10 +1,10 @@
-/** What the store's notes say of the nodes that a cluster is to go on without. */
+/** Reads the status records of the nodes that a recovery will remove, and checks that none is running. */
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { WATCH_MS } from './status-records/node-notes.ts';
 import { decodeNote, type Note } from './status-records/note.ts';
 
-/** By name; null for a node that has never written one. */
+/** Status records by node name. Null for a node that has never written one. */
 export type Notes = ReadonlyMap<string, Note | null>;
 
 export async function readNotes(store: NodeStore, nodes: readonly string[]): Promise<Notes> {
@@ -17,8 +17,7 @@ export async function readNotes(store: NodeStore, nodes: readonly string[]): Pro
 }
 
 /**
- * Rejects with `in-use` while any of them runs. One that was paused since before is not seen, and stops when it goes
- * on.
+ * Rejects with `in-use` if any of the nodes is running. A paused node is not detected, but it exits when it resumes.
  */
 export async function checkNobodyRuns(store: NodeStore, notes: Notes, clock: Clock): Promise<void> {
   const silent = [...notes.values()].filter((note) => note !== null && !note.stopped) as Note[];
@@ -32,9 +31,12 @@ export async function checkNobodyRuns(store: NodeStore, notes: Notes, clock: Clo
   if (running.length === 0) return;
   throw new ArchipelagoError(
     'in-use',
-    `${running.join(' and ')} ${running.length === 1 ? 'runs' : 'run'}: a cluster is not recovered while any of its nodes does`,
+    `${running.join(' and ')} ${running.length === 1 ? 'is' : 'are'} still running: ` +
+      'all nodes must be stopped before a recovery',
     {
-      hint: 'start the others where a majority can be had; else stop all, and recover the one that knows most',
+      hint:
+        'if a majority of the nodes can still run, start them instead; ' +
+        'otherwise stop all nodes and recover the most up-to-date one',
     },
   );
 }

@@ -1,6 +1,6 @@
 /**
- * `archipelago node recover`: a cluster whose majority is gone for good goes on with one node that is left, from its
- * own state or the store's newer backup.
+ * `archipelago node recover`: recovery from a permanently lost majority. The cluster continues with one surviving node,
+ * from that node's state or from the store's registry backup if that is newer.
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,13 +22,13 @@ import { startFile } from './status-records/start-file.ts';
 
 export interface RecoveryEnvironment {
   readonly clock: Clock;
-  /** The program's. */
+  /** The program's version. */
   readonly version: string;
-  /** Opens the store in place of the one that node.toml names. The simulator has its own. */
+  /** Replaces the store that node.toml configures. For the simulator. */
   readonly openStore?: typeof openStore;
 }
 
-/** The node must not run. Without `acceptsLoss` it only tells what would be lost. */
+/** The node must be stopped. Without `acceptsLoss`, this only reports what would be lost. */
 export async function recover(
   config: NodeConfig,
   acceptsLoss: boolean,
@@ -37,13 +37,10 @@ export async function recover(
   refuseRemoved(config);
   const { name, raftDirectory } = config;
   if (config.store.kind === 'memory')
-    throw new ArchipelagoError(
-      'conflict',
-      `the store of node ${name} was in its memory: there is nothing to go on with`,
-    );
+    throw new ArchipelagoError('conflict', `the store of node ${name} was in memory: there is no data to recover`);
   if (!existsSync(join(raftDirectory, 'log'))) {
-    throw new ArchipelagoError('not-found', `${raftDirectory} has no log: node ${name} has never run here`, {
-      hint: 'recover a node that is left',
+    throw new ArchipelagoError('not-found', `${raftDirectory} has no Raft log: node ${name} has never run here`, {
+      hint: 'run this command on a surviving node',
     });
   }
   const log = new NodeLog(config);
@@ -53,9 +50,9 @@ export async function recover(
     if (record === null) {
       throw new ArchipelagoError(
         'conflict',
-        `node ${name} has never heard of the cluster: there is nothing to go on from`,
+        `node ${name} is not in its own registry: it has no cluster state to recover from`,
         {
-          hint: 'recover another node that is left',
+          hint: 'run this command on another surviving node',
         },
       );
     }
@@ -131,7 +128,7 @@ class NodeLog {
     this.opened = await Survivor.open(this.storage, this.registry);
   }
 
-  /** The node is the only member of the new state, so it is barred from starting until the recovery has ended. */
+  /** Replaces the node's state. That makes it the only member, so it is barred from starting until recovery ends. */
   async replace({ origin, entries, registry }: SavedState, self: NodeRecord): Promise<void> {
     const starts = startFile(this.config.raftDirectory);
     const { hasEnded: _, ...start } = (await starts.read()) ?? { starts: 0, run: '', incarnation: 0, hasEnded: false };
@@ -148,7 +145,7 @@ class NodeLog {
   }
 }
 
-/** All other members. Of the first ones a registry knows only those that were ever started. */
+/** Returns all other members, including bootstrap members that never started and so are not in the registry. */
 function othersOf({ name, bootstrap }: NodeConfig, own: Registry, newest: Registry): Other[] {
   const first = (bootstrap?.members ?? []).map((member) => ({
     name: member.name,

@@ -1,7 +1,7 @@
 /**
- * `archipelago cluster restore`: a cluster of which nothing is left but the store goes on with a new node, from a
- * backup of its registry or from the copy in the store, whichever is newer. The node's log is made beside its place and
- * put there at the end, so a restoration that died is just repeated.
+ * `archipelago cluster restore`: rebuilds a cluster of which only the store is left on a new node, from a backup file
+ * or the registry backup in the store, whichever is newer. The node's Raft log is built in a temporary directory and
+ * renamed at the end, so an interrupted restore can simply be repeated.
  */
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { dirname } from 'node:path';
@@ -25,11 +25,11 @@ import { isNewer, newestState, type SavedState, savedState, stateOfCopy } from '
 import { findCopies } from './registry-backup/reader.ts';
 
 export interface RestoreEnvironment extends RecoveryEnvironment {
-  /** Runs after the backup file was read and before the first write. It may give up the permissions of root. */
+  /** Runs after the backup file is read and before the first write. It may drop root privileges. */
   readonly prepare?: () => Promise<void>;
 }
 
-/** `file` null: from the copy in the store. */
+/** If `file` is null, restores from the registry backup in the store. */
 export async function restore(
   config: NodeConfig,
   file: string | null,
@@ -38,11 +38,13 @@ export async function restore(
   refuseRemoved(config);
   const { name, raftDirectory, dataDirectory } = config;
   if (config.store.kind === 'memory') {
-    throw new ArchipelagoError('conflict', `the store of node ${name} is in memory: there is nothing to go on with`);
+    throw new ArchipelagoError('conflict', `the store of node ${name} is in memory: there is no data to restore`);
   }
   if (existsSync(raftDirectory)) {
-    throw new ArchipelagoError('conflict', `node ${name} has run here before: ${raftDirectory} is there`, {
-      hint: 'where it is a node of the lost cluster, `archipelago node recover` knows more than any backup; else use another directory',
+    throw new ArchipelagoError('conflict', `node ${name} has run here before: ${raftDirectory} exists`, {
+      hint:
+        "if it is a node of the lost cluster, use `archipelago node recover`, which also has the node's own log; " +
+        'otherwise use another directory',
     });
   }
   const given = file === null ? null : savedIn(file, config.clusterId);
@@ -76,15 +78,15 @@ async function restoreFrom(
   if (saved === null) {
     const message =
       problems.length === 0
-        ? 'the store has no copy of its registry'
-        : `the store has no copy of its registry that can be read: ${problems[0]}`;
+        ? 'the store has no registry backup'
+        : `the store has no readable registry backup: ${problems[0]}`;
     throw new ArchipelagoError('not-found', message, {
-      hint: 'name the file of a backup; see docs/guides/disaster-recovery.md',
+      hint: 'specify a backup file; see docs/guides/disaster-recovery.md',
     });
   }
   const { peerId } = await loadOrCreateIdentity(config.identityFile);
   const self = { name, peerId, controlAddresses: [config.listen], dataAddresses: [config.dataListen], version };
-  // The store's copy may have nodes that the file lacks.
+  // The backup in the store may have nodes that the file lacks.
   const others = othersOf(self, newest === null ? [saved.registry] : [saved.registry, newest.registry]);
   const notes = await readNotes(store, [name, ...others.map((other) => other.name)]);
   await checkNobodyRuns(store, notes, clock);
@@ -108,7 +110,7 @@ async function restoreFrom(
   };
 }
 
-/** Makes the log of the node, has `goOn` add to it, and puts it in its place. */
+/** Creates the node's Raft log in a temporary directory, lets `goOn` append to it, and renames it into place. */
 async function plant(
   { name, raftDirectory }: NodeConfig,
   { origin, entries }: SavedState,
@@ -146,14 +148,16 @@ function savedIn(file: string, clusterId: string): SavedState {
   if (origin.clusterId === clusterId) return savedState(origin, entries);
   throw new ArchipelagoError(
     'conflict',
-    `${file} is of cluster ${origin.clusterId}, and node.toml names cluster ${clusterId}`,
+    `${file} belongs to cluster ${origin.clusterId}, but node.toml specifies cluster ${clusterId}`,
     {
-      hint: 'set `clusterId` in node.toml to that of the cluster whose store this is',
+      hint: 'set `clusterId` in node.toml to the id of the cluster that owns this store',
     },
   );
 }
 
-/** All nodes of before, but this one where it is back with its identity. Throws where its name belonged to another. */
+/**
+ * Returns all former nodes, except this one if it still has its identity. Throws if its name belonged to another node.
+ */
 function othersOf(self: Identity, registries: readonly Registry[]): Other[] {
   const members = registries.flatMap((registry) => registry.nodes());
   const removed = registries.flatMap((registry) => registry.removedNodes());
@@ -163,7 +167,7 @@ function othersOf(self: Identity, registries: readonly Registry[]): Other[] {
   if (namesake !== undefined) {
     throw new ArchipelagoError(
       'exists',
-      `the lost cluster had a node ${self.name} already, and a name is never used again`,
+      `the lost cluster had a node ${self.name} already, and node names cannot be reused`,
       {
         hint: 'give this node another name in its node.toml',
       },

@@ -1,4 +1,4 @@
-/** `gc adopt` over a real registry, real maps and a store in memory: what a copy cannot tell, or tells wrongly. */
+/** `gc adopt` with a real registry, real maps and an in-memory store, when backups are missing, stale or damaged. */
 import { describe, expect, it, vi } from 'vitest';
 import { ArchipelagoError, type Clock, type Epoch, silentLog, type VolumeId } from '../../../src/base/index.ts';
 import type { NodeStore } from '../../../src/blocker/index.ts';
@@ -48,7 +48,7 @@ class Lost {
     return origin;
   }
 
-  /** With one block of data. */
+  /** Creates a volume with one block of data. */
   async volume(name: string): Promise<VolumeId> {
     const id = this.story.create(name);
     await this.story.open(id);
@@ -57,7 +57,7 @@ class Lost {
     return id;
   }
 
-  /** A registry that has heard of nothing goes on. */
+  /** Recovers the cluster from a stale registry. */
   goOn(): void {
     this.here.startNode('z', { version: '0.3.0' });
     this.here.do({ type: 'raiseLevel', level: 3 });
@@ -69,12 +69,12 @@ class Lost {
     this.here.do({ type: 'raiseLevel', level: 4 });
   }
 
-  /** The registry of this moment is the one that the cluster is later recovered from. */
+  /** Saves the current registry as the state that the cluster is later recovered from. */
   backUp(): void {
     this.here.registry.load(this.story.registry.registry.entries());
   }
 
-  /** As `backUp`, with what a recovery stores of it. The store's backup counts as newer. */
+  /** Like `backUp`, and stores the base as a recovery does. The store's backup counts as newer. */
   async backUpAsBase(): Promise<void> {
     this.backUp();
     await this.storeBase(1, 0, 0);
@@ -86,7 +86,7 @@ class Lost {
     return storeBase(this.store.copies, of, { origin, entries: [...this.here.registry.entries()] });
   }
 
-  /** By name, why each marked volume is doubtful. */
+  /** Returns the reason for each doubtful volume, by name. */
   marks(): Record<string, string | null> {
     return Object.fromEntries(
       [...this.here.registry.records()].flatMap((record) =>
@@ -95,12 +95,12 @@ class Lost {
     );
   }
 
-  /** An outdated backup of an earlier leader that cannot be read. */
+  /** Stores an unreadable, outdated backup of an earlier leader. */
   damageOtherCopy(): Promise<void> {
     return this.store.copies.writePart({ set: setOf(0, 'b'), part: 0 }, Buffer.from('damaged'));
   }
 
-  /** With a block of data and a snapshot of it; the volume stays open. */
+  /** Creates a volume with a block of data and a snapshot. The volume stays open. */
   async withSnapshot(name: string) {
     const id = this.story.create(name);
     await this.story.open(id);
@@ -109,7 +109,7 @@ class Lost {
     return { id, snapshot, root: this.story.registry.volume(snapshot).root! };
   }
 
-  /** The object index with one entry, in its journal or in a checkpoint. */
+  /** Creates the object index with one entry, in its journal or in a checkpoint. */
   async table(place: string, entries: (held: { id: VolumeId; epoch: Epoch }) => TableEntry[] = () => [ENTRY]) {
     const { store, story } = this;
     const { id } = story.registry.do({ type: 'createTable', createdAt: NOON });
@@ -175,7 +175,7 @@ class Lost {
   }
 }
 
-it('finds by its log what was made after the last copy, and keeps it from collection', async () => {
+it('finds a volume created after the last backup by its log, and protects it from GC', async () => {
   const lost = new Lost();
   await lost.copy();
   const id = await lost.volume('unseen');
@@ -192,7 +192,7 @@ it('finds by its log what was made after the last copy, and keeps it from collec
   expect(await lost.store.copies.listParts()).toHaveLength(1);
 });
 
-it('does not believe a copy whose end is damaged: it gives up what was collected since', async () => {
+it('distrusts a backup with a damaged last part, and drops records whose data GC has deleted', async () => {
   const lost = new Lost();
   const { story } = lost;
   const id = story.create('disk');
@@ -209,7 +209,7 @@ it('does not believe a copy whose end is damaged: it gives up what was collected
   await lost.store.copies.writePart({ set: SET, part: 1 }, part);
   lost.goOn();
   const { problems, adopted, gone } = await lost.adoptAsPlanned();
-  expect(problems).toEqual([expect.stringMatching(/^part 1 of a copy of the registry .* is damaged/)]);
+  expect(problems).toEqual([expect.stringMatching(/^part 1 of a registry backup .* is damaged/)]);
   expect(adopted.map((view) => view.id)).toEqual([String(id), String(tuesday)]);
   expect(gone).toEqual([
     { id: String(monday), name: 'monday', kind: 'snapshot', reason: expect.stringContaining('does not exist') },
@@ -217,7 +217,7 @@ it('does not believe a copy whose end is damaged: it gives up what was collected
   expect(lost.here.registry.byId(monday)).toBeNull();
 });
 
-it('goes on without any copy only where that is said, since snapshots are lost then', async () => {
+it('continues without a backup only if the loss of snapshots is accepted', async () => {
   const lost = new Lost();
   const id = await lost.volume('disk');
   lost.goOn();
@@ -300,7 +300,7 @@ it('removes a volume only if it had been removed, is incomplete and was not open
   expect(lost.names()).toEqual(['clone', 'disk', 'disk-snapshot', 'opened', 'whole']);
 });
 
-it('gives up an unreadable log only if the loss is accepted, and never for a store timeout', async () => {
+it('discards an unreadable log only if the loss is accepted, and never for a store timeout', async () => {
   const lost = new Lost();
   await lost.copy();
   const { id, root } = await lost.withSnapshot('unseen');
@@ -391,7 +391,7 @@ it.each(['journal', 'checkpoint'])('finds the object index by its log, with entr
   expect(lost.here.registry.table()?.id).toBe(id);
 });
 
-it('does not take the object index of the registry for an unknown log', async () => {
+it('does not mistake the registered object index for an unknown log', async () => {
   const lost = new Lost();
   await lost.table('checkpoint');
   lost.backUp();
@@ -419,7 +419,7 @@ it.each(['its root page is missing', 'the registry has another'])(
   },
 );
 
-it('adopts the log of a missed revert as a volume of its own when a client has opened the old log', async () => {
+it('adopts the log of a missed revert as a separate volume if a client has opened the old log', async () => {
   const lost = new Lost();
   const { id, root, logId } = await missRevert(lost);
   await lost.copy();
@@ -458,7 +458,7 @@ it('keeps and marks a volume and an object index that only the backup has, when 
   expect(lost.marks()).toEqual({ disk: LOG_IS_MISSING, '/files': LOG_IS_MISSING });
 });
 
-it('clears the mark of a volume whose log was put back', async () => {
+it('clears the mark of a volume whose log was restored', async () => {
   const lost = new Lost();
   const id = await lost.volume('disk');
   await lost.copy();
@@ -469,7 +469,7 @@ it('clears the mark of a volume whose log was put back', async () => {
   expect(lost.marks()).toEqual({});
 });
 
-it('asks before it serves a doubtful volume that has no room for the mark', async () => {
+it('requires consent to serve a doubtful volume that has too many labels for the mark', async () => {
   const lost = new Lost();
   const id = await lost.volume('disk');
   lost.story.registry.do({
@@ -487,7 +487,7 @@ it('asks before it serves a doubtful volume that has no room for the mark', asyn
   expect(await lost.adoptAsPlanned(true)).toMatchObject({ doubtful: [{ name: 'disk' }] });
 });
 
-it('verifies the volumes of an old file, which does not count as a backup of the store', async () => {
+it("verifies the volumes of an old backup file, which does not count as the store's backup", async () => {
   const lost = new Lost();
   const { id, snapshot } = await lost.withSnapshot('disk');
   await lost.backUpAsBase();
@@ -496,11 +496,14 @@ it('verifies the volumes of an old file, which does not count as a backup of the
   lost.story.remove(snapshot);
   await lost.story.collect();
   lost.goOn();
-  await expect(lost.adopt()).rejects.toMatchObject({ code: 'conflict', message: expect.stringContaining('no copy') });
+  await expect(lost.adopt()).rejects.toMatchObject({
+    code: 'conflict',
+    message: expect.stringContaining('no registry backup'),
+  });
   expect(await lost.adoptAsPlanned(true)).toMatchObject({ copy: null, doubtful: [{ name: 'disk-snapshot' }] });
 });
 
-it('applies the users and labels of a newer backup, except those that were changed since the recovery', async () => {
+it('applies the users and labels of a newer backup, except those changed since the recovery', async () => {
   const lost = new Lost();
   const [before, after] = [lost.story.registry, lost.here];
   const add = (name: string, role: 'owner' | 'member' = 'owner') =>
@@ -606,7 +609,7 @@ it.each(['journal', 'checkpoint'])(
   },
 );
 
-it('gives up a hidden snapshot that no object refers to and whose data was collected', async () => {
+it('drops a hidden snapshot that no object refers to and whose data GC has deleted', async () => {
   const lost = new Lost();
   const { id, snapshot: snapshotId } = await lost.withSnapshot('disk');
   let kept = snapshotId;
@@ -626,7 +629,7 @@ it('gives up a hidden snapshot that no object refers to and whose data was colle
   expect(Array.from(lost.here.registry.records(), (record) => record.id)).toEqual([table.id]);
 });
 
-it('does not doubt a volume for blocks that its journal has dropped', async () => {
+it('does not mark a volume as doubtful for blocks that its journal has dropped', async () => {
   const lost = new Lost();
   const { story } = lost;
   const id = story.create('disk');
@@ -675,7 +678,7 @@ it.each(['unopened', 'opened'])(
   },
 );
 
-it('clears the mark of a volume whose missing log a revert has replaced, also after an interruption', async () => {
+it('clears the mark once a revert has replaced a missing log, also after an interruption', async () => {
   const lost = new Lost();
   const { id, snapshot } = await lost.withSnapshot('disk');
   lost.backUp();
@@ -696,7 +699,7 @@ it('clears the mark of a volume whose missing log a revert has replaced, also af
 it.each([
   ['no backup', { [USERS_LOST_LABEL]: NOON }],
   ['a backup', {}],
-])('notes on the object index whether users were lost, when the store has %s', async (store, labels) => {
+])('records on the object index whether users were lost, when the store has %s', async (store, labels) => {
   const lost = new Lost();
   await lost.backUpAsBase();
   await lost.table('journal');

@@ -1,6 +1,6 @@
 /**
- * A recovery that dies at any of its steps: the node does not start until it was repeated, and then has all that it
- * had.
+ * A recovery that crashes at any step: the node does not start until the recovery is repeated, and then has all its
+ * state.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -51,7 +51,7 @@ async function recover(
   }
 }
 
-/** As a start does, before the node takes part. */
+/** Runs the checks that a starting node makes before it participates. */
 async function admit(raftDirectory: string, store: NodeStore): Promise<void> {
   const notes = new NodeNotes({
     node: 'n1',

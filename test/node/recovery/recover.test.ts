@@ -30,7 +30,7 @@ const clock: Clock = {
   },
 };
 
-/** One history at two moments. */
+/** Two states of the same history. */
 function history(wasRecovered: boolean) {
   const story = ownedDisk();
   story.do({ type: 'raiseLevel', level: 3 });

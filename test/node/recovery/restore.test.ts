@@ -33,7 +33,7 @@ let root: string;
 let config: NodeConfig;
 let store: NodeStore;
 let lost: LostCluster;
-/** What happens while `restore` watches the store for running nodes; no time passes. */
+/** Runs while `restore` watches the store for running nodes. No time passes. */
 let whileWatching: (delayMs: number) => Promise<unknown>;
 
 const clock: Clock = {
@@ -101,7 +101,7 @@ class LostCluster {
     return fileWith(await this.pack(origin));
   }
 
-  /** As the leader keeps it in the store. */
+  /** Stores a backup as the leader does. */
   async copyToStore(origin: Partial<CopyOrigin> = {}, leader = 'n1'): Promise<void> {
     await store.copies.writePart({ set: setOf(origin.incarnation ?? 0, leader), part: 0 }, await this.pack(origin));
   }
@@ -183,7 +183,7 @@ function storeContent(): Record<string, string> {
   );
 }
 
-/** The restore fails, and leaves the store unchanged, no log and no lock. */
+/** Expects the restore to fail, leaving the store unchanged, no log and no lock. */
 async function expectRefusal(file: string | null, code: ErrorCode, message: string, node = config): Promise<void> {
   const before = storeContent();
   await expect(run(file, node)).rejects.toMatchObject({ code, message: expect.stringContaining(message) });
@@ -221,7 +221,7 @@ describe('a backup', () => {
     await (await lockDirectory(config.dataDirectory))();
   });
 
-  it("yields to a newer copy in the store, with that copy's volumes, labels, users and nodes", async () => {
+  it("yields to a newer backup in the store, with that backup's volumes, labels, users and nodes", async () => {
     await lost.apply<'raiseLevel'>({ type: 'raiseLevel', level: 3 });
     const user = (name: string) => ({ account: 'demo', name, role: 'owner', keyHash: 'old', changedAtMs: 0 }) as const;
     const addUser = (name: string) =>
@@ -264,7 +264,7 @@ describe('a backup', () => {
   });
 
   it.each([
-    ['is used if the store has no copy of its incarnation that is as new', 49, 'file'],
+    ['is used if the store has no backup of its incarnation that is as new', 49, 'file'],
     ['yields if the store has such a copy', 50, 'store'],
   ])('that is older than an incarnation lost before its adoption %s', async (_, index, source) => {
     const file = await lost.backUp({ index: 50 });
@@ -282,7 +282,7 @@ describe('a backup', () => {
     ['a lower index', { incarnation: 1, index: 49 }, null],
     ['an earlier incarnation', { incarnation: 0, index: 99 }, null],
     ['a later incarnation', { incarnation: 2, index: 20 }, LATE],
-  ])('is compared with a copy in the store that has %s', async (_, origin, newerAt) => {
+  ])('is compared with a backup in the store that has %s', async (_, origin, newerAt) => {
     await store.beginIncarnation(2);
     await lost.copyToStore({ ...origin, savedAt: LATE });
     expect(await run(await lost.backUp({ incarnation: 1, index: 50 }))).toMatchObject({
@@ -292,7 +292,7 @@ describe('a backup', () => {
     });
   });
 
-  it('replaces an older copy in the store as the source for `gc adopt`', async () => {
+  it('replaces an older backup in the store as the source for `gc adopt`', async () => {
     await lost.copyToStore();
     await lost.apply<'rename'>({ type: 'rename', id: lost.registry.byName('disk')!.id, name: 'database' });
     await run(await lost.backUp({ savedAt: LATE }));
@@ -307,8 +307,8 @@ describe('a backup', () => {
   });
 });
 
-describe('without a backup', () => {
-  it("the newest of the cluster's copies in the store is used", async () => {
+describe('without a backup file', () => {
+  it("the newest of the cluster's backups in the store is used", async () => {
     await lost.copyToStore({}, 'n1');
     await lost.addVolume('later', MIB);
     await lost.copyToStore({ savedAt: LATE }, 'n2');
@@ -317,15 +317,15 @@ describe('without a backup', () => {
     expect((await restored()).byName('later')).not.toBeNull();
   });
 
-  it('a damaged copy is reported, whether or not another one can be used', async () => {
+  it('a damaged backup is reported, whether or not another one can be used', async () => {
     await store.copies.writePart({ set: setOf(0, 'n2'), part: 0 }, Buffer.from('damaged'));
     await expectRefusal(null, 'not-found', 'is damaged');
     await lost.copyToStore();
     expect(await run(null)).toMatchObject({ source: 'store', problems: [expect.stringContaining('is damaged')] });
   });
 
-  it('a store without a copy is refused', async () => {
-    await expectRefusal(null, 'not-found', 'the store has no copy');
+  it('a store without a backup is refused', async () => {
+    await expectRefusal(null, 'not-found', 'the store has no registry backup');
   });
 });
 
@@ -334,9 +334,9 @@ describe('a file is refused', () => {
 
   it.each<[string, (bytes: Buffer) => Uint8Array, ErrorCode, string]>([
     ['empty', () => Buffer.alloc(0), 'corrupt', 'it is empty'],
-    ['truncated', (bytes) => bytes.subarray(0, -10), 'corrupt', 'cannot be unpacked'],
+    ['truncated', (bytes) => bytes.subarray(0, -10), 'corrupt', 'cannot be decompressed'],
     ['no backup', () => gzipSync('{}\n'), 'corrupt', 'its first line'],
-    ['missing its last line', edited((text) => text.replace(/.*\n$/, '')), 'corrupt', 'its end is missing'],
+    ['missing its last line', edited((text) => text.replace(/.*\n$/, '')), 'corrupt', 'it is truncated'],
     ['changed', edited((text) => text.replace('"disk"', '"dusk"')), 'corrupt', 'its checksum is wrong'],
     ['miscounted', edited((text) => text.replace('{"entries":', '{"entries":1')), 'corrupt', 'entries where'],
     [
@@ -345,7 +345,7 @@ describe('a file is refused', () => {
       'unsupported-version',
       'has version 2',
     ],
-  ])('when it is %s, although the store has a good copy', async (_, damage, code, message) => {
+  ])('when it is %s, although the store has a good backup', async (_, damage, code, message) => {
     await lost.copyToStore();
     await expectRefusal(fileWith(damage(await lost.pack({}))), code, message);
     expect(existsSync(config.dataDirectory)).toBe(false);
@@ -363,11 +363,11 @@ describe('a file is refused', () => {
     );
   });
 
-  it('when it is of another cluster', async () => {
+  it('when it belongs to another cluster', async () => {
     await expectRefusal(
       await lost.backUp({ clusterId: OTHER_CLUSTER_ID }),
       'conflict',
-      `is of cluster ${OTHER_CLUSTER_ID}`,
+      `belongs to cluster ${OTHER_CLUSTER_ID}`,
     );
   });
 
@@ -378,7 +378,7 @@ describe('a file is refused', () => {
 });
 
 describe('a store is refused', () => {
-  it('when it is of another cluster', async () => {
+  it('when it belongs to another cluster', async () => {
     const file = await lost.backUp({ clusterId: OTHER_CLUSTER_ID });
     await expectRefusal(file, 'conflict', CLUSTER_ID, configOf('new', { clusterId: OTHER_CLUSTER_ID }));
   });

@@ -1,9 +1,9 @@
 /**
- * What is to become of everything that an earlier incarnation of the cluster has left in the store: told by the copies
- * of its registry, and by the logs of volumes that none of them knows.
+ * Classifies the volumes that earlier incarnations of the cluster left in the store, using their registry backups and
+ * the logs that appear in none of them.
  *
- * Collection never removes what the copy still speaks of. So what the newest copy has is whole; what this registry has
- * and the copy does not was removed before the cluster was lost, and may be gone in part.
+ * GC never deletes data that the registry backup refers to, so every volume in the newest backup is complete. A volume
+ * that is in this registry but not in that backup was removed before the cluster was lost, and may be partly deleted.
  */
 import type { VolumeId } from '../../../base/index.ts';
 import {
@@ -15,19 +15,19 @@ import {
 } from '../../../registry/index.ts';
 
 export interface AdoptionPlan {
-  /** As the copies have them, by id. Those that are known here may have another name or size. */
+  /** The records in the backups, ordered by id. Those already registered may have another name or size. */
   readonly copied: readonly VolumeRecord[];
-  /** Reverts that only an earlier copy has: a later incarnation has gone on with the log from before. */
+  /** Reverts that only an earlier backup has: a later incarnation continued with the log from before the revert. */
   readonly missedReverts: readonly VolumeRecord[];
-  /** Known here, and removed later: whether they come back depends on what is left of them. */
+  /** Volumes in this registry that were removed later. Whether they are kept depends on how much data is left. */
   readonly doubtful: readonly VolumeRecord[];
-  /** Made after the last copy: only their logs tell of them. */
+  /** Ids of logs created after the last backup, which have no record. */
   readonly unknown: readonly VolumeId[];
 }
 
 /**
- * `copies` are of earlier incarnations, the last one first. `logs` are all that the store has. `outdated` has, by
- * incarnation, the state that it was recovered from, where the store has a newer one of the time before.
+ * `copies` are the backups of earlier incarnations, newest first. `logs` lists all logs in the store. `outdated` maps
+ * an incarnation to the state it was recovered from, if the store has a newer backup from before that recovery.
  */
 export function planAdoption(
   here: Registry,
@@ -37,17 +37,17 @@ export function planAdoption(
 ): AdoptionPlan {
   const counting = relevant(copies);
   const { copied, missed } = merged(counting, outdated);
-  // One that has adopted all before it knows of each earlier volume; else only the copy of the volume's own incarnation
-  // can tell.
+  // A backup that has completed adoption covers all earlier volumes. Otherwise only a backup of the volume's own
+  // incarnation does.
   const wasKnown = (id: VolumeId) =>
     counting.some((copy) => {
       const isLater = copy.incarnation > incarnationOf(id);
       return isLater ? hasAdopted(copy) : copy.incarnation === incarnationOf(id) && id < copy.nextVolumeId;
     });
-  // An interrupted adoption may have made a volume of the log of a reverted one.
+  // An interrupted adoption may have turned the log of a reverted volume into a volume.
   const copiedLogs = new Set([...copied.values(), ...missed.values()].map(logOf));
   const isOlder = (id: VolumeId) => incarnationOf(id) < here.incarnation && !copied.has(id) && !copiedLogs.has(id);
-  // Also what a volume was before it reverted to a snapshot is no unknown one.
+  // The log that a volume had before a revert is not unknown either.
   const used = new Set([...here.records()].flatMap((record) => [record.id, logOf(record)]));
   return {
     copied: [...copied.values()].filter(({ importer }) => importer === null).sort((a, b) => a.id - b.id),
@@ -57,7 +57,7 @@ export function planAdoption(
   };
 }
 
-/** Each volume as the last copy has it, except where that copy only repeats an outdated state. */
+/** Returns each volume's record from the newest backup, unless that backup only repeats an outdated state. */
 function merged(copies: readonly Registry[], outdated: ReadonlyMap<number, Registry>) {
   const copied = new Map<VolumeId, VolumeRecord>();
   const missed = new Map<VolumeId, VolumeRecord>();
@@ -76,7 +76,7 @@ function merged(copies: readonly Registry[], outdated: ReadonlyMap<number, Regis
   return { copied, missed };
 }
 
-/** With the name and the larger size that `newer` has beyond `base`. */
+/** Returns the record with any rename or growth that `newer` has relative to `base`. */
 function withChanges(record: VolumeRecord, base: VolumeRecord, newer: VolumeRecord): VolumeRecord {
   const hasGrown =
     logOf(newer) === logOf(record) && record.sizeBytes === base.sizeBytes && newer.sizeBytes > record.sizeBytes;
@@ -87,13 +87,13 @@ function withChanges(record: VolumeRecord, base: VolumeRecord, newer: VolumeReco
   };
 }
 
-/** Whether a record only repeats the state that its incarnation started from. */
+/** Returns true if a record is unchanged from the state that its incarnation started from. */
 function isUntouched(record: VolumeRecord, before: VolumeRecord | undefined): boolean {
   if (!before || wasOpenedSinceRecovery(record)) return false;
   return before.name === record.name && before.sizeBytes === record.sizeBytes && logOf(before) === logOf(record);
 }
 
-/** What is older than one that has adopted everything speaks of data that was collected since. */
+/** Drops backups older than one that has completed adoption: they may refer to data that GC has deleted since. */
 function relevant(copies: readonly Registry[]): readonly Registry[] {
   const last = copies.findIndex(hasAdopted);
   return last === -1 ? copies : copies.slice(0, last + 1);

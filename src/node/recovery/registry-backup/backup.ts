@@ -1,4 +1,4 @@
-/** What `cluster backup` writes: the registry of this moment, as the copy in the store has it. */
+/** `cluster backup`: the current registry, in the same format as the registry backup in the store. */
 
 import type { BackupView } from '../../../api/admin.ts';
 import type { Clock } from '../../../base/index.ts';
@@ -13,7 +13,7 @@ export interface BackupOptions {
   readonly clock: Clock;
 }
 
-/** `registry` has what the caller wants to be in it. */
+/** The caller must first bring `registry` up to date. */
 export async function backupOf({ clusterId, registry, raft, clock }: BackupOptions): Promise<BackupView> {
   const { appliedIndex: index, term } = raft.status();
   const savedAt = new Date(clock.wallMs()).toISOString();

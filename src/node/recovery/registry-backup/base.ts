@@ -1,7 +1,7 @@
 /**
- * The base of an incarnation: the registry state that its recovery started from. The recovery stores it next to the
- * backups, because the recovered registry does not record where it came from. `gc adopt` then applies no backup that is
- * older than the base, and only the changes of one that is newer.
+ * The base of an incarnation is the registry state that its recovery started from. Recovery stores it next to the
+ * backups, because the recovered registry does not record its origin. `gc adopt` then ignores backups older than the
+ * base, and applies only the changes from a newer one.
  */
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { CopyParts } from '../../../blocker/index.ts';
@@ -11,20 +11,20 @@ import { findCopies } from './reader.ts';
 import { setOf } from './sets.ts';
 import { packCopy } from './whole.ts';
 
-/** No node can have this name. */
+/** Not a valid node name, so it cannot collide with one. */
 const WRITER = '/recovery';
 
 export function baseSetOf(incarnation: number): number {
   return setOf(incarnation, WRITER);
 }
 
-/** `incarnation` is the one that is about to begin. */
+/** Stores the base of `incarnation`, which is about to start. */
 export async function storeBase(store: CopyParts, incarnation: number, { origin, entries }: Copy): Promise<void> {
   try {
     await store.writePart({ set: baseSetOf(incarnation), part: 0 }, await packCopy(origin, entries));
   } catch (error) {
     if (ArchipelagoError.from(error, 'storing the registry backup').code !== 'no-space') throw error;
-    // A full store must not prevent the recovery. The older backups go instead, so that none of them is applied.
+    // A full store must not prevent recovery. Delete the older backups instead, so that none of them is applied.
     const parts = await readCopies(store);
     const isOlder = (set: number) => {
       const ofSet = parts.filter((part) => part.set === set);

@@ -1,15 +1,16 @@
 /**
- * Copies of the registry: what `cluster backup` writes, and what the leader keeps in the store.
+ * The registry backup format, used by `cluster backup` and by the leader's backup in the store.
  *
- * A copy is UTF-8 text, compressed by gzip. Its first line says what it is, each further line has an entry as the
- * registry stores it, and the last one has their number and the SHA-256 of all lines before:
+ * A backup is gzip-compressed UTF-8 text. The first line is a header. Each following line is a registry entry: its key,
+ * the feature level at which it was written, and its value. The last line has the entry count and the SHA-256 of all
+ * preceding lines:
  *
  *     {"format":"archipelago-registry","version":1,"clusterId":"…","incarnation":0,"index":812,"term":4,"savedAt":"…"}
- *     ["v/0000000000000001",3,{"record":{…},"acquired":null}]            key, feature level at which it was written,
- *     value {"entries":1,"sha256":"…"}
+ *     ["v/0000000000000001",3,{"record":{…},"acquired":null}]
+ *     {"entries":1,"sha256":"…"}
  *
- * Changes since a copy have the same form; an entry that is gone is its key alone, and the first line says what they
- * follow:
+ * An incremental part has the same format. A deleted entry is just its key, and the header names the full backup that
+ * the part applies to:
  *
  *     {"format":"archipelago-registry-changes", … ,"base":812,"part":1}
  */
@@ -22,17 +23,17 @@ import type { StoredEntry } from '../../../registry/index.ts';
 const VERSION = 1;
 const WHOLE = 'archipelago-registry';
 const CHANGES = 'archipelago-registry-changes';
-/** No registry comes near. What unpacks to more is none. */
+/** Limit on the decompressed size, far above that of any real registry. */
 const MAX_TEXT_BYTES = 2 ** 30 - 1;
 
 const counter = z.int().min(0);
 const origin = {
   clusterId: z.string(),
-  /** How often the cluster had gone on from a registry that lacked something. */
+  /** The cluster's incarnation, which each recovery increments. */
   incarnation: counter,
-  /** Of Raft's log: all up to there is in it. */
+  /** The backup includes all Raft log entries up to this index. */
   index: counter,
-  /** Of the leader at that time. */
+  /** The leader's term at that time. */
   term: counter,
   /** ISO 8601. */
   savedAt: z.string(),
@@ -42,9 +43,9 @@ const changesHead = z.strictObject({
   format: z.literal(CHANGES),
   version: z.literal(VERSION),
   ...origin,
-  /** The index of the copy that they change. */
+  /** The index of the full backup that these changes apply to. */
   base: counter,
-  /** From 1. Each follows on the one before. */
+  /** Part number, from 1. Each part applies on top of the previous one. */
   part: counter,
 });
 const entryLine = z.union([z.tuple([z.string(), z.int().min(1).max(255), z.unknown()]), z.tuple([z.string()])]);
@@ -53,7 +54,7 @@ const lastLine = z.strictObject({ entries: counter, sha256: z.string() });
 export type CopyOrigin = Readonly<z.output<z.ZodObject<typeof origin>>>;
 export type ChangesOrigin = CopyOrigin & { readonly base: number; readonly part: number };
 
-/** Null for an entry that is gone. */
+/** The value is null for a deleted entry. */
 export type ChangedEntry = StoredEntry | { readonly key: string; readonly value: null };
 
 export interface Copy {
@@ -61,7 +62,7 @@ export interface Copy {
   readonly entries: readonly StoredEntry[];
 }
 
-/** The text of a copy, a piece at a time. Invitations are left out: they are for an hour, and name secrets. */
+/** Yields the lines of a full backup. Invitations are omitted: they last an hour and contain secret hashes. */
 export function* copyText(copied: CopyOrigin, entries: Iterable<StoredEntry>): Generator<string> {
   yield* textOf({ format: WHOLE, version: VERSION, ...copied }, entries);
 }
@@ -86,13 +87,13 @@ function* textOf(head: object, entries: Iterable<ChangedEntry>): Generator<strin
   yield `${JSON.stringify({ entries: count, sha256: hash.digest('hex') })}\n`;
 }
 
-/** The value is JSON behind one byte, and stays as it is. */
+/** A stored value is a version byte followed by JSON, which is copied verbatim. */
 function lineOf({ key, value }: ChangedEntry): string {
   if (value === null) return JSON.stringify([key]);
   return `[${JSON.stringify(key)},${value[0]},${Buffer.from(value.buffer, value.byteOffset + 1, value.byteLength - 1)}]`;
 }
 
-/** Throws `corrupt` or `unsupported-version`. `what` is what people call it. */
+/** Throws `corrupt` or `unsupported-version`. `what` names the backup in error messages. */
 export function decodeCopy(bytes: Uint8Array, what: string): Copy {
   const { head, entries } = decode(bytes, wholeHead, what);
   const whole = entries.filter((entry) => entry.value !== null);
@@ -120,20 +121,24 @@ function decode<Head extends z.ZodType>(
   try {
     text = gunzipSync(bytes, { maxOutputLength: MAX_TEXT_BYTES });
   } catch (cause) {
-    throw corrupt(what, bytes.byteLength === 0 ? 'it is empty' : 'it cannot be unpacked', cause);
+    throw corrupt(what, bytes.byteLength === 0 ? 'it is empty' : 'it cannot be decompressed', cause);
   }
   const lines = text.toString().split('\n');
   const first = parseLine(lines[0] ?? '', what);
   const version = (first as { version?: unknown } | null)?.version;
   if (typeof version === 'number' && version > VERSION) {
-    throw new ArchipelagoError('unsupported-version', `${what} has version ${version}; this program knows ${VERSION}`, {
-      hint: 'use the version of Archipelago that wrote it, or a newer one',
-    });
+    throw new ArchipelagoError(
+      'unsupported-version',
+      `${what} has version ${version}; this program supports version ${VERSION}`,
+      {
+        hint: 'use the version of Archipelago that wrote it, or a newer one',
+      },
+    );
   }
   const head = schema.safeParse(first);
-  if (!head.success) throw corrupt(what, 'its first line does not say what it is', head.error);
+  if (!head.success) throw corrupt(what, 'its header is invalid', head.error);
   const last = lastLine.safeParse(parseLine(lines.at(-2) ?? '', what));
-  if (!last.success || lines.at(-1) !== '') throw corrupt(what, 'its end is missing');
+  if (!last.success || lines.at(-1) !== '') throw corrupt(what, 'it is truncated');
   const end = text.lastIndexOf('\n', text.byteLength - 2) + 1;
   if (createHash('sha256').update(text.subarray(0, end)).digest('hex') !== last.data.sha256)
     throw corrupt(what, 'its checksum is wrong');
@@ -145,7 +150,7 @@ function decode<Head extends z.ZodType>(
 
 function entryOf(line: string, what: string): ChangedEntry {
   const parsed = entryLine.safeParse(parseLine(line, what));
-  if (!parsed.success) throw corrupt(what, 'an entry has another form', parsed.error);
+  if (!parsed.success) throw corrupt(what, 'an entry is malformed', parsed.error);
   const [key, level, value] = parsed.data;
   if (level === undefined) return { key, value: null };
   return { key, value: Buffer.concat([Uint8Array.of(level), Buffer.from(JSON.stringify(value))]) };
@@ -155,13 +160,13 @@ function parseLine(line: string, what: string): unknown {
   try {
     return JSON.parse(line);
   } catch (cause) {
-    throw corrupt(what, 'a line of it is no JSON', cause);
+    throw corrupt(what, 'a line is not valid JSON', cause);
   }
 }
 
 function corrupt(what: string, why: string, cause?: unknown): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `${what} is damaged, or no copy of a registry: ${why}`, {
+  return new ArchipelagoError('corrupt', `${what} is damaged or is not a registry backup: ${why}`, {
     cause,
-    hint: 'use another copy',
+    hint: 'use another backup',
   });
 }

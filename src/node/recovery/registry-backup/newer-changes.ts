@@ -1,6 +1,6 @@
 /**
- * The changes of users, labels and the token secret that a backup has beyond the state that was recovered. What was
- * changed again since the recovery stays.
+ * Computes the changes to users, labels and the token secret that a backup has relative to the recovered state.
+ * Anything that was changed again since the recovery is kept.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../../../base/index.ts';
@@ -10,7 +10,7 @@ export type UserChange = Extract<Command, { type: 'addUser' | 'changeKey' | 'rem
 type LabelChange = Extract<Command, { type: 'label' }>;
 
 export interface States {
-  /** What the recovery started from. */
+  /** The state that the recovery started from. */
   readonly base: Registry;
   readonly newer: Registry;
   readonly current: Registry;
@@ -22,7 +22,7 @@ export function userChanges({ base, newer, current }: States): UserChange[] {
   );
   return [...users.values()].flatMap(({ account, name }): UserChange[] => {
     const [before, wanted, now] = [base, newer, current].map((registry) => registry.user(account, name));
-    // An interrupted adoption may have removed the user whom it was about to add with another role.
+    // An interrupted adoption may have removed a user that it was about to add again with another role.
     const isUnchanged = isDeepStrictEqual(now, before) || (!now && wanted && before && wanted.role !== before.role);
     if (isDeepStrictEqual(before, wanted) || !isUnchanged) return [];
     const removal = { type: 'removeUser', account, name } as const;
@@ -36,15 +36,15 @@ export function userChanges({ base, newer, current }: States): UserChange[] {
 }
 
 /**
- * The token signing secret that was rotated in after the base; null if there is none, or if the secret was rotated
- * again since the recovery.
+ * Returns the token signing secret if it was rotated after the base. Returns null otherwise, or if it was rotated again
+ * since the recovery.
  */
 export function newerSecret({ base, newer, current }: States): string | null {
   const wasRotated = base.tokenSecret !== null && newer.tokenSecret !== base.tokenSecret;
   return wasRotated && current.tokenSecret === base.tokenSecret ? newer.tokenSecret : null;
 }
 
-/** A key such as `constructor` must not find what objects inherit. */
+/** Uses a Map, so that a key such as `constructor` does not find an inherited property. */
 const mapOf = (labels: Readonly<Record<string, string>>) => new Map(Object.entries(labels));
 
 export function labelChanges({ base, newer, current }: States): LabelChange[] {

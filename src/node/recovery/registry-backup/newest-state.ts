@@ -1,6 +1,5 @@
 /**
- * Chooses the newest of the registry states that a disaster has left: a node's log, a backup file, and the backups in
- * the store.
+ * Chooses the newest registry state after a disaster, among a node's log, a backup file and the backups in the store.
  */
 import { Registry, type StoredEntry } from '../../../registry/index.ts';
 import type { Copy, CopyOrigin } from './format.ts';
@@ -21,13 +20,13 @@ export function stateOfCopy({ origin, entries }: FoundCopy): SavedState {
   return savedState(origin, list);
 }
 
-/** The end of a node's log may be uncommitted, so a backup of a later term is newer whatever its index. */
+/** The tail of a node's log may be uncommitted, so a backup of a later term is newer regardless of its index. */
 export function isNewer(backup: CopyOrigin, other: CopyOrigin): boolean {
   if (backup.incarnation !== other.incarnation) return backup.incarnation > other.incarnation;
   return backup.index > other.index || backup.term > other.term;
 }
 
-/** `stored` has the store's newest backup of each incarnation, the last incarnation first. */
+/** `stored` has the store's newest backup of each incarnation, newest first. */
 export function newestState(given: SavedState, stored: readonly SavedState[]): SavedState {
   const [newest] = stored;
   if (newest === undefined || !isNewer(newest.origin, given.origin)) return given;
@@ -35,8 +34,8 @@ export function newestState(given: SavedState, stored: readonly SavedState[]): S
 }
 
 /**
- * Whether a backup reflects every change in `given`. A later incarnation that was lost before its adoption may have
- * started from an older state.
+ * Returns true if a backup reflects every change in `given`. A later incarnation that was lost before its adoption may
+ * have started from an older state.
  */
 function covers({ origin, registry }: SavedState, given: SavedState): boolean {
   if (origin.incarnation === given.origin.incarnation)

@@ -1,16 +1,16 @@
-/** Finds in the parts that a store has the newest registry of each incarnation. */
+/** Assembles the newest registry backup of each incarnation from the parts in the store. */
 import { ArchipelagoError } from '../../../base/index.ts';
 import { type CopyOrigin, decodeChanges, decodeCopy } from './format.ts';
 import { LAST_PART } from './sets.ts';
 
 export interface FoundCopy {
-  /** Of the newest change. */
+  /** The origin of the last part applied. */
   readonly origin: CopyOrigin;
-  /** As `Registry.load` takes them. */
+  /** Entry values by key, in the encoding that `Registry.load` takes. */
   readonly entries: ReadonlyMap<string, Uint8Array>;
 }
 
-/** A part as the data process sends it. */
+/** A part as returned by the data process. */
 export interface StoredPart {
   readonly set: number;
   readonly part: number;
@@ -19,9 +19,9 @@ export interface StoredPart {
 }
 
 export interface FoundCopies {
-  /** The newest of each incarnation; the last incarnation first. */
+  /** The newest backup of each incarnation, newest first. */
   readonly copies: readonly FoundCopy[];
-  /** What cannot be read: with any, a copy may be older than it looks, and speak of what was collected since. */
+  /** Read errors. If there are any, a newer backup may be missing, and these may refer to data that GC has deleted. */
   readonly problems: readonly string[];
 }
 
@@ -37,21 +37,21 @@ export function findCopies(parts: readonly StoredPart[], clusterId: string): Fou
       );
       const { incarnation, index } = copy.origin;
       if (copy.origin.clusterId !== clusterId)
-        throw new ArchipelagoError('conflict', `a copy is of cluster ${copy.origin.clusterId}`);
+        throw new ArchipelagoError('conflict', `a registry backup belongs to cluster ${copy.origin.clusterId}`);
       if (index > (newest.get(incarnation)?.origin.index ?? -1)) newest.set(incarnation, copy);
     } catch (error) {
-      problems.push(ArchipelagoError.from(error, 'a copy of the registry').message);
+      problems.push(ArchipelagoError.from(error, 'a registry backup').message);
     }
   }
   return { copies: [...newest.values()].sort((a, b) => b.origin.incarnation - a.origin.incarnation), problems };
 }
 
 /**
- * The whole, and the changes behind it as far as they follow. What comes then is left from an earlier copy, or was
- * being written.
+ * Applies consecutive incremental parts to a full backup. Any parts after a mismatch are left over from an earlier
+ * backup or were still being written.
  */
 function copyIn(whole: StoredPart, parts: readonly StoredPart[], problems: string[]): FoundCopy {
-  const what = `a copy of the registry in the store (${whole.set})`;
+  const what = `a registry backup in the store (${whole.set})`;
   const copy = decodeCopy(Buffer.from(whole.bytes, 'base64'), what);
   const entries = new Map(copy.entries.map(({ key, value }) => [key, value]));
   let { origin } = copy;

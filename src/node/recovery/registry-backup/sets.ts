@@ -1,13 +1,10 @@
-/**
- * How a copy of the registry lies in the store: a set of parts for each node that has led, and for each incarnation of
- * the cluster.
- */
+/** The layout of registry backups in the store: one set of parts per incarnation and per node that has been leader. */
 import { createHash } from 'node:crypto';
 
-/** Part 0 is the whole, and as many as these at most are changes. */
+/** Part 0 is the full backup. Parts 1 to `LAST_PART` are incremental. */
 export const LAST_PART = 31;
 
-/** A node is alone with its set, so two that believe to lead do not write over each other's. */
+/** Each node has its own set, so a deposed leader cannot overwrite the backup of the current one. */
 export function setOf(incarnation: number, node: string): number {
   return createHash('sha256').update(`${incarnation}/${node}`).digest().readUIntBE(0, 6);
 }

@@ -6,7 +6,7 @@ export interface Update {
   readonly after: VolumeRecord;
 }
 
-/** `adopt` applies the command of that name to `registry`. Records that the registry does not have are skipped. */
+/** `adopt` applies the registry command of that name. Records that are not in `registry` are skipped. */
 export async function updateKnown(
   registry: Registry,
   copied: readonly VolumeRecord[],
@@ -15,7 +15,7 @@ export async function updateKnown(
   const updates: Update[] = [];
   let waiting = copied.flatMap((record) => {
     const before = registry.byId(record.id);
-    // An earlier adoption has made a volume of that log, and two volumes must never share one.
+    // An earlier adoption has turned that log into a volume, and two volumes must never share a log.
     if (record.reverted !== undefined && registry.byId(record.reverted.logId) !== null) return [];
     return before !== null && isUpdate(before, record) ? [{ before, record }] : [];
   });
@@ -42,8 +42,8 @@ function isUpdate(known: VolumeRecord, copied: VolumeRecord): boolean {
 }
 
 /**
- * Without the fields that applied only in the record's own incarnation, and without those that a registry at `level`
- * must not store.
+ * Returns the record without the fields that were valid only in its own incarnation, and without those that a registry
+ * at `level` must not store.
  */
 export function bare({ logEnd, ...record }: VolumeRecord, level: number): VolumeRecord {
   const unused = { owner: null, hold: null, fenced: [], openGenerations: [], reservation: null };

@@ -1,17 +1,16 @@
 /**
- * Keeps a copy of the registry in the store, for the day on which all nodes are lost. The leader writes it: first the
- * whole, as part 0 of its set, then what has changed since, a fraction of a second later, into the parts behind. When
- * these are used up it begins anew.
+ * Maintains a registry backup in the store, for disaster recovery after the loss of all nodes. The leader writes a full
+ * backup as part 0 of its set, and then writes changes to incremental parts within a fraction of a second. When it runs
+ * out of parts, it writes a new full backup.
  *
- * - Each part is replaced as a whole, and says which copy it follows. So whatever ends in between, a reader finds the
- *   registry as it was at some moment: the last whole one, and the changes behind it as far as they follow on one
- *   another.
- * - A node writes to its own set alone, and only as a leader that has applied all that was committed before. So of two
- *   that believe to lead, neither spoils the other's copy; a reader takes the newest. What earlier leaders have left
- *   stays until they lead again, or were removed.
- * - What a store does not take waits here, by key, so there is never more of it than the registry itself has; beyond
- *   `MAX_WAITING` it is forgotten, and the next copy is a whole one.
- * - Collection waits for the copy before it removes anything. So all that the copy speaks of is still in the store.
+ * - Each part is replaced atomically and names the full backup that it applies to. After a crash at any point, a reader
+ *   therefore finds a consistent past state: the last full backup plus its consecutive incremental parts.
+ * - A node writes only to its own set, and only as a leader that has applied all earlier commits. A deposed leader
+ *   therefore cannot damage the current leader's backup, and a reader takes the newest. The sets of former leaders stay
+ *   until those nodes lead again or are removed.
+ * - Unwritten changes are buffered by key, so the buffer is never larger than the registry. Above `MAX_WAITING` keys it
+ *   is dropped, and the next write is a full backup.
+ * - GC waits for the backup before it deletes anything, so all data that the backup refers to is still in the store.
  */
 import { gzipSync } from 'node:zlib';
 import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../../../base/index.ts';
@@ -22,19 +21,19 @@ import { type CopyOrigin, changesText } from './format.ts';
 import { LAST_PART, setOf } from './sets.ts';
 import { packCopy } from './whole.ts';
 
-/** The first level at which all nodes have collection wait for the copy. */
+/** The first feature level at which GC on every node waits for the backup. */
 const LEVEL = 3;
-/** Changes that follow within this time go along. */
+/** Changes within this time are batched into one write. */
 const GATHER_MS = 300;
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 30_000;
 const BARRIER_TIMEOUT_MS = 10_000;
-/** What a part has, when the next one is begun. */
+/** Size at which a part is closed and the next one starts. */
 const PART_BYTES = 64 * 1024;
-/** Keys. */
+/** Maximum number of buffered keys. */
 const MAX_WAITING = 2048;
 
-/** The store, as the data process has it. */
+/** The store operations that the data process provides. */
 export interface CopyStore {
   writePart(name: PartName, bytes: Uint8Array): Promise<void>;
   hasPart(name: PartName): Promise<boolean>;
@@ -52,9 +51,9 @@ export interface CopyWriterOptions {
   readonly log: Log;
 }
 
-/** The copy that changes follow. */
+/** The full backup that incremental parts currently apply to. */
 interface Following {
-  /** In which it was written: with `base`, it tells one copy from another. */
+  /** The term in which it was written. With `base`, this identifies the backup. */
   readonly term: number;
   readonly base: number;
   part: number;
@@ -63,22 +62,21 @@ interface Following {
 export class CopyWriter {
   private readonly options: CopyWriterOptions;
   private leading = false;
-  /** Null when the next thing to write is a whole copy. */
+  /** Null if the next write must be a full backup. */
   private following: Following | null = null;
   /**
-   * What has changed since the last whole copy and is in no earlier part than the one at hand, by key. Null: nobody
-   * needs to know.
+   * Changes since the last full backup that are not in a closed part, by key. Null while changes are not being tracked.
    */
   private changed: Map<string, Uint8Array | null> | null = null;
-  /** In Raft's log: the last change, and up to where the store has all. */
+  /** Raft indexes of the last change and of the last change in the store. */
   private changedIndex = 0;
   private savedIndex = -1;
-  /** Since when the copy lacks something; null when it does not. */
+  /** The time since which the backup has been behind. Null if it is current. */
   private lacksSinceMs: number | null = null;
   private timer: Timer | null = null;
   private writing: Promise<void> | null = null;
   private retryMs = RETRY_MS;
-  /** The backups of earlier incarnations are gone. */
+  /** True once the backups of earlier incarnations have been deleted. */
   private isAlone = false;
 
   constructor(options: CopyWriterOptions) {
@@ -96,7 +94,7 @@ export class CopyWriter {
     });
   }
 
-  /** How long the copy has lacked something, in ms; 0 when it has all. Null at a node that does not keep it. */
+  /** How long the backup has been behind, or 0 if it is current. Null on a node that does not write the backup. */
   get behindMs(): number | null {
     if (!this.keeps) return null;
     return this.lacksSinceMs === null ? 0 : this.options.clock.nowMs() - this.lacksSinceMs;
@@ -113,24 +111,24 @@ export class CopyWriter {
   }
 
   /**
-   * Resolves when the copy has all that was committed at the call; at once below the level from which there is one. A
-   * store that has no room for it loses it first: what is collected then makes room for the next.
+   * Resolves once the backup includes everything committed before the call, or immediately below the feature level that
+   * introduces backups. If the store is full, the backup is deleted instead, so that GC can free space for the next.
    */
   async settle(): Promise<void> {
     if (this.options.registry.level < LEVEL) return;
     await this.options.raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     const wanted = this.changedIndex;
-    // Another leader may have made room by it, which did not know yet that it had lost the lead.
+    // A deposed leader may have deleted this backup to free space.
     if (this.following !== null && !(await this.options.store.hasPart({ set: this.ownSet, part: 0 }))) this.beginAnew();
     while (this.following === null || this.savedIndex < wanted) {
-      if (!this.leading) throw new ArchipelagoError('unavailable', `node ${this.options.node} does not lead any more`);
+      if (!this.leading) throw new ArchipelagoError('unavailable', `node ${this.options.node} is no longer the leader`);
       try {
         await this.write();
       } catch (error) {
-        if (ArchipelagoError.from(error, 'the copy of the registry').code !== 'no-space') throw error;
+        if (ArchipelagoError.from(error, 'the registry backup').code !== 'no-space') throw error;
         this.options.log.warn(
           {},
-          'the store has no room for the copy of the registry: it is removed, and made anew when there is room',
+          'the store has no free space for the registry backup; deleting it until space is available',
         );
         await this.removeAll();
         return;
@@ -139,7 +137,7 @@ export class CopyWriter {
     await this.removeEarlier();
   }
 
-  /** Only now has a backup in the store all that `gc adopt` took from them. */
+  /** Deletes the backups of earlier incarnations, once this one's backup includes the result of `gc adopt`. */
   private async removeEarlier(): Promise<void> {
     const { registry, store } = this.options;
     if (this.isAlone || registry.incarnation === 0 || registry.collection().suspended) return;
@@ -150,7 +148,7 @@ export class CopyWriter {
     this.isAlone = true;
   }
 
-  /** Nothing more changes here. */
+  /** Writes any remaining changes. The registry must not change afterwards. */
   async end(): Promise<void> {
     this.cancel();
     if (this.keeps && !this.hasAll) await this.write();
@@ -188,12 +186,12 @@ export class CopyWriter {
     this.write().catch((error: unknown) => {
       this.options.log.warn(
         { error: String(error), behindMs: this.behindMs },
-        'the copy of the registry in the store is behind; it is tried again',
+        'the registry backup in the store is behind; retrying',
       );
     });
   }
 
-  /** One at a time; what came meanwhile is in the next. */
+  /** Runs one write at a time. Changes that arrive meanwhile go into the next. */
   private write(): Promise<void> {
     this.writing ??= this.writeNext();
     return this.writing;
@@ -221,29 +219,29 @@ export class CopyWriter {
   private async writeWhole(): Promise<void> {
     const { registry, raft, store, log } = this.options;
     await raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
-    // From here on all changes are kept, until the parts behind have them.
+    // From here on, buffer all changes until an incremental part has them.
     this.changed = new Map();
     const { changed } = this;
     const origin = this.originAt(raft().status().appliedIndex);
     const { incarnation, index, term } = origin;
     const bytes = await packCopy(origin, registry.entries());
     await store.writePart({ set: this.ownSet, part: 0 }, bytes);
-    // Another leader, or too many changes, have ended this one meanwhile.
+    // A leader change or a buffer overflow has invalidated this backup meanwhile.
     if (this.changed !== changed) return;
     this.following = { term, base: index, part: 1 };
     this.savedIndex = index;
-    log.debug({ index, bytes: bytes.byteLength }, 'the store has a whole copy of the registry');
+    log.debug({ index, bytes: bytes.byteLength }, 'wrote a full registry backup to the store');
     await store
       .removeSets(registry.removedNodes().map(({ name }) => setOf(incarnation, name)))
       .catch((error: unknown) => {
-        // They are older, which a reader sees.
-        log.debug({ error: String(error) }, 'copies of removed nodes are left');
+        // Harmless: they are older, so a reader ignores them.
+        log.debug({ error: String(error) }, 'cannot delete the registry backups of removed nodes');
       });
   }
 
   private async writeChanges(following: Following): Promise<void> {
     const { changed } = this;
-    assert(changed !== null, 'what changes behind a copy is kept');
+    assert(changed !== null, 'changes since the full backup are tracked');
     if (this.hasAll) return;
     const { term, base, part } = following;
     const written = [...changed];
@@ -274,7 +272,7 @@ export class CopyWriter {
     return setOf(this.options.registry.incarnation, this.options.node);
   }
 
-  /** Also what earlier leaders have left: it would speak of what is collected then. */
+  /** Deletes all backups, including those of former leaders, which would refer to data that GC is about to delete. */
   private async removeAll(): Promise<void> {
     const { raft, store } = this.options;
     this.beginAnew();

@@ -1,21 +1,21 @@
 /**
- * Keeps a node from taking part with less than it had. Raft rests on what each member has on its disk: one that comes
- * back with an earlier copy may vote a second time in a term, and elect a leader that lacks what this member had
- * acknowledged. Nobody can tell from its directory alone. So the node counts its starts, there and then in the store,
- * and notes there how far it has come; it compares both before it takes part.
+ * Prevents a node from participating with a rolled-back data directory. Raft relies on each member's disk: a member
+ * that is restored from an older copy may vote twice in a term, or elect a leader that lacks entries it had
+ * acknowledged. The directory alone cannot reveal that. So the node counts its starts, first on its disk and then in a
+ * status record in the store, which also has its Raft position. It compares the two before it participates.
  *
- * Only a start needs the store. Later notes are for the next start, and nothing waits for them.
+ * Only a start needs the store. Later updates of the record serve the next start, and nothing waits for them.
  */
 import { ArchipelagoError, type Clock, type Log, pause, type Timer } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import { type Note, type OwnNote, type Start, voteOf } from './note.ts';
 import type { KnownStart, RecordedStart, StartRecord } from './start-file.ts';
 
-/** Between two notes. */
+/** Interval between updates of the status record. */
 const NOTE_MS = 2_000;
-/** A node that runs writes a note within this time, on a busy machine too. */
+/** A running node updates its status record within this time, even on a busy machine. */
 export const WATCH_MS = 3 * NOTE_MS;
-/** Without a note for this long, the store is as good as gone. */
+/** The store counts as unresponsive after this long without a successful update. */
 const SILENT_MS = 5 * NOTE_MS;
 
 const NOWHERE = { term: 0, votedFor: null, index: 0, indexTerm: 0 };
@@ -26,11 +26,11 @@ export interface NodeNotesOptions {
   readonly raft: () => Pick<RaftNode, 'durablePlace' | 'hasCommitted'>;
   readonly clock: Clock;
   readonly log: Log;
-  /** A run's name, which no other start gets. */
+  /** Returns a unique id for this start. */
   readonly drawRun: () => string;
   /**
-   * Another process runs as this node and has started later, or the cluster has gone on without it: this one has to end
-   * at once.
+   * Called if a later process runs as this node, or if the cluster was recovered without it. This process must then
+   * exit immediately.
    */
   readonly onReplaced: (error: ArchipelagoError) => void;
 }
@@ -49,15 +49,15 @@ export class NodeNotes {
     this.notedMs = options.clock.nowMs();
   }
 
-  /** True once the store has not taken a note for a while. The node goes on; it could not start anew. */
+  /** True if no update has succeeded for a while. The node keeps running, but it could not restart. */
   get isStoreSilent(): boolean {
     return this.options.clock.nowMs() - this.notedMs > SILENT_MS;
   }
 
   /**
-   * Notes go to this store from now on. For the first one it resolves when the node may take part, or rejects: with
-   * `corrupt` for an earlier copy and `in-use` where the node runs elsewhere, or `removed` where the cluster has gone
-   * on without it, which no other attempt changes, or with what the store says.
+   * Writes status records to this store from now on. The first call resolves when the node may participate. It rejects
+   * with a store error, or permanently with `corrupt` (rolled-back directory), `in-use` (the node runs elsewhere) or
+   * `removed` (the cluster was recovered without it).
    */
   async use(store: OwnNote): Promise<void> {
     this.start ??= await this.begin(store);
@@ -65,12 +65,12 @@ export class NodeNotes {
     this.timer ??= this.schedule();
   }
 
-  /** Soon, since a vote may have been given. */
+  /** Updates the record early, since the node may have voted. */
   termChanged(): void {
     void this.note();
   }
 
-  /** The node takes no part any more. Its next start need not look whether this one still runs. */
+  /** Records a clean stop, so that the next start need not check whether this process is still running. */
   async end(): Promise<void> {
     this.timer?.cancel();
     await this.writing;
@@ -90,7 +90,7 @@ export class NodeNotes {
     const { node, record, log, clock, drawRun, raft } = this.options;
     const [found, known, newest] = [await store.read(), await record.read(), await store.incarnation()];
     if (known?.isRecovering) throw halfRecovered(node);
-    // A node that has never been anywhere belongs to the cluster that it finds.
+    // A new node joins whichever incarnation the store has.
     const isNew = known === null && (raft().durablePlace() ?? NOWHERE).term === 0;
     const incarnation = isNew ? newest : (known?.incarnation ?? 0);
     if (incarnation !== newest) throw leftBehind(node, incarnation, newest);
@@ -98,39 +98,39 @@ export class NodeNotes {
     if (lack !== null) throw refused(node, lack);
     const mayRunElsewhere = found !== null && !found.stopped && known?.hasEnded !== true;
     if (mayRunElsewhere) {
-      log.info({}, 'looking whether this node runs elsewhere, since its last start has not ended here');
+      log.info({}, 'checking whether this node is running elsewhere, because its last run did not end on this host');
       await pause(clock, WATCH_MS);
       if ((await store.read())?.writes !== found.writes) throw runsElsewhere(node);
     }
     const start = { starts: Math.max(found?.starts ?? 0, known?.starts ?? 0) + 1, run: drawRun(), incarnation };
-    // First here: a start that only the store knows of would look like one that this disk has lost.
+    // Write locally first: a start that only the store had would look like a rolled-back disk.
     await record.write(start);
     await this.write(store, { starts: start.starts, run: start.run }, found);
-    // Another copy may have begun at the same moment. The last one to write stays.
+    // Another copy of the directory may have started at the same time. The last writer wins.
     if (mayRunElsewhere) await pause(clock, NOTE_MS);
     if (mayRunElsewhere && (await store.read())?.run !== start.run) throw runsElsewhere(node);
     return start;
   }
 
-  /** What the store remembers of this node and its disk does not have; null when nothing is missing. */
+  /** Describes what the status record has and the local disk lacks. Returns null if nothing is missing. */
   private lackOf(found: Note, known: KnownStart | null): string | null {
     const raft = this.options.raft();
     const starts = known?.starts ?? 0;
-    if (starts < found.starts) return `it knows of ${starts} starts, and the store of ${found.starts}`;
-    if (starts === found.starts && known?.run !== found.run) return `its ${starts}th start was that of another copy`;
+    if (starts < found.starts) return `its start count is ${starts}, but the store has recorded ${found.starts}`;
+    if (starts === found.starts && known?.run !== found.run) return `start number ${starts} was made from another copy`;
     const { term, votedFor } = raft.durablePlace() ?? NOWHERE;
     const hasForgottenVote = term === found.term && found.vote !== 0 && found.vote !== voteOf(votedFor);
-    if (term < found.term || hasForgottenVote) return `it does not know what it voted in term ${found.term}`;
+    if (term < found.term || hasForgottenVote) return `it lacks its vote in term ${found.term}`;
     if (!raft.hasCommitted(found.index, found.indexTerm))
       return `it lacks entry ${found.index}, which it had acknowledged`;
     return null;
   }
 
-  /** The first note of this start. */
+  /** Writes the first status record of this start. */
   private async write(store: OwnNote, start: Start, found: Note | null): Promise<void> {
     const { node, raft, log } = this.options;
     const place = raft().durablePlace() ?? NOWHERE;
-    // How far the stored state was applied is up to a second old, while the note says what is committed for certain.
+    // The stored applied index can be up to a second old, whereas the record's index is certainly committed.
     const furthest =
       found !== null && found.index > place.index && raft().hasCommitted(found.index, found.indexTerm) ? found : place;
     const { index, indexTerm } = furthest;
@@ -147,11 +147,13 @@ export class NodeNotes {
     try {
       await store.write(note);
     } catch (error) {
-      // There is no room for the first note of a node. Without one it is where all nodes were before there were notes.
-      if (found !== null || ArchipelagoError.from(error, 'the first note').code !== 'no-space') throw error;
+      // A full store cannot take a node's first record. The node then runs without rollback detection.
+      if (found !== null || ArchipelagoError.from(error, 'the first node status record').code !== 'no-space')
+        throw error;
       log.warn(
         { error: String(error) },
-        'the store has no room for the note by which this node would find out that it was put back to an earlier copy',
+        'the store has no free space for the node status record, so a rollback of this ' +
+          "node's directory cannot be detected",
       );
     }
     this.last = note;
@@ -163,10 +165,12 @@ export class NodeNotes {
     return this.last;
   }
 
-  /** One at a time; what comes meanwhile is in the next one. */
+  /** Runs one update at a time. Changes that arrive meanwhile go into the next. */
   private note(): Promise<void> {
     this.writing ??= this.noteNow()
-      .catch((error: unknown) => this.options.log.debug({ error: String(error) }, 'no note was taken'))
+      .catch((error: unknown) =>
+        this.options.log.debug({ error: String(error) }, 'cannot update the node status record'),
+      )
       .finally(() => {
         this.writing = null;
       });
@@ -183,7 +187,7 @@ export class NodeNotes {
       onReplaced(leftBehind(node, start.incarnation, newest));
       return;
     }
-    // What an earlier start still had under way is written over.
+    // A delayed write from an earlier start does not count, and is overwritten.
     if (found !== null && found.run !== start.run && found.starts >= start.starts) {
       onReplaced(runsElsewhere(node));
       return;
@@ -204,37 +208,39 @@ export class NodeNotes {
 
 function refused(node: string, lack: string): ArchipelagoError {
   return new ArchipelagoError('corrupt', `the directory of node ${node} is an earlier copy: ${lack}`, {
-    hint: `put it back as it was last, or remove ${node} from the cluster and let a new node join; see docs/guides/restored-nodes.md`,
+    hint:
+      `restore the latest version of the directory, or remove ${node} from the cluster and join a new node; ` +
+      'see docs/guides/disaster-recovery.md',
   });
 }
 
 function halfRecovered(node: string): ArchipelagoError {
   return new ArchipelagoError('corrupt', `the recovery of node ${node} was interrupted`, {
-    hint: 'repeat it: `archipelago node recover`',
+    hint: 'run `archipelago node recover` again',
   });
 }
 
-/** The store is behind only where it was put back itself. */
+/** Returns the error for an incarnation mismatch. The store can only be behind if it was itself rolled back. */
 function leftBehind(node: string, own: number, newest: number): ArchipelagoError {
   if (own > newest) {
-    const hint = 'put the store back as it was last';
+    const hint = 'restore the latest version of the store';
     return new ArchipelagoError(
       'corrupt',
-      `the store is an earlier copy: it is of incarnation ${newest} of the cluster, and node ${node} of ${own}`,
+      `the store is an earlier copy: it has incarnation ${newest} of the cluster, but node ${node} has ${own}`,
       { hint },
     );
   }
   return new ArchipelagoError(
     'removed',
-    `the cluster was recovered without node ${node}, which is of its incarnation ${own}; the store is of ${newest}`,
+    `the cluster was recovered without node ${node}: the node has incarnation ${own}, but the store has ${newest}`,
     {
-      hint: `delete the directory of ${node}, and let a new node join: \`archipelago cluster invite\`, then \`cluster join\``,
+      hint: `delete the directory of ${node} and join a new node: \`archipelago cluster invite\`, then \`cluster join\``,
     },
   );
 }
 
 function runsElsewhere(node: string): ArchipelagoError {
-  return new ArchipelagoError('in-use', `node ${node} runs from another copy of its directory as well`, {
-    hint: 'let one of them run; another node has to join under a name of its own',
+  return new ArchipelagoError('in-use', `node ${node} is also running from another copy of its directory`, {
+    hint: 'run only one of them; an additional node must join under its own name',
   });
 }

@@ -1,11 +1,18 @@
 /**
- * What a node notes of itself in the store, so that it is refused when its directory comes back from an earlier copy. A
- * note has a fixed length, so that a store without room takes it.
+ * The node status record: a node's own state in the store, which lets it detect that its directory was restored from an
+ * older copy. The record has a fixed length, so that it can be overwritten in a full store.
  *
- *   0  u32 crc of what follows    4  u32 version, 1    8  u64 starts   16  8 bytes run   24  u64 writes   32  u64 term
- *                                                       40  u64 index
- *  48  u64 term of that entry    56  u32 1 if stopped  60  u32 CRC-32 of whom it voted for, 0 for nobody
- *  64  u32 length of the name, and the node's name    zeros up to 256
+ *    0  u32 CRC-32 of the rest of the record
+ *    4  u32 version, 1
+ *    8  u64 starts
+ *   16  8 bytes, run id
+ *   24  u64 writes
+ *   32  u64 term
+ *   40  u64 index
+ *   48  u64 term of that entry
+ *   56  u32 1 if stopped
+ *   60  u32 CRC-32 of the name voted for, 0 for none
+ *   64  u32 length of the node's name, then the name, then zeros up to offset 256
  */
 import { ArchipelagoError, assert, crc32, readCounter, viewOf, writeCounter } from '../../../base/index.ts';
 import { NOTE_BYTES, type NodeStore } from '../../../blocker/index.ts';
@@ -13,9 +20,9 @@ import { NOTE_BYTES, type NodeStore } from '../../../blocker/index.ts';
 const VERSION = 1;
 const NAME_AT = 68;
 
-/** One start of a node. Two starts from copies of one directory have the same number, and differ by their run. */
+/** One start of a node. Starts from two copies of a directory have the same number but different `run` ids. */
 export interface Start {
-  /** Its how many-th it is. */
+  /** The number of starts so far, including this one. */
   readonly starts: number;
   /** 16 random hexadecimal digits. */
   readonly run: string;
@@ -24,17 +31,17 @@ export interface Start {
 export interface Note extends Start {
   readonly node: string;
   /**
-   * Grows with each note: whoever finds another number a little later knows that the node runs. No clock is to be
-   * trusted for that.
+   * Incremented by each update. A reader that sees it change can conclude that the node is running, without relying on
+   * clocks.
    */
   readonly writes: number;
-  /** The newest term that the node has on its disk, and whom it voted for in it, as `voteOf` has that. */
+  /** The newest term on the node's disk, and its vote in that term, encoded by `voteOf`. */
   readonly term: number;
   readonly vote: number;
-  /** The last entry of Raft's log that it knows to be committed and has on its disk, and the term of that entry. */
+  /** Index and term of the last Raft entry that is both committed and on the node's disk. */
   readonly index: number;
   readonly indexTerm: number;
-  /** This start has come to its end, and writes no more. */
+  /** True after a clean stop. This run writes no further updates. */
   readonly stopped: boolean;
 }
 
@@ -46,7 +53,7 @@ export function encodeNote({ node, starts, run, writes, term, vote, index, index
   const bytes = new Uint8Array(NOTE_BYTES);
   const view = viewOf(bytes);
   const name = Buffer.from(node);
-  assert(NAME_AT + name.byteLength <= NOTE_BYTES && run.length === 16, 'a note has room for its node');
+  assert(NAME_AT + name.byteLength <= NOTE_BYTES && run.length === 16, 'the node name fits into its status record');
   view.setUint32(4, VERSION);
   writeCounter(view, 8, starts);
   bytes.set(Buffer.from(run, 'hex'), 16);
@@ -68,7 +75,7 @@ export function decodeNote(bytes: Uint8Array, node: string): Note {
     const hint = 'run the newer version of Archipelago that wrote it';
     throw new ArchipelagoError(
       'unsupported-version',
-      `the note of node ${node} has version ${version}; this program knows ${VERSION}`,
+      `the status record of node ${node} has version ${version}; this program supports version ${VERSION}`,
       { hint },
     );
   }
@@ -88,16 +95,16 @@ export function decodeNote(bytes: Uint8Array, node: string): Note {
 }
 
 function damaged(node: string): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `the note of node ${node} in the store is damaged`, {
-    hint: 'see whether the store has lost other data too',
+  return new ArchipelagoError('corrupt', `the status record of node ${node} in the store is damaged`, {
+    hint: 'check whether the store has lost other data too',
   });
 }
 
-/** What a node compares itself with. */
+/** A node's access to its own status record. */
 export interface OwnNote {
   read(): Promise<Note | null>;
   write(note: Note): Promise<void>;
-  /** The cluster's, as the store has it. */
+  /** Returns the cluster's incarnation as recorded in the store. */
   incarnation(): Promise<number>;
 }
 

@@ -1,5 +1,5 @@
 /**
- * The last start that a node's own disk knows of: `start.json` beside Raft's log, so that it goes back when that does.
+ * The local record of a node's last start. `start.json` is next to the Raft log, so that both are rolled back together.
  */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,11 +15,11 @@ const schema = z.strictObject({
   formatVersion: z.literal(FORMAT_VERSION),
   starts: z.number(),
   run: z.string(),
-  /** The boot of the host, and the number of Raft's directory there: a copy has another. */
+  /** The host's boot id and the device and inode of the Raft directory. A copy of the directory differs. */
   place: z.string(),
-  /** Left out for the first one. */
+  /** Omitted for incarnation 0. */
   incarnation: z.number().optional(),
-  /** The cluster was to go on with this node alone, and that has not come to its end. */
+  /** Set while a recovery from a lost majority is unfinished on this node. */
   isRecovering: z.literal(true).optional(),
 });
 
@@ -31,21 +31,21 @@ export interface RecordedStart extends Start {
 
 export interface KnownStart extends RecordedStart {
   /**
-   * Made in this very directory since the host was booted. Its process had the lock that this one has now, so it is
-   * dead.
+   * True if the start was from this same directory since the host booted. Its process held the lock that this process
+   * holds now, so it has exited.
    */
   readonly hasEnded: boolean;
 }
 
-/** Where a node keeps its starts; a simulator has another. */
+/** Local storage for a node's last start. Simulators replace it. */
 export interface StartRecord {
-  /** Null before the first one. */
+  /** Returns null before the first start. */
   read(): Promise<KnownStart | null>;
-  /** Resolves when it is durable. */
+  /** Resolves when the start is durable. */
   write(start: RecordedStart): Promise<void>;
 }
 
-/** To be used by whoever has the lock of the directory. */
+/** The caller must hold the directory's lock. */
 export function startFile(raftDirectory: string): StartRecord {
   const path = join(raftDirectory, 'start.json');
   return {
@@ -75,7 +75,7 @@ function parse(path: string): z.output<typeof schema> {
   try {
     return schema.parse(JSON.parse(readFileSync(path, 'utf8')));
   } catch (cause) {
-    const hint = 'remove the node from the cluster, and let a new one join';
-    throw new ArchipelagoError('corrupt', `${path} is damaged, or of a newer version`, { cause, hint });
+    const hint = 'remove the node from the cluster and join a new one';
+    throw new ArchipelagoError('corrupt', `${path} is damaged or was written by a newer version`, { cause, hint });
   }
 }

@@ -1,4 +1,4 @@
-/** What becomes of volumes that a registry does not know, or that were removed after it was saved. */
+/** The classification of volumes that are missing from a registry, or were removed after it was saved. */
 import { expect, it } from 'vitest';
 import type { VolumeId } from '../../../../src/base/index.ts';
 import { planAdoption } from '../../../../src/node/recovery/registry-backup/adoption-plan.ts';
@@ -6,7 +6,7 @@ import type { Registry } from '../../../../src/registry/index.ts';
 import { INCARNATION_RANGE } from '../../../../src/registry/recovery.ts';
 import { epoch, id, Story } from '../../../registry/story.ts';
 
-/** With volumes 1 to `count`. */
+/** Returns a registry with volumes 1 to `count`. */
 function cluster(count: number, incarnation = 0): Story {
   const story = new Story();
   story.do({ type: 'raiseLevel', level: 3 });
@@ -21,21 +21,21 @@ function planned(here: Story, copies: readonly Story[], logs: readonly number[])
   return { copied: copied.map((record) => record.id), doubtful: doubtful.map((record) => record.id), unknown };
 }
 
-it('takes what the copy has, doubts what it has no more, and finds by its log what came after it', () => {
+it('adopts the backup’s volumes, doubts removed ones, and finds newer ones by their logs', () => {
   const lost = cluster(5);
   lost.do({ type: 'remove', id: id(2), epoch: epoch(0) });
   lost.do({ type: 'remove', id: id(4), epoch: epoch(0) });
   const here = cluster(3, 1);
   const { id: fresh } = here.create('new');
-  // 4 was removed, and 6 made after the copy.
+  // Volume 4 was removed, and volume 6 was created after the backup.
   expect(planned(here, [lost], [1, 2, 4, 5, 6, fresh])).toEqual({ copied: [1, 3, 5], doubtful: [2], unknown: [6] });
 });
 
-it('keeps what this registry alone knows, where it is newer than the copy', () => {
+it('keeps volumes that only this registry has if it is newer than the backup', () => {
   expect(planned(cluster(4, 1), [cluster(3)], [1, 4])).toEqual({ copied: [1, 2, 3], doubtful: [], unknown: [] });
 });
 
-it('goes back over each incarnation that was lost before it had adopted, and no further', () => {
+it('uses the backup of each incarnation that was lost before its adoption, and no older one', () => {
   const [first, second] = [cluster(9), cluster(2, 1)];
   second.create('of-1');
   expect(planned(cluster(1, 2), [second, first], [1, 9, 10, INCARNATION_RANGE, INCARNATION_RANGE + 1])).toEqual({
@@ -51,11 +51,11 @@ it('goes back over each incarnation that was lost before it had adopted, and no 
   });
 });
 
-it('finds everything by its log without a copy', () => {
+it('finds all volumes by their logs if there is no backup', () => {
   expect(planned(cluster(1, 1), [], [1, 2, 3])).toEqual({ copied: [], doubtful: [], unknown: [2, 3] });
 });
 
-it('takes neither the log of a volume that has reverted to a snapshot for another volume, nor the one that it had before', () => {
+it('does not mistake the old or new log of a reverted volume for another volume', () => {
   const story = cluster(1);
   story.startNode('a');
   story.acquire(id(1), 'a');

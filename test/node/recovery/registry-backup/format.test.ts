@@ -1,4 +1,4 @@
-/** The file of a backup: what was written comes back, and nothing else is taken for one. */
+/** The backup file format: it round-trips, and invalid files are rejected. */
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/index.ts';
@@ -18,7 +18,7 @@ async function backup(): Promise<{ story: Story; bytes: Buffer }> {
   return { story, bytes: await packCopy(ORIGIN, story.registry.entries()) };
 }
 
-it('has the whole registry, without what lets strangers in', async () => {
+it('contains the whole registry except invitations', async () => {
   const { story, bytes } = await backup();
   const { origin, entries } = decodeCopy(bytes, 'it');
   expect(origin).toEqual(ORIGIN);
@@ -29,22 +29,23 @@ it('has the whole registry, without what lets strangers in', async () => {
   expect(gunzipSync(bytes).toString()).not.toContain(hashOf('secret'));
 });
 
-it('is refused where any of it is damaged, missing, or of a newer version', async () => {
+it('is rejected if it is damaged, truncated or of a newer version', async () => {
   const { bytes } = await backup();
   const chance = new Prng(1);
   for (let attempt = 0; attempt < 100; attempt++) {
     const damaged = Buffer.from(bytes);
     const at = 10 + chance.below(bytes.length - 10);
     damaged[at] = damaged[at]! ^ (1 << chance.below(8));
-    expect(() => decodeCopy(damaged, 'it'), `byte ${at}`).toThrow(/it is damaged, or no copy of a registry/);
+    expect(() => decodeCopy(damaged, 'it'), `byte ${at}`).toThrow(/it is damaged or is not a registry backup/);
   }
   const text = gunzipSync(bytes).toString();
   const lines = text.split('\n');
   const changed = (content: string) => () => decodeCopy(gzipSync(content), 'it');
   expect(changed(text.replace('v17"', 'v71"'))).toThrow('its checksum is wrong');
-  expect(changed(lines.slice(0, -2).join('\n'))).toThrow('its end is missing');
+  expect(changed(lines.slice(0, -2).join('\n'))).toThrow('it is truncated');
   expect(changed(text.replace('"version":1', '"version":2'))).toThrow('it has version 2; this program knows 1');
-  for (const content of ['', 'no JSON\n', '{}\n', '[]\n{}\n']) expect(changed(content)).toThrow(/damaged, or no copy/);
-  expect(() => decodeCopy(Buffer.from('a disk image'), 'it')).toThrow('it cannot be unpacked');
+  for (const content of ['', 'no JSON\n', '{}\n', '[]\n{}\n'])
+    expect(changed(content)).toThrow(/damaged or is not a registry backup/);
+  expect(() => decodeCopy(Buffer.from('a disk image'), 'it')).toThrow('it cannot be decompressed');
   expect(() => decodeCopy(Buffer.alloc(0), 'it')).toThrow('it is empty');
 });

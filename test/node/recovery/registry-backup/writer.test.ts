@@ -1,6 +1,6 @@
 /**
- * The copy of the registry in the store: two nodes that may both believe to lead, and a store that answers late, fails,
- * or loses its answer.
+ * The registry backup in the store, with two nodes that may both act as leader and a store that delays, fails or loses
+ * responses.
  */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
@@ -18,7 +18,7 @@ const CLUSTER = 'c'.repeat(32);
 const NOTHING = new Uint8Array(0);
 const NAMES = ['n1', 'n2'] as const;
 
-/** One log, and what the registry is at each place in it. */
+/** One log, and the registry state at each index. */
 class Group {
   readonly clock = new ManualClock();
   readonly store = openMemoryStore();
@@ -29,7 +29,7 @@ class Group {
   readonly story = new Story();
   leader: string | null = null;
   term = 1;
-  /** What the store makes of an operation: done, and told so, or not. */
+  /** The outcome of a store operation: whether it takes effect, and whether it is acknowledged. */
   fate: () => { done: boolean; error: ArchipelagoError | null } = () => ({ done: true, error: null });
 
   constructor() {
@@ -75,12 +75,12 @@ class Group {
   async pass(ms: number): Promise<void> {
     for (let at = 0; at < ms; at += 100) {
       this.clock.advance(100);
-      // Packing takes its own time.
+      // Compression runs in real time.
       for (const { writer } of this.nodes.values()) await writer['writing']?.catch(() => undefined);
     }
   }
 
-  /** What the registry is at a place in the log. */
+  /** Returns the registry state at a log index. */
   private at(index: number): Map<string, Uint8Array> {
     if (index < this.known.index) this.known = { index: 0, entries: new Map() };
     const { entries } = this.known;
@@ -93,7 +93,7 @@ class Group {
     return entries;
   }
 
-  /** The newest copy in the store, after a look whether it is what the registry was at that place. */
+  /** Returns the newest backup in the store, after checking it against the registry state at its index. */
   async copy(): Promise<{ index: number; problems: readonly string[] } | null> {
     const { copies, problems } = findCopies(await readCopies(this.store.copies), CLUSTER);
     const [newest] = copies;
@@ -153,7 +153,7 @@ class Node {
   }
 }
 
-it('has each change within a second, and begins anew when its parts are used up', async () => {
+it('has each change within a second, and starts a new full backup when it runs out of parts', async () => {
   const group = new Group();
   const { writer } = group.nodes.get('n1') as Node;
   expect(writer.behindMs).toBeNull();
@@ -172,7 +172,7 @@ it('has each change within a second, and begins anew when its parts are used up'
   expect(Math.max(...parts)).toBe(32);
 });
 
-it('is caught up when the store takes it again, and says how far it is behind', async () => {
+it('reports its lag, and catches up when the store accepts writes again', async () => {
   const group = new Group();
   group.lead('n1');
   await group.pass(1000);
@@ -189,7 +189,7 @@ it('is caught up when the store takes it again, and says how far it is behind', 
   expect(writer.behindMs).toBe(0);
 });
 
-it('is gone rather than older than what collection may remove, where a store is full', async () => {
+it('is deleted from a full store, so that it never refers to data that GC deletes', async () => {
   const group = new Group();
   group.lead('n2');
   await group.pass(1000);
@@ -208,7 +208,7 @@ it('is gone rather than older than what collection may remove, where a store is 
   expect(await group.copy()).toMatchObject({ index: 6 });
 });
 
-it('removes the backups of earlier incarnations only when its own has the adoption', async () => {
+it('removes the backups of earlier incarnations only once its own includes the adoption', async () => {
   const group = new Group();
   group.lead('n1');
   await group.pass(1000);
@@ -229,7 +229,7 @@ it('removes the backups of earlier incarnations only when its own has the adopti
   expect(await sets()).toBe(1);
 });
 
-it('is a whole one of some moment whatever happens, and never goes back', async () => {
+it('is always a consistent past state under random faults, and never regresses', async () => {
   for (let seed = 1; seed <= 8; seed++) {
     const chance = new Prng(seed);
     const group = new Group();
@@ -244,7 +244,7 @@ it('is a whole one of some moment whatever happens, and never goes back', async 
         const next = chance.chance(0.5) ? 'n1' : 'n2';
         const before = group.leader;
         group.lead(next);
-        // The one before learns of it later, or at once.
+        // The previous leader steps down immediately or later.
         if (before !== null && before !== next && chance.chance(0.7)) group.nodes.get(before as 'n1')?.lead(false);
       }
       if (chance.chance(0.2))

@@ -1,6 +1,6 @@
 /**
- * Nodes that were started from an earlier copy of their directory, or from two: real directories and logs, and a store
- * that all have.
+ * Nodes that start from an older copy of their directory, or from two copies, with real directories and logs and a
+ * shared store.
  */
 import { cpSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -19,7 +19,7 @@ interface Running {
   readonly raft: RaftNode;
   readonly notes: NodeNotes;
   readonly replaced: ArchipelagoError[];
-  /** As after a crash: the store hears nothing of it. */
+  /** Simulates a crash: the status record is not updated. */
   kill(): Promise<void>;
 }
 
@@ -40,13 +40,13 @@ afterEach(async () => {
   rmSync(root, { recursive: true });
 });
 
-/** Lets simulated time pass, and what it sets off happen, until the promise is settled. */
+/** Advances simulated time, and runs the work that it triggers, until the promise settles. */
 async function pass<Value>(promise: Promise<Value>): Promise<Value> {
   let settled = false;
   const noted = promise.finally(() => {
     settled = true;
   });
-  noted.catch(() => undefined); // heard by whoever awaits it
+  noted.catch(() => undefined); // The caller handles the rejection.
   while (!settled) {
     await new Promise((resolve) => setImmediate(resolve));
     clock.advance(10);
@@ -105,7 +105,7 @@ async function start(directory: string): Promise<Running> {
   return { raft, notes, replaced, kill };
 }
 
-/** Simulated time does not wait for the disk, so the proposal has all of it. */
+/** Simulated time does not wait for the disk, so the proposal must not time out. */
 const append = ({ raft }: Running, text: string) =>
   pass(raft.propose(Registers.command({ key: 'k', append: text }), { timeoutMs: 1e9 }));
 const copy = (from: string, to: string) => cpSync(join(root, from), join(root, to), { recursive: true });
@@ -113,14 +113,14 @@ const putBack = (from: string, to: string) => {
   rmSync(join(root, to), { recursive: true });
   renameSync(join(root, from), join(root, to));
 };
-/** Until the node has noted how far it is. */
+/** Wait until the node has updated its status record. */
 const noted = async ({ raft }: Running) => {
   const { commitIndex } = raft.status();
   while ((await note()).index < commitIndex) await pass(new Promise<void>((resolve) => clock.setTimer(100, resolve)));
 };
 
 describe('a node', () => {
-  it('counts its starts, and notes how far it is', async () => {
+  it('counts its starts and records its Raft position', async () => {
     for (let starts = 1; starts <= 3; starts++) {
       const node = await start('n1');
       await append(node, 'x');
@@ -135,7 +135,7 @@ describe('a node', () => {
     }
   });
 
-  it('is refused from a copy of before its last start, however often it is tried', async () => {
+  it('is refused on every attempt from a copy that predates its last start', async () => {
     await (await start('n1')).kill();
     copy('n1', 'backup');
     await (await start('n1')).kill();
@@ -144,7 +144,7 @@ describe('a node', () => {
       await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /1 starts.*of 2/ });
   });
 
-  it('is refused from a copy that lacks what it has acknowledged since, of the same start', async () => {
+  it('is refused from a copy of the same start that lacks acknowledged entries', async () => {
     const node = await start('n1');
     await append(node, 'x');
     copy('n1', 'backup');
@@ -155,7 +155,7 @@ describe('a node', () => {
     await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /it lacks entry/ });
   });
 
-  it('goes on from a copy that lacks nothing', async () => {
+  it('starts from a copy that lacks nothing', async () => {
     const node = await start('n1');
     await append(node, 'x');
     await node.kill();
@@ -164,7 +164,7 @@ describe('a node', () => {
     expect((await (await start('n1')).raft.durablePlace())?.index).toBeGreaterThan(0);
   });
 
-  it('is refused from a copy while it runs elsewhere, and does not mind', async () => {
+  it('is refused from a copy while it runs elsewhere, and the original keeps running', async () => {
     const node = await start('n1');
     copy('n1', 'copy');
     await expect(start('copy')).rejects.toMatchObject({ code: 'in-use' });
@@ -173,7 +173,7 @@ describe('a node', () => {
     expect(node.replaced).toEqual([]);
   });
 
-  it('ends where a later start from a copy has taken its place meanwhile', async () => {
+  it('exits if a later start from a copy has replaced it', async () => {
     const node = await start('n1');
     const { starts, ...rest } = await note();
     await store.writeNote('n1', encodeNote({ ...rest, starts: starts + 1, run: 'f'.repeat(16) }));
@@ -181,7 +181,7 @@ describe('a node', () => {
     expect(node.replaced[0]).toMatchObject({ code: 'in-use' });
   });
 
-  it('writes over what an earlier start had still under way', async () => {
+  it('overwrites a delayed write from an earlier start', async () => {
     const first = await start('n1');
     const late = await note();
     await first.kill();
@@ -192,7 +192,7 @@ describe('a node', () => {
     expect(node.replaced).toEqual([]);
   });
 
-  it('is not looked for elsewhere after a clean stop', async () => {
+  it('skips the check for another running copy after a clean stop', async () => {
     const node = await start('n1');
     await node.raft.stop();
     await pass(node.notes.end());
@@ -202,7 +202,7 @@ describe('a node', () => {
     expect(clock.nowMs() - beforeMs).toBeLessThan(1_000);
   });
 
-  it('stays away, and ends where it runs, when the cluster has gone on without it', async () => {
+  it('refuses to start, or exits, once the cluster was recovered without it', async () => {
     const node = await start('n1');
     await store.beginIncarnation(1);
     await pass(new Promise<void>((resolve) => clock.setTimer(5_000, resolve)));
@@ -213,7 +213,7 @@ describe('a node', () => {
     await start('n1');
   });
 
-  it('belongs to the incarnation that it finds at its first start', async () => {
+  it('joins the incarnation that the store has at its first start', async () => {
     await store.beginIncarnation(2);
     await (await start('n1')).kill();
     await (await start('n1')).kill();
