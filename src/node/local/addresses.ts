@@ -1,4 +1,4 @@
-/** The addresses at which a node is reached from other hosts, as the command line has them. */
+/** Parses the command-line addresses at which other hosts reach a node. */
 import { isIPv4, isIPv6 } from 'node:net';
 import { ArchipelagoError } from '../../base/index.ts';
 import { tcpAddress } from '../config.ts';
@@ -6,15 +6,19 @@ import { tcpAddress } from '../config.ts';
 const DEFAULT_PORT = 7001;
 const LAST_PORT = 65_535;
 
-/** Returns the multiaddr. Refuses what others could not dial; `option` is where it was given. */
+/** Returns the multiaddr, or throws if other nodes could not dial it. `option` is the flag's name, for messages. */
 export function checkedAddress(given: string, option: string): string {
   const address = asMultiaddr(given);
-  const hint = 'it is what other nodes dial, for example 10.0.0.4, 10.0.0.4:7001 or /ip4/10.0.0.4/tcp/7001';
+  const hint = 'other nodes connect to this address; for example 10.0.0.4, 10.0.0.4:7001 or /ip4/10.0.0.4/tcp/7001';
   const result = tcpAddress.safeParse(address);
   if (!result.success)
     throw new ArchipelagoError('invalid-argument', `${option} ${given} must be an IP address or a multiaddr`, { hint });
   if (/^\/(ip4\/0\.0\.0\.0|ip6\/::)\//.test(address) || portOf(address) === 0 || portOf(address) > LAST_PORT) {
-    throw new ArchipelagoError('invalid-argument', `${option} ${given} is no address that others could dial`, { hint });
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `${option} ${given} is not an address that other nodes can connect to`,
+      { hint },
+    );
   }
   return address;
 }
@@ -30,7 +34,7 @@ function portOf(address: string): number {
   return Number(address.slice(address.lastIndexOf('/') + 1));
 }
 
-/** The same address with the port that follows. */
+/** Returns the same address with the next port. */
 export function nextPort(address: string): string {
   const port = portOf(address) + 1;
   if (port > LAST_PORT)

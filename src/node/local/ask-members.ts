@@ -1,23 +1,23 @@
-/** The request of a new node to join, sent to the members that its token names. */
+/** Sends a new node's join request to the members listed in its token. */
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
 import { askAsGuest, type Identity } from '../../net/index.ts';
 import type { FirstMember } from '../config.ts';
 import { askToJoin, type Joined, type Token } from '../joining.ts';
 
 const ASK_TIMEOUT_MS = 15_000;
-/** Members may just elect a leader. */
+/** Long enough for the members to elect a leader. */
 const JOIN_TIMEOUT_MS = 30_000;
 const RETRY_MS = 500;
-/** Tells a refusal that no other member would take back. */
+/** Errors that every other member would return as well. */
 const FINAL = ['exists', 'conflict', 'removed', 'invalid-argument', 'unsupported-version', 'not-found'];
 
 export interface JoinEnvironment {
   clock: Clock;
-  /** The program's. */
+  /** The program's version. */
   version: string;
 }
 
-/** One member after another, until one has taken this node in or has said no for all. */
+/** Tries each member in turn, until one admits this node or returns a final error. */
 export async function askMembers(
   token: Token,
   identity: Identity,
@@ -41,7 +41,7 @@ export async function askMembers(
         failures.push(failure);
       }
     }
-    // The inviting node is the first member in the token, and knows the invitation if it is still valid.
+    // The inviting node is the first member in the token, and has the invitation if it is still valid.
     const refused = failures.find(({ code }) => code === 'forbidden');
     throw refused === undefined ? nobodyAnswered(failures, members.length) : notLetIn(refused, token);
   });
@@ -51,18 +51,18 @@ function notLetIn(refused: ArchipelagoError, { expiresAt }: Token): ArchipelagoE
   if (refused.hint !== null) return refused;
   return new ArchipelagoError(
     'forbidden',
-    `the cluster lets nobody in: the token was used, or has expired (it was good until ${expiresAt})`,
+    `the cluster refused the token: it was used, or has expired (it was valid until ${expiresAt})`,
     {
       cause: refused,
-      hint: 'make another one with `archipelago cluster invite`',
+      hint: 'create a new token with `archipelago cluster invite`',
     },
   );
 }
 
 function nobodyAnswered(failures: readonly ArchipelagoError[], count: number): ArchipelagoError {
   const [first] = failures;
-  return new ArchipelagoError('unavailable', `none of ${count} members could take this node in: ${first?.message}`, {
+  return new ArchipelagoError('unavailable', `none of the ${count} members could admit this node: ${first?.message}`, {
     cause: first,
-    hint: 'see that a majority of the nodes runs and can be reached from here; then give the same command again',
+    hint: 'check that a majority of the nodes is running and reachable from this host, then repeat the command',
   });
 }

@@ -1,4 +1,4 @@
-/** `up` and `down` as the CLI runs them: options in, results and words for people out. */
+/** The CLI handlers of `up` and `down`: option checks and human-readable output. */
 import { relative, resolve } from 'node:path';
 import { ArchipelagoError, installation } from '../../base/index.ts';
 import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
@@ -8,7 +8,7 @@ import { down, watch } from './down.ts';
 import { STORE_KINDS, type StoreKind } from './layout.ts';
 import { FIRST_VOLUME, type UpEnvironment, type UpResult, up } from './up.ts';
 
-/** What the executable knows: the clock, how a daemon is started, and how a node gets its key. */
+/** Dependencies that the executable provides: the clock, the daemon command line, and key generation. */
 export type Executable = Omit<UpEnvironment, 'note' | 'progress'>;
 
 export async function upCommand(
@@ -18,7 +18,7 @@ export async function upCommand(
 ): Promise<void> {
   const store = options.store as StoreKind | null;
   if (store !== null && !STORE_KINDS.includes(store))
-    throw new ArchipelagoError('invalid-argument', `--store is ${STORE_KINDS.join(', ')}, not ${store}`);
+    throw new ArchipelagoError('invalid-argument', `--store must be one of ${STORE_KINDS.join(', ')}, not ${store}`);
   const directory = resolve(options.directory);
   const ceph = { ...options.ceph, conf: options.ceph.conf === null ? null : resolve(options.ceph.conf) };
   const environment: UpEnvironment = { ...executable, note: output.note, progress: output.note };
@@ -45,12 +45,12 @@ export async function downCommand(directory: string, output: CliOutput, executab
     'timeout',
     `killed ${killed.join(', ')}: no clean stop within ${STOP_TIMEOUT_MS / 1000} s`,
     {
-      hint: 'see node.log; nothing that was acknowledged is lost',
+      hint: 'see node.log; no acknowledged write is lost',
     },
   );
 }
 
-/** Aborts at the first signal that asks this process to end. */
+/** Returns a signal that aborts on the first SIGINT, SIGTERM or SIGHUP. */
 function stopSignal(): AbortSignal {
   const controller = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
@@ -76,11 +76,13 @@ function describeUp(
     ...(started.length === 0 && madeFirstVolume
       ? ['The nodes were already running; finished the interrupted setup.']
       : []),
-    ...(started.length > 0 && started.length < count ? [`Started ${started.join(', ')}; the others ran already.`] : []),
+    ...(started.length > 0 && started.length < count
+      ? [`Started ${started.join(', ')}; the others were already running.`]
+      : []),
     ...(raisedTo === null
       ? []
-      : [`The upgrade is finished, feature level ${raisedTo}: there is no way back to the older version now.`]),
-    ...(madeFirstVolume ? [`Made the volume '${FIRST_VOLUME.name}' of 10G.`] : []),
+      : [`The upgrade is finished, feature level ${raisedTo}: a downgrade is no longer possible.`]),
+    ...(madeFirstVolume ? [`Created the volume '${FIRST_VOLUME.name}' of 10G.`] : []),
     '',
     'What to type next:',
     ...(isDefault ? [] : [`  export ARCHIPELAGO_SOCKET=${quoted(cluster.nodes[0]!.adminSocket)}`]),
@@ -97,6 +99,6 @@ function describeUp(
 }
 
 function describeStopped(stopped: readonly Stopped[]): string {
-  if (stopped.length === 0) return 'Nothing runs any more.';
+  if (stopped.length === 0) return 'No node is running.';
   return `Stopped ${stopped.map(({ name, killed }) => (killed ? `${name} (killed)` : name)).join(', ')}.`;
 }

@@ -1,4 +1,4 @@
-/** Starting and stopping the daemons of one data directory. */
+/** Starts and stops the daemons of one data directory. */
 import { spawn } from 'node:child_process';
 import { existsSync, rmSync, statSync } from 'node:fs';
 import { ArchipelagoError, type Clock, retryUntil } from '../../base/index.ts';
@@ -10,13 +10,12 @@ import * as processes from './processes.ts';
 
 const POLL_MS = 20;
 /**
- * How long what a killed node leaves behind may take to go: its data process ends by itself, and its ports are free
- * then.
+ * Time allowed for a killed node's remaining processes to exit. Its data process exits by itself and frees its ports.
  */
 const LEFTOVER_MS = 5_000;
-/** A process that was killed keeps its ports until its last write to the disk has ended. */
+/** A killed process keeps its ports until its last disk write has completed. */
 const PORTS_FREE_MS = 30_000;
-/** A clean stop hands ownerships over and flushes; what takes longer than this hangs. */
+/** A clean stop hands over volumes and flushes. A node that takes longer than this is considered hung. */
 export const STOP_TIMEOUT_MS = 30_000;
 const LOG_TAIL_LINES = 12;
 const IN_EACH_LINE = ['level', 'time', 'node', 'role', 'msg'];
@@ -25,14 +24,14 @@ export interface ClusterEnvironment {
   clock: Clock;
   /** The command line of a daemon, without `node start --config FILE`. */
   command: readonly string[];
-  /** Tells people what goes on. */
+  /** Prints a status line for the user. */
   note(line: string): void;
 }
 
 export interface Node {
   paths: NodePaths;
   config: NodeConfig;
-  /** Null when it does not run. */
+  /** Null if the node is not running. */
   running: processes.ProcessIdentity | null;
 }
 
@@ -40,18 +39,18 @@ export interface Node {
 export interface Daemon {
   node: Node;
   identity: processes.ProcessIdentity;
-  /** How it ended, with the end of what it logged; null while it runs. */
+  /** Returns the exit reason with the tail of the log, or null while the daemon is running. */
   failure(): ArchipelagoError | null;
 }
 
 export interface Stopped {
   name: string;
   pid: number;
-  /** It did not stop in time and was killed. */
+  /** True if it did not stop in time and was killed. */
   killed: boolean;
 }
 
-/** The process of a node, if it runs. */
+/** Returns the node's process, or null if it is not running. */
 export function runningDaemon(paths: NodePaths): processes.ProcessIdentity | null {
   const recorded = processes.readPidFile(paths.pid);
   return recorded !== null && processes.isRunning(recorded) ? recorded : null;
@@ -65,7 +64,7 @@ export function inspect(directory: string, shape: Pick<DirectoryFile, 'nodes' | 
   }));
 }
 
-/** `flags` are further options of `node start`. */
+/** Starts a node's daemon. `flags` are additional options for `node start`. */
 export async function startDaemon(
   node: Node,
   environment: ClusterEnvironment,
@@ -73,10 +72,10 @@ export async function startDaemon(
 ): Promise<Daemon> {
   const { paths, config } = node;
   const ranBefore = await clearLeftovers(node, environment);
-  // Its front has the sockets of NBD already.
+  // A running front already holds the NBD sockets.
   const hasFront = await frontAnswers(config.dataDirectory);
   await checkPorts(node, environment.clock, ranBefore ? PORTS_FREE_MS : 0, hasFront);
-  // One that lies elsewhere may be another node's, which its own start finds out.
+  // A socket outside the data directory may belong to another node. The daemon checks that when it starts.
   const own = [config.http.socket, ...(hasFront ? [] : [config.nbd.socket])].filter((socket) =>
     socket.startsWith(`${config.dataDirectory}/`),
   );
@@ -97,9 +96,9 @@ export async function startDaemon(
     ended = `cannot be started: ${error.message}`;
   });
   child.once('exit', (code, signal) => {
-    ended = signal === null ? `exited with status ${code}` : `was ended by ${signal}`;
+    ended = signal === null ? `exited with status ${code}` : `was terminated by ${signal}`;
   });
-  // Not yet reaped, so that even a daemon that ended at once still has its start time.
+  // The child is not reaped yet, so its start time is readable even if it exited immediately.
   const identity = (child.pid === undefined ? null : processes.identityOf(child.pid)) ?? {
     pid: child.pid ?? 0,
     startTime: '',
@@ -118,7 +117,7 @@ function startFailure({ paths, config }: Node, ended: string, logStart: number):
   });
 }
 
-/** A line of a log without what each has. What a process says before it has a log, or as it crashes, is plain text. */
+/** Formats a log line without its common fields. Output from before logging starts, or from a crash, is plain text. */
 function forPeople(line: string): string {
   try {
     const entry = JSON.parse(line) as Record<string, unknown>;
@@ -132,8 +131,7 @@ function forPeople(line: string): string {
 }
 
 /**
- * Children of a node that was killed end by themselves, but not within the same instant. False when there was nobody to
- * leave anything.
+ * Waits for the children of a killed node to exit, and kills any that remain. Returns false if there is no pid file.
  */
 async function clearLeftovers({ paths, config }: Node, { clock, note }: ClusterEnvironment): Promise<boolean> {
   const recorded = processes.readPidFile(paths.pid);
@@ -149,17 +147,17 @@ async function clearLeftovers({ paths, config }: Node, { clock, note }: ClusterE
   return true;
 }
 
-/** So that the message names the key and the node, before anything was started. */
+/** Checks ports before the daemon starts, so that the error can name the node and the configuration key. */
 async function checkPorts({ paths, config }: Node, clock: Clock, timeoutMs: number, hasFront: boolean): Promise<void> {
   for (const { key, host, port } of listeners(config)) {
     if (port === 0 || (hasFront && key === 'nbd.listen')) continue;
     if (await waitUntil(clock, timeoutMs, () => isFree(host, port))) continue;
-    const hint = `stop the program that has it, or change '${key}' in ${paths.config}`;
+    const hint = `stop the program that uses it, or change '${key}' in ${paths.config}`;
     throw new ArchipelagoError('in-use', `port ${port} of node ${config.name} ('${key}') is in use`, { hint });
   }
 }
 
-/** Asks all to stop at once, and kills those that have not after the time allowed. */
+/** Sends SIGTERM to all nodes at once, and kills those that have not stopped within the timeout. */
 export async function stopDaemons(
   nodes: readonly Node[],
   { clock, note }: ClusterEnvironment,
@@ -185,7 +183,7 @@ export async function stopDaemons(
   );
 }
 
-/** Of nodes that do not run: nobody comes back for what their fronts keep. */
+/** Stops the fronts of stopped nodes. No node will resume the connections that they hold. */
 export async function endFronts(nodes: readonly Node[], { clock }: ClusterEnvironment): Promise<void> {
   await Promise.all(
     nodes.map(async ({ config }) => {

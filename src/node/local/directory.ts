@@ -1,4 +1,4 @@
-/** Makes the files of a new cluster: identities, ports, a random cluster id, and a node.toml for each node. */
+/** Creates the files of a new cluster: identities, ports, a random cluster id, and a node.toml for each node. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, lstatSync, mkdirSync, readdirSync } from 'node:fs';
 import { join, relative } from 'node:path';
@@ -22,15 +22,15 @@ import { freePorts, ownLoopback } from './ports.ts';
 export interface ClusterShape {
   nodes: number;
   store: StoreKind;
-  /** Only for the store `rados`. What is null is left to the defaults of `node.toml`. */
+  /** For the `rados` store only. Null options use the defaults of node.toml. */
   ceph: CephOptions;
-  /** Where nodes of other hosts reach the only node; null for a cluster of this host. */
+  /** The address at which other hosts reach the single node. Null for a single-host cluster. */
   listen: string | null;
-  /** Only for the store `file`; null: in the directory itself. */
+  /** For the `file` store only. Null puts the store in the data directory. */
   storeDirectory: string | null;
 }
 
-/** What the command line says; null where it says nothing. */
+/** The command-line options. Omitted ones are null. */
 export interface WantedShape {
   nodes: number | null;
   store: StoreKind | null;
@@ -42,7 +42,7 @@ export interface WantedShape {
 const DEFAULT_NODES = 3;
 const DEFAULT_STORE = 'file';
 
-/** What the options of Ceph are called on the command line and in `node.toml`. */
+/** The name of each Ceph option on the command line and in node.toml. */
 const CEPH_KEYS = {
   conf: { option: '--ceph-conf', key: 'cephConf' },
   user: { option: '--ceph-user', key: 'client' },
@@ -51,10 +51,10 @@ const CEPH_KEYS = {
   namespace: { option: '--ceph-namespace', key: 'namespace' },
 } as const satisfies Record<keyof CephOptions, { option: string; key: string }>;
 
-/** Makes the key of a node where there is none; resolves to its PeerId. */
+/** Creates a node's key if it does not exist, and resolves to its PeerId. */
 export type MakeIdentity = (path: string) => Promise<string>;
 
-/** Sets the directory up where that has not been done, and refuses one that was made for something else. */
+/** Sets up the directory if necessary. Refuses one that was created with other options. */
 export async function prepareDirectory(
   directory: string,
   wanted: WantedShape,
@@ -71,7 +71,7 @@ export async function prepareDirectory(
 
 function differs(directory: string, option: string, has: unknown, asked: unknown): ArchipelagoError {
   return new ArchipelagoError('invalid-argument', `${directory} has ${option} ${has}, not ${asked}`, {
-    hint: `leave ${option} out, or use another --data directory`,
+    hint: `omit ${option}, or use another --data directory`,
   });
 }
 
@@ -81,12 +81,12 @@ function cephOptions(ceph: CephOptions) {
   );
 }
 
-/** The `[store]` table of node.toml. */
+/** Returns the `[store]` table of node.toml. */
 export function cephTable(ceph: CephOptions): object {
   return { kind: 'rados', ...Object.fromEntries(cephOptions(ceph).map(({ key, asked }) => [key, asked])) };
 }
 
-/** Refuses places other than those that the directory was made with, which its first node has. */
+/** Refuses a listen address or store directory that differs from the first node's configuration. */
 export function refuseOtherPlaces(
   directory: string,
   { listen, storeDirectory }: WantedShape,
@@ -100,7 +100,7 @@ export function refuseOtherPlaces(
     throw differs(directory, '--store-directory', config.store.directory, storeDirectory);
 }
 
-/** Refuses options of Ceph other than those that the directory was made with, which is what one of its nodes has. */
+/** Refuses Ceph options that differ from an existing node's configuration. */
 export function refuseOtherCeph(directory: string, ceph: CephOptions, store: NodeConfig['store']): void {
   for (const { option, key, asked } of cephOptions(ceph)) {
     if (store.kind !== 'rados') throw notForStore(option, store.kind);
@@ -111,7 +111,7 @@ export function refuseOtherCeph(directory: string, ceph: CephOptions, store: Nod
 
 export function notForStore(option: string, store: string): ArchipelagoError {
   return new ArchipelagoError('invalid-argument', `the store ${store} has no ${option}`, {
-    hint: 'add --store rados, or leave it out',
+    hint: 'add --store rados, or omit the option',
   });
 }
 
@@ -119,22 +119,24 @@ function newShape(wanted: WantedShape): ClusterShape {
   const store = wanted.store ?? DEFAULT_STORE;
   const nodes = wanted.nodes ?? (store === 'memory' ? 1 : DEFAULT_NODES);
   if (store === 'memory' && nodes !== 1)
-    throw new ArchipelagoError('invalid-argument', 'the store memory takes one node only', { hint: 'add --nodes 1' });
+    throw new ArchipelagoError('invalid-argument', 'the store memory supports only one node', {
+      hint: 'add --nodes 1',
+    });
   if (store === 'rados' && wanted.ceph.conf === null)
     throw new ArchipelagoError('invalid-argument', 'the store rados needs --ceph-conf FILE');
   if (store !== 'rados') for (const { option } of cephOptions(wanted.ceph)) throw notForStore(option, store);
   const { ceph, listen, storeDirectory } = wanted;
   if (listen !== null && nodes !== 1) {
-    const hint = 'add --nodes 1; the nodes of other hosts join it';
-    throw new ArchipelagoError('invalid-argument', '--listen is for a cluster that begins with one node', { hint });
+    const hint = 'add --nodes 1; nodes on other hosts can then join it';
+    throw new ArchipelagoError('invalid-argument', '--listen is for a cluster that starts with one node', { hint });
   }
   if (storeDirectory !== null && store !== 'file') throw notForStore('--store-directory', store);
   return { nodes, store, ceph, listen: listen === null ? null : checkedAddress(listen, '--listen'), storeDirectory };
 }
 
 /**
- * A set-up that was interrupted is done again; nothing ran from it, because daemons start only after `archipelago.json`
- * was written.
+ * Also repeats an interrupted setup. No node has run from one, because daemons start only after `archipelago.json` is
+ * written.
  */
 async function createDirectory(
   directory: string,
@@ -160,7 +162,7 @@ async function createDirectory(
     });
   }
   for (const [index, member] of members.entries()) {
-    // Beyond this host files need a certificate, which is somebody's to give.
+    // An object gateway that other hosts can reach needs a certificate, which the operator must provide.
     const objects = shape.listen === null ? { objects: { listen: `${host}:${ports[3 * index + 2]}` } } : {};
     writeAtomically(
       nodePaths(directory, member.name).config,
@@ -177,7 +179,7 @@ async function createDirectory(
   return readDirectoryFile(directory)!;
 }
 
-/** State of nodes without `archipelago.json` is somebody's data, not an interrupted set-up. */
+/** Node state without `archipelago.json` is real data, not an interrupted setup. */
 function refuseForeignNodes(directory: string): void {
   if (!existsSync(directory)) return;
   const used = readdirSync(directory).find((entry) => existsSync(join(directory, entry, 'raft')));
@@ -187,13 +189,13 @@ function refuseForeignNodes(directory: string): void {
   });
 }
 
-/** Whoever has prepared the directory must not choose where else this user, who may be root, makes files. */
+/** Refuses another user's symbolic links, which could redirect where this user, possibly root, creates files. */
 function refuseForeignLinks(directory: string): void {
   for (const path of readdirSync(directory).map((entry) => join(directory, entry))) {
     const found = lstatSync(path);
     if (!found.isSymbolicLink() || found.uid === 0 || found.uid === process.getuid?.()) continue;
-    throw new ArchipelagoError('conflict', `${path} is a link that another user has made`, {
-      hint: 'make it anew, or use another --data directory',
+    throw new ArchipelagoError('conflict', `${path} is a symbolic link that belongs to another user`, {
+      hint: 'recreate the link, or use another --data directory',
     });
   }
 }
@@ -222,7 +224,7 @@ function nodeToml(
     file: {
       kind: 'file',
       directory: shape.storeDirectory ?? relative(home, storeDirectory(directory)),
-      // Nodes of other hosts are to come.
+      // Nodes on other hosts will join.
       ...(shape.listen !== null && { sharedDirectory: true }),
     },
     memory: { kind: 'memory' },
@@ -237,5 +239,8 @@ function nodeToml(
     ...keys,
     bootstrap: { members },
   };
-  return `# Written by \`archipelago up\`; all keys are explained in docs/reference/configuration.md.\n# Of [bootstrap] only addresses are read once raft/ is there.\n\n${stringify(content)}`;
+  return (
+    '# Written by `archipelago up`; all keys are explained in docs/reference/configuration.md.\n# Once raft/ ' +
+    `exists, only the addresses in [bootstrap] are read.\n\n${stringify(content)}`
+  );
 }

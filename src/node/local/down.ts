@@ -1,4 +1,4 @@
-/** `archipelago down`, and the end of an `up` in the foreground. */
+/** `archipelago down`, and the supervision and shutdown of a foreground `up`. */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError, frontUnitOf, hostPaths, pause, retryUntil, serviceNodes } from '../../base/index.ts';
@@ -9,14 +9,14 @@ import { lockDirectory } from './lock.ts';
 const WATCH_MS = 500;
 const LOCK_TIMEOUT_MS = 60_000;
 
-/** Stops what runs; nothing running is no failure. */
+/** Stops all running nodes. It is not an error if none is running. */
 export async function down(directory: string, environment: ClusterEnvironment): Promise<Stopped[]> {
   const shape = existsSync(directory) ? readDirectoryFile(directory) : null;
   if (shape === null) {
     const units = serviceNodes(hostPaths()).map(frontUnitOf).join(' ');
     const service = units === '' ? '' : `; \`systemctl stop ${units}\` stops the node of this host`;
     throw new ArchipelagoError('not-found', `${directory} holds no cluster`, {
-      hint: `name its directory with --data${service}`,
+      hint: `specify its directory with --data${service}`,
     });
   }
   const unlock = await lockDirectory(directory);
@@ -32,8 +32,8 @@ export async function down(directory: string, environment: ClusterEnvironment): 
 }
 
 /**
- * The second half of an `up` in the foreground: says so when a daemon dies, and stops the rest when `signal` aborts.
- * Fails when all of them died and nobody had asked for it.
+ * Supervises a foreground `up`: reports each daemon that exits, and stops the rest when `signal` aborts. Rejects if all
+ * daemons exit without a `down`.
  */
 export async function watch(
   directory: string,
@@ -48,11 +48,11 @@ export async function watch(
     const gone = nodes.filter((paths) => runningDaemon(paths) === null);
     if (gone.length === nodes.length) return ended(directory, environment);
     for (const { name, log, pid, directory: home } of gone) {
-      // A `down` takes the pid file away with the daemon.
+      // `down` removes the pid file when it stops a daemon.
       if (dead.has(name) || signal.aborted || !existsSync(pid)) continue;
       dead.add(name);
       if (wasRemoved(home)) note(`node ${name} was removed from the cluster; ${home} can be deleted`);
-      else note(`node ${name} has ended; see ${log}. \`archipelago up --data ${directory}\` starts it again`);
+      else note(`node ${name} has exited; see ${log}. \`archipelago up --data ${directory}\` starts it again`);
     }
     for (const name of dead) if (!gone.some((paths) => paths.name === name)) dead.delete(name);
   }
@@ -60,12 +60,12 @@ export async function watch(
 }
 
 /**
- * All are gone: by a `down` elsewhere, which takes `cluster.json` away before it gives up its lock, or by themselves.
+ * Handles the exit of all daemons. If another process ran `down`, it removes `cluster.json` before releasing the lock.
  */
 async function ended(directory: string, environment: ClusterEnvironment): Promise<Stopped[]> {
   const stopped = existsSync(join(directory, 'cluster.json')) ? await withoutDown(directory, environment) : [];
   if (stopped === null)
-    throw new ArchipelagoError('io-error', 'all nodes have ended by themselves', {
+    throw new ArchipelagoError('io-error', 'all nodes have exited unexpectedly', {
       hint: `see the logs in ${directory}/*/node.log`,
     });
   return stopped;
@@ -82,7 +82,7 @@ async function withoutDown(directory: string, environment: ClusterEnvironment): 
   }
 }
 
-/** Another command may just hold the lock; Ctrl-C waits for it. */
+/** Runs `down` for Ctrl-C, after waiting for any other command that holds the lock. */
 async function downWhenFree(directory: string, environment: ClusterEnvironment): Promise<Stopped[]> {
   const unlock = await lockWhenFree(directory, environment);
   await unlock();

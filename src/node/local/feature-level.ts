@@ -1,6 +1,6 @@
 /**
- * How `up` raises the feature level: always for a new cluster, and for an existing one when no member needs the older
- * version.
+ * Raises the feature level during `up`: always for a new cluster, and for an existing one once no member needs the
+ * older version.
  */
 
 import { ArchipelagoError } from '../../base/index.ts';
@@ -12,7 +12,7 @@ export async function raiseNewCluster(
   members: readonly ReadyNode[],
   version: string,
 ): Promise<void> {
-  // Nodes of other hosts have joined since an interrupted `up`: the cluster is in use, and its operator decides.
+  // Other hosts have joined since an interrupted `up`. The cluster is in use, so raising is left to the operator.
   if (hasOtherMembers(members)) return;
   const others = otherVersions(members, version);
   if (others.length > 0) {
@@ -35,10 +35,7 @@ export async function raiseNewCluster(
   }
 }
 
-/**
- * Returns the new level, or null if the level stays. The cluster is already in use, so a failure is reported and stops
- * nothing.
- */
+/** Returns the new level, or null if it is unchanged. The cluster is already in use, so a failure is only reported. */
 export async function finishUpgrade(
   starting: StartingCluster,
   members: readonly ReadyNode[],
@@ -53,7 +50,8 @@ export async function finishUpgrade(
   } catch (error) {
     if (interrupted.aborted) throw error;
     note(
-      `The upgrade is not finished: ${ArchipelagoError.from(error, 'raising the level').message}. See \`archipelago cluster upgrade\`.`,
+      `The upgrade is not finished: ${ArchipelagoError.from(error, 'raising the level').message}. ` +
+        'See `archipelago cluster upgrade`.',
     );
     return null;
   }
@@ -64,15 +62,15 @@ async function raise(starting: StartingCluster, members: readonly ReadyNode[]): 
   return (await starting.retry(members[0]!.node, (request) => request('finishUpgrade'))).level;
 }
 
-/** Whether the cluster has a member outside this directory. */
+/** Returns true if the cluster has a member outside this directory. */
 function hasOtherMembers(members: readonly ReadyNode[]): boolean {
   const own = new Set(members.map(({ node }) => node.config.name));
   return members.some(({ view }) => view.nodes.some(({ name }) => !own.has(name)));
 }
 
 /**
- * Takes each node's version from its own response: on a slow host, the status of its peers times out and shows them as
- * down.
+ * Lists the nodes that run another version. Each version comes from the node's own response, because on a slow host its
+ * peers' status requests time out and show it as down.
  */
 function otherVersions(members: readonly ReadyNode[], version: string): string[] {
   return members.flatMap(({ node, view }) =>

@@ -1,7 +1,7 @@
 /**
- * `archipelago cluster join`: makes the directory of a new node and has the cluster take it in. Whatever happens in
- * between, the same command can be given again: until node.toml is there, nothing but the identity is, and the cluster
- * knows that. On a packaged host it then starts the node as a service.
+ * `archipelago cluster join`: creates a new node's directory and joins it to the cluster. The command can be repeated
+ * after any interruption: until node.toml is written only the identity exists, and the cluster accepts a retry with it.
+ * On a packaged host, it then starts the node as a service.
  */
 import { existsSync, mkdirSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
@@ -58,7 +58,7 @@ import { objectsTable, refuseOtherSettings, refuseUsed } from './new-node.ts';
 import { freePorts } from './ports.ts';
 
 const DEFAULT_DIRECTORY = 'archipelago-data';
-/** What `archipelago up` gives the nodes of a cluster. */
+/** Matches the loopback addresses that `archipelago up` assigns. */
 const LOOPBACK = /^\/ip4\/(127\.[\d.]+)\//;
 
 interface Addresses {
@@ -71,7 +71,7 @@ interface Plan {
   readonly token: Token;
   readonly directory: string;
   readonly paths: NodePaths;
-  /** Checked before the cluster is asked, so that the node is not a member that cannot be started. */
+  /** Validated before joining, so that the cluster never gains a member that cannot start. */
   readonly config: NodeConfig;
   toml(joined: Joined): string;
 }
@@ -106,12 +106,16 @@ async function readToken(argument: string): Promise<Token> {
     'invalid-argument',
     argument === '-' ? 'there is no token on standard input' : 'the token is empty',
     {
-      hint: 'the command that should print it has probably failed: run `archipelago cluster invite` on a host of the cluster',
+      hint:
+        'the command that should print it has probably failed: ' +
+        'run `archipelago cluster invite` on a host of the cluster',
     },
   );
 }
 
-/** A cluster that `up` made in the current directory gets further nodes there, also on a packaged host. */
+/**
+ * Returns false for a cluster that `up` created in the current directory: its nodes go there, even on a packaged host.
+ */
 function isForService({ directory, listen }: JoinOptions, token: Token): boolean {
   if (directory !== null || installation().kind !== 'deb') return false;
   return listen !== null || readDirectoryFile(resolve(DEFAULT_DIRECTORY))?.clusterId !== token.cluster;
@@ -133,7 +137,8 @@ async function planNode(options: JoinOptions, token: Token, directory: string): 
     ...objectsTable(options.objects),
   };
   const toml = ({ raft, lease, members }: Joined) =>
-    `# Written by \`archipelago cluster join\`; all keys are explained in docs/reference/configuration.md.\n\n${stringify({ ...own, raft, lease, join: { members } })}`;
+    '# Written by `archipelago cluster join`; all keys are explained in docs/reference/configuration.md.\n\n' +
+    `${stringify({ ...own, raft, lease, join: { members } })}`;
   const config = parseConfig(
     toml({ members: [{ name, peerId: 'unknown', control, data }], raft: {}, lease: {} }),
     paths.config,
@@ -156,17 +161,20 @@ async function joinOnly(
     giveDirectory(paths.directory, user);
     const closed = closedDirectory(paths.config, String(user.gid));
     output.note(
-      `The node runs as ${user.name}, the owner of the store${closed === null ? '' : `. That user must be able to enter ${closed}`}.`,
+      `The node runs as ${user.name}, the owner of the ` +
+        `store${closed === null ? '' : `. That user must be able to enter ${closed}`}.`,
     );
   }
   if (shape !== null) writeDirectoryFile(directory, { ...shape, joined: [...shape.joined, paths.name] });
   const next = ['What to type next:', `  ${startCommand(config, directory, shape)}`, '  archipelago cluster status'];
   const isElsewhere = shape === null && options.listen !== null && directory !== HOST_DIRECTORY && hasSystemd();
-  const asService = `To run it as the unit ${unitOf(paths.name)} instead, move ${paths.directory} into ${HOST_DIRECTORY} and type \`archipelago node enable ${paths.name}\`.`;
+  const asService =
+    `To run it as the unit ${unitOf(paths.name)} instead, move ${paths.directory} into ${HOST_DIRECTORY} and type ` +
+    `\`archipelago node enable ${paths.name}\`.`;
   output.result(joinResult(config), describe(config, isElsewhere ? [...next, '', asService] : next));
 }
 
-/** Returns the user that gets the node's directory; null leaves it to the caller. */
+/** Checks store access. Returns the user that will own the node's directory, or null to keep the current user. */
 async function checkPlainNode(config: NodeConfig, wanted: string | null, clock: Clock): Promise<SystemUser | null> {
   const { store, clusterId } = config;
   const user =
@@ -176,7 +184,7 @@ async function checkPlainNode(config: NodeConfig, wanted: string | null, clock: 
     return user;
   }
   if (store.kind !== 'file') return null;
-  // A directory that is no store of the cluster would be made one, and every block in it would be missing.
+  // Otherwise the node would initialize a wrong directory as a new store, in which every block is missing.
   await checkFileStore(store.directory, clusterId).catch((error: unknown) => Promise.reject(withStoreHint(error)));
   if (isRoot()) checkStoreOwner(store.directory, ROOT);
   return null;
@@ -204,8 +212,8 @@ async function joinAsService(
 }
 
 /**
- * The node of an earlier run of this command, or null. Without --listen each run picks other ports, so the settings
- * cannot be compared.
+ * Returns the node from an earlier run of this command, or null. Without --listen each run picks new ports, so the
+ * settings cannot be compared.
  */
 function joinedBefore({ token, paths, config }: Plan, isComparable: boolean): NodeConfig | null {
   const foreign = hostNodes().find(({ clusterId }) => clusterId !== token.cluster);
@@ -224,7 +232,7 @@ function joinedBefore({ token, paths, config }: Plan, isComparable: boolean): No
   return existing;
 }
 
-/** Uses the invitation up, and writes node.toml. */
+/** Redeems the invitation and writes node.toml. */
 async function redeem(
   { token, paths, directory, config, toml }: Plan,
   environment: JoinEnvironment,
@@ -243,15 +251,15 @@ async function redeem(
   return loadConfig(paths.config);
 }
 
-/** The directory of a cluster made by `up` takes nodes of that cluster only. */
+/** A directory that `up` created accepts only nodes of the same cluster. */
 function checkCluster(directory: string, shape: DirectoryFile, token: Token, name: string): void {
   if (shape.clusterId !== token.cluster) {
-    throw new ArchipelagoError('conflict', `${directory} belongs to another cluster than the token`, {
+    throw new ArchipelagoError('conflict', `${directory} belongs to a different cluster than the token`, {
       hint: 'use another --data directory',
     });
   }
   if ([...nodeNames(shape.nodes), ...shape.joined].includes(name)) {
-    throw new ArchipelagoError('exists', `${directory} has a node ${name} already`, { hint: 'choose another --name' });
+    throw new ArchipelagoError('exists', `${directory} already has a node ${name}`, { hint: 'choose another --name' });
   }
 }
 
@@ -280,7 +288,7 @@ async function addressesFor({ listen, dataListen }: JoinOptions, token: Token): 
     const hint = 'for example --listen 10.0.0.4';
     throw new ArchipelagoError(
       'invalid-argument',
-      'the cluster spans hosts: say with --listen where this node can be reached',
+      "the cluster spans hosts: use --listen to specify this node's address",
       { hint },
     );
   }

@@ -1,12 +1,11 @@
 /**
- * What `up` keeps in a data directory, and where.
+ * The layout of a data directory that `up` manages.
  *
- *   DIR/archipelago.json   what the directory was made for; written last, so that its presence says that everything
- *                          else is there
- *   DIR/cluster.json       the running cluster, for the CLI and for scripts; absent while nothing runs
+ *   DIR/archipelago.json   the options that it was created with; written last, so it marks a complete directory
+ *   DIR/cluster.json       the running cluster, for the CLI and scripts; absent while no node is running
  *   DIR/store/             the `file` store
- *   DIR/<name>/            one node: node.toml, identity.key, raft/, admin.sock, nbd.sock, node.log, node.pid;
- *                          `removed` once it was removed
+ *   DIR/<name>/            one node: node.toml, identity.key, raft/, admin.sock, nbd.sock, node.log, node.pid,
+ *                          and `removed` once it has been removed
  */
 import {
   closeSync,
@@ -33,14 +32,14 @@ const FORMAT_VERSION = 1;
 const directorySchema = z.strictObject({
   formatVersion: z.number(),
   clusterId: z.string(),
-  /** Of the first `up`: n1, n2 and so on. Some may have been removed since. */
+  /** Number of nodes that the first `up` created: n1, n2 and so on. Some may have been removed since. */
   nodes: z.number(),
   store: z.enum(STORE_KINDS),
-  /** Nodes that joined later and live in this directory too. */
+  /** Nodes in this directory that joined later. */
   joined: z.array(z.string()).default([]),
   /**
-   * False until the setup of a new cluster is complete: the first volume is its last step. A removed volume is not made
-   * again.
+   * False until the setup of a new cluster is complete. Creating the first volume is the last step. If that volume is
+   * removed, it is not created again.
    */
   firstVolumeMade: z.boolean(),
 });
@@ -48,7 +47,7 @@ const directorySchema = z.strictObject({
 /** The content of `archipelago.json`. */
 export type DirectoryFile = z.output<typeof directorySchema>;
 
-/** A line of `cluster.json`, as the interface fixes it. */
+/** An entry of `cluster.json`. Its fields are a stable interface. */
 export interface RunningNode {
   name: string;
   peerId: string;
@@ -77,8 +76,8 @@ export function nodeNames(count: number): string[] {
 }
 
 /**
- * The nodes of a directory that are members still, as far as their own directories tell: one that was removed has a
- * mark, or is deleted by now.
+ * Returns the directory's nodes that are still members according to local files. A removed node has a marker file, or
+ * its directory has been deleted.
  */
 export function presentNodes(
   directory: string,
@@ -109,17 +108,17 @@ const clusterFile = (directory: string) => join(directory, 'cluster.json');
 
 const REMOVED_FILE = 'removed';
 
-/** Whether the node of this directory has learnt that it was removed from its cluster. */
+/** Returns true if the node in this directory has recorded its removal from the cluster. */
 export function wasRemoved(home: string): boolean {
   return existsSync(join(home, REMOVED_FILE));
 }
 
-/** Keeps the node from being started again, also where no member can be asked. `text` is for people. */
+/** Prevents the node from starting again, even if no member is reachable. `text` is an explanation for the operator. */
 export function markRemoved(home: string, text: string): void {
   writeAtomically(join(home, REMOVED_FILE), text);
 }
 
-/** Null when `up` never finished setting this directory up. */
+/** Returns null if `up` never finished creating this directory. */
 export function readDirectoryFile(directory: string): DirectoryFile | null {
   const path = directoryFile(directory);
   if (!existsSync(path)) return null;
@@ -136,10 +135,10 @@ export function readDirectoryFile(directory: string): DirectoryFile | null {
   }
   const version = (value as { formatVersion?: unknown } | null)?.formatVersion;
   if (typeof version === 'number' && version > FORMAT_VERSION) {
-    const hint = 'use the newer archipelago that made it';
+    const hint = 'use the newer version of Archipelago that created it';
     throw new ArchipelagoError(
       'unsupported-version',
-      `${path} has format ${version}; this program knows ${FORMAT_VERSION}`,
+      `${path} has format ${version}; this program supports ${FORMAT_VERSION}`,
       { hint },
     );
   }
@@ -163,12 +162,12 @@ export function removeClusterFile(directory: string): void {
   rmSync(clusterFile(directory), { force: true });
 }
 
-/** Resolves symbolic links in as much of an absolute path as exists. */
+/** Resolves symbolic links in the longest existing prefix of an absolute path. */
 export function resolvedPath(path: string): string {
   return existsSync(path) ? realpathSync(path) : join(resolvedPath(dirname(path)), basename(path));
 }
 
-/** Readers see the old content or the new, also after a power failure. */
+/** Replaces a file atomically: readers see the old or the new content, even after a power failure. */
 export function writeAtomically(path: string, content: string): void {
   mkdirSync(dirname(path), { recursive: true });
   const temporary = `${path}.${process.pid}.new`;

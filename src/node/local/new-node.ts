@@ -1,4 +1,4 @@
-/** What `cluster init` and `cluster join` share when they create the directory and the node.toml of a node. */
+/** Helpers that `cluster init` and `cluster join` share for creating a node's directory and node.toml. */
 import { existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -6,7 +6,7 @@ import { ArchipelagoError, isLoopback } from '../../base/index.ts';
 import type { JoinOptions } from '../../gateway/cli/cluster.ts';
 import type { NodeConfig } from '../config.ts';
 
-/** What an interrupted run leaves: the identity, and temporary files of it and of atomic writes. */
+/** Files that an interrupted run may leave: the identity, and temporary files from atomic writes. */
 const LEFTOVER = /^identity\.key|\.\d+\.new$/;
 
 export function refuseUsed(home: string, allowed: readonly string[] = []): void {
@@ -19,7 +19,7 @@ export function refuseUsed(home: string, allowed: readonly string[] = []): void 
   });
 }
 
-/** The `[objects]` table for the --objects options, if any. */
+/** Returns the `[objects]` table for the --objects options, if any. */
 export function objectsTable(objects: JoinOptions['objects']): { objects?: object } {
   if (!objects) return {};
   const { listen, cert, key, insecure } = objects;
@@ -29,7 +29,7 @@ export function objectsTable(objects: JoinOptions['objects']): { objects?: objec
       hint: 'for example 10.0.0.1:8080',
     });
   if ((cert === null) !== (key === null))
-    throw new ArchipelagoError('invalid-argument', '--objects-cert and --objects-key need each other');
+    throw new ArchipelagoError('invalid-argument', '--objects-cert and --objects-key must be used together');
   if (cert === null && !insecure && !isLoopback(host)) {
     throw new ArchipelagoError(
       'invalid-argument',
@@ -48,13 +48,13 @@ export function objectsTable(objects: JoinOptions['objects']): { objects?: objec
   };
 }
 
-/** A repeated command continues with the existing node.toml, so it must not ask for anything else. */
+/** A repeated command continues with the existing node.toml, so its options must match that file. */
 export function refuseOtherSettings(existing: NodeConfig, planned: NodeConfig): void {
   const settings = ({ listen, dataListen, store, objects }: NodeConfig) => ({
     listen,
     dataListen,
     store: { ...store, cacheBytes: null },
-    // A gateway that was configured later does not contradict the command.
+    // A gateway that was configured later does not conflict with the command.
     objects: planned.objects && objects && [objects.host, objects.port, objects.tls],
   });
   const [has, wanted] = [settings(existing), settings(planned)];

@@ -1,19 +1,16 @@
-/** Addresses for the nodes of one host, chosen once and kept in node.toml. */
+/** Picks addresses for the nodes of one host. They are chosen once and stored in node.toml. */
 import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 import type { HostPort, NodeConfig } from '../config.ts';
 
-/**
- * Below the range from which the system takes the ports of outgoing connections, so that none of those has ours when a
- * node starts again.
- */
+/** Below the ephemeral port range, so that no outgoing connection occupies a node's port when the node restarts. */
 const FIRST_PORT = 20_000;
 const LAST_PORT = 32_767;
 const MAX_TRIES = 1_000;
 
 /**
- * An address of this host alone for one cluster: Linux has all of 127.0.0.0/8. A cluster that is stopped finds its
- * ports free when it comes back, whatever others were made meanwhile.
+ * Returns a random loopback address for one cluster; Linux routes all of 127.0.0.0/8. A stopped cluster then finds its
+ * ports free when it restarts, even if other clusters were created meanwhile.
  */
 export function ownLoopback(): string {
   return `127.${randomInt(1, 255)}.${randomInt(1, 255)}.${randomInt(1, 255)}`;
@@ -23,14 +20,14 @@ export async function freePorts(count: number, host: string): Promise<number[]> 
   const found = new Set<number>();
   for (let tries = 0; found.size < count; tries++) {
     if (tries === MAX_TRIES)
-      throw new Error(`found no ${count} free ports from ${FIRST_PORT} to ${LAST_PORT} on ${host}`);
+      throw new Error(`cannot find ${count} free ports from ${FIRST_PORT} to ${LAST_PORT} on ${host}`);
     const port = randomInt(FIRST_PORT, LAST_PORT + 1);
     if (await isFree(host, port)) found.add(port);
   }
   return [...found];
 }
 
-/** The TCP ports of a node, each with its key in node.toml. */
+/** Returns the TCP ports of a node, each with its key in node.toml. */
 export function listeners(config: NodeConfig): (HostPort & { key: string })[] {
   const places = {
     listen: multiaddrPort(config.listen),
@@ -44,7 +41,7 @@ export function listeners(config: NodeConfig): (HostPort & { key: string })[] {
   );
 }
 
-/** Null for names, which the daemon itself resolves. */
+/** Returns null for host names, which the daemon resolves itself. */
 function multiaddrPort(address: string): HostPort | null {
   const [, kind, host, , port] = address.split('/');
   return kind === 'ip4' || kind === 'ip6' ? { host: host!, port: Number(port) } : null;

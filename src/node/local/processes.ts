@@ -1,7 +1,4 @@
-/**
- * The daemons as processes. A pid alone says little, because pids are used again: beside each one, `node.pid` keeps the
- * start time that the kernel gives a process and the boot that it belongs to.
- */
+/** Tracks daemon processes. Pids are reused, so `node.pid` also stores the process's start time and the boot id. */
 import { closeSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { bootId } from '../boot-id.ts';
 import { writeAtomically } from './layout.ts';
@@ -15,16 +12,13 @@ export interface ProcessIdentity {
 
 export interface ProcessActivity {
   pid: number;
-  /**
-   * `busy`: one of its threads runs, waits for a CPU or waits for the disk. `paused`: stopped by a signal or a
-   * debugger.
-   */
+  /** `busy`: one of its threads is runnable or waiting for the disk. `paused`: stopped by a signal or a debugger. */
   state: 'sleeping' | 'busy' | 'paused';
   /** CPU time so far, in clock ticks. */
   cpuTicks: number;
 }
 
-/** What of /proc/PID/stat matters here. */
+/** The relevant fields of /proc/PID/stat. */
 interface ProcessStat {
   state: string;
   group: number;
@@ -33,7 +27,7 @@ interface ProcessStat {
   startTime: string;
 }
 
-/** Zombies count as gone once their last thread is. */
+/** Returns null if the process has exited. A zombie counts as exited once its last thread has. */
 export function identityOf(pid: number): ProcessIdentity | null {
   const stat = readStat(pid);
   return stat === null || isDead(stat) ? null : { pid, startTime: stat.startTime, bootId: bootId() };
@@ -44,16 +38,13 @@ export function isRunning(identity: ProcessIdentity): boolean {
   return current !== null && current.startTime === identity.startTime && current.bootId === identity.bootId;
 }
 
-/** By a signal or a debugger, or because it has ended. */
+/** Returns true if the process is stopped by a signal or a debugger, or has exited. */
 export function isStopped(pid: number): boolean {
   const stat = readStat(pid);
   return stat === null || /[TtZX]/.test(stat.state);
 }
 
-/**
- * The living members of the process group that this process led. Empty after a reboot, and when its pid was given to
- * another process since.
- */
+/** Returns the live members of the process group that `leader` led. Empty after a reboot or if its pid was reused. */
 export function groupMembers(leader: ProcessIdentity): number[] {
   if (leader.bootId !== bootId()) return [];
   const stat = readStat(leader.pid);
@@ -65,7 +56,7 @@ export function groupMembers(leader: ProcessIdentity): number[] {
   });
 }
 
-/** What the living members of this leader's process group do at this moment. */
+/** Returns the current scheduler state of each live member of the leader's process group. */
 export function groupActivity(leader: ProcessIdentity): ProcessActivity[] {
   return groupMembers(leader).flatMap((pid) => {
     const stat = readStat(pid);
@@ -79,7 +70,7 @@ export function groupActivity(leader: ProcessIdentity): ProcessActivity[] {
   });
 }
 
-/** One letter for each thread. */
+/** Returns one state letter per thread. */
 function threadStates(pid: number): string {
   try {
     return readdirSync(`/proc/${pid}/task`)
@@ -91,7 +82,7 @@ function threadStates(pid: number): string {
   }
 }
 
-/** False when there is nobody to get it. */
+/** Returns false if the process does not exist. */
 export function signalProcess(pid: number, signal: NodeJS.Signals): boolean {
   try {
     process.kill(pid, signal);
@@ -107,7 +98,7 @@ export function readPidFile(path: string): ProcessIdentity | null {
   try {
     value = JSON.parse(readFileSync(path, 'utf8')) as Partial<ProcessIdentity> | null;
   } catch {
-    // Absent, or cut off by a power failure; the process it spoke of is gone then, too.
+    // The file is missing, or was truncated by a power failure, which also ended its process.
     return null;
   }
   const { pid, startTime, bootId: boot } = value ?? {};
@@ -124,7 +115,7 @@ export function removePidFile(path: string): void {
   rmSync(path, { force: true });
 }
 
-/** The last lines of a log, for an error message. */
+/** Returns the last lines of a log, for an error message. */
 export function tailOf(path: string, lines: number, from = 0): string[] {
   let text: string;
   try {
@@ -142,8 +133,8 @@ export function openLog(path: string): { descriptor: number; close(): void } {
 }
 
 /**
- * The state is that of the first thread, which ends at once when the process is killed. Another one may still be inside
- * a write to the disk, and until that ends the process has its ports and locks.
+ * The state is that of the main thread, which exits immediately when the process is killed. Another thread may still be
+ * in a disk write, and the process keeps its ports and locks until that completes.
  */
 function isDead({ state, threads }: ProcessStat): boolean {
   return (state === 'Z' || state === 'X') && threads <= 1;
@@ -158,7 +149,7 @@ function readStat(entry: number | string): ProcessStat | null {
     // No such process.
     return null;
   }
-  // The second field is the command's name in parentheses and may itself hold blanks and parentheses.
+  // The second field is the command name in parentheses, which may itself contain spaces and parentheses.
   const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
   const cpuTicks = Number(fields[11]) + Number(fields[12]);
   return { state: fields[0]!, group: Number(fields[2]), threads: Number(fields[17]), cpuTicks, startTime: fields[19]! };

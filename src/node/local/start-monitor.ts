@@ -1,9 +1,9 @@
 /**
- * Follows a cluster while `up` starts it: reports progress, and decides when to give up.
+ * Monitors a cluster while `up` starts it: reports progress and decides when to give up.
  *
- * Elapsed time cannot distinguish a slow host from a hung cluster, and neither can CPU time alone, because a node
- * without a leader still runs its timers. The scheduler state can: a slow process is runnable, paused or waiting for
- * the disk, and its CPU time grows; a hung node sleeps.
+ * Elapsed time cannot distinguish a slow host from a hung cluster. Neither can CPU time alone, because a node without a
+ * leader still runs its timers. The scheduler state can: a slow process is runnable, paused or waiting for the disk,
+ * and its CPU time grows, whereas a hung node sleeps.
  */
 import { ArchipelagoError, type Clock, type Timer } from '../../base/index.ts';
 import type { ProcessActivity } from './processes.ts';
@@ -11,7 +11,7 @@ import type { ProcessActivity } from './processes.ts';
 /** The stages of a node's start, in order. A node makes progress when it reaches one for the first time. */
 const STAGES = {
   starting: 'does not respond yet',
-  noLeader: 'knows no leader',
+  noLeader: 'has no leader',
   noQuorum: 'has no quorum',
   noLease: 'has no lease',
   ready: 'is ready',
@@ -20,18 +20,18 @@ export type Stage = keyof typeof STAGES;
 const ORDER = Object.keys(STAGES);
 
 const TICK_MS = 1_000;
-/** A start that is faster than this prints no progress; also the least time between two lines. */
+/** A faster start prints no progress. Also the minimum time between two lines. */
 const QUIET_MS = 5_000;
 /** An unchanged state is printed again after this time. */
 const REPEAT_MS = 15_000;
-/** Limit for the time in which the nodes sleep without progress, and for a busy process that gets no CPU time. */
+/** Limit on the time that nodes may sleep without progress, or that a busy process may get no CPU time. */
 const STALL_MS = 120_000;
 /** Limit for nodes that keep using CPU time without progress. */
 const BUSY_MS = 600_000;
 
 export interface StartMonitorOptions {
   readonly nodes: readonly string[];
-  /** The processes of a node at this moment. */
+  /** Returns the current processes of a node. */
   readonly activity: (node: string) => readonly ProcessActivity[];
   /** Replaces the limits above with one limit for the whole start. */
   readonly timeoutMs: number | null;
@@ -42,7 +42,7 @@ export interface StartMonitorOptions {
 interface NodeState {
   stage: Stage;
   furthest: number;
-  /** The error of the last request, where the stage does not explain it. */
+  /** The error of the last request, unless the stage explains it. */
   error: string | null;
   processes: readonly ProcessActivity[];
 }
@@ -53,10 +53,10 @@ export class StartMonitor {
   private readonly nodes = new Map<string, NodeState>();
   private readonly startedMs: number;
   private timer: Timer;
-  /** What `up` does once all nodes are ready. */
+  /** The current setup step, once all nodes are ready. */
   private step: { name: string; error: string | null } | null = null;
   private reported = { stages: '', atMs: 0 };
-  // The next three run from the last progress. They count ticks, so time in which `up` itself was suspended does not
+  // The next three are reset by progress. They count ticks, so time during which `up` itself was suspended does not
   // count against the nodes.
   private waitedMs = 0;
   private idleMs = 0;
@@ -92,7 +92,7 @@ export class StartMonitor {
     this.noteProgress();
   }
 
-  /** The current step will be retried. */
+  /** Records the error of a step that will be retried. */
   stepFailed(error: string): void {
     if (this.step !== null) this.step.error = error;
   }
@@ -120,7 +120,7 @@ export class StartMonitor {
       );
       return;
     }
-    // A throttled process is paused in one sample and runs in the next, which is not worth a line.
+    // Ignore scheduler states here: a throttled process alternates between paused and running.
     const stages = JSON.stringify([this.step, ...Array.from(this.nodes.values(), ({ stage }) => stage)]);
     if (elapsedMs - this.reported.atMs >= (stages === this.reported.stages ? REPEAT_MS : QUIET_MS)) {
       this.reported = { stages, atMs: elapsedMs };
@@ -131,7 +131,7 @@ export class StartMonitor {
 
   private sample(): void {
     for (const [name, node] of this.nodes) node.processes = this.options.activity(name);
-    // A node that is ready may be busy with its clients, which says nothing about the others.
+    // Skip ready nodes: they may be busy with clients, which is no sign of progress on the others.
     const awaited = [...this.nodes.values()].filter(({ stage }) => stage !== 'ready' || this.step !== null);
     const busy = awaited.flatMap(({ processes }) => processes).filter(({ state }) => state !== 'sleeping');
     this.waitedMs += TICK_MS;
@@ -144,7 +144,7 @@ export class StartMonitor {
     );
   }
 
-  /** Null while the start continues. */
+  /** Returns null if the start should continue. */
   private reasonToGiveUp(elapsedMs: number): string | null {
     const { timeoutMs } = this.options;
     const remedy = 'see node.log of each node, or wait longer with --timeout';

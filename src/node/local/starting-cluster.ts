@@ -1,6 +1,6 @@
 /**
- * The requests that `up` sends to the nodes of a starting cluster. Each is retried until it succeeds, a daemon exits,
- * or the start is given up.
+ * Sends the requests of `up` to the nodes of a starting cluster. Each is retried until it succeeds, a daemon exits, or
+ * the start is aborted.
  */
 
 import type { ClusterView } from '../../api/admin.ts';
@@ -10,7 +10,7 @@ import type { ClusterEnvironment, Daemon, Node } from './daemons.ts';
 import { wasRemoved } from './layout.ts';
 import type { StartMonitor } from './start-monitor.ts';
 
-/** A slow node needs many seconds for a response, and a new request would only add to its load. */
+/** A slow node can take many seconds to respond, and a retry would only add to its load. */
 const REQUEST_TIMEOUT_MS = 60_000;
 /** After the first polls the interval grows, so that polling takes little CPU time from slow nodes. */
 const MIN_POLL_MS = 50;
@@ -19,7 +19,7 @@ const FAST_POLLS = 40;
 
 export interface ReadyNode {
   readonly node: Node;
-  /** Its response when it became ready. */
+  /** The node's cluster status when it became ready. */
   readonly view: ClusterView;
 }
 
@@ -29,7 +29,7 @@ export class StartingCluster {
   private readonly environment: ClusterEnvironment;
   private readonly signal: AbortSignal;
 
-  /** `signal` ends all waiting and all requests in flight. */
+  /** `signal` aborts all waits and all requests in flight. */
   constructor(daemons: readonly Daemon[], monitor: StartMonitor, environment: ClusterEnvironment, signal: AbortSignal) {
     this.daemons = daemons;
     this.monitor = monitor;
@@ -60,12 +60,14 @@ export class StartingCluster {
     return { members, leader };
   }
 
-  /** Names the requests that follow, in progress lines and errors. */
+  /** Names the following requests in progress lines and errors. */
   beginStep(name: string): void {
     this.monitor.beginStep(name);
   }
 
-  /** Only for idempotent requests: the leader may change at any moment of a start. */
+  /**
+   * Retries a request on transient errors, since the leader may change during a start. The request must be idempotent.
+   */
   retry<Value>(node: Node, send: (request: AdminRequest) => Promise<Value>): Promise<Value> {
     return this.poll(() =>
       send(this.clientOf(node).request).catch((error: unknown) => {
@@ -91,11 +93,11 @@ export class StartingCluster {
     }
   }
 
-  /** Null while the node is not ready. */
+  /** Returns the node's cluster status, or null while it is not ready. */
   private async probe(node: Node): Promise<ClusterView | null> {
     const { name } = node.paths;
     try {
-      // The lease first: the registry of a node with a lease has that node's current version, so the view that follows
+      // Check the lease first: a node with a lease has its current version in its registry, so the status that follows
       // has it too.
       const hasLease = await this.hasLease(node);
       const view = await this.clientOf(node).request('clusterStatus');
@@ -130,8 +132,8 @@ function isTransient(code: ErrorCode): boolean {
 }
 
 /**
- * A clock whose timers also fire when `signal` aborts. A request that uses it for its timeout then closes its socket,
- * so the process can exit.
+ * Returns a clock whose timers also fire when `signal` aborts. A request that uses it for its timeout then closes its
+ * socket, so the process can exit.
  */
 function expiringAt(signal: AbortSignal, clock: Clock): Clock {
   return {

@@ -1,4 +1,4 @@
-/** `archipelago up`: from a directory that may be empty to a cluster that answers. */
+/** `archipelago up`: starts a cluster from a data directory, creating both if necessary. */
 import { mkdirSync } from 'node:fs';
 import { ArchipelagoError, hostPaths, serviceNodes, startHint } from '../../base/index.ts';
 import { checkSocketPath } from '../../gateway/sockets/unix-socket.ts';
@@ -30,7 +30,7 @@ import { StartingCluster } from './starting-cluster.ts';
 export const FIRST_VOLUME = { name: 'first', size: 10 * 1024 ** 3 };
 
 export interface UpRequest extends WantedShape {
-  /** Absolute. */
+  /** An absolute path. */
   directory: string;
   keepLevel: boolean;
   /** Limit for the whole start; null waits as long as the nodes make progress. */
@@ -39,9 +39,9 @@ export interface UpRequest extends WantedShape {
 
 export interface UpEnvironment extends ClusterEnvironment {
   makeIdentity: MakeIdentity;
-  /** The program's. */
+  /** The program's version. */
   version: string;
-  /** Shows the state of a slow start. */
+  /** Reports the progress of a slow start. */
   progress(line: string): void;
 }
 
@@ -52,17 +52,21 @@ export interface UpResult {
   /** Names of the nodes that this call started. */
   started: string[];
   madeFirstVolume: boolean;
-  /** The feature level to which a cluster that was there before was raised; null where it was not. */
+  /** The feature level to which an existing cluster was raised, or null if it was not raised. */
   raisedTo: number | null;
 }
 
-/** `signal` stops a start that is under way; what it had started is stopped again. */
+/** Aborting `signal` cancels the start and stops the nodes that it had started. */
 export async function up(request: UpRequest, environment: UpEnvironment, signal: AbortSignal): Promise<UpResult> {
   const { directory } = request;
   if (request.nodes !== null && !NODE_COUNTS.includes(request.nodes)) {
-    throw new ArchipelagoError('invalid-argument', `--nodes is ${NODE_COUNTS.join(', ')}, not ${request.nodes}`, {
-      hint: 'an even number survives no more failures than the odd one below it',
-    });
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `--nodes must be one of ${NODE_COUNTS.join(', ')}, not ${request.nodes}`,
+      {
+        hint: 'an even number of nodes tolerates no more failures than one node fewer',
+      },
+    );
   }
   checkSocketPaths(directory, request.nodes ?? 1);
   checkServiceNodes(directory, environment);
@@ -73,7 +77,7 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
     checkSocketPaths(directory, shape.nodes);
     const nodes = inspect(directory, shape);
     if (nodes.length === 0) {
-      throw new ArchipelagoError('not-found', `${directory} has no node any more`, {
+      throw new ArchipelagoError('not-found', `${directory} has no nodes left`, {
         hint: 'restore its nodes, or use another --data directory',
       });
     }
@@ -86,8 +90,8 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
 }
 
 /**
- * In the host's directory, a new cluster would overwrite the node.toml of a node that has not started yet. Elsewhere it
- * may be a mistake.
+ * Guards a host that has service nodes. In its data directory, a new cluster would overwrite the node.toml of a node
+ * that has not started yet. Elsewhere it may be a mistake, so this prints a note.
  */
 function checkServiceNodes(directory: string, { note }: UpEnvironment): void {
   const host = hostPaths();
@@ -99,12 +103,13 @@ function checkServiceNodes(directory: string, { note }: UpEnvironment): void {
     });
   }
   note(
-    `This creates a separate cluster in ${directory}. The node ${node} of this host is run by systemd, and is not part of it.`,
+    `This creates a separate cluster in ${directory}. ` +
+      `The node ${node} of this host is run by systemd, and is not part of it.`,
   );
 }
 
 function checkSocketPaths(directory: string, count: number): void {
-  // The longest name decides for the nodes that are not there yet.
+  // For nodes that do not exist yet, checking the longest name is enough.
   const { directory: home } = nodePaths(directory, nodeNames(count).at(-1)!);
   for (const socket of ['admin.sock', 'nbd.sock']) checkSocketPath(`${home}/${socket}`);
 }
@@ -121,7 +126,7 @@ async function start(
   // The nodes of a new cluster outlive an `up` that was killed, and this run finishes the setup.
   if (missing.length === 0 && !isNew) {
     writeClusterFile(directory, clusterFileOf(nodes));
-    throw new ArchipelagoError('already-running', `all ${nodes.length} nodes of ${directory} run already`, {
+    throw new ArchipelagoError('already-running', `all ${nodes.length} nodes of ${directory} are already running`, {
       hint: '`archipelago down` stops them',
     });
   }
@@ -201,7 +206,7 @@ async function makeFirstVolume(starting: StartingCluster, node: Node): Promise<v
   try {
     await starting.retry(node, (request) => request('createVolume', { body: FIRST_VOLUME }));
   } catch (error) {
-    // An earlier attempt made it: one that timed out, or one of an `up` that was killed.
-    if (ArchipelagoError.from(error, 'making the first volume').code !== 'exists') throw error;
+    // An earlier attempt created it: one that timed out, or one by an `up` that was killed.
+    if (ArchipelagoError.from(error, 'creating the first volume').code !== 'exists') throw error;
   }
 }

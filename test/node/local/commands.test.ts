@@ -1,4 +1,4 @@
-/** `archipelago up` and `down` as people type them: real CLI processes, with daemons that only pretend to be nodes. */
+/** `archipelago up` and `down` as real CLI processes, with fake daemons. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -31,7 +31,7 @@ const pids = () => (JSON.parse(readFileSync(clusterFile(), 'utf8')) as ClusterFi
 const withoutProgress = (stderr: string) => stderr.replace(/^Waiting for the cluster .*\n/gm, '');
 const isAlive = (pid: number) => identityOf(pid) !== null;
 
-/** Resolves when it has said that the cluster is up. */
+/** Resolves when the command has reported that the cluster is up. */
 async function foreground() {
   const child = spawn(process.execPath, [LAUNCHER, 'up'], { cwd: directory });
   const said = { stdout: '', stderr: '' };
@@ -46,11 +46,11 @@ async function foreground() {
 }
 
 describe('up --detach', () => {
-  it('returns, says what to type next, and down stops it', async () => {
+  it('returns and prints the next steps, and down stops the cluster', async () => {
     const { status, stdout, stderr } = await run('up --detach');
     expect([status, withoutProgress(stderr)]).toEqual([0, '']);
     expect(stdout).toMatch(
-      /^3 nodes are up in archipelago-data, store file, leader n1\.\nMade the volume 'first' of 10G\.\n/,
+      /^3 nodes are up in archipelago-data, store file, leader n1\.\nCreated the volume 'first' of 10G\.\n/,
     );
     expect(stdout).toContain('npx archipelago cluster status');
     expect(stdout).not.toContain('ARCHIPELAGO_SOCKET');
@@ -67,7 +67,7 @@ describe('up --detach', () => {
     expect(running.some(isAlive)).toBe(false);
   });
 
-  it('prints cluster.json with --json, and names the socket where the directory is not the usual one', async () => {
+  it('prints cluster.json with --json, and names the socket for a non-default directory', async () => {
     const asJson = await run('up --detach --nodes 1 --json');
     expect([asJson.status, asJson.stderr, asJson.json]).toEqual([
       0,
@@ -91,7 +91,7 @@ describe('up --timeout', () => {
     expect(existsSync(data())).toBe(false);
   });
 
-  it('ends the command although a request to a running node is in flight', async () => {
+  it('exits although a request to a running node is in flight', async () => {
     await run('up --detach --nodes 1');
     const file = join(data(), 'archipelago.json');
     writeFileSync(file, readFileSync(file, 'utf8').replace('"firstVolumeMade": true', '"firstVolumeMade": false'));
@@ -101,13 +101,13 @@ describe('up --timeout', () => {
     expect(json.error.message).toMatch(/^the cluster is not ready after \d+ s: n1 does not respond yet$/);
     rmSync(join(data(), 'n1', 'unresponsive'));
     expect((await run('up --detach')).stdout).toContain(
-      'The nodes were already running; finished the interrupted setup.\nMade the volume',
+      'The nodes were already running; finished the interrupted setup.\nCreated the volume',
     );
   });
 });
 
 describe('up in the foreground', () => {
-  it('stops the daemons at Ctrl-C', async () => {
+  it('stops the daemons on Ctrl-C', async () => {
     const { child, said, ended } = await foreground();
     const running = pids();
     child.kill('SIGINT');
@@ -117,18 +117,18 @@ describe('up in the foreground', () => {
     expect(existsSync(clusterFile())).toBe(false);
   });
 
-  it('says when a daemon dies, and goes on', async () => {
+  it('reports a daemon that dies, and keeps running', async () => {
     const { child, said, ended } = await foreground();
     const [one, two] = pids();
     process.kill(two!, 'SIGKILL');
-    await waitFor(() => expect(said.stderr).toContain(`node n2 has ended; see ${join(data(), 'n2', 'node.log')}`));
+    await waitFor(() => expect(said.stderr).toContain(`node n2 has exited; see ${join(data(), 'n2', 'node.log')}`));
     expect(isAlive(one!)).toBe(true);
     child.kill('SIGTERM');
     expect(await ended).toBe(0);
     expect(said.stderr).toContain('Stopped n1, n3.');
   });
 
-  it('ends when another command stops the cluster', async () => {
+  it('exits when another command stops the cluster', async () => {
     const { ended } = await foreground();
     expect((await run('down')).stdout).toBe('Stopped n1, n2, n3.\n');
     expect(await ended).toBe(0);
@@ -138,7 +138,7 @@ describe('up in the foreground', () => {
     const { said, ended } = await foreground();
     for (const pid of pids()) process.kill(pid, 'SIGKILL');
     expect(await ended).toBe(1);
-    expect(said.stderr).toContain('error: all nodes have ended by themselves');
+    expect(said.stderr).toContain('error: all nodes have exited unexpectedly');
     expect(existsSync(clusterFile())).toBe(false);
   });
 
@@ -149,12 +149,12 @@ describe('up in the foreground', () => {
     let stderr = '';
     const onStart = (child: ChildProcess) => child.stderr!.on('data', (text) => (stderr += text));
     const result = cli(['up', '--detach'], { cwd: directory, launcher: LAUNCHER, onStart });
-    await waitFor(() => expect(stderr).toMatch(/^Waiting for the cluster \(\d+ s\): n1 knows no leader$/m));
+    await waitFor(() => expect(stderr).toMatch(/^Waiting for the cluster \(\d+ s\): n1 has no leader$/m));
     rmSync(join(data(), 'n1', 'no-leader'));
     expect(await result).toMatchObject({ status: 0, stdout: expect.stringMatching(/^One node is up/) });
   });
 
-  it('stops at Ctrl-C what it has started so far', async () => {
+  it('stops the nodes started so far on Ctrl-C', async () => {
     await run('up --detach --nodes 1');
     await run('down');
     writeFileSync(join(data(), 'n1', 'no-leader'), '');

@@ -1,4 +1,4 @@
-/** The real CLI whose `up` starts fake daemons. */
+/** The real CLI, with an `up` that starts fake daemons. */
 import { runCli } from '../../../src/gateway/cli/run.ts';
 import { downCommand, upCommand } from '../../../src/node/local/commands.ts';
 import { fakeExecutable } from './fakes.ts';

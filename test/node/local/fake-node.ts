@@ -1,11 +1,16 @@
 /**
- * A daemon as `up` sees one: takes `node start --config FILE`, answers what `up` asks on the admin socket, and ends at
- * SIGTERM. It imports nothing, because the tests start many. Files beside its node.toml make it misbehave: `refuse`
- * (ends at once, with that text in its log), `leave` (was removed from its cluster), `no-leader`, `stubborn` (ignores
- * SIGTERM), `child` (leaves a process behind that ends by itself a moment later), `no-quorum`, `unresponsive`,
- * `other-member` (of another host), `version` and `stale-level` (it reports their content), and `fail-upgrade`,
- * `fail-volume` and `fail-readyz` (the request fails with their content as the error code). It records its `arguments`
- * and `requests`; the nodes share the file `level`.
+ * A fake daemon for `up`. It accepts `node start --config FILE`, serves the requests of `up` on the admin socket, and
+ * exits on SIGTERM. It imports nothing, because the tests start many. Files next to its node.toml inject faults:
+ *
+ * - `refuse`: exits immediately, with the file's text in its log
+ * - `leave`: was removed from its cluster
+ * - `stubborn`: ignores SIGTERM
+ * - `child`: leaves a process behind that exits a moment later
+ * - `no-leader`, `no-quorum`, `unresponsive`, `other-member` (a member on another host)
+ * - `version`, `stale-level`: reports the file's content
+ * - `fail-upgrade`, `fail-volume`, `fail-readyz`: the request fails with the file's content as the error code
+ *
+ * It records its `arguments` and `requests`. The nodes share the file `level`.
  */
 import { spawn } from 'node:child_process';
 import { appendFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -35,7 +40,7 @@ function clusterView() {
   const peers = readdirSync(dirname(home)).filter(
     (entry) => entry !== name && existsSync(join(home, '..', entry, 'node.toml')),
   );
-  // As on a slow host, the status of the peers has timed out.
+  // As on a slow host, the status requests to the peers have timed out.
   const down = [...peers, ...(wants('other-member') ? ['far'] : [])].map((peer) => ({
     name: peer,
     up: false,

@@ -1,4 +1,4 @@
-/** What starts fake daemons and makes keys that are none: the real ones take a second each. */
+/** Fake daemons and fake keys. The real ones take a second each. */
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';

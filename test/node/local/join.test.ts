@@ -1,4 +1,4 @@
-/** What `cluster join` refuses by the token alone, before it makes anything. */
+/** Errors that `cluster join` detects from the token alone, before it creates anything. */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +7,7 @@ import { systemClock } from '../../../src/node/clock.ts';
 import { encodeToken } from '../../../src/node/joining.ts';
 import { joinCommand } from '../../../src/node/local/join.ts';
 
-it("refuses to join from another host as long as the store's directory is for one", async () => {
+it('refuses to join from another host while the store directory is not shared', async () => {
   const home = mkdtempSync(join(tmpdir(), 'join-'));
   onTestFinished(() => rmSync(home, { recursive: true }));
   const token = encodeToken({
@@ -29,7 +29,7 @@ it("refuses to join from another host as long as the store's directory is for on
   expect(existsSync(directory)).toBe(false);
 });
 
-it.each(['', ' \n'])('an empty token, as a failed ssh leaves it, is not called damaged: %j', async (token) => {
+it.each(['', ' \n'])('does not report an empty token, as from a failed ssh, as damaged: %j', async (token) => {
   const options = { token, name: 'n4', directory: null, listen: null, dataListen: null, storeDirectory: null };
   await expect(joinCommand(options, {} as never, { clock: systemClock, version: '0.4.0' })).rejects.toMatchObject({
     code: 'invalid-argument',

@@ -5,10 +5,11 @@ import { groupMembers, identityOf, isRunning } from '../../../src/node/local/pro
 import { requireTools } from '../../support/tools.ts';
 import { waitFor } from '../../support/wait.ts';
 
-requireTools(['python3'])('a process whose first thread has ended', () => {
-  it('counts as running until its last thread ends', async () => {
+requireTools(['python3'])('a process whose main thread has exited', () => {
+  it('counts as running until its last thread exits', async () => {
     const program =
-      'import ctypes, sys, threading\nthreading.Thread(target=sys.stdin.read).start()\nctypes.CDLL(None).pthread_exit(None)';
+      'import ctypes, sys, threading\nthreading.Thread(target=sys.stdin.read).start()\n' +
+      'ctypes.CDLL(None).pthread_exit(None)';
     const child = spawn('python3', ['-c', program], { detached: true, stdio: ['pipe', 'ignore', 'ignore'] });
     await waitFor(() => expect(readFileSync(`/proc/${child.pid}/stat`, 'latin1')).toContain(') Z '));
     const identity = identityOf(child.pid!)!;

@@ -18,8 +18,8 @@ import { waitFor } from '../../support/wait.ts';
 
 const scratch = () => mkdtempSync(join(tmpdir(), 'arch-proc-'));
 
-describe('a process is told from another one', () => {
-  it('by start time and boot', () => {
+describe('the identity of a process', () => {
+  it('consists of pid, start time and boot id', () => {
     const self = identityOf(process.pid)!;
     expect(isRunning(self)).toBe(true);
     expect(isRunning({ ...self, startTime: String(Number(self.startTime) + 1) })).toBe(false);
@@ -27,7 +27,7 @@ describe('a process is told from another one', () => {
     expect(identityOf(2 ** 22 + 1)).toBeNull();
   });
 
-  it('whatever its name is', async () => {
+  it('does not depend on the process name', async () => {
     const directory = scratch();
     const program = join(directory, 'a) R (b c');
     copyFileSync('/bin/sleep', program);
@@ -43,8 +43,8 @@ describe('a process is told from another one', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it('and a zombie is gone', () => {
-    // Its parent never looks after it.
+  it('is absent for a zombie', () => {
+    // Its parent never reaps it.
     const parent = spawn('sh', ['-c', 'sleep 0 & exec sleep 60']);
     return waitFor(async () => {
       const zombie = await childOf(parent.pid!);
@@ -53,7 +53,7 @@ describe('a process is told from another one', () => {
     }).finally(() => parent.kill('SIGKILL'));
   });
 
-  it('is written down and read again', () => {
+  it('round-trips through the pid file', () => {
     const directory = scratch();
     const path = join(directory, 'node.pid');
     expect(readPidFile(path)).toBeNull();
@@ -73,8 +73,8 @@ async function childOf(parent: number): Promise<{ pid: number; state: string }> 
   return { pid, state: readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]![0]! };
 }
 
-describe('the end of a log', () => {
-  it('is what came since a daemon was started', () => {
+describe('the tail of a log', () => {
+  it('has only the lines since the daemon started', () => {
     const directory = scratch();
     const path = join(directory, 'log');
     expect(tailOf(path, 3)).toEqual([]);
@@ -86,7 +86,7 @@ describe('the end of a log', () => {
 });
 
 describe('the lock of a directory', () => {
-  it('is held by one at a time, by whatever path', async () => {
+  it('has one holder at a time, whichever path is used', async () => {
     const directory = scratch();
     const unlock = await lockDirectory(directory);
     await expect(lockDirectory(join(directory, '..', directory.split('/').at(-1)!))).rejects.toMatchObject({
@@ -97,10 +97,12 @@ describe('the lock of a directory', () => {
     rmSync(directory, { recursive: true });
   });
 
-  it('is free again when its holder is killed', async () => {
+  it('is released when its holder is killed', async () => {
     const directory = scratch();
     const lock = join(import.meta.dirname, '../../../src/node/local/lock.ts');
-    const code = `import(${JSON.stringify(lock)}).then(async (m) => { await m.lockDirectory(${JSON.stringify(directory)}); console.log('held'); setInterval(() => {}, 1000); })`;
+    const code =
+      `import(${JSON.stringify(lock)}).then(async (m) => { await m.lockDirectory(${JSON.stringify(directory)}); ` +
+      "console.log('held'); setInterval(() => {}, 1000); })";
     const holder = spawn(process.execPath, ['-e', code], { stdio: ['ignore', 'pipe', 'inherit'] });
     await new Promise((resolve) => holder.stdout.once('data', resolve));
     await expect(lockDirectory(directory)).rejects.toMatchObject({ code: 'in-use' });
@@ -128,7 +130,7 @@ describe('the activity of a process', () => {
 });
 
 describe('ports', () => {
-  it('are free, different, and out of the way of outgoing connections', async () => {
+  it('are free, distinct, and below the ephemeral range', async () => {
     const ports = await freePorts(14, '127.0.0.1');
     expect(new Set(ports).size).toBe(14);
     for (const port of ports) {

@@ -233,7 +233,7 @@ describe('waiting for the nodes', () => {
   it('outlasts a pause of more than a minute', async () => {
     const { started, pid } = await pauseWithoutLeader();
     clock.advance(100_000);
-    expect(progress.at(-1)).toMatch(/^Waiting for the cluster \(\d+ s\): n1 knows no leader \(paused\)$/);
+    expect(progress.at(-1)).toMatch(/^Waiting for the cluster \(\d+ s\): n1 has no leader \(paused\)$/);
     clear('n1', 'no-leader');
     process.kill(pid, 'SIGCONT');
     expect(await started.ended()).toMatchObject({ leader: 'n1', started: ['n1'] });
@@ -260,7 +260,8 @@ describe('waiting for the nodes', () => {
     );
     clock.advance(90_000);
     const message =
-      'the cluster is not ready after 90 s: n1 has no lease; n2 has no quorum; n3 does not respond yet (failed with internal)';
+      'the cluster is not ready after 90 s: n1 has no lease; n2 has no quorum; ' +
+      'n3 does not respond yet (failed with internal)';
     await expect(started.ended()).rejects.toMatchObject({ code: 'timeout', message });
     expect(running()).toBe(0);
   });
@@ -271,7 +272,7 @@ describe('waiting for the nodes', () => {
     const started = start();
     await until(() => expect(read('n1', 'requests')).not.toBe(''));
     started.interrupt.abort(new Error('interrupted'));
-    // The clock stands still, so the request cannot time out.
+    // The clock is stopped, so the request cannot time out.
     await waitFor(() => expect(running()).toBe(0));
     await expect(started.ended()).rejects.toThrow('interrupted');
   });
@@ -284,7 +285,7 @@ describe('waiting for the nodes', () => {
     process.kill(processOf('n1')!.pid, 'SIGKILL');
     await expect(started.ended()).rejects.toMatchObject({
       code: 'io-error',
-      message: expect.stringContaining('node n1 was ended by SIGKILL'),
+      message: expect.stringContaining('node n1 was terminated by SIGKILL'),
     });
   });
 });

@@ -64,8 +64,8 @@ describe('progress lines', () => {
     advance(5);
     expect(lines).toEqual([
       'Waiting for the cluster (5 s): n1 does not respond yet; n2 does not respond yet (paused)',
-      'Waiting for the cluster (10 s): n1 knows no leader; n2 does not respond yet (paused)',
-      'Waiting for the cluster (25 s): n1 knows no leader; n2 does not respond yet (paused)',
+      'Waiting for the cluster (10 s): n1 has no leader; n2 does not respond yet (paused)',
+      'Waiting for the cluster (25 s): n1 has no leader; n2 does not respond yet (paused)',
       'Waiting for the cluster (30 s): n1 is ready; raising the feature level',
       'Waiting for the cluster (35 s): n1 is ready; raising the feature level (no quorum)',
     ]);
@@ -167,7 +167,7 @@ describe('--timeout', () => {
     monitor.setStage('n1', 'noLeader');
     expect(advance(1)).toMatchObject({
       code: 'timeout',
-      message: 'the cluster is not ready after 10 s: n1 knows no leader',
+      message: 'the cluster is not ready after 10 s: n1 has no leader',
     });
   });
 

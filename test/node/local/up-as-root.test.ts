@@ -13,8 +13,8 @@ const environment = { ...fakeExecutable, note: () => undefined, progress: () => 
 const ceph = { conf: null, user: null, mapsPool: null, blocksPool: null, namespace: null };
 const DEFAULTS = { nodes: 1, store: null, ceph, listen: null, storeDirectory: null, keepLevel: false, timeoutMs: null };
 
-requireTools(['root'])('the first up of root', () => {
-  it('follows no link that another user has made, and any of its own', async () => {
+requireTools(['root'])('the first up as root', () => {
+  it('follows its own symbolic links, but not those of another user', async () => {
     const directory = temporaryDirectory();
     const start = () => up({ ...DEFAULTS, directory }, environment, new AbortController().signal);
     const [store, elsewhere] = [join(directory, 'store'), join(directory, 'elsewhere')];
@@ -23,7 +23,7 @@ requireTools(['root'])('the first up of root', () => {
     lchownSync(store, 65534, 65534);
     await expect(start()).rejects.toMatchObject({
       code: 'conflict',
-      message: `${store} is a link that another user has made`,
+      message: `${store} is a symbolic link that belongs to another user`,
     });
     expect([readdirSync(elsewhere), existsSync(join(directory, 'n1'))]).toEqual([[], false]);
     lchownSync(store, 0, 0);

@@ -1,4 +1,4 @@
-/** `up` and `down` on real processes, which only pretend to be nodes. */
+/** `up` and `down` with fake daemons as real processes. */
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { createServer } from 'node:net';
@@ -67,7 +67,7 @@ function volumesOf(adminSocket: string): Promise<unknown> {
 }
 
 describe('the first up', () => {
-  it('makes three nodes, a first volume, and cluster.json', async () => {
+  it('creates three nodes, a first volume, and cluster.json', async () => {
     const result = await start();
     expect(result).toMatchObject({
       leader: 'n1',
@@ -102,15 +102,15 @@ describe('the first up', () => {
   });
 
   it.each<[Partial<UpRequest>, RegExp]>([
-    [{ nodes: 2 }, /--nodes is 1, 3, 5, 7, not 2/],
-    [{ nodes: 3, store: 'memory' }, /takes one node only/],
+    [{ nodes: 2 }, /--nodes must be one of 1, 3, 5, 7, not 2/],
+    [{ nodes: 3, store: 'memory' }, /supports only one node/],
     [{ store: 'rados' }, /needs --ceph-conf/],
     [{ ceph: { ...noCeph, user: 'client.a' } }, /the store file has no --ceph-user/],
     [{ directory: `/tmp/${'x'.repeat(100)}` }, /bytes; at most 107/],
-    [{ listen: '/ip4/10.0.0.1/tcp/7001' }, /a cluster that begins with one node/],
-    [{ nodes: 1, listen: '/ip4/0.0.0.0/tcp/7001' }, /no address that others could dial/],
+    [{ listen: '/ip4/10.0.0.1/tcp/7001' }, /a cluster that starts with one node/],
+    [{ nodes: 1, listen: '/ip4/0.0.0.0/tcp/7001' }, /not an address that other nodes can connect to/],
     [{ store: 'memory', storeDirectory: '/mnt' }, /the store memory has no --store-directory/],
-  ])('refuses %j and makes nothing', async (wanted, message) => {
+  ])('refuses %j and creates nothing', async (wanted, message) => {
     await expect(start(wanted)).rejects.toMatchObject({
       code: 'invalid-argument',
       message: expect.stringMatching(message),
@@ -119,12 +119,12 @@ describe('the first up', () => {
     expect(existsSync(join(wanted.directory ?? directory, 'n1'))).toBe(false);
   });
 
-  it('takes one node for the store memory by itself', async () => {
+  it('defaults to one node for the memory store', async () => {
     expect((await start({ store: 'memory' })).cluster.nodes).toHaveLength(1);
     expect(existsSync(join(directory, 'store'))).toBe(false);
   });
 
-  it('tells each node where the store rados is, and takes no other place later', async () => {
+  it('configures the rados store on each node, and refuses other Ceph options later', async () => {
     const given = { conf: '/c', user: 'client.a', mapsPool: 'm', blocksPool: 'b', namespace: 'n' };
     const wanted = { store: 'rados', nodes: 1 } as const;
     await start({ ...wanted, ceph: given });
@@ -145,7 +145,7 @@ describe('the first up', () => {
     await start({ ceph: { ...noCeph, user: 'client.a' } });
   });
 
-  it('makes a first node that others of other hosts can join, and takes no other places later', async () => {
+  it('creates a first node that other hosts can join, and refuses other locations later', async () => {
     const places = { listen: '/ip4/127.0.0.9/tcp/7001', storeDirectory: join(directory, 'elsewhere') };
     await start({ nodes: 1, ...places });
     expect(loadConfig(join(directory, 'n1', 'node.toml'))).toMatchObject({
@@ -166,14 +166,14 @@ describe('the first up', () => {
     await start(places);
   });
 
-  it('leaves what is not said of Ceph to the defaults', async () => {
+  it('uses the defaults for omitted Ceph options', async () => {
     await start({ store: 'rados', nodes: 1, ceph: { ...noCeph, conf: '/c' } });
     expect(readFileSync(join(directory, 'n1', 'node.toml'), 'utf8')).toMatch(
       /\[store\]\nkind = "rados"\ncephConf = "\/c"\n\n/,
     );
   });
 
-  it('is done again where it was interrupted, but never over the data of a node', async () => {
+  it('repeats an interrupted setup, but never over the data of a node', async () => {
     mkdirSync(join(directory, 'n1'));
     put('n1', 'node.toml', 'half of a fi');
     await start({ nodes: 1 });
@@ -187,8 +187,8 @@ describe('the first up', () => {
   });
 });
 
-describe('up on a directory that is there', () => {
-  it('goes on with it: same cluster, identities and ports, and no second first volume', async () => {
+describe('up on an existing directory', () => {
+  it('keeps the cluster, identities and ports, and does not create the first volume again', async () => {
     const before = (await start()).cluster;
     const id = readFileSync(join(directory, 'archipelago.json'), 'utf8');
     expect(await stop()).toEqual(before.nodes.map(({ name, pid }) => ({ name, pid, killed: false })));
@@ -203,10 +203,10 @@ describe('up on a directory that is there', () => {
     expect(await volumesOf(after.cluster.nodes[0]!.adminSocket)).toEqual([]);
   });
 
-  it('refuses when all run, and when it is asked for another shape', async () => {
+  it('refuses if all nodes are running, or if the options differ', async () => {
     await start({ nodes: 3, store: 'file' });
     const before = pids();
-    // An `up` that was killed at the wrong moment leaves none.
+    // An `up` that was killed at the wrong moment leaves no cluster.json.
     rmSync(join(directory, 'cluster.json'));
     await expect(start()).rejects.toMatchObject({ code: 'already-running' });
     expect(pids()).toEqual(before);
@@ -220,7 +220,7 @@ describe('up on a directory that is there', () => {
     expect(pids().every(isAlive)).toBe(true);
   });
 
-  it('starts the ones that are missing, over their stale pids and sockets', async () => {
+  it('starts the stopped nodes despite their stale pid files and sockets', async () => {
     await start();
     const [one, two, three] = pids();
     process.kill(two!, 'SIGKILL');
@@ -232,7 +232,7 @@ describe('up on a directory that is there', () => {
     expect(pids().every(isAlive)).toBe(true);
   });
 
-  it('waits for the ports of a node that was killed, and names the one that another program has', async () => {
+  it('waits for the ports of a killed node, and names a port that another program uses', async () => {
     await start({ nodes: 1 });
     const [pid] = pids();
     const [, , host, , port] = cluster().nodes[0]!.listen.split('/');
@@ -254,7 +254,7 @@ describe('up on a directory that is there', () => {
     holder.close();
   });
 
-  it('does not take another process for a node because it has its pid', async () => {
+  it('does not mistake another process with the same pid for a node', async () => {
     await start({ nodes: 1 });
     await stop();
     put('n1', 'node.pid', JSON.stringify({ ...identityOf(process.pid)!, startTime: '1' }));
@@ -263,7 +263,7 @@ describe('up on a directory that is there', () => {
     expect(pids()).not.toContain(process.pid);
   });
 
-  it('waits for what a killed node left behind', async () => {
+  it('waits for the remaining processes of a killed node', async () => {
     await start({ nodes: 1 });
     await stop();
     put('n1', 'child');
@@ -279,7 +279,7 @@ describe('up on a directory that is there', () => {
     expect(notes).toEqual([]);
   });
 
-  it('goes on without nodes that were removed, and says so of one that learns it only now', async () => {
+  it('skips removed nodes, and reports one that detects its removal during the start', async () => {
     await start();
     await stop();
     put('n1', 'removed');
@@ -324,7 +324,7 @@ describe('up on a directory that is there', () => {
     expect((await stop()).map(({ name }) => name)).toEqual(['n1', 'web']);
   });
 
-  it('refuses one that a newer program made, and one that is damaged', async () => {
+  it('refuses a directory from a newer program, and a damaged one', async () => {
     await start({ nodes: 1 });
     await stop();
     const path = join(directory, 'archipelago.json');
@@ -335,7 +335,7 @@ describe('up on a directory that is there', () => {
     await expect(start()).rejects.toMatchObject({ code: 'corrupt' });
   });
 
-  it('names the file and the key when a node.toml is wrong', async () => {
+  it('names the file and the key when a node.toml is invalid', async () => {
     await start();
     await stop();
     const file = join(directory, 'n2', 'node.toml');
@@ -347,7 +347,7 @@ describe('up on a directory that is there', () => {
     expect(existsSync(join(directory, 'n1', 'node.pid'))).toBe(false);
   });
 
-  it('shows httpUrl where one is configured', async () => {
+  it('shows httpUrl if one is configured', async () => {
     await start({ nodes: 1 });
     await stop();
     edit(join(directory, 'n1', 'node.toml'), /$/, '\n[http]\nlisten = "127.0.0.1:0"\ntokenFile = "token"\n');
@@ -356,7 +356,7 @@ describe('up on a directory that is there', () => {
 });
 
 describe('an up that fails', () => {
-  it('shows the end of the log of a node that does not start, and stops the others', async () => {
+  it('shows the log tail of a node that does not start, and stops the others', async () => {
     await start();
     await stop();
     put('n2', 'refuse', 'first line\nError: listen EADDRINUSE: 127.0.0.1:7001');
@@ -395,14 +395,14 @@ describe('an up that fails', () => {
     expect(running()).toBe(0);
   });
 
-  it('is one of two at the same time', async () => {
+  it('is the second of two concurrent runs', async () => {
     const both = await Promise.allSettled([start({ nodes: 1 }), start({ nodes: 1 })]);
     expect(both.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
     expect(both.find(({ status }) => status === 'rejected')).toMatchObject({ reason: { code: 'in-use' } });
     expect(pids().every(isAlive)).toBe(true);
   });
 
-  it('leaves alone what ran before', async () => {
+  it('does not stop nodes that were already running', async () => {
     await start();
     const [one, two] = pids();
     process.kill(two!, 'SIGKILL');
@@ -416,7 +416,7 @@ describe('an up that fails', () => {
 });
 
 describe('down', () => {
-  it('has nothing to do where nothing runs, and fails where no cluster is', async () => {
+  it('does nothing if no node is running, and fails if there is no cluster', async () => {
     await expect(stop()).rejects.toMatchObject({ code: 'not-found' });
     await expect(down('/nowhere', environment)).rejects.toMatchObject({ code: 'not-found' });
     await start({ nodes: 1 });
@@ -424,7 +424,7 @@ describe('down', () => {
     expect(await stop()).toEqual([]);
   });
 
-  it('kills what does not stop in time, and says so', async () => {
+  it('kills a node that does not stop in time, and reports it', async () => {
     await start({ nodes: 1 });
     await stop();
     put('n1', 'stubborn');
