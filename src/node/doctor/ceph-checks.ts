@@ -1,4 +1,4 @@
-/** Findings about Ceph's keyring, pools and errors. */
+/** Checks of Ceph's keyring, pools and errors. */
 import type { ArchipelagoError } from '../../base/index.ts';
 import type { PoolReport } from '../../blocker/index.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
@@ -58,7 +58,7 @@ export function checkPool(pool: PoolReport, holdsMaps: boolean, osds: number): F
     );
   }
   if (pool.size === 1) {
-    // A Ceph of one OSD is a trial setup, in which no other size is possible.
+    // A Ceph cluster with one OSD is a test setup, in which no other size is possible.
     const remedy = `${osds < 3 ? 'Add OSDs, then run' : 'Run'} ${set('size 3')} and ${set('min_size 2')}.`;
     findings.push(
       (osds === 1 ? note : warning)(
@@ -83,13 +83,17 @@ function checkFullness({ name, isFull, quotas }: PoolReport, subject: string): F
     ];
   return scarce.map(({ setting, limit, used }) => {
     const format = setting === 'max_bytes' ? formatSize : String;
-    const finding = `${subject} has ${used < limit ? 'nearly ' : ''}reached its quota ${setting}: ${format(used)} of ${format(limit)}.`;
-    const remedy = `Free space, or raise the quota: \`ceph osd pool set-quota ${quoted(name)} ${setting} ${2 * Math.max(limit, used)}\`.`;
+    const finding =
+      `${subject} has ${used < limit ? 'nearly ' : ''}reached its quota ${setting}: ` +
+      `${format(used)} of ${format(limit)}.`;
+    const remedy =
+      'Free space, or raise the quota: ' +
+      `\`ceph osd pool set-quota ${quoted(name)} ${setting} ${2 * Math.max(limit, used)}\`.`;
     return (used < limit ? warning : error)('ceph', finding, reason, remedy);
   });
 }
 
-/** The failure ends the checks of Ceph. */
+/** Returns the findings for a failure that prevents the remaining Ceph checks. */
 export function cephFailure(cause: ArchipelagoError, location: RadosLocation, configFile: string): Finding[] {
   const failure = error(
     'ceph',
@@ -118,10 +122,14 @@ function cephRemedy(
       .map((pool) => `allow rw pool=${pool} namespace=${namespace}`)
       .join(', ');
     const client = quoted(`client.${user}`);
-    return `Compare the keyring's key and the capabilities with \`ceph auth get ${client}\`. This sets the required ones, and replaces all others: \`ceph auth caps ${client} mon 'allow r' osd ${quoted(osd)}\`.`;
+    return (
+      `Compare the keyring's key and the capabilities with \`ceph auth get ${client}\`. This sets the required ` +
+      `ones, and replaces all others: \`ceph auth caps ${client} mon 'allow r' osd ${quoted(osd)}\`.`
+    );
   }
   return remedyOf(
     cause,
-    `Correct \`[store]\` in ${configFile}; \`ceph osd pool ls\` lists the pools. For a new cluster, create them as in docs/guides/rados.md.`,
+    `Correct \`[store]\` in ${configFile}; \`ceph osd pool ls\` lists the pools. ` +
+      'For a new cluster, create them as in docs/guides/rados.md.',
   );
 }

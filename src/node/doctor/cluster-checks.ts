@@ -1,4 +1,4 @@
-/** Checks of the cluster's status, which nodes of older versions report as well. */
+/** Checks of the cluster status, which nodes of older versions report as well. */
 import type { ClusterView } from '../../api/admin.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
 import { isStoreScarce, votersOf } from '../../gateway/cli/health.ts';
@@ -39,7 +39,7 @@ export function checkQuorum(view: ClusterView, remedies: Remedies): Finding[] {
   ];
 }
 
-/** `reported`: nodes of this host that already have a finding of their own. */
+/** `reported` lists the nodes of this host that already have their own finding. */
 export function checkMembers(view: ClusterView, reported: readonly string[], remedies: Remedies): Finding[] {
   return view.nodes.flatMap(({ name, up, lease }) => {
     if (reported.includes(name)) return [];
@@ -48,7 +48,9 @@ export function checkMembers(view: ClusterView, reported: readonly string[], rem
         view.quorum && votersOf(view).spare === 0
           ? 'The next failure stops the cluster.'
           : 'It serves no clients and does not vote.';
-      const remedy = `Check its host and link, and start it there: ${remedies.start(name)}. If it is lost for good: ${remedies.command(`cluster remove ${name}`)}.`;
+      const remedy =
+        `Check its host and link, and start it there: ${remedies.start(name)}. If it is lost for good: ` +
+        `${remedies.command(`cluster remove ${name}`)}.`;
       return error('node', `Node ${name} is down or unreachable.`, reason, remedy);
     }
     if (lease || !view.quorum) return [];
@@ -58,7 +60,7 @@ export function checkMembers(view: ClusterView, reported: readonly string[], rem
   });
 }
 
-/** `local`: the nodes of this host, which run `installed` after a restart. */
+/** `local` lists the nodes of this host, which will run version `installed` after a restart. */
 export function checkVersions(
   view: ClusterView,
   local: readonly string[],

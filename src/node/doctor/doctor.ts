@@ -1,6 +1,6 @@
 /**
- * `archipelago doctor`: runs all checks. None changes anything, each has a time limit, and one that cannot run is a
- * finding too.
+ * `archipelago doctor`: runs all checks. Checks are read-only and have a time limit. A check that cannot run is
+ * reported as a finding.
  */
 
 import { type Surroundings, surroundings } from '../../api/locate.ts';
@@ -20,7 +20,7 @@ import { checkUnits } from './unit-checks.ts';
 
 interface DoctorEnvironment {
   readonly clock: Clock;
-  /** Of this program. */
+  /** The program's version. */
   readonly version: string;
 }
 

@@ -16,12 +16,12 @@ export const error = ofSeverity('error');
 export const warning = ofSeverity('warning');
 export const note = ofSeverity('note');
 
-/** `subject` begins the sentence, and names what is unknown. */
+/** `subject` names the unchecked item and starts the sentence. */
 export function unchecked(check: CheckName, subject: string, reason: string, remedy: string): Finding {
   return { check, severity: 'unchecked', finding: `${subject} could not be checked.`, reason, remedy };
 }
 
-/** The message or hint of an error, as a sentence. */
+/** Formats an error's message or hint as a sentence. */
 export function sentence(text: string): string {
   return `${text.charAt(0).toUpperCase()}${text.slice(1)}.`;
 }

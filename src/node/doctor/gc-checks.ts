@@ -7,7 +7,7 @@ import type { Finding } from '../../gateway/cli/doctor.ts';
 import { note, sentence, warning } from './findings.ts';
 import type { Remedies } from './remedies.ts';
 
-/** A cycle that is older than this is watched for `WATCH_MS`. */
+/** A cycle older than this is watched for `WATCH_MS` to see whether it makes progress. */
 const LONG_CYCLE_MS = 30_000;
 const WATCH_MS = 5000;
 const CONSEQUENCE = 'Removed volumes, snapshots and objects keep their space in the store.';
@@ -19,8 +19,12 @@ export function checkGcSchedule({ gc, nodes }: DiagnosticsView, leader: string |
     return [warning('gc', 'Garbage collection is suspended.', reason, remedy)];
   }
   if (nodes.find(({ name }) => name === leader)?.gcIntervalMs !== 0) return [];
-  const finding = `Automatic garbage collection is disabled on the leader, ${leader}${gc.pending ? ', and removed data awaits it' : ''}.`;
-  const remedy = `Run ${remedies.command('gc run')}, or remove \`intervalMs = 0\` from \`[gc]\` in node.toml and restart the node.`;
+  const finding =
+    'Automatic garbage collection is disabled on the leader, ' +
+    `${leader}${gc.pending ? ', and removed data awaits it' : ''}.`;
+  const remedy =
+    `Run ${remedies.command('gc run')}, or remove \`intervalMs = 0\` from \`[gc]\` in ` +
+    'node.toml and restart the node.';
   return [(gc.pending ? warning : note)('gc', finding, CONSEQUENCE, remedy)];
 }
 
@@ -29,7 +33,9 @@ export async function checkGcCycles(request: AdminRequest, clock: Clock, remedie
   if (running !== null && clock.wallMs() - Date.parse(running.startedAt) > LONG_CYCLE_MS) {
     await pause(clock, WATCH_MS);
     if (isDeepStrictEqual((await request('collectionStatus')).running, running)) {
-      const finding = `Garbage collection is stalled: cycle ${running.cycle} on node ${running.node} began at ${running.startedAt} and makes no progress.`;
+      const finding =
+        'Garbage collection is stalled: ' +
+        `cycle ${running.cycle} on node ${running.node} began at ${running.startedAt} and makes no progress.`;
       return [
         warning(
           'gc',

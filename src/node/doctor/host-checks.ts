@@ -8,7 +8,7 @@ import { note } from './findings.ts';
 
 const MAPPING = '`volume map`, the CSI driver and the Ganeti provider need';
 
-/** By Debian package. */
+/** Tools, grouped by Debian package. */
 const TOOLS = [
   { package: 'perl-base', programs: ['perl'], reason: `${MAPPING} it.` },
   { package: 'mount', programs: ['mount', 'umount', 'losetup'], reason: `${MAPPING} it.` },
@@ -34,7 +34,7 @@ const TOOLS = [
 ] as const;
 
 export function checkTools(path: string): Finding[] {
-  // Root runs these programs, and other users' PATH lacks them.
+  // Root runs these programs, and the PATH of other users lacks the sbin directories.
   const directories = [...path.split(delimiter), ...(process.getuid?.() === 0 ? [] : ['/usr/sbin', '/sbin'])];
   return TOOLS.flatMap(({ package: name, programs, reason }) => {
     const missing = programs.filter(
@@ -60,7 +60,7 @@ function isExecutable(path: string): boolean {
   }
 }
 
-/** `root` is where /sys, /dev, /proc and /lib/modules are. */
+/** `root` is the directory that contains sys, dev, proc and lib/modules. */
 export function checkModules(root: string): Finding[] {
   const release = readFileSync(join(root, 'proc/sys/kernel/osrelease'), 'utf8').trim();
   const [major = 0, minor = 0] = release.split('.').map((part) => Number.parseInt(part, 10));

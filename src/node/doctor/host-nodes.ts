@@ -1,4 +1,4 @@
-/** The nodes of this host that `doctor` examines, whether they run or not. */
+/** Finds the nodes of this host that `doctor` examines, running or not. */
 import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { dataDirectories, locate, type Surroundings } from '../../api/locate.ts';
@@ -9,17 +9,17 @@ import { nodePaths, wasRemoved } from '../local/layout.ts';
 
 export interface HostNode {
   readonly socket: string;
-  /** Null where only the socket is known. */
+  /** Null if only the socket is known. */
   readonly configFile: string | null;
   /** Null without a `configFile`; an error if that cannot be loaded. */
   readonly config: NodeConfig | ArchipelagoError | null;
 }
 
-/** At least one; throws as `locate` does. */
+/** Returns at least one node, or throws as `locate` does. */
 export function findHostNodes(options: DoctorOptions, around: Surroundings): HostNode[] {
   if (options.config !== undefined) return [nodeOf(resolve(around.cwd, options.config))];
   const isNamed = options.socket !== undefined || Boolean(around.env['ARCHIPELAGO_SOCKET']);
-  // `locate` finds sockets, which a node that is down lacks.
+  // Look for configuration files first: `locate` finds sockets, and a node that is down has none.
   for (const directory of isNamed ? [] : dataDirectories(around)) {
     const files = configFilesIn(directory).filter(
       (file) => options.node === undefined || basename(dirname(file)) === options.node,
@@ -29,7 +29,7 @@ export function findHostNodes(options: DoctorOptions, around: Surroundings): Hos
   return locate(options, around).map(({ socketPath }) => nodeAt(socketPath, join(dirname(socketPath), 'node.toml')));
 }
 
-/** The node of a socket, with `configFile` if that is the node's. */
+/** Returns the node at a socket, with `configFile` if that file belongs to it. */
 export function nodeAt(socket: string, configFile: string): HostNode {
   const node = existsSync(configFile) ? nodeOf(configFile) : null;
   return node !== null && (node.config instanceof ArchipelagoError || isSameFile(node.socket, socket))
@@ -59,7 +59,7 @@ function configFilesIn(directory: string): string[] {
     const nodes = readdirSync(directory).map((name) => nodePaths(directory, name));
     return nodes.filter((node) => existsSync(node.config) && !wasRemoved(node.directory)).map((node) => node.config);
   } catch {
-    // Missing, or closed to this user: `locate` reports either.
+    // The directory is missing or inaccessible. `locate` reports both.
     return [];
   }
 }

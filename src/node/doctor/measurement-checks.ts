@@ -1,4 +1,4 @@
-/** Checks of what the running nodes measure: clock skew, the latency of the Raft log, and limits of open files. */
+/** Checks of the running nodes' measurements: clock skew, Raft log latency and open file limits. */
 import type { ClusterView } from '../../api/admin.ts';
 import type { NodeDiagnostics } from '../../api/diagnostics.ts';
 import type { Finding } from '../../gateway/cli/doctor.ts';
@@ -8,17 +8,17 @@ import type { Remedies } from './remedies.ts';
 
 const MAX_SKEW_MS = 1000;
 const SLOW_MEDIAN_MS = 100;
-/** Several syncs that each take a default Raft heartbeat show a slowdown before the median does. */
+/** A few syncs that each exceed the default Raft heartbeat interval reveal a slowdown before the median does. */
 const STALL_MS = 250;
 const MIN_STALLS = 3;
 const MIN_OPEN_FILES = 4096;
 
-/** The upper one, for an even count. */
+/** Returns the upper median for an even count. */
 function median<Value>(values: readonly Value[], key: (value: Value) => number): Value {
   return values.toSorted((a, b) => key(a) - key(b))[Math.floor(values.length / 2)]!;
 }
 
-/** The reference is the median clock, so that the finding names the outlier whichever node was asked. */
+/** Compares with the median clock, so that the finding names the outlier regardless of which node was queried. */
 export function checkClocks(nodes: readonly NodeDiagnostics[]): Finding[] {
   const reference = median(nodes, ({ clockOffsetMs }) => clockOffsetMs);
   return nodes.flatMap(({ name, clockOffsetMs, roundTripMs }) => {
@@ -26,8 +26,10 @@ export function checkClocks(nodes: readonly NodeDiagnostics[]): Finding[] {
     if (Math.abs(skewMs) - (roundTripMs + reference.roundTripMs) / 2 <= MAX_SKEW_MS) return [];
     return warning(
       'clock',
-      `Clock skew: node ${name} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ${skewMs > 0 ? 'ahead of' : 'behind'} node ${reference.name}.`,
-      'Tokens, temporary URLs, invitations and objects with an expiry expire early or late. Leases and fencing do not use the wall clock.',
+      `Clock skew: node ${name} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ` +
+        `${skewMs > 0 ? 'ahead of' : 'behind'} node ${reference.name}.`,
+      'Tokens, temporary URLs, invitations and objects with an expiry expire early or late. ' +
+        'Leases and fencing do not use the wall clock.',
       'Synchronize the clocks of all hosts with NTP: `timedatectl set-ntp true`, or install chrony.',
     );
   });
@@ -53,14 +55,15 @@ export function checkLogDisk({ name, logSyncsMs }: NodeDiagnostics): Finding[] {
       'log-disk',
       `The log disk of node ${name} is slow: its last ${logSyncsMs.length} Raft log syncs had a latency of ${latency}.`,
       'Volume operations, takeovers and elections wait for these syncs.',
-      "Put the node's data directory on an SSD that it shares with neither the store nor guests. `iostat -x 1` shows the load of the disk.",
+      "Put the node's data directory on an SSD that it shares with neither the store nor guests. " +
+        '`iostat -x 1` shows the load of the disk.',
     ),
   ];
 }
 
 /**
- * `measured` is missing for a node of an older version. Its client limit then shows the limit that its data process
- * started with.
+ * `measured` is missing for a node of an older version. Its client limit then reveals the file limit that its data
+ * process started with.
  */
 export function checkFileLimits(
   { name, clients }: ClusterView['nodes'][number],
@@ -79,6 +82,8 @@ export function checkFileLimits(
     low.length > 0
       ? low.map(({ process, limit }) => `${limit} in the ${process} process`).join(', ')
       : `enough for ${clients?.limit} NBD clients`;
-  const reason = `Each client and each open block needs a file descriptor, and a node at its limit refuses new clients. It should have at least ${MIN_OPEN_FILES}.`;
+  const reason =
+    'Each client and each open block needs a file descriptor, and a node at its limit refuses new clients. ' +
+    `It should have at least ${MIN_OPEN_FILES}.`;
   return [warning('file-limits', `Node ${name} has a low limit of open files: ${limits}.`, reason, remedy)];
 }

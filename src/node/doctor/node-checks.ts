@@ -1,4 +1,4 @@
-/** Contacts a node of this host, and checks what belongs to it alone. */
+/** Contacts a node of this host and runs the checks specific to that node. */
 
 import type { ClusterView } from '../../api/admin.ts';
 import { AdminClient, type AdminRequest } from '../../api/client.ts';
@@ -12,14 +12,14 @@ import type { Remedies } from './remedies.ts';
 import { checkSockets } from './socket-checks.ts';
 
 const RESPONSE_TIMEOUT_MS = 10_000;
-/** The status shows a node as down that is a second late, as one on a loaded host can be. */
+/** The status shows a node as down if it responds a second late, which can happen on a loaded host. */
 const STATUS_ATTEMPTS = 3;
 export const AS_NODE_USER = "Run this command as root or as the node's user.";
 
 export interface Contact {
   readonly request: AdminRequest;
   readonly view: ClusterView;
-  /** An error from a node of version 0.3.0 or older. */
+  /** An error if the node runs version 0.3.0 or older. */
   readonly diagnostics: DiagnosticsView | ArchipelagoError;
 }
 

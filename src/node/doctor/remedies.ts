@@ -1,4 +1,4 @@
-/** Commands for remedies, as they fit the installation and the way the nodes are run. Each is in backquotes. */
+/** Builds the commands in remedies, adapted to the installation and to how the nodes are run. Each is in backquotes. */
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { HOST_DIRECTORY, type Installation } from '../../base/index.ts';
@@ -10,13 +10,13 @@ export interface Remedies {
   restart(node: string): string;
   restartWithFront(node: string): string;
   log(node: string): string;
-  /** A whole sentence. */
+  /** Returns a whole sentence. */
   raiseFileLimit(node: string): string;
 }
 
 /**
- * `configFile` is that of a node of this host, if one is known; `services` are the nodes that systemd runs here. Nodes
- * of other hosts are assumed to run in the same way.
+ * `configFile` is that of a node of this host, if one is known. `services` lists the nodes that systemd runs here.
+ * Nodes on other hosts are assumed to run the same way.
  */
 export function remediesFor(
   kind: Installation['kind'],
@@ -40,7 +40,8 @@ export function remediesFor(
     log: (node) =>
       isFromUp ? `\`tail ${quoted(join(directory, node, 'node.log'))}\`` : `the standard error of node ${node}`,
     raiseFileLimit: (node) =>
-      `Raise the hard limit (\`ulimit -Hn\`) where the node and its front are started, and restart both: ${restart(node)}.`,
+      'Raise the hard limit (`ulimit -Hn`) where the node and its front are started, and restart both: ' +
+      `${restart(node)}.`,
   };
 }
 
@@ -54,6 +55,7 @@ function underSystemd(command: Remedies['command']): Remedies {
     restartWithFront,
     log: (node) => `\`journalctl -u archipelago@${node} -u archipelago-front@${node}\``,
     raiseFileLimit: (node) =>
-      `Set \`LimitNOFILE=1048576\` with \`systemctl edit archipelago-front@${node} archipelago@${node}\`. Move the node's guests away, then run ${restartWithFront(node)}.`,
+      `Set \`LimitNOFILE=1048576\` with \`systemctl edit archipelago-front@${node} archipelago@${node}\`. ` +
+      `Move the node's guests away, then run ${restartWithFront(node)}.`,
   };
 }

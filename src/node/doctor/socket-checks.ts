@@ -1,4 +1,4 @@
-/** Checks of who can connect to a node's Unix sockets. */
+/** Checks of the permissions of a node's Unix sockets. */
 import { spawnSync } from 'node:child_process';
 import { statSync } from 'node:fs';
 import type { Finding } from '../../gateway/cli/doctor.ts';
@@ -16,8 +16,7 @@ const SOCKETS = {
 } as const;
 
 /**
- * `isUp`: the node responds, so its sockets must exist. Throws if a directory is closed to this user, or a group is
- * unknown.
+ * If `isUp`, the node responds, so its sockets must exist. Throws if a directory is inaccessible or a group is unknown.
  */
 export function checkSockets(config: NodeConfig, isUp: boolean, remedies: Remedies): Finding[] {
   return (['http', 'nbd'] as const).flatMap((table) => {
@@ -59,7 +58,7 @@ function checkOwnership(
 ): Finding[] {
   const reason = 'The socket does not admit the users that node.toml names.';
   const findings: Finding[] = [];
-  // Only the permission to write decides who can connect.
+  // Only write permission matters for connecting.
   if (((stat.mode ^ mode) & 0o220) !== 0) {
     const finding = `${subject} has the permissions ${octal(stat.mode)} instead of ${octal(mode)}.`;
     findings.push(warning('sockets', finding, reason, `Run \`chmod ${octal(mode & 0o770)} ${quoted(socket)}\`.`));
@@ -90,7 +89,7 @@ function checkPath(subject: string, socket: string, { group }: SocketAccess): Fi
   ];
 }
 
-/** False without `getfacl`, which comes with `setfacl`. */
+/** Returns false if `getfacl` is missing. It is installed together with `setfacl`. */
 function isGrantedByAcl(directory: string, gid: number): boolean {
   const { stdout } = spawnSync('getfacl', ['--numeric', '--absolute-names', directory], {
     encoding: 'utf8',

@@ -1,6 +1,6 @@
 /**
- * Runs the checks of a store in a child process, which is killed at a deadline: calls to Ceph or to a dead mount cannot
- * be cancelled.
+ * Runs the store checks in a child process that is killed at a deadline, because calls to Ceph or to a dead mount
+ * cannot be cancelled.
  */
 import { fork } from 'node:child_process';
 import { statSync } from 'node:fs';
@@ -9,7 +9,7 @@ import type { Finding } from '../../gateway/cli/doctor.ts';
 import type { NodeConfig } from '../config.ts';
 import { error, unchecked } from './findings.ts';
 
-/** For the child to load, and then for its checks. */
+/** Time limits for starting the child, and then for its checks. */
 const START_TIMEOUT_MS = 30_000;
 const CHECK_TIMEOUT_MS = 15_000;
 
@@ -19,7 +19,7 @@ export interface ProbeRequest {
   readonly owner: { readonly uid: number; readonly gid: number };
 }
 
-/** `waitingFor` names the next step, for the case that it never ends. */
+/** `waitingFor` names the next step, in case it never completes. */
 export type ProbeMessage =
   | { readonly waitingFor: string }
   | { readonly findings: readonly Finding[] }
@@ -44,7 +44,7 @@ export function checkStore(config: NodeConfig, clock: Clock): Promise<Finding[]>
     const finish = (...last: Finding[]) => {
       timer.cancel();
       child.kill('SIGKILL');
-      // A process in an uninterruptible system call outlives the signal, and must not hold this one back.
+      // A process in an uninterruptible system call survives the signal, and must not keep this process alive.
       child.channel?.unref();
       child.unref();
       resolve([...findings, ...last]);

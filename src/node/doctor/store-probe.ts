@@ -1,6 +1,6 @@
 /**
- * The child process of `store-checks.ts`. Started by root, it becomes the node's user, so that it has the node's access
- * to the store.
+ * The child process of `store-checks.ts`. If root starts it, it switches to the node's user, so that it has the same
+ * access to the store as the node.
  */
 import { accessSync, constants, statSync } from 'node:fs';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -42,14 +42,17 @@ function become({ uid, gid }: ProbeRequest['owner']): void {
     // Node's types lack this function.
     (process as unknown as { initgroups(user: number, group: number): void }).initgroups(uid, gid);
   } catch {
-    // A user without a name has no other groups.
+    // A user without a name has no supplementary groups.
     process.setgroups?.([]);
   }
   process.setgid?.(gid);
   process.setuid?.(uid);
 }
 
-/** Whether the node's user has the access. Throws where another user lacks it, which says nothing about the node. */
+/**
+ * Returns true if the node's user has the access. Throws if this process is another user and is denied, which proves
+ * nothing about the node.
+ */
 function hasAccess(path: string, mode: number, uid: number): boolean {
   try {
     accessSync(path, mode);
@@ -65,7 +68,9 @@ async function probeDirectory(directory: string, clusterId: string, uid: number)
   send({ waitingFor: `the store in ${directory}` });
   const consequence = 'The node cannot use its store.';
   if (!hasAccess(directory, constants.R_OK | constants.W_OK | constants.X_OK, uid)) {
-    const remedy = `Check that it is mounted for writing, and that user ${uid} owns it and can enter its parents: \`namei -l ${quoted(directory)}\`.`;
+    const remedy =
+      `Check that it is mounted for writing, and that user ${uid} owns it and can enter its parents: ` +
+      `\`namei -l ${quoted(directory)}\`.`;
     return report(
       error('store', `The node's user (${uid}) cannot write to the store in ${directory}.`, consequence, remedy),
     );
@@ -78,7 +83,7 @@ async function probeDirectory(directory: string, clusterId: string, uid: number)
 async function probeCeph(location: RadosLocation, configFile: string, owner: ProbeRequest['owner']): Promise<void> {
   send({ waitingFor: "Ceph's monitors" });
   if (!probeCephFiles(location, owner)) return;
-  const shutOut = () => undefined; // the operation fails with its own error
+  const shutOut = () => undefined; // The operation fails with its own error.
   try {
     const ceph = await RadosInspector.connect({ ...location, shutOut }, systemClock);
     const osds = await ceph.osdCount();
@@ -90,7 +95,7 @@ async function probeCeph(location: RadosLocation, configFile: string, owner: Pro
   }
 }
 
-/** False if the node's user cannot read them. A missing file is left to librados. */
+/** Returns false if the node's user cannot read Ceph's configuration or keyring. librados reports a missing file. */
 function probeCephFiles({ confFile, user }: RadosLocation, owner: ProbeRequest['owner']): boolean {
   const { uid, gid } = owner;
   const isReadable = (file: string, remedy: string) => {

@@ -13,7 +13,7 @@ const UNITS = [
   'archipelago-host.service',
   'archipelago-map@.service',
 ];
-/** The node's unit depends on them. */
+/** Units that the node's unit depends on. */
 const REQUIRED = ['archipelago-front@.service', 'archipelago-host.service'];
 
 export function checkUnits({ kind, directory }: Installation, copies: string, packageUnits = PACKAGE_UNITS): Finding[] {
@@ -22,7 +22,9 @@ export function checkUnits({ kind, directory }: Installation, copies: string, pa
     const copy = join(copies, unit);
     const shipped = kind === 'deb' ? join(packageUnits, unit) : join(directory, 'systemd', unit);
     const replace = kind === 'deb' ? `rm ${quoted(copy)}` : `cp ${quoted(shipped)} ${quoted(copy)}`;
-    const remedy = `Run \`${replace}\` and \`systemctl daemon-reload\`, then restart the node. Keep your own settings in a drop-in (\`systemctl edit\`).`;
+    const remedy =
+      `Run \`${replace}\` and \`systemctl daemon-reload\`, then restart the node. ` +
+      'Keep your own settings in a drop-in (`systemctl edit`).';
     if (!existsSync(copy)) {
       if (kind === 'deb' || !hasCopies || !REQUIRED.includes(unit)) return [];
       return warning(
@@ -46,7 +48,7 @@ export function checkUnits({ kind, directory }: Installation, copies: string, pa
   });
 }
 
-/** The lines KEY=VALUE of a unit file. */
+/** Returns the KEY=VALUE lines of a unit file. */
 function settingsOf(file: string): string[] {
   return readFileSync(file, 'utf8')
     .split('\n')

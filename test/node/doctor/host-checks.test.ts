@@ -66,7 +66,7 @@ describe('copies of units', () => {
     ]);
   });
 
-  it('get a warning for a missing setting or unit, and are copied again after an install by npm', () => {
+  it('get a warning for a missing setting or unit, and must be copied again after an npm install', () => {
     const root = copies(withoutNotify);
     rmSync(join(root, 'archipelago-host.service'));
     expect(checkUnits({ kind: 'npm', directory }, root)).toMatchObject([
@@ -79,7 +79,7 @@ describe('copies of units', () => {
     ]);
   });
 
-  it("are removed where they override the package's units", () => {
+  it("must be removed if they override the package's units", () => {
     const root = copies(withoutNotify);
     rmSync(join(root, 'archipelago-host.service'));
     expect(checkUnits({ kind: 'deb', directory }, root, SHIPPED)).toMatchObject([
@@ -88,7 +88,7 @@ describe('copies of units', () => {
   });
 });
 
-it('starts a node in the way that it is run', () => {
+it('suggests the start command that matches how the node is run', () => {
   const fromUp = tree({ 'archipelago.json': '' });
   expect(remediesFor('deb', '/srv/archipelago-data/n1/node.toml', ['n1']).start('n2')).toBe(
     '`systemctl start archipelago@n2`',

@@ -7,7 +7,7 @@ function node(name: string, fields: Partial<NodeDiagnostics> = {}): NodeDiagnost
   return { name, clockOffsetMs: 0, roundTripMs: 0, logSyncsMs: [], openFileLimits: [], gcIntervalMs: 1, ...fields };
 }
 
-it('does not take a slow response for clock skew', () => {
+it('does not mistake a slow response for clock skew', () => {
   const skew = (roundTripMs: number) =>
     checkClocks([node('n1'), node('n2'), node('n3', { clockOffsetMs: 1400, roundTripMs })]);
   expect(skew(2800)).toEqual([]);
