@@ -5,14 +5,14 @@ import type { NodeConfig } from '../config.ts';
 import { configuredFiles } from './configured-files.ts';
 import type { SystemUser } from './users.ts';
 
-/** librados itself waits five minutes for its monitors, and a hard NFS mount waits without a limit. */
+/** librados waits five minutes for its monitors, and a hard NFS mount waits forever. */
 const TIMEOUT_MS = 60_000;
 
 export interface AccessRequest {
   readonly user: SystemUser;
   readonly store: NodeConfig['store'];
   readonly clusterId: string;
-  /** The node creates the store, so it may be absent. */
+  /** True if the node will create the store, which may therefore be absent. */
   readonly isNewCluster: boolean;
   /** Files that the node reads. */
   readonly files: readonly string[];
@@ -22,7 +22,7 @@ export interface AccessResponse {
   readonly error: ErrorBody | null;
 }
 
-/** Changes nothing. Rejects with the cause and its remedy. */
+/** Runs the read-only checks. Rejects with the cause and its remedy. */
 export function checkAccess(config: NodeConfig, user: SystemUser, isNewCluster: boolean, clock: Clock): Promise<void> {
   const { store, clusterId } = config;
   const request: AccessRequest = { user, store, clusterId, isNewCluster, files: configuredFiles(config) };

@@ -1,4 +1,4 @@
-/** Finds the directory that keeps this process from a path. */
+/** Finds the parent directory that denies this process access to a path. */
 import { accessSync, constants, existsSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
@@ -19,7 +19,7 @@ export function canEnter(directory: string): boolean {
     accessSync(directory, constants.X_OK);
     return true;
   } catch {
-    // Absent or closed; the callers tell those apart.
+    // Missing or inaccessible. The callers distinguish the two.
     return false;
   }
 }

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { findKeyring } from '../../blocker/index.ts';
 import type { NodeConfig } from '../config.ts';
 
-/** The files that a node reads besides its own: token, certificates, keys, and Ceph's configuration and keyring. */
+/** Returns the other files that a node reads: token, certificates, keys, and Ceph's configuration and keyring. */
 export function configuredFiles({ http, objects, store }: NodeConfig): string[] {
   const tls = [http.listen?.tls, objects?.tls].flatMap((files) => (files ? [files.certFile, files.keyFile] : []));
   const token = http.listen === null || http.tokenFile === null ? [] : [http.tokenFile];

@@ -1,5 +1,5 @@
 /**
- * The drop-in for both units of a node: the mounts that it needs and, unless it runs as root, its user and its sandbox.
+ * The systemd drop-in for both units of a node: its required mounts and, unless it runs as root, its user and sandbox.
  */
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -15,8 +15,8 @@ const FILE = '10-node.conf';
 const FIRST_UNPRIVILEGED_PORT = 1024;
 
 /**
- * Left out: MemoryDenyWriteExecute breaks the JIT compiler, ProcSubset hides the boot id, and RemoveIPC would delete a
- * store in /dev/shm.
+ * Omitted on purpose: MemoryDenyWriteExecute breaks the JIT compiler, ProcSubset hides the boot id, and RemoveIPC would
+ * delete a store in /dev/shm.
  */
 const SANDBOX = `UMask=0077
 NoNewPrivileges=yes
@@ -37,7 +37,7 @@ SystemCallArchitectures=native
 SystemCallFilter=@system-service
 SystemCallErrorNumber=EPERM`;
 
-/** Returns whether a file has changed. */
+/** Returns true if a file changed. */
 export function writeDropIns(config: NodeConfig, user: SystemUser): boolean {
   const text = dropInText(config, user);
   const files = [unitOf, frontUnitOf].map((unit) => join(UNIT_DIRECTORY, `${unit(config.name)}.service.d`, FILE));
@@ -56,7 +56,8 @@ export function dropInText(config: NodeConfig, user: SystemUser): string {
     ...(config.store.kind === 'file' ? [config.store.directory] : []),
   ]);
   const lines = [
-    `# Written by \`archipelago node enable ${config.name}\`, which replaces this file. Make changes with \`systemctl edit\`.`,
+    `# Written by \`archipelago node enable ${config.name}\`, which replaces this file. ` +
+      'Make changes with `systemctl edit`.',
     '[Unit]',
     `RequiresMountsFor=${directories.map(quotedPath).join(' ')}`,
     ...(user.uid === 0 ? [] : ['', '[Service]', ...confinement(config, user, directories)]),
@@ -70,7 +71,7 @@ function confinement(config: NodeConfig, user: SystemUser, directories: readonly
   const anyBelow = (paths: readonly string[], ...roots: string[]) =>
     paths.some((path) => roots.some((root) => `${path}/`.startsWith(`${root}/`)));
   const hasLowPort = listeners(config).some(({ port }) => port > 0 && port < FIRST_UNPRIVILEGED_PORT);
-  // CAP_SYS_NICE gives the Raft log priority at its disk.
+  // CAP_SYS_NICE allows a higher I/O priority for the Raft log.
   const capabilities = ['CAP_SYS_NICE', ...(hasLowPort ? ['CAP_NET_BIND_SERVICE'] : [])].join(' ');
   return [
     `User=${user.name}`,
@@ -80,8 +81,8 @@ function confinement(config: NodeConfig, user: SystemUser, directories: readonly
     `ExecStartPre=+/usr/bin/install -d -m 1775 -g ${user.gid} /run/archipelago`,
     `CapabilityBoundingSet=${capabilities}`,
     `AmbientCapabilities=${capabilities}`,
-    // Not `strict`: its ReadWritePaths would pin the store's mount, and a store that is mounted again would stay stale
-    // in the unit.
+    // Not `strict`: its ReadWritePaths would pin the store's mount, so the unit would keep a stale mount after a
+    // remount.
     `ProtectSystem=${anyBelow(written, '/usr', '/etc', '/boot', '/efi') ? 'no' : 'full'}`,
     `ProtectHome=${anyBelow(used, '/home', '/root', '/run/user') ? 'no' : 'yes'}`,
     `PrivateTmp=${anyBelow(used, '/tmp', '/var/tmp') ? 'no' : 'yes'}`,
@@ -89,12 +90,12 @@ function confinement(config: NodeConfig, user: SystemUser, directories: readonly
   ];
 }
 
-/** Each path, and what it resolves to through symbolic links. */
+/** Returns each path and its target after resolving symbolic links. */
 export function withTargets(paths: readonly string[]): string[] {
   return [...new Set(paths.flatMap((path) => [path, resolvedPath(path)]))];
 }
 
-/** Throws for a path that a unit file cannot hold. */
+/** Throws for a path that a unit file cannot represent. */
 function quotedPath(path: string): string {
   if (/\p{Cc}/u.test(path))
     throw new ArchipelagoError('invalid-argument', `the path ${JSON.stringify(path)} has a control character`);

@@ -70,9 +70,7 @@ export async function enableCommand(
   }
 }
 
-/**
- * On a packaged host, gives the directory of a node that root restores to the node's user, and continues as that user.
- */
+/** When root restores a node on a packaged host, gives the node's directory to its user and continues as that user. */
 export async function prepareRestoredNode(config: NodeConfig, wanted: string | null, clock: Clock): Promise<void> {
   if (!isRoot() || installation().kind !== 'deb') return;
   const isService = serviceNodeOf(config.file) === config.name && hasSystemd();
@@ -85,8 +83,8 @@ export async function prepareRestoredNode(config: NodeConfig, wanted: string | n
 }
 
 /**
- * For a new node that root creates on a packaged host. It stays with root where the store does, and on Ceph unless it
- * becomes a service.
+ * Chooses the user for a node that root creates on a packaged host. It is root if root owns the file store, and on Ceph
+ * unless the node becomes a service.
  */
 export function userForStore(config: NodeConfig, wanted: string | null, isService: boolean): SystemUser {
   const { store } = config;

@@ -1,6 +1,6 @@
 /**
- * `archipelago cluster init`: the first node of a new cluster, as a service. Until node.toml exists, an interrupted run
- * has left nothing that matters; afterwards, the same command continues with that file.
+ * `archipelago cluster init`: sets up the first node of a new cluster as a service. A run that is interrupted before
+ * node.toml exists leaves nothing of consequence. After that, the same command resumes from that file.
  */
 import { randomBytes } from 'node:crypto';
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
@@ -35,8 +35,8 @@ import type { SystemUser } from './users.ts';
 type InitOptions = Parameters<CliHandlers['init']>[0];
 
 /**
- * Exists until the cluster is at the newest feature level. Without it, a repeated `init` would finish an upgrade
- * unasked.
+ * A marker file that exists until the cluster is at the newest feature level. Without it, a repeated `init` would
+ * finish a later upgrade unintentionally.
  */
 const UNFINISHED_FILE = 'init-unfinished';
 
@@ -90,7 +90,10 @@ function nodeToml(options: InitOptions, clusterId: string, peerId: string): stri
     ...objectsTable(options.objects),
     bootstrap: { members: [{ name, peerId, control, data }] },
   };
-  return `# Written by \`archipelago cluster init\`; all keys are explained in docs/reference/configuration.md.\n\n${stringify(content)}`;
+  return (
+    '# Written by `archipelago cluster init`; ' +
+    `all keys are explained in docs/reference/configuration.md.\n\n${stringify(content)}`
+  );
 }
 
 function storeTable({ store, storeDirectory, ceph }: InitOptions): object {
@@ -120,7 +123,7 @@ function refuseOverlap({ store, dataDirectory }: NodeConfig): void {
   );
 }
 
-/** The node of an earlier `init` with the same settings, or null on a host without a node. */
+/** Returns the node from an earlier `init` with the same settings, or null on a host without a node. */
 function existingNode(paths: NodePaths, planned: NodeConfig): NodeConfig | null {
   const nodes = hostNodes();
   const own = nodes.find(({ name, bootstrap }) => name === planned.name && bootstrap !== null);
@@ -131,7 +134,9 @@ function existingNode(paths: NodePaths, planned: NodeConfig): NodeConfig | null 
         ? `the cluster that \`archipelago up\` created in ${HOST_DIRECTORY}`
         : `the node ${other.name}`;
     throw new ArchipelagoError('exists', `this host already has ${what}`, {
-      hint: `\`archipelago node enable ${other?.name ?? 'NODE'}\` runs it as a service; other hosts join with \`archipelago cluster join\``,
+      hint:
+        `\`archipelago node enable ${other?.name ?? 'NODE'}\` runs it as a service; ` +
+        'other hosts join with `archipelago cluster join`',
     });
   }
   refuseRemoved(planned);
@@ -158,7 +163,7 @@ async function createNode(
   writeAtomically(paths.config, toml(peerId));
 }
 
-/** The node raises the level by itself, unless it was restarted before that. */
+/** Completes the setup. The node raises the feature level by itself, unless it was restarted before it could. */
 async function finish({ http, dataDirectory }: NodeConfig, { clock }: ServiceEnvironment): Promise<void> {
   const client = new AdminClient(http.socket, clock);
   const { level, latestLevel, nodes } = await client.request('clusterStatus');
@@ -173,7 +178,8 @@ function describe(config: NodeConfig, user: SystemUser, created: boolean): strin
     serviceLine(config, user),
     '',
     'On each further host:',
-    `  ssh ${config.listen.split('/')[2]} archipelago cluster invite | archipelago cluster join - --name NAME --listen ADDRESS${isPackaged ? '' : ` --data ${HOST_DIRECTORY}`}`,
+    `  ssh ${config.listen.split('/')[2]} archipelago cluster invite | archipelago cluster join - --name NAME ` +
+      `--listen ADDRESS${isPackaged ? '' : ` --data ${HOST_DIRECTORY}`}`,
     ...(isPackaged ? [] : ['  archipelago node enable NAME']),
     'A first volume:',
     '  archipelago volume create disk1 --size 10G',

@@ -5,8 +5,8 @@ import { ArchipelagoError } from '../../base/index.ts';
 import type { SystemUser } from './users.ts';
 
 /**
- * Creates the directory, or takes an empty one of root, for the user. It never touches data. Returns a function that
- * undoes the changes.
+ * Creates the directory for the user, or takes over an empty one that root owns. Never touches data. Returns a function
+ * that undoes the changes.
  */
 export function prepareStoreDirectory(directory: string, user: SystemUser): () => void {
   const undo: (() => void)[] = [];
@@ -26,7 +26,7 @@ export function prepareStoreDirectory(directory: string, user: SystemUser): () =
       undo.push(() => chownSync(directory, uid, gid));
     }
   } catch (error) {
-    // A file server may deny root what it allows the user. The access check decides.
+    // A file server may deny root an operation that it allows the user. The access check decides.
     if (['EPERM', 'EACCES'].includes((error as NodeJS.ErrnoException).code ?? '') && existsSync(directory))
       return rollBack;
     rollBack();
@@ -35,7 +35,7 @@ export function prepareStoreDirectory(directory: string, user: SystemUser): () =
   return rollBack;
 }
 
-/** From the outermost to the directory itself. */
+/** Returns the missing directories on the path, outermost first. */
 function missingDirectories(directory: string): string[] {
   return existsSync(directory) ? [] : [...missingDirectories(dirname(directory)), directory];
 }
@@ -46,7 +46,9 @@ function refuseContent(directory: string): void {
     : [];
   if (entries.includes('superblock')) {
     throw new ArchipelagoError('conflict', `${directory} already holds the store of a cluster`, {
-      hint: 'join that cluster with `archipelago cluster join`, restore it with `archipelago cluster restore`, or use another --store-directory',
+      hint:
+        'join that cluster with `archipelago cluster join`, restore it with `archipelago cluster restore`, or ' +
+        'use another --store-directory',
     });
   }
   if (entries.length === 0) return;

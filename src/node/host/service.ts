@@ -1,6 +1,6 @@
 /**
- * The steps that make a node a systemd service: check the host, install, start. `cluster init`, `cluster join` and
- * `node enable` share them.
+ * The steps that make a node a systemd service: check the host, install and start. Shared by `cluster init`, `cluster
+ * join` and `node enable`.
  */
 import { chmodSync, existsSync, statSync } from 'node:fs';
 import { AdminClient } from '../../api/client.ts';
@@ -32,7 +32,7 @@ export interface ServiceEnvironment {
   note(line: string): void;
 }
 
-/** The user of an existing node, or else the one that --user names. */
+/** Returns the user of an existing node, or otherwise the one that --user names. */
 export function chooseUser(config: NodeConfig, wanted: string | null): SystemUser {
   const user = nodeUser(config);
   if (user === null) return newNodeUser(wanted);
@@ -42,7 +42,7 @@ export function chooseUser(config: NodeConfig, wanted: string | null): SystemUse
   });
 }
 
-/** The configurations of this host's service nodes. */
+/** Returns the configurations of this host's service nodes. */
 export function hostNodes(): NodeConfig[] {
   return serviceNodes(hostPaths({}))
     .map((name) => nodePaths(HOST_DIRECTORY, name).config)
@@ -50,9 +50,9 @@ export function hostNodes(): NodeConfig[] {
     .map((file) => loadConfig(file));
 }
 
-/** Everything but access to the store. Changes nothing. */
+/** Checks all prerequisites except access to the store. Changes nothing. */
 export async function checkHost(config: NodeConfig, user: SystemUser): Promise<void> {
-  // Throws for a path that a unit cannot hold.
+  // Throws for a path that a unit file cannot represent.
   dropInText(config, user);
   if (config.store.kind === 'file')
     for (const path of withTargets([config.store.directory])) await refuseUnmounted(path);
@@ -77,7 +77,9 @@ async function checkPorts(config: NodeConfig): Promise<void> {
       );
     });
     if (!isAvailable || seen.has(`${host} ${port}`)) {
-      const hint = `\`ss -ltnp sport = ${port}\` shows the process; stop it, or choose another port. A node also uses the port after that of --listen`;
+      const hint =
+        `\`ss -ltnp sport = ${port}\` shows the process; stop it, or choose another port. ` +
+        'A node also uses the port after that of --listen';
       throw new ArchipelagoError('in-use', `port ${port} of ${host} ('${key}') is in use`, { hint });
     }
     seen.add(`${host} ${port}`);
@@ -94,7 +96,7 @@ export function checkStore(
   return checkAccess(config, user, isNewCluster, clock);
 }
 
-/** Gives a new node's directory to its user and writes the drop-ins. Returns whether they have changed. */
+/** Gives a new node's directory to its user and writes the drop-ins. Returns true if they changed. */
 export async function installService(config: NodeConfig, user: SystemUser): Promise<boolean> {
   if (nodeUser(config) === null) giveDirectory(config.dataDirectory, user);
   // It may have been created under a strict umask.
@@ -105,7 +107,7 @@ export async function installService(config: NodeConfig, user: SystemUser): Prom
   return hasChanged;
 }
 
-/** Resolves when the node serves. */
+/** Installs and starts the service, and resolves when the node is ready. */
 export async function startService(
   config: NodeConfig,
   user: SystemUser,
@@ -125,7 +127,9 @@ export async function startService(
   const log = await journalTail(name, sinceMs);
   const message = log === '' ? failure.message : `${failure.message}; the end of its log:\n${log}`;
   throw new ArchipelagoError(failure.code, message, {
-    hint: `the unit stays enabled; see \`journalctl -u 'archipelago*@${name}.service'\`, remove the cause, and repeat this command`,
+    hint:
+      `the unit stays enabled; see \`journalctl -u 'archipelago*@${name}.service'\`, remove ` +
+      'the cause, and repeat this command',
   });
 }
 
@@ -162,7 +166,7 @@ async function waitUntilServing(
   }
 }
 
-/** Why the node does not serve yet, or null. */
+/** Returns the reason why the node is not ready, or null. */
 async function obstacleOf(client: AdminClient): Promise<string | null> {
   // A failed request only means that the node is not ready.
   if ((await client.checkReady().catch(() => null)) !== null) return null;
@@ -171,7 +175,7 @@ async function obstacleOf(client: AdminClient): Promise<string | null> {
   return view.quorum ? 'has no lease' : 'has no connection to a leader';
 }
 
-/** The part of the JSON result that the three commands share. */
+/** Returns the part of the JSON result that the three commands share. */
 export function serviceResult({ name, dataDirectory, file }: NodeConfig, user: SystemUser) {
   return { name, directory: dataDirectory, config: file, user: user.name, unit: `${unitOf(name)}.service` };
 }
@@ -182,5 +186,8 @@ export function serviceLine({ name, objects }: NodeConfig, user: SystemUser): st
     objects === null
       ? ''
       : `\nIts object gateway is at ${objects.tls === null ? 'http' : 'https'}://${host}:${objects.port}.`;
-  return `Node ${name} serves as the unit ${unitOf(name)}, ${user.uid === 0 ? 'as root and unconfined' : `confined as the user ${user.name}`}.${gateway}`;
+  return (
+    `Node ${name} serves as the unit ${unitOf(name)}, ` +
+    `${user.uid === 0 ? 'as root and unconfined' : `confined as the user ${user.name}`}.${gateway}`
+  );
 }

@@ -6,11 +6,11 @@ import { promisify } from 'node:util';
 import { ArchipelagoError, frontUnitOf, hasSystemd, installation, UNIT_DIRECTORY, unitOf } from '../../base/index.ts';
 import { isRoot } from './users.ts';
 
-/** Where the units' `/usr/bin/env archipelago` looks. */
+/** The directories in which the units' `/usr/bin/env archipelago` searches. */
 const SERVICE_PATH = ['/usr/local/sbin', '/usr/local/bin', '/usr/sbin', '/usr/bin'];
 const LOG_LINES = 12;
 
-/** `alternative` says how to get a node without a service. */
+/** `alternative` is a hint on how to run a node without a service. */
 export function requireServiceHost(command: string, alternative: string): void {
   if (!isRoot())
     throw new ArchipelagoError('forbidden', `\`${command}\` sets up a system service and needs root`, {
@@ -25,7 +25,9 @@ export function requireServiceHost(command: string, alternative: string): void {
     'not-found',
     `systemd would not find the program: \`archipelago\` is not in ${SERVICE_PATH.join(', ')}`,
     {
-      hint: `ln -s ${installation().directory}/bin/archipelago.js /usr/local/bin/archipelago; \`node\` must be in one of these directories too`,
+      hint:
+        `ln -s ${installation().directory}/bin/archipelago.js /usr/local/bin/archipelago; ` +
+        '`node` must be in one of these directories too',
     },
   );
 }
@@ -39,7 +41,7 @@ export async function systemctl(...args: readonly string[]): Promise<string> {
   }
 }
 
-/** `unit` may also be a path, which names its mount unit. */
+/** `unit` may also be a path, which selects its mount unit. */
 export async function unitProperties<Name extends string>(
   unit: string,
   ...names: Name[]
@@ -53,7 +55,7 @@ export async function isServiceRunning(node: string): Promise<boolean> {
   return (await unitProperties(frontUnitOf(node), 'ActiveState')).ActiveState === 'active';
 }
 
-/** The Debian package installs the units itself; npm cannot. */
+/** Installs the units if they are missing. The Debian package ships them, but npm cannot. */
 export async function installUnits(node: string): Promise<void> {
   if ((await unitProperties(unitOf(node), 'LoadState')).LoadState !== 'not-found') return;
   const source = join(installation().directory, 'systemd');
@@ -61,7 +63,7 @@ export async function installUnits(node: string): Promise<void> {
     copyFileSync(join(source, file), join(UNIT_DIRECTORY, file));
 }
 
-/** A store that is created below an unmounted mount point would disappear when the unit mounts it. */
+/** A store created under an unmounted mount point would be hidden once the unit mounts it. */
 export async function refuseUnmounted(directory: string): Promise<void> {
   // Triggers an automount.
   existsSync(`${directory}/.`);
@@ -74,7 +76,7 @@ export async function refuseUnmounted(directory: string): Promise<void> {
   }
 }
 
-/** The last lines that the two units of a node have logged since `sinceMs`, a wall-clock time. */
+/** Returns the last lines that a node's two units have logged since the wall-clock time `sinceMs`. */
 export async function journalTail(node: string, sinceMs: number): Promise<string> {
   const units = [unitOf, frontUnitOf].map((unit) => `--unit=${unit(node)}.service`);
   const args = [...units, `--since=@${Math.floor(sinceMs / 1000)}`, `--lines=${LOG_LINES}`, '--output=cat', '--quiet'];

@@ -21,7 +21,7 @@ type NodeDirectories = Pick<NodeConfig, 'dataDirectory' | 'raftDirectory'>;
 
 export const isRoot = () => process.geteuid?.() === 0;
 
-/** By name or uid, also in a directory service. */
+/** Looks up a user by name or uid, including in directory services. */
 export function findUser(key: string | number): SystemUser | null {
   try {
     const [name, , uid, gid] = execFileSync('getent', ['passwd', '--', String(key)], { encoding: 'utf8' }).split(':');
@@ -42,7 +42,7 @@ function requireUser(name: string): SystemUser {
   throw new ArchipelagoError('not-found', `there is no user '${name}' on this host`, { hint });
 }
 
-/** The user of a node that does not exist yet. `wanted` is the value of --user. */
+/** Returns the user for a node that does not exist yet. `wanted` is the value of --user. */
 export function newNodeUser(wanted: string | null): SystemUser {
   if (installation().kind === 'deb') return requireUser(wanted ?? SERVICE_USER);
   if (wanted === null || wanted === ROOT.name) return ROOT;
@@ -51,7 +51,7 @@ export function newNodeUser(wanted: string | null): SystemUser {
   });
 }
 
-/** Null for a directory of root in which no node has run: it can still be given to any user. */
+/** Returns null for a root-owned directory in which no node has run. It can still be given to any user. */
 export function nodeUser({ dataDirectory, raftDirectory }: NodeDirectories): SystemUser | null {
   const owner = statSync(dataDirectory, { throwIfNoEntry: false })?.uid ?? 0;
   if (owner === 0) return existsSync(raftDirectory) ? ROOT : null;
@@ -64,13 +64,13 @@ export function nodeUser({ dataDirectory, raftDirectory }: NodeDirectories): Sys
 }
 
 /**
- * Only for a node that has never run. The directory comes last: until then, the user cannot replace an entry with a
- * link.
+ * Changes the owner of the directory of a node that has never run. The directory itself comes last, so that the user
+ * cannot replace an entry with a symbolic link meanwhile.
  */
 export function giveDirectory(directory: string, { name, uid, gid }: SystemUser): void {
   if (uid === 0) return;
   const entries = readdirSync(directory);
-  // A node.toml may lie in a directory that has other uses, such as a home directory.
+  // A node.toml may be in a directory that has other uses, such as a home directory.
   const foreign =
     dirname(directory) === HOST_DIRECTORY
       ? undefined
@@ -89,7 +89,7 @@ export function giveDirectory(directory: string, { name, uid, gid }: SystemUser)
   chownSync(directory, uid, gid);
 }
 
-/** Irreversible. */
+/** Switches this process to the user, irreversibly. */
 export function becomeUser({ name, uid, gid }: SystemUser): void {
   if (uid === process.geteuid?.()) return;
   (process as unknown as { initgroups(user: string, group: number): void }).initgroups(name, gid);
@@ -98,14 +98,14 @@ export function becomeUser({ name, uid, gid }: SystemUser): void {
 }
 
 /**
- * A packaged node could not open the files that root creates in its directory or in the store, so root continues as the
- * node's user.
+ * Switches from root to the node's user, because a packaged node could not open files that root creates in its
+ * directory or in the store.
  */
 export function becomeNodeUser(config: NodeDirectories): void {
   if (!isRoot() || installation().kind !== 'deb') return;
   const user = nodeUser(config);
   if (user === null || user.uid === 0) return;
-  // The current directory may be closed to the user, as /root is.
+  // The user may have no access to the current directory, such as /root.
   process.chdir('/');
   process.umask(0o077);
   becomeUser(user);

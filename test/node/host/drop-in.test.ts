@@ -30,7 +30,7 @@ const changes = (directory: string, more: object = {}) =>
     (line) => !settings('/nowhere/store').includes(line) && !line.startsWith('RequiresMountsFor'),
   );
 
-it('a node of root only waits for its mounts, whose paths are quoted for systemd', () => {
+it('a root node only requires its mounts, whose paths are quoted for systemd', () => {
   expect(settings('/nowhere/a b/100%/"c\\', {}, ROOT)).toEqual([
     'RequiresMountsFor="/nowhere/n1" "/nowhere/a b/100%%/\\"c\\\\"',
   ]);
@@ -58,7 +58,7 @@ it.each<[string, object, string[]]>([
       'AmbientCapabilities=CAP_SYS_NICE CAP_NET_BIND_SERVICE',
     ],
   ],
-])('the sandbox is opened only as far as the store %s and %j need', (directory, more, expected) => {
+])('the sandbox is relaxed only as far as the store %s and %j need', (directory, more, expected) => {
   expect(changes(directory, more)).toEqual(expected);
 });
 
