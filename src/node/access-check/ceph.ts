@@ -24,18 +24,20 @@ export async function checkCeph(store: RadosStore, clusterId: string, isNewClust
   } catch (error) {
     const { code, message } = ArchipelagoError.from(error, 'checking the pools');
     if (code === 'forbidden') throw new ArchipelagoError(code, message, { hint: capabilitiesHint(store, user) });
-    // A full pool does not keep a node from starting.
+    // A full pool does not prevent a node from starting.
     if (code === 'no-space' && !isNewCluster) return;
     if (!isNewCluster) throw error;
     if (code === 'not-found') return;
     if (code !== 'conflict') throw error;
     throw new ArchipelagoError(code, `the namespace '${namespace}' already holds the store of a cluster`, {
-      hint: 'join that cluster with `archipelago cluster join`, restore it with `archipelago cluster restore`, or use another --ceph-namespace',
+      hint:
+        'join that cluster with `archipelago cluster join`, restore it with `archipelago cluster restore`, or ' +
+        'use another --ceph-namespace',
     });
   }
 }
 
-/** Ceph reports a missing keyring, a wrong key and missing capabilities of the monitors with the same error number. */
+/** Ceph reports a missing keyring, a wrong key and missing monitor capabilities with the same error number. */
 function connectFailure(error: unknown, store: RadosStore, user: string): unknown {
   if (!(error instanceof ArchipelagoError)) return error;
   const { code, message, hint } = error;
@@ -46,7 +48,9 @@ function connectFailure(error: unknown, store: RadosStore, user: string): unknow
   const keyring = findKeyring(store.cephConf, user);
   if (keyring !== null) {
     return new ArchipelagoError(code, message, {
-      hint: `${keyring} must have the key that \`ceph auth get client.${user}\` prints; ${capabilitiesHint(store, user)}`,
+      hint:
+        `${keyring} must have the key that \`ceph auth get client.${user}\` prints; ` +
+        `${capabilitiesHint(store, user)}`,
     });
   }
   return new ArchipelagoError('not-found', `there is no keyring for client.${user} on this host`, {

@@ -35,7 +35,9 @@ export async function checkStoreDirectory(
   if (clusterId === null) {
     if (creatorUid(directory) !== null) return;
     throw new ArchipelagoError('forbidden', `the user ${user.name} cannot write to ${directory}`, {
-      hint: `chown ${user.name}: ${quoted(directory)}; for a network file system, give it to uid ${user.uid} on the server`,
+      hint:
+        `chown ${user.name}: ${quoted(directory)}; ` +
+        `for a network file system, give it to uid ${user.uid} on the server`,
     });
   }
   if (canEnter(directory) || !existsSync(directory)) {
@@ -49,11 +51,11 @@ export async function checkStoreDirectory(
 export function withStoreHint(error: unknown): unknown {
   if (!(error instanceof ArchipelagoError)) return error;
   const hint =
-    'the node needs the store of the cluster: mount it, or say with --store-directory where it is on this host';
+    "the node needs the cluster's store: mount it, or specify its location on this host with --store-directory";
   return new ArchipelagoError(error.code, error.message, { cause: error, hint });
 }
 
-/** The owner of the store's files, or null where there is no store. */
+/** Returns the uid that owns the store's files, or null if there is no store. */
 export function storeOwner(directory: string): number | null {
   return (
     statSync(canEnter(directory) ? join(directory, 'superblock') : directory, { throwIfNoEntry: false })?.uid ?? null
@@ -61,8 +63,8 @@ export function storeOwner(directory: string): number | null {
 }
 
 /**
- * The store's files have mode 0600, so all nodes must create them under one uid. A trial decides, because a file server
- * may map uids.
+ * The store's files have mode 0600, so all nodes must create them with the same uid. This is tested by creating a
+ * directory, because a file server may map uids.
  */
 export function checkStoreOwner(directory: string, user: SystemUser): void {
   const owner = storeOwner(directory);
@@ -87,12 +89,15 @@ function ownerRemedy(owner: number, user: SystemUser): string {
   if (user.uid === 0) return 'leave --user root out';
   const renumber = `usermod --uid ${owner} ${user.name}`;
   if (other === null) return `give the user the uid that it has on the other hosts: ${renumber}`;
-  return `on this host uid ${owner} is ${other.name}: add --user ${other.name}, or give that user another uid and run \`${renumber}\``;
+  return (
+    `on this host uid ${owner} is ${other.name}: ` +
+    `add --user ${other.name}, or give that user another uid and run \`${renumber}\``
+  );
 }
 
 /**
- * The owner of what this process creates in the directory, or null if it may not write there. A full file system gives
- * `ifFull`.
+ * Returns the uid that owns files which this process creates in the directory, or null if it cannot write there.
+ * Returns `ifFull` if the file system is full.
  */
 function creatorUid(directory: string, ifFull: number | null = null): number | null {
   try {

@@ -1,6 +1,6 @@
 /**
- * Prints the number of NBD clients of the node whose node.toml is the argument. The Debian package runs it before a
- * removal.
+ * Prints the number of NBD clients of the node whose node.toml is the argument. The Debian package runs this before it
+ * is removed.
  */
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
