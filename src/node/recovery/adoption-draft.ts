@@ -3,7 +3,7 @@
  * report.
  */
 
-import type { AdoptedView, AdoptionView } from '../../api/admin.ts';
+import type { AdoptionView } from '../../api/admin.ts';
 import { type Clock, MAX_VOLUME_NAME_BYTES, type VolumeId } from '../../base/index.ts';
 import {
   type Command,
@@ -18,7 +18,8 @@ import {
   ROTATION_LEVEL,
   type VolumeRecord,
 } from '../../registry/index.ts';
-import type { Ask, DataMethods } from '../protocol.ts';
+import type { Caller } from '../../rpc/index.ts';
+import type { DataMethods } from '../protocol.ts';
 import type { UserChange } from './registry-backup/newer-changes.ts';
 import { bare } from './registry-backup/update-known.ts';
 
@@ -45,7 +46,7 @@ export interface Plan {
 export interface PlannerOptions {
   readonly registry: Registry;
   readonly clock: Clock;
-  readonly request: Ask<DataMethods>;
+  readonly request: Caller<DataMethods>;
 }
 
 type Subject = Pick<VolumeRecord, 'id' | 'name' | 'kind'>;
@@ -108,7 +109,11 @@ export class AdoptionDraft {
   }
 
   /** Adds a record. A doubtful volume is marked by the same command, so it is never served unmarked. */
-  async add(record: VolumeRecord, from: AdoptedView['from'], doubt: string | null = null): Promise<VolumeRecord> {
+  async add(
+    record: VolumeRecord,
+    from: AdoptionView['adopted'][number]['from'],
+    doubt: string | null = null,
+  ): Promise<VolumeRecord> {
     // If this incarnation had opened and then removed the volume, it must resume above the epochs used then.
     const epoch =
       record.kind !== 'snapshot' ? await this.options.request('epochOf', { id: logOf(record) }) : record.epoch;

@@ -7,7 +7,8 @@
 import type { AdoptionView } from '../../api/admin.ts';
 import { ArchipelagoError, type Clock } from '../../base/index.ts';
 import { type Command, type CommandValues, logOf, type Registry } from '../../registry/index.ts';
-import type { Ask, DataMethods } from '../protocol.ts';
+import type { Caller } from '../../rpc/index.ts';
+import type { DataMethods } from '../protocol.ts';
 import type { Step } from './adoption-draft.ts';
 import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
 import { baseSetOf } from './registry-backup/base.ts';
@@ -26,7 +27,7 @@ export interface AdoptionOptions {
     command: Extract<Command, { type: Type }>,
   ) => Promise<CommandValues[Type]>;
   /** Calls this node's data process. */
-  readonly request: Ask<DataMethods>;
+  readonly request: Caller<DataMethods>;
 }
 
 export interface AdoptionRequest {
