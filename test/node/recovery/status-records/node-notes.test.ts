@@ -141,7 +141,10 @@ describe('a node', () => {
     await (await start('n1')).kill();
     putBack('backup', 'n1');
     for (let attempt = 0; attempt < 5; attempt++)
-      await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /1 starts.*of 2/ });
+      await expect(start('n1')).rejects.toMatchObject({
+        code: 'corrupt',
+        message: expect.stringMatching(/start count is 1.*recorded 2/),
+      });
   });
 
   it('is refused from a copy of the same start that lacks acknowledged entries', async () => {
@@ -152,7 +155,10 @@ describe('a node', () => {
     await noted(node);
     await node.kill();
     putBack('backup', 'n1');
-    await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /it lacks entry/ });
+    await expect(start('n1')).rejects.toMatchObject({
+      code: 'corrupt',
+      message: expect.stringMatching(/it lacks entry/),
+    });
   });
 
   it('starts from a copy that lacks nothing', async () => {
@@ -208,7 +214,10 @@ describe('a node', () => {
     await pass(new Promise<void>((resolve) => clock.setTimer(5_000, resolve)));
     expect(node.replaced[0]).toMatchObject({ code: 'removed' });
     await node.kill();
-    await expect(start('n1')).rejects.toMatchObject({ code: 'removed', message: /recovered without node n1/ });
+    await expect(start('n1')).rejects.toMatchObject({
+      code: 'removed',
+      message: expect.stringMatching(/recovered without node n1/),
+    });
     await store.beginIncarnation(0);
     await start('n1');
   });
@@ -218,6 +227,9 @@ describe('a node', () => {
     await (await start('n1')).kill();
     await (await start('n1')).kill();
     await store.beginIncarnation(1);
-    await expect(start('n1')).rejects.toMatchObject({ code: 'corrupt', message: /the store is an earlier copy/ });
+    await expect(start('n1')).rejects.toMatchObject({
+      code: 'corrupt',
+      message: expect.stringMatching(/the store is an earlier copy/),
+    });
   });
 });
