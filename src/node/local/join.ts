@@ -43,7 +43,7 @@ import { decodeToken, type Joined, type Token } from '../joining.ts';
 import { lackingKey } from '../shared-key.ts';
 import { refuseRemoved } from '../start-checks.ts';
 import { checkedAddress, nextPort } from './addresses.ts';
-import { askMembers, type JoinEnvironment } from './ask-members.ts';
+import { askMembers, type JoinEnvironment } from './join-request.ts';
 import {
   type DirectoryFile,
   type NodePaths,

@@ -13,7 +13,7 @@ import type { NodeConfig } from '../config.ts';
 import { readCopies } from '../data/copies.ts';
 import { openStore } from '../open-store.ts';
 import { refuseRemoved } from '../start-checks.ts';
-import { goOnAlone, type Other } from './go-on-alone.ts';
+import { goOnAlone, type Other } from './new-incarnation.ts';
 import { checkNobodyRuns, readNotes } from './other-nodes.ts';
 import { storeBase } from './registry-backup/base.ts';
 import { newestState, type SavedState, savedState, stateOfCopy } from './registry-backup/newest-state.ts';

@@ -16,7 +16,7 @@ import { readCopies } from '../data/copies.ts';
 import { lockDirectory } from '../local/lock.ts';
 import { openStore } from '../open-store.ts';
 import { refuseRemoved } from '../start-checks.ts';
-import { goOnAlone, type Identity, type Other } from './go-on-alone.ts';
+import { goOnAlone, type Identity, type Other } from './new-incarnation.ts';
 import { checkNobodyRuns, readNotes } from './other-nodes.ts';
 import type { RecoveryEnvironment } from './recover.ts';
 import { storeBase } from './registry-backup/base.ts';

@@ -4,7 +4,7 @@ import type { BackupView } from '../../../api/admin.ts';
 import type { Clock } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
-import { packCopy } from './whole.ts';
+import { packCopy } from './full-backup.ts';
 
 export interface BackupOptions {
   readonly clusterId: string;

@@ -7,9 +7,9 @@ import { ArchipelagoError } from '../../../base/index.ts';
 import type { CopyParts } from '../../../blocker/index.ts';
 import { readCopies, removeSets } from '../../data/copies.ts';
 import type { Copy } from './format.ts';
+import { packCopy } from './full-backup.ts';
 import { findCopies } from './reader.ts';
 import { setOf } from './sets.ts';
-import { packCopy } from './whole.ts';
 
 /** Not a valid node name, so it cannot collide with one. */
 const WRITER = '/recovery';

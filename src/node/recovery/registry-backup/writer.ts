@@ -18,8 +18,8 @@ import type { PartName } from '../../../blocker/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
 import { type CopyOrigin, changesText } from './format.ts';
+import { packCopy } from './full-backup.ts';
 import { LAST_PART, setOf } from './sets.ts';
-import { packCopy } from './whole.ts';
 
 /** The first feature level at which GC on every node waits for the backup. */
 const LEVEL = 3;

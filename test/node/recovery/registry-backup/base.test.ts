@@ -4,9 +4,9 @@ import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { openMemoryStore } from '../../../../src/blocker/index.ts';
 import { readCopies } from '../../../../src/node/data/copies.ts';
 import { storeBase } from '../../../../src/node/recovery/registry-backup/base.ts';
+import { packCopy } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
 import { findCopies } from '../../../../src/node/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../../src/node/recovery/registry-backup/sets.ts';
-import { packCopy } from '../../../../src/node/recovery/registry-backup/whole.ts';
 import { NOON } from '../../../registry/story.ts';
 
 const CLUSTER = 'c'.repeat(32);

@@ -3,7 +3,7 @@ import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/index.ts';
 import { decodeCopy } from '../../../../src/node/recovery/registry-backup/format.ts';
-import { packCopy } from '../../../../src/node/recovery/registry-backup/whole.ts';
+import { packCopy } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
 import { Registry } from '../../../../src/registry/index.ts';
 import { hashOf, Story } from '../../../registry/story.ts';
 

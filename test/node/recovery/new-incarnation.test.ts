@@ -9,7 +9,7 @@ import { expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { goOnAlone } from '../../../src/node/recovery/go-on-alone.ts';
+import { goOnAlone } from '../../../src/node/recovery/new-incarnation.ts';
 import { readNotes } from '../../../src/node/recovery/other-nodes.ts';
 import { NodeNotes } from '../../../src/node/recovery/status-records/node-notes.ts';
 import { noteIn } from '../../../src/node/recovery/status-records/note.ts';
