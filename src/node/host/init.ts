@@ -12,7 +12,7 @@ import type { CliHandlers, CliOutput } from '../../gateway/cli/cluster.ts';
 import { checkSocketPath } from '../../gateway/sockets/unix-socket.ts';
 import { loadOrCreateIdentity } from '../../net/index.ts';
 import { loadConfig, type NodeConfig, parseConfig } from '../config.ts';
-import { checkedAddress, nextPort } from '../local/addresses.ts';
+import { nextPort, parseListenAddress } from '../local/addresses.ts';
 import { cephTable, notForStore } from '../local/directory.ts';
 import { type NodePaths, nodePaths, readDirectoryFile, writeAtomically } from '../local/layout.ts';
 import { lockDirectory } from '../local/lock.ts';
@@ -79,8 +79,9 @@ const isUnfinished = ({ directory }: NodePaths) => existsSync(join(directory, UN
 
 function nodeToml(options: InitOptions, clusterId: string, peerId: string): string {
   const { name } = options;
-  const control = checkedAddress(options.listen, '--listen');
-  const data = options.dataListen === null ? nextPort(control) : checkedAddress(options.dataListen, '--data-listen');
+  const control = parseListenAddress(options.listen, '--listen');
+  const data =
+    options.dataListen === null ? nextPort(control) : parseListenAddress(options.dataListen, '--data-listen');
   const content = {
     name,
     clusterId,

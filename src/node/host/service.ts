@@ -153,7 +153,7 @@ async function waitUntilServing(
     if (hasStopped || Number(NRestarts) > restarts)
       return new ArchipelagoError('io-error', `node ${config.name} failed to start`);
     restarts = Number(NRestarts);
-    const obstacle = (await obstacleOf(client)) ?? (ActiveState === 'active' ? null : 'has not notified systemd');
+    const obstacle = (await notReadyReason(client)) ?? (ActiveState === 'active' ? null : 'has not notified systemd');
     if (obstacle === null) return null;
     const elapsedMs = clock.nowMs() - startedMs;
     const state = `${config.name} ${obstacle} after ${Math.floor(elapsedMs / 1000)} s`;
@@ -167,7 +167,7 @@ async function waitUntilServing(
 }
 
 /** Returns the reason why the node is not ready, or null. */
-async function obstacleOf(client: AdminClient): Promise<string | null> {
+async function notReadyReason(client: AdminClient): Promise<string | null> {
   // A failed request only means that the node is not ready.
   if ((await client.checkReady().catch(() => null)) !== null) return null;
   const view = await client.request('clusterStatus').catch(() => null);

@@ -7,7 +7,7 @@ const DEFAULT_PORT = 7001;
 const LAST_PORT = 65_535;
 
 /** Returns the multiaddr, or throws if other nodes could not dial it. `option` is the flag's name, for messages. */
-export function checkedAddress(given: string, option: string): string {
+export function parseListenAddress(given: string, option: string): string {
   const address = asMultiaddr(given);
   const hint = 'other nodes connect to this address; for example 10.0.0.4, 10.0.0.4:7001 or /ip4/10.0.0.4/tcp/7001';
   const result = tcpAddress.safeParse(address);

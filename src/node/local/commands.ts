@@ -63,7 +63,7 @@ function stopSignal(): AbortSignal {
 
 function describeUp(
   directory: string,
-  { cluster, leader, shape, started, madeFirstVolume, raisedTo }: UpResult,
+  { cluster, leader, shape, started, createdFirstVolume, raisedTo }: UpResult,
   detached: boolean,
 ): string {
   const count = cluster.nodes.length;
@@ -73,7 +73,7 @@ function describeUp(
   const program = installation().kind === 'checkout' ? 'npx archipelago' : 'archipelago';
   const lines = [
     `${count === 1 ? 'One node is' : `${count} nodes are`} up in ${place}, store ${shape.store}, leader ${leader}.`,
-    ...(started.length === 0 && madeFirstVolume
+    ...(started.length === 0 && createdFirstVolume
       ? ['The nodes were already running; finished the interrupted setup.']
       : []),
     ...(started.length > 0 && started.length < count
@@ -82,7 +82,7 @@ function describeUp(
     ...(raisedTo === null
       ? []
       : [`The upgrade is finished, feature level ${raisedTo}: a downgrade is no longer possible.`]),
-    ...(madeFirstVolume ? [`Created the volume '${FIRST_VOLUME.name}' of 10G.`] : []),
+    ...(createdFirstVolume ? [`Created the volume '${FIRST_VOLUME.name}' of 10G.`] : []),
     '',
     'What to type next:',
     ...(isDefault ? [] : [`  export ARCHIPELAGO_SOCKET=${quoted(cluster.nodes[0]!.adminSocket)}`]),

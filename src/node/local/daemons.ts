@@ -18,7 +18,7 @@ const PORTS_FREE_MS = 30_000;
 /** A clean stop hands over volumes and flushes. A node that takes longer than this is considered hung. */
 export const STOP_TIMEOUT_MS = 30_000;
 const LOG_TAIL_LINES = 12;
-const IN_EACH_LINE = ['level', 'time', 'node', 'role', 'msg'];
+const COMMON_LOG_FIELDS = ['level', 'time', 'node', 'role', 'msg'];
 
 export interface ClusterEnvironment {
   clock: Clock;
@@ -110,7 +110,7 @@ export async function startDaemon(
 
 function startFailure({ paths, config }: Node, ended: string, logStart: number): ArchipelagoError {
   const tail = processes.tailOf(paths.log, LOG_TAIL_LINES, logStart);
-  const text = tail.length === 0 ? 'its log is empty' : ['the end of its log:', ...tail.map(forPeople)].join('\n');
+  const text = tail.length === 0 ? 'its log is empty' : ['the end of its log:', ...tail.map(formatLogLine)].join('\n');
   const portInUse = tail.some((line) => line.includes('EADDRINUSE'));
   return new ArchipelagoError(portInUse ? 'in-use' : 'io-error', `node ${config.name} ${ended}; ${text}`, {
     hint: `see ${paths.log}`,
@@ -118,11 +118,13 @@ function startFailure({ paths, config }: Node, ended: string, logStart: number):
 }
 
 /** Formats a log line without its common fields. Output from before logging starts, or from a crash, is plain text. */
-function forPeople(line: string): string {
+function formatLogLine(line: string): string {
   try {
     const entry = JSON.parse(line) as Record<string, unknown>;
-    const told = Object.entries(entry).filter(([key, value]) => value !== null && !IN_EACH_LINE.includes(key));
-    const details = told.map(([key, value]) => `${key}: ${typeof value === 'string' ? value : JSON.stringify(value)}`);
+    const fields = Object.entries(entry).filter(([key, value]) => value !== null && !COMMON_LOG_FIELDS.includes(key));
+    const details = fields.map(
+      ([key, value]) => `${key}: ${typeof value === 'string' ? value : JSON.stringify(value)}`,
+    );
     return [entry['msg'] ?? line, ...details].join('; ');
   } catch {
     // Plain text.
@@ -184,7 +186,7 @@ export async function stopDaemons(
 }
 
 /** Stops the fronts of stopped nodes. No node will resume the connections that they hold. */
-export async function endFronts(nodes: readonly Node[], { clock }: ClusterEnvironment): Promise<void> {
+export async function stopFronts(nodes: readonly Node[], { clock }: ClusterEnvironment): Promise<void> {
   await Promise.all(
     nodes.map(async ({ config }) => {
       const pid = await endFront(config.dataDirectory);

@@ -6,7 +6,7 @@ import { stringify } from 'smol-toml';
 import { ArchipelagoError } from '../../base/index.ts';
 import type { CephOptions } from '../../gateway/cli/cluster.ts';
 import type { NodeConfig } from '../config.ts';
-import { checkedAddress, nextPort } from './addresses.ts';
+import { nextPort, parseListenAddress } from './addresses.ts';
 import {
   type DirectoryFile,
   nodeNames,
@@ -31,7 +31,7 @@ export interface ClusterShape {
 }
 
 /** The command-line options. Omitted ones are null. */
-export interface WantedShape {
+export interface ShapeOptions {
   nodes: number | null;
   store: StoreKind | null;
   ceph: CephOptions;
@@ -52,60 +52,63 @@ const CEPH_KEYS = {
 } as const satisfies Record<keyof CephOptions, { option: string; key: string }>;
 
 /** Creates a node's key if it does not exist, and resolves to its PeerId. */
-export type MakeIdentity = (path: string) => Promise<string>;
+export type CreateIdentity = (path: string) => Promise<string>;
 
 /** Sets up the directory if necessary. Refuses one that was created with other options. */
 export async function prepareDirectory(
   directory: string,
-  wanted: WantedShape,
-  makeIdentity: MakeIdentity,
+  wanted: ShapeOptions,
+  makeIdentity: CreateIdentity,
 ): Promise<DirectoryFile> {
   const existing = readDirectoryFile(directory);
   if (existing === null) return createDirectory(directory, newShape(wanted), makeIdentity);
   if (wanted.nodes !== null && wanted.nodes !== existing.nodes)
-    throw differs(directory, '--nodes', existing.nodes, wanted.nodes);
+    throw optionMismatchError(directory, '--nodes', existing.nodes, wanted.nodes);
   if (wanted.store !== null && wanted.store !== existing.store)
-    throw differs(directory, '--store', existing.store, wanted.store);
+    throw optionMismatchError(directory, '--store', existing.store, wanted.store);
   return existing;
 }
 
-function differs(directory: string, option: string, has: unknown, asked: unknown): ArchipelagoError {
-  return new ArchipelagoError('invalid-argument', `${directory} has ${option} ${has}, not ${asked}`, {
+function optionMismatchError(directory: string, option: string, has: unknown, requested: unknown): ArchipelagoError {
+  return new ArchipelagoError('invalid-argument', `${directory} has ${option} ${has}, not ${requested}`, {
     hint: `omit ${option}, or use another --data directory`,
   });
 }
 
 function cephOptions(ceph: CephOptions) {
   return (Object.keys(CEPH_KEYS) as (keyof CephOptions)[]).flatMap((name) =>
-    ceph[name] === null ? [] : [{ ...CEPH_KEYS[name], asked: ceph[name] }],
+    ceph[name] === null ? [] : [{ ...CEPH_KEYS[name], requested: ceph[name] }],
   );
 }
 
 /** Returns the `[store]` table of node.toml. */
 export function cephTable(ceph: CephOptions): object {
-  return { kind: 'rados', ...Object.fromEntries(cephOptions(ceph).map(({ key, asked }) => [key, asked])) };
+  return {
+    kind: 'rados',
+    ...Object.fromEntries(cephOptions(ceph).map(({ key, requested }) => [key, requested])),
+  };
 }
 
 /** Refuses a listen address or store directory that differs from the first node's configuration. */
-export function refuseOtherPlaces(
+export function refuseOtherLocations(
   directory: string,
-  { listen, storeDirectory }: WantedShape,
+  { listen, storeDirectory }: ShapeOptions,
   config: NodeConfig,
 ): void {
-  if (listen !== null && checkedAddress(listen, '--listen') !== config.listen)
-    throw differs(directory, '--listen', config.listen, listen);
+  if (listen !== null && parseListenAddress(listen, '--listen') !== config.listen)
+    throw optionMismatchError(directory, '--listen', config.listen, listen);
   if (storeDirectory === null) return;
   if (config.store.kind !== 'file') throw notForStore('--store-directory', config.store.kind);
   if (storeDirectory !== config.store.directory)
-    throw differs(directory, '--store-directory', config.store.directory, storeDirectory);
+    throw optionMismatchError(directory, '--store-directory', config.store.directory, storeDirectory);
 }
 
 /** Refuses Ceph options that differ from an existing node's configuration. */
 export function refuseOtherCeph(directory: string, ceph: CephOptions, store: NodeConfig['store']): void {
-  for (const { option, key, asked } of cephOptions(ceph)) {
+  for (const { option, key, requested } of cephOptions(ceph)) {
     if (store.kind !== 'rados') throw notForStore(option, store.kind);
     const has = store[key] ?? 'left out';
-    if (asked !== has) throw differs(directory, option, has, asked);
+    if (requested !== has) throw optionMismatchError(directory, option, has, requested);
   }
 }
 
@@ -115,7 +118,7 @@ export function notForStore(option: string, store: string): ArchipelagoError {
   });
 }
 
-function newShape(wanted: WantedShape): ClusterShape {
+function newShape(wanted: ShapeOptions): ClusterShape {
   const store = wanted.store ?? DEFAULT_STORE;
   const nodes = wanted.nodes ?? (store === 'memory' ? 1 : DEFAULT_NODES);
   if (store === 'memory' && nodes !== 1)
@@ -131,7 +134,13 @@ function newShape(wanted: WantedShape): ClusterShape {
     throw new ArchipelagoError('invalid-argument', '--listen is for a cluster that starts with one node', { hint });
   }
   if (storeDirectory !== null && store !== 'file') throw notForStore('--store-directory', store);
-  return { nodes, store, ceph, listen: listen === null ? null : checkedAddress(listen, '--listen'), storeDirectory };
+  return {
+    nodes,
+    store,
+    ceph,
+    listen: listen === null ? null : parseListenAddress(listen, '--listen'),
+    storeDirectory,
+  };
 }
 
 /**
@@ -141,7 +150,7 @@ function newShape(wanted: WantedShape): ClusterShape {
 async function createDirectory(
   directory: string,
   shape: ClusterShape,
-  makeIdentity: MakeIdentity,
+  makeIdentity: CreateIdentity,
 ): Promise<DirectoryFile> {
   const names = nodeNames(shape.nodes);
   refuseForeignNodes(directory);

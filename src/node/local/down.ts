@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ArchipelagoError, frontUnitOf, hostPaths, pause, retryUntil, serviceNodes } from '../../base/index.ts';
-import { type ClusterEnvironment, endFronts, inspect, runningDaemon, type Stopped, stopDaemons } from './daemons.ts';
+import { type ClusterEnvironment, inspect, runningDaemon, type Stopped, stopDaemons, stopFronts } from './daemons.ts';
 import { presentNodes, readDirectoryFile, removeClusterFile, wasRemoved } from './layout.ts';
 import { lockDirectory } from './lock.ts';
 
@@ -23,7 +23,7 @@ export async function down(directory: string, environment: ClusterEnvironment): 
   try {
     const nodes = inspect(directory, shape);
     const stopped = await stopDaemons(nodes, environment);
-    await endFronts(nodes, environment);
+    await stopFronts(nodes, environment);
     removeClusterFile(directory);
     return stopped;
   } finally {

@@ -4,12 +4,12 @@ import { askAsGuest, type Identity } from '../../net/index.ts';
 import type { FirstMember } from '../config.ts';
 import { askToJoin, type Joined, type Token } from '../joining.ts';
 
-const ASK_TIMEOUT_MS = 15_000;
+const REQUEST_TIMEOUT_MS = 15_000;
 /** Long enough for the members to elect a leader. */
 const JOIN_TIMEOUT_MS = 30_000;
 const RETRY_MS = 500;
 /** Errors that every other member would return as well. */
-const FINAL = ['exists', 'conflict', 'removed', 'invalid-argument', 'unsupported-version', 'not-found'];
+const FINAL_CODES = ['exists', 'conflict', 'removed', 'invalid-argument', 'unsupported-version', 'not-found'];
 
 export interface JoinEnvironment {
   clock: Clock;
@@ -18,7 +18,7 @@ export interface JoinEnvironment {
 }
 
 /** Tries each member in turn, until one admits this node or returns a final error. */
-export async function askMembers(
+export async function requestJoin(
   token: Token,
   identity: Identity,
   self: FirstMember,
@@ -33,21 +33,21 @@ export async function askMembers(
     for (const { peerId, addresses } of members) {
       try {
         const ask = (bytes: Uint8Array) =>
-          askAsGuest(identity, 'control', { peerId, addresses, question: bytes, timeoutMs: ASK_TIMEOUT_MS }, clock);
+          askAsGuest(identity, 'control', { peerId, addresses, question: bytes, timeoutMs: REQUEST_TIMEOUT_MS }, clock);
         return await askToJoin(ask, question);
       } catch (error) {
         const failure = ArchipelagoError.from(error, 'joining');
-        if (FINAL.includes(failure.code) || failure.code === 'internal') throw failure;
+        if (FINAL_CODES.includes(failure.code) || failure.code === 'internal') throw failure;
         failures.push(failure);
       }
     }
     // The inviting node is the first member in the token, and has the invitation if it is still valid.
     const refused = failures.find(({ code }) => code === 'forbidden');
-    throw refused === undefined ? nobodyAnswered(failures, members.length) : notLetIn(refused, token);
+    throw refused === undefined ? noMemberRespondedError(failures, members.length) : tokenRefusedError(refused, token);
   });
 }
 
-function notLetIn(refused: ArchipelagoError, { expiresAt }: Token): ArchipelagoError {
+function tokenRefusedError(refused: ArchipelagoError, { expiresAt }: Token): ArchipelagoError {
   if (refused.hint !== null) return refused;
   return new ArchipelagoError(
     'forbidden',
@@ -59,7 +59,7 @@ function notLetIn(refused: ArchipelagoError, { expiresAt }: Token): ArchipelagoE
   );
 }
 
-function nobodyAnswered(failures: readonly ArchipelagoError[], count: number): ArchipelagoError {
+function noMemberRespondedError(failures: readonly ArchipelagoError[], count: number): ArchipelagoError {
   const [first] = failures;
   return new ArchipelagoError('unavailable', `none of the ${count} members could admit this node: ${first?.message}`, {
     cause: first,

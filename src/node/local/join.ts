@@ -42,8 +42,8 @@ import { giveDirectory, isRoot, ROOT, type SystemUser } from '../host/users.ts';
 import { decodeToken, type Joined, type Token } from '../joining.ts';
 import { lackingKey } from '../shared-key.ts';
 import { refuseRemoved } from '../start-checks.ts';
-import { checkedAddress, nextPort } from './addresses.ts';
-import { askMembers, type JoinEnvironment } from './join-request.ts';
+import { nextPort, parseListenAddress } from './addresses.ts';
+import { type JoinEnvironment, requestJoin } from './join-request.ts';
 import {
   type DirectoryFile,
   type NodePaths,
@@ -197,7 +197,7 @@ async function joinAsService(
   environment: JoinEnvironment,
 ): Promise<void> {
   const services = { clock: environment.clock, note: output.note };
-  const existing = joinedBefore(plan, options.listen !== null);
+  const existing = findJoinedNode(plan, options.listen !== null);
   const planned = existing ?? plan.config;
   const user = chooseUser(planned, options.user ?? null);
   await checkHost(planned, user);
@@ -215,7 +215,7 @@ async function joinAsService(
  * Returns the node from an earlier run of this command, or null. Without --listen each run picks new ports, so the
  * settings cannot be compared.
  */
-function joinedBefore({ token, paths, config }: Plan, isComparable: boolean): NodeConfig | null {
+function findJoinedNode({ token, paths, config }: Plan, isComparable: boolean): NodeConfig | null {
   const foreign = hostNodes().find(({ clusterId }) => clusterId !== token.cluster);
   if (foreign !== undefined) {
     throw new ArchipelagoError('conflict', `this host already has the node ${foreign.name} of another cluster`, {
@@ -247,7 +247,7 @@ async function redeem(
     control: config.listen,
     data: config.dataListen,
   };
-  writeAtomically(paths.config, toml(await askMembers(token, identity, self, environment)));
+  writeAtomically(paths.config, toml(await requestJoin(token, identity, self, environment)));
   return loadConfig(paths.config);
 }
 
@@ -278,8 +278,8 @@ function storeFor(token: Token, given: string | null): Token['store'] {
 
 async function addressesFor({ listen, dataListen }: JoinOptions, token: Token): Promise<Addresses> {
   if (listen !== null) {
-    const control = checkedAddress(listen, '--listen');
-    return { control, data: dataListen === null ? nextPort(control) : checkedAddress(dataListen, '--data-listen') };
+    const control = parseListenAddress(listen, '--listen');
+    return { control, data: dataListen === null ? nextPort(control) : parseListenAddress(dataListen, '--data-listen') };
   }
   if (dataListen !== null) throw new ArchipelagoError('invalid-argument', '--data-listen needs --listen');
   const hosts = token.members.flatMap(({ addresses }) => addresses.map((address) => LOOPBACK.exec(address)?.[1]));

@@ -4,11 +4,11 @@ import { ArchipelagoError, hostPaths, serviceNodes, startHint } from '../../base
 import { checkSocketPath } from '../../gateway/sockets/unix-socket.ts';
 import { type ClusterEnvironment, type Daemon, inspect, type Node, startDaemon, stopDaemons } from './daemons.ts';
 import {
-  type MakeIdentity,
+  type CreateIdentity,
   prepareDirectory,
   refuseOtherCeph,
-  refuseOtherPlaces,
-  type WantedShape,
+  refuseOtherLocations,
+  type ShapeOptions,
 } from './directory.ts';
 import { finishUpgrade, raiseNewCluster } from './feature-level.ts';
 import {
@@ -29,7 +29,7 @@ import { StartingCluster } from './starting-cluster.ts';
 
 export const FIRST_VOLUME = { name: 'first', size: 10 * 1024 ** 3 };
 
-export interface UpRequest extends WantedShape {
+export interface UpRequest extends ShapeOptions {
   /** An absolute path. */
   directory: string;
   keepLevel: boolean;
@@ -38,7 +38,7 @@ export interface UpRequest extends WantedShape {
 }
 
 export interface UpEnvironment extends ClusterEnvironment {
-  makeIdentity: MakeIdentity;
+  makeIdentity: CreateIdentity;
   /** The program's version. */
   version: string;
   /** Reports the progress of a slow start. */
@@ -51,7 +51,7 @@ export interface UpResult {
   shape: DirectoryFile;
   /** Names of the nodes that this call started. */
   started: string[];
-  madeFirstVolume: boolean;
+  createdFirstVolume: boolean;
   /** The feature level to which an existing cluster was raised, or null if it was not raised. */
   raisedTo: number | null;
 }
@@ -82,7 +82,7 @@ export async function up(request: UpRequest, environment: UpEnvironment, signal:
       });
     }
     refuseOtherCeph(directory, request.ceph, nodes[0]!.config.store);
-    refuseOtherPlaces(directory, request, nodes[0]!.config);
+    refuseOtherLocations(directory, request, nodes[0]!.config);
     return await start(request, shape, nodes, environment, signal);
   } finally {
     await unlock();
@@ -145,7 +145,7 @@ async function start(
     const { members, leader } = await starting.waitUntilReady(nodes);
     if (isNew) {
       if (!keepLevel) await raiseNewCluster(starting, members, environment.version);
-      await makeFirstVolume(starting, members[0]!.node);
+      await createFirstVolume(starting, members[0]!.node);
       writeDirectoryFile(directory, { ...shape, firstVolumeMade: true });
     }
     // Scripts wait for this file, so a new cluster gets it only when the setup is complete.
@@ -153,7 +153,7 @@ async function start(
     writeClusterFile(directory, cluster);
     const raisedTo = keepLevel || isNew ? null : await finishUpgrade(starting, members, environment, interrupted);
     const started = members.filter(({ node }) => missing.includes(node)).map(({ node }) => node.config.name);
-    return { cluster, leader, shape, started, madeFirstVolume: isNew, raisedTo };
+    return { cluster, leader, shape, started, createdFirstVolume: isNew, raisedTo };
   } catch (error) {
     failed.abort(error);
     monitor.stop();
@@ -201,7 +201,7 @@ function clusterFileOf(nodes: readonly Node[]): ClusterFile {
   };
 }
 
-async function makeFirstVolume(starting: StartingCluster, node: Node): Promise<void> {
+async function createFirstVolume(starting: StartingCluster, node: Node): Promise<void> {
   starting.beginStep(`creating the volume '${FIRST_VOLUME.name}'`);
   try {
     await starting.retry(node, (request) => request('createVolume', { body: FIRST_VOLUME }));

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { checkedAddress } from '../../../src/node/local/addresses.ts';
+import { parseListenAddress } from '../../../src/node/local/addresses.ts';
 
 it.each([
   ['10.0.0.1', '/ip4/10.0.0.1/tcp/7001'],
@@ -8,11 +8,11 @@ it.each([
   ['[fd00::1]', '/ip6/fd00::1/tcp/7001'],
   ['[fd00::1]:9000', '/ip6/fd00::1/tcp/9000'],
   ['/dns4/host1/tcp/9000', '/dns4/host1/tcp/9000'],
-])('--listen %s is %s', (given, multiaddr) => expect(checkedAddress(given, '--listen')).toBe(multiaddr));
+])('--listen %s is %s', (given, multiaddr) => expect(parseListenAddress(given, '--listen')).toBe(multiaddr));
 
 it.each(['', '0.0.0.0', '::', '10.0.0.1:0', '10.0.0.1:65536', '10.0.0.256', '10.0.0.1:', '10.0.0.1/24', 'host1'])(
   '--listen %j is refused',
   (given) => {
-    expect(() => checkedAddress(given, '--listen')).toThrow(expect.objectContaining({ code: 'invalid-argument' }));
+    expect(() => parseListenAddress(given, '--listen')).toThrow(expect.objectContaining({ code: 'invalid-argument' }));
   },
 );

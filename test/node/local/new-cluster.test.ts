@@ -42,7 +42,7 @@ it('is the newest for a node that is started without `up`', async () => {
   const [node] = inspect(directory, await prepareDirectory(directory, SHAPE, environment.makeIdentity));
   await startDaemon(node!, environment);
   // `up` only waits for the running node here: with --keep-level it raises nothing.
-  expect(await runUp(true)).toMatchObject({ started: [], madeFirstVolume: true });
+  expect(await runUp(true)).toMatchObject({ started: [], createdFirstVolume: true });
   await waitFor(async () => expect(await level()).toBe(LATEST_LEVEL));
 });
 

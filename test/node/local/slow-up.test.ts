@@ -91,7 +91,7 @@ function start(request: Partial<UpRequest> = {}) {
 describe('a new cluster', () => {
   it('is raised before its first volume is created, although its nodes show each other as down', async () => {
     await prepare(3, 'new');
-    expect(await start().ended()).toMatchObject({ madeFirstVolume: true, raisedTo: null });
+    expect(await start().ended()).toMatchObject({ createdFirstVolume: true, raisedTo: null });
     expect(read('n1', 'requests').match(/^POST .*/gm)).toEqual([UPGRADE, CREATE]);
     expect([level(), isSetUp(), read('n1', 'arguments'), notes]).toEqual([2, true, 'node start', []]);
   });
@@ -134,7 +134,7 @@ describe('a new cluster', () => {
       await expect(start().ended()).rejects.toMatchObject({ code: 'no-space' });
       expect([running(), isSetUp(), read('cluster.json')]).toEqual([0, false, '']);
       clear('n1', flag);
-      expect(await start().ended()).toMatchObject({ madeFirstVolume: true, raisedTo: null });
+      expect(await start().ended()).toMatchObject({ createdFirstVolume: true, raisedTo: null });
       expect(level()).toBe(2);
     },
   );
@@ -150,7 +150,7 @@ describe('a new cluster', () => {
     await prepare(1, 'new');
     await startDaemon(nodes()[0]!, environment());
     const before = processOf('n1');
-    expect(await start().ended()).toMatchObject({ started: [], madeFirstVolume: true });
+    expect(await start().ended()).toMatchObject({ started: [], createdFirstVolume: true });
     expect([level(), isSetUp(), processOf('n1')]).toEqual([2, true, before]);
     await expect(start().ended()).rejects.toMatchObject({ code: 'already-running' });
   });
@@ -167,7 +167,7 @@ describe('a new cluster', () => {
 
   it('stays at level 1 with --keep-level, which its daemons get too', async () => {
     await prepare(1, 'new');
-    expect(await start({ keepLevel: true }).ended()).toMatchObject({ madeFirstVolume: true, raisedTo: null });
+    expect(await start({ keepLevel: true }).ended()).toMatchObject({ createdFirstVolume: true, raisedTo: null });
     expect([level(), read('n1', 'arguments')]).toEqual([1, 'node start --keep-level']);
   });
 });
@@ -175,7 +175,7 @@ describe('a new cluster', () => {
 describe('an existing cluster', () => {
   it('is raised when all members have this version, although they show each other as down', async () => {
     await prepare(3, 'existing');
-    expect(await start().ended()).toMatchObject({ madeFirstVolume: false, raisedTo: 2 });
+    expect(await start().ended()).toMatchObject({ createdFirstVolume: false, raisedTo: 2 });
   });
 
   it.each([

@@ -72,7 +72,7 @@ describe('the first up', () => {
     expect(result).toMatchObject({
       leader: 'n1',
       started: ['n1', 'n2', 'n3'],
-      madeFirstVolume: true,
+      createdFirstVolume: true,
       cluster: cluster(),
     });
     expect(cluster().nodes.map((node: object) => Object.keys(node))).toEqual(
@@ -195,7 +195,7 @@ describe('up on an existing directory', () => {
     expect(existsSync(join(directory, 'cluster.json'))).toBe(false);
     expect(before.nodes.some(({ pid }) => isAlive(pid))).toBe(false);
     const after = await start();
-    expect(after.madeFirstVolume).toBe(false);
+    expect(after.createdFirstVolume).toBe(false);
     expect(after.cluster.nodes.map(({ pid: _, ...rest }) => rest)).toEqual(
       before.nodes.map(({ pid: _, ...rest }) => rest),
     );
