@@ -95,7 +95,7 @@ suite('a platform', () => {
     const guest = await NbdClient.connect(at('n2'));
     expect((await cluster().cli(['volume', 'revert', 'undo', 'undo@1'])).error).toMatchObject({
       code: 'in-use',
-      message: /1 attached client/,
+      message: expect.stringMatching(/1 attached client/),
     });
     await guest.close();
 
