@@ -2,8 +2,8 @@
 import { SECTOR_BYTES } from '../../src/base/index.ts';
 import type { NodeStore } from '../../src/blocker/index.ts';
 import { readCopies } from '../../src/node/data/copies.ts';
-import { stateOfCopy } from '../../src/node/recovery/registry-backup/newest-state.ts';
-import { findCopies } from '../../src/node/recovery/registry-backup/reader.ts';
+import { stateOfBackup } from '../../src/node/recovery/registry-backup/newest-state.ts';
+import { findBackups } from '../../src/node/recovery/registry-backup/reader.ts';
 import { noteIn } from '../../src/node/recovery/status-records/note.ts';
 import type { Device } from '../../src/volume/index.ts';
 import { read } from '../sim/ownership/io.ts';
@@ -88,10 +88,10 @@ async function readContainer({ cluster }: Client): Promise<Reading[]> {
 /** What `cluster restore` and the start of a node read. */
 export async function readAsRecovery(store: NodeStore): Promise<Reading[]> {
   const users = async () => {
-    const { copies, problems } = findCopies(await readCopies(store.copies), CLUSTER_ID);
-    if (copies.length === 0 || problems.length > 0) return REFUSED;
+    const { backups, problems } = findBackups(await readCopies(store.copies), CLUSTER_ID);
+    if (backups.length === 0 || problems.length > 0) return REFUSED;
     return String(
-      stateOfCopy(copies[0]!)
+      stateOfBackup(backups[0]!)
         .registry.users()
         .map(({ name }) => name),
     );

@@ -23,7 +23,10 @@ suite('the last node', () => {
     await qemuIo(cluster.uri('of-n2', 'n2'), 'write -P 9 0 1M', 'flush');
 
     await cluster.kill('n1');
-    expect((await recover()).error).toMatchObject({ code: 'in-use', message: expect.stringMatching(/^n2 and n3 run/) });
+    expect((await recover()).error).toMatchObject({
+      code: 'in-use',
+      message: expect.stringMatching(/^n2 and n3 are still running/),
+    });
     await cluster.kill('n2', 'n3');
     mkdirSync(file('elsewhere'));
     for (const lost of ['n2', 'n3']) renameSync(file(lost), file(`elsewhere/${lost}`));

@@ -4,7 +4,7 @@ import { Collection, OpenMap } from '../../../src/mapper/index.ts';
 import { AccountRemoval } from '../../../src/node/control/admin/account-removal.ts';
 import { AdoptionPlanner } from '../../../src/node/recovery/adoption-planner.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
-import { findCopies, type StoredPart } from '../../../src/node/recovery/registry-backup/reader.ts';
+import { findBackups, type StoredPart } from '../../../src/node/recovery/registry-backup/reader.ts';
 import { ObjectService } from '../../../src/objects/index.ts';
 import { Findings } from '../../../src/objects/repair/findings.ts';
 import { Survivor } from '../../../src/raft/index.ts';
@@ -124,7 +124,7 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
     seed: 27,
     caughtBy: 'nothing-removed',
     plant: () =>
-      replace(planner, planner['planCopied'], async function (original, copied, mayBeOutdated) {
+      replace(planner, planner['planBackedUp'], async function (original, copied, mayBeOutdated) {
         const record = this['registry'].byId(copied.id);
         if (!mayBeOutdated || record?.kind !== 'volume' || record.root === null || this['logs'].has(logOf(record)))
           return original(copied, mayBeOutdated);
@@ -167,7 +167,8 @@ const RECOVERY_BUGS: readonly ModelBug[] = [
 
 function oldestSet(parts: readonly StoredPart[], clusterId: string): StoredPart[] {
   const sets = [...Map.groupBy(parts, ({ set }) => set).values()];
-  const indexOf = (set: StoredPart[]) => findCopies(set, clusterId).copies[0]?.origin.index ?? Number.MAX_SAFE_INTEGER;
+  const indexOf = (set: StoredPart[]) =>
+    findBackups(set, clusterId).backups[0]?.origin.index ?? Number.MAX_SAFE_INTEGER;
   return sets.sort((one, other) => indexOf(one) - indexOf(other))[0] ?? [];
 }
 

@@ -21,7 +21,7 @@ import {
 import type { Caller } from '../../rpc/index.ts';
 import type { DataMethods } from '../protocol.ts';
 import type { UserChange } from './registry-backup/newer-changes.ts';
-import { bare } from './registry-backup/update-known.ts';
+import { withoutTransientFields } from './registry-backup/update-known.ts';
 
 export interface Step {
   readonly command: Extract<Command, { type: 'adopt' | 'remove' | 'label' | 'rotateSecret' }> | UserChange;
@@ -121,7 +121,7 @@ export class AdoptionDraft {
     for (let attempt = 1; this.registry.isTaken(name); attempt++)
       name = withSuffix(record.name, attempt === 1 ? '-adopted' : `-adopted-${attempt}`);
     const labels = { ...record.labels, ...(doubt !== null && this.markOf(record, doubt)) };
-    const volume = { ...bare(record, this.registry.level), name, epoch, labels };
+    const volume = { ...withoutTransientFields(record, this.registry.level), name, epoch, labels };
     const added = await this.apply<'adopt'>(this.result.additions, { type: 'adopt', volume });
     this.result.outcome.adopted.push({
       id: String(added.id),

@@ -35,11 +35,11 @@ import {
 import { updateKnown } from './registry-backup/update-known.ts';
 
 /** The block size assumed for a volume that is found by its log, which does not record it. */
-const USUAL_BLOCK_BYTES = 4 << 20;
+const DEFAULT_BLOCK_BYTES = 4 << 20;
 
 export interface Backups {
   /** Registry backups of earlier incarnations, newest first. */
-  readonly copies: readonly Registry[];
+  readonly backups: readonly Registry[];
   /** True if the newest backup is missing or may be damaged, so the others may refer to data that GC has deleted. */
   readonly mayBeOutdated: boolean;
   /**
@@ -66,12 +66,12 @@ export class AdoptionPlanner {
     this.registry = this.draft.registry;
   }
 
-  async plan({ copies, mayBeOutdated, since, usersLostSince }: Backups): Promise<Plan> {
+  async plan({ backups, mayBeOutdated, since, usersLostSince }: Backups): Promise<Plan> {
     const { registry, draft } = this;
     const outdated = new Map(Array.from(since, ([incarnation, { base }]) => [incarnation, base]));
-    const { copied, missedReverts, doubtful, unknown } = planAdoption(registry, copies, [...this.logs], outdated);
+    const { backedUp, missedReverts, doubtful, unknown } = planAdoption(registry, backups, [...this.logs], outdated);
     for (const record of doubtful) await this.planRemoved(record);
-    const updates = await updateKnown(registry, copied, (volume) =>
+    const updates = await updateKnown(registry, backedUp, (volume) =>
       this.draft.change<'adopt'>({ type: 'adopt', volume }),
     );
     for (const { before, after } of updates) {
@@ -79,11 +79,11 @@ export class AdoptionPlanner {
         this.draft.reportChange(before.name, after);
     }
     for (const states of since.values()) await this.planNewer({ ...states, current: registry });
-    await this.planFoundLogs(copied);
-    for (const record of copied) if (!isKept(record)) await this.planCopied(record, mayBeOutdated);
+    await this.planFoundLogs(backedUp);
+    for (const record of backedUp) if (!isHiddenSnapshot(record)) await this.planBackedUp(record, mayBeOutdated);
     for (const record of missedReverts) await this.planMissedRevert(record);
     for (const id of unknown) await this.planUnknown(id);
-    await this.planKeptSnapshots(copied.filter(isKept), mayBeOutdated);
+    await this.planHiddenSnapshots(backedUp.filter(isHiddenSnapshot), mayBeOutdated);
     const table = registry.table();
     if (table !== null && usersLostSince !== null) await draft.label(table, { [USERS_LOST_LABEL]: usersLostSince });
     return draft.finish();
@@ -107,8 +107,8 @@ export class AdoptionPlanner {
    * Clears the mark from volumes whose log was missing at recovery, if the log has been restored since or a later
    * revert has replaced it with one that has no owner yet.
    */
-  private async planFoundLogs(copied: readonly VolumeRecord[]): Promise<void> {
-    const neverCreated = new Set(copied.filter((record) => !hadLog(record)).map(logOf));
+  private async planFoundLogs(backedUp: readonly VolumeRecord[]): Promise<void> {
+    const neverCreated = new Set(backedUp.filter((record) => !hadLog(record)).map(logOf));
     for (const record of [...this.registry.records()]) {
       const log = logOf(record);
       if (doubtOf(record) !== LOG_IS_MISSING || !(this.logs.has(log) || neverCreated.has(log))) continue;
@@ -132,19 +132,21 @@ export class AdoptionPlanner {
       );
   }
 
-  private async planCopied(copied: VolumeRecord, mayBeOutdated: boolean): Promise<void> {
-    const known = this.registry.byId(copied.id);
-    if (known !== null && wasOpenedSinceRecovery(known)) await this.planMissedRevert(copied);
-    if (known === null && copied.kind === 'table' && this.registry.table() !== null)
-      return this.loseSecondTable(copied);
-    const lacksLog = logOf(known ?? copied) === logOf(copied) && hadLog(copied) && !this.logs.has(logOf(copied));
+  private async planBackedUp(backedUp: VolumeRecord, mayBeOutdated: boolean): Promise<void> {
+    const known = this.registry.byId(backedUp.id);
+    if (known !== null && wasOpenedSinceRecovery(known)) await this.planMissedRevert(backedUp);
+    if (known === null && backedUp.kind === 'table' && this.registry.table() !== null)
+      return this.loseSecondIndex(backedUp);
+    const lacksLog =
+      logOf(known ?? backedUp) === logOf(backedUp) && hadLog(backedUp) && !this.logs.has(logOf(backedUp));
     // The owner of the object index verifies its pages when it reads them.
-    const report = mayBeOutdated && !lacksLog && copied.kind !== 'table' ? await this.inspect(known ?? copied) : null;
+    const report =
+      mayBeOutdated && !lacksLog && backedUp.kind !== 'table' ? await this.inspect(known ?? backedUp) : null;
     // No data of a snapshot is reachable without its root page.
-    if (known === null && copied.kind === 'snapshot' && report?.isRootMissing)
-      return this.draft.giveUp(copied, `${report.problem}`);
-    const doubt = lacksLog ? LOG_IS_MISSING : report && doubtFrom(report, known ?? copied);
-    if (known === null) await this.draft.add(copied, 'copy', doubt);
+    if (known === null && backedUp.kind === 'snapshot' && report?.isRootMissing)
+      return this.draft.giveUp(backedUp, `${report.problem}`);
+    const doubt = lacksLog ? LOG_IS_MISSING : report && doubtFrom(report, known ?? backedUp);
+    if (known === null) await this.draft.add(backedUp, 'copy', doubt);
     else if (doubt !== null) await this.draft.doubt(known, doubt);
   }
 
@@ -152,8 +154,8 @@ export class AdoptionPlanner {
    * Handles a volume that was opened with its log from before a revert, and so has two histories. The history after the
    * revert becomes a separate volume.
    */
-  private async planMissedRevert({ reverted, ...copied }: VolumeRecord): Promise<void> {
-    const known = this.registry.byId(copied.id);
+  private async planMissedRevert({ reverted, ...backedUp }: VolumeRecord): Promise<void> {
+    const known = this.registry.byId(backedUp.id);
     if (
       known === null ||
       reverted === undefined ||
@@ -161,7 +163,7 @@ export class AdoptionPlanner {
       this.registry.byId(reverted.logId) !== null
     )
       return;
-    const { name } = await this.draft.add({ ...copied, id: reverted.logId }, 'copy');
+    const { name } = await this.draft.add({ ...backedUp, id: reverted.logId }, 'copy');
     await this.draft.doubt(
       known,
       `it was opened in its state before a revert; '${name}' has the data that it had when the cluster was lost`,
@@ -182,7 +184,7 @@ export class AdoptionPlanner {
         blockSizeBytes: MIN_BLOCK_BYTES,
       } as const;
       if (this.registry.table() === null) await this.draft.add(table, 'log');
-      else this.loseSecondTable(table);
+      else this.loseSecondIndex(table);
       return;
     }
     if (content === 'unreadable' || (blocks === 0 && problem !== null)) {
@@ -193,19 +195,19 @@ export class AdoptionPlanner {
     const doubt =
       problem ??
       (hasCheckpoint ? null : 'if it was a clone or had been reverted, the blocks that it shared read as zeros');
-    await this.draft.add({ ...found, sizeBytes: blocks * USUAL_BLOCK_BYTES }, 'log', doubt);
+    await this.draft.add({ ...found, sizeBytes: blocks * DEFAULT_BLOCK_BYTES }, 'log', doubt);
   }
 
   /**
    * Plans the hidden snapshots that the object index refers to. Those created after the last backup have no record
    * anywhere.
    */
-  private async planKeptSnapshots(copied: readonly VolumeRecord[], mayBeOutdated: boolean): Promise<void> {
+  private async planHiddenSnapshots(backedUp: readonly VolumeRecord[], mayBeOutdated: boolean): Promise<void> {
     const { registry } = this;
     // Clients may be copying snapshots right now.
     const isEarlier = ({ id }: { id: VolumeId }) => incarnationOf(id) < registry.incarnation;
-    const known = [...registry.records()].filter(isKept).filter(isEarlier);
-    const references = await this.referencesOfIndex([...known, ...copied].map(({ id }) => id));
+    const known = [...registry.records()].filter(isHiddenSnapshot).filter(isEarlier);
+    const references = await this.referencesOfIndex([...known, ...backedUp].map(({ id }) => id));
     const named = references && new Set(references.named);
     const isUnnamed = ({ id }: VolumeRecord) => named?.has(id) === false;
     for (const record of known.filter(isUnnamed)) {
@@ -214,7 +216,7 @@ export class AdoptionPlanner {
       await this.draft.change<'remove'>({ type: 'remove', id: record.id, epoch: record.epoch });
       this.draft.giveUp(record, `its object had been deleted, and ${problem}`);
     }
-    for (const record of copied) if (!isUnnamed(record)) await this.planCopied(record, mayBeOutdated);
+    for (const record of backedUp) if (!isUnnamed(record)) await this.planBackedUp(record, mayBeOutdated);
     const createdAt = new Date(this.options.clock.wallMs()).toISOString();
     for (const snapshot of references?.unknown.filter(isEarlier) ?? []) {
       await this.draft.add(
@@ -239,7 +241,7 @@ export class AdoptionPlanner {
     }
   }
 
-  private loseSecondTable(record: VolumeRecord): void {
+  private loseSecondIndex(record: VolumeRecord): void {
     this.draft.lose(record, `log ${record.id} is a second object index, whose objects cannot be adopted`);
   }
 
@@ -251,7 +253,7 @@ export class AdoptionPlanner {
   }
 }
 
-const isKept = ({ name }: VolumeRecord) => hiddenSnapshotEpoch(name) !== null;
+const isHiddenSnapshot = ({ name }: VolumeRecord) => hiddenSnapshotEpoch(name) !== null;
 
 const USER_CHANGES = { addUser: 'added', changeKey: 'key', removeUser: 'removed' } as const;
 
@@ -262,7 +264,7 @@ function doubtFrom({ problem, blocks }: MapReport, { sizeBytes, blockSizeBytes }
 
 const UNUSED = {
   kind: 'volume',
-  blockSizeBytes: USUAL_BLOCK_BYTES,
+  blockSizeBytes: DEFAULT_BLOCK_BYTES,
   originId: null,
   owner: null,
   epoch: 0 as VolumeRecord['epoch'],

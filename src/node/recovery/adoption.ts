@@ -13,8 +13,8 @@ import type { Step } from './adoption-draft.ts';
 import { AdoptionPlanner, type Backups } from './adoption-planner.ts';
 import { baseSetOf } from './registry-backup/base.ts';
 import type { States } from './registry-backup/newer-changes.ts';
-import { newestState, stateOfCopy } from './registry-backup/newest-state.ts';
-import { findCopies, type StoredPart } from './registry-backup/reader.ts';
+import { newestState, stateOfBackup } from './registry-backup/newest-state.ts';
+import { findBackups, type StoredPart } from './registry-backup/reader.ts';
 
 /** Maximum number of commands in flight. */
 const PARALLEL = 64;
@@ -74,21 +74,21 @@ function backupsIn(
   { registry, clusterId }: AdoptionOptions,
 ): Backups & Pick<AdoptionView, 'copy' | 'problems'> {
   const earlierIn = (some: readonly StoredPart[]) => {
-    const { copies, problems } = findCopies(some, clusterId);
-    return { copies: copies.filter(({ origin }) => origin.incarnation < registry.incarnation), problems };
+    const { backups, problems } = findBackups(some, clusterId);
+    return { backups: backups.filter(({ origin }) => origin.incarnation < registry.incarnation), problems };
   };
-  const { copies, problems } = earlierIn(parts);
-  const states = copies.map(stateOfCopy);
+  const { backups, problems } = earlierIn(parts);
+  const states = backups.map(stateOfBackup);
   // A base may come from an old backup file. Only a backup written by a leader is known to be as new as the store.
   const bases = new Set(Array.from({ length: registry.incarnation }, (_, before) => baseSetOf(before + 1)));
   const origin =
-    earlierIn(parts.filter(({ set }) => !bases.has(set))).copies.length > 0 ? copies[0]?.origin : undefined;
+    earlierIn(parts.filter(({ set }) => !bases.has(set))).backups.length > 0 ? backups[0]?.origin : undefined;
   let baseSavedAt: string | null = null;
   const since = new Map<number, Omit<States, 'current'>>();
   // Each recovery since the last adoption may have missed a backup.
   const adopted = states.find((state) => state.registry.collection().suspended !== true)?.origin.incarnation ?? 0;
   for (let incarnation = adopted + 1; incarnation <= registry.incarnation; incarnation++) {
-    const [base] = earlierIn(parts.filter(({ set }) => set === baseSetOf(incarnation))).copies.map(stateOfCopy);
+    const [base] = earlierIn(parts.filter(({ set }) => set === baseSetOf(incarnation))).backups.map(stateOfBackup);
     baseSavedAt ??= base?.origin.savedAt ?? null;
     const before = states.filter((state) => state.origin.incarnation < incarnation);
     const newer = base && newestState(base, before);
@@ -97,7 +97,7 @@ function backupsIn(
   return {
     copy: origin === undefined ? null : { savedAt: origin.savedAt, index: origin.index },
     problems: [...problems],
-    copies: states.map((state) => state.registry),
+    backups: states.map((state) => state.registry),
     mayBeOutdated: problems.length > 0 || origin === undefined,
     since,
     usersLostSince: origin === undefined ? baseSavedAt : null,
@@ -116,8 +116,8 @@ async function execute({ propose }: AdoptionOptions, { command, expected }: Step
   });
 }
 
-function lossRefusal(hasCopy: boolean, problems: readonly string[], losses: readonly string[]): ArchipelagoError {
-  if (hasCopy) {
+function lossRefusal(hasBackup: boolean, problems: readonly string[], losses: readonly string[]): ArchipelagoError {
+  if (hasBackup) {
     return new ArchipelagoError('conflict', `nothing was adopted: ${losses.join('; ')}`, {
       hint: 'restore the missing or damaged objects to the store, or accept the loss of that data with --i-accept-loss',
     });

@@ -21,21 +21,21 @@ import {
 } from '../../registry/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { listLogs } from '../data/left-logs.ts';
-import type { Notes } from './other-nodes.ts';
-import { encodeNote, voteOf } from './status-records/note.ts';
+import type { StatusRecords } from './other-nodes.ts';
+import { encodeStatusRecord, voteOf } from './status-records/note.ts';
 import { startFile } from './status-records/start-file.ts';
 
 /** The surviving node's identity. It need not have been a member. */
 export type Identity = Omit<NodeRecord, 'livenessEpoch' | 'alive'>;
-export type Other = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;
+export type OtherNode = Pick<NodeRecord, 'name' | 'peerId' | 'controlAddresses'>;
 
-export interface LastNode {
+export interface SurvivingNode {
   readonly config: Pick<NodeConfig, 'raftDirectory'>;
   readonly self: Identity;
   /** The other members, which are removed permanently. */
-  readonly others: readonly Other[];
+  readonly others: readonly OtherNode[];
   /** Status records of this node and the others. None of them may be running. */
-  readonly notes: Notes;
+  readonly statusRecords: StatusRecords;
   readonly store: NodeStore;
   readonly registry: Registry;
   /** The node's Raft log, with `registry` as its state machine. */
@@ -43,28 +43,36 @@ export interface LastNode {
 }
 
 /** Returns the number of the new incarnation. */
-export async function goOnAlone({ config, self, others, notes, store, registry, survivor }: LastNode): Promise<number> {
+export async function startIncarnation({
+  config,
+  self,
+  others,
+  statusRecords,
+  store,
+  registry,
+  survivor,
+}: SurvivingNode): Promise<number> {
   const { name } = self;
   const incarnation = (await store.incarnation()) + 1;
-  for (const note of notes.values()) survivor.passTerm(note?.term ?? 0);
-  const say = (command: Command) => propose(survivor, command);
+  for (const note of statusRecords.values()) survivor.passTerm(note?.term ?? 0);
+  const apply = (command: Command) => propose(survivor, command);
   // Register this node first: the last node cannot be removed, and this voids its ownerships.
-  await say({ type: 'startNode', ...self });
+  await apply({ type: 'startNode', ...self });
   for (const other of others) {
     const record = registry.node(other.name);
     if (record?.alive)
-      await say({ type: 'expireNode', node: other.name, livenessEpoch: record.livenessEpoch, term: survivor.term });
-    await say({ type: 'removeNode', ...other, force: true });
+      await apply({ type: 'expireNode', node: other.name, livenessEpoch: record.livenessEpoch, term: survivor.term });
+    await apply({ type: 'removeNode', ...other, force: true });
   }
   const recover = { type: 'recover', incarnation } as const;
   // A raise cannot be undone, so recovery goes no higher than its own command requires.
-  if (registry.level < levelOf(recover)) await say({ type: 'raiseLevel', level: levelOf(recover) });
+  if (registry.level < levelOf(recover)) await apply({ type: 'raiseLevel', level: levelOf(recover) });
   // Must precede `recover`, which erases the records' evidence of earlier owners.
   for (const { id } of await withMissingLog(registry, store))
-    await say({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
-  await say(recover);
+    await apply({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
+  await apply(recover);
 
-  const own = notes.get(name) ?? null;
+  const own = statusRecords.get(name) ?? null;
   const record = startFile(config.raftDirectory);
   const starts = Math.max(own?.starts ?? 0, (await record.read())?.starts ?? 0) + 1;
   const start = { starts, run: randomBytes(8).toString('hex'), incarnation };
@@ -74,7 +82,7 @@ export async function goOnAlone({ config, self, others, notes, store, registry, 
   const place = { term: survivor.term, vote: voteOf(null), index: 0, indexTerm: 0 };
   await store.writeNote(
     name,
-    encodeNote({ node: name, starts, run: start.run, ...place, writes: (own?.writes ?? 0) + 1, stopped: true }),
+    encodeStatusRecord({ node: name, starts, run: start.run, ...place, writes: (own?.writes ?? 0) + 1, stopped: true }),
   );
   await record.write(start);
   return incarnation;

@@ -2,28 +2,28 @@
 import { ArchipelagoError, type Clock, pause } from '../../base/index.ts';
 import type { NodeStore } from '../../blocker/index.ts';
 import { WATCH_MS } from './status-records/node-notes.ts';
-import { decodeNote, type Note } from './status-records/note.ts';
+import { decodeStatusRecord, type Note } from './status-records/note.ts';
 
 /** Status records by node name. Null for a node that has never written one. */
-export type Notes = ReadonlyMap<string, Note | null>;
+export type StatusRecords = ReadonlyMap<string, Note | null>;
 
-export async function readNotes(store: NodeStore, nodes: readonly string[]): Promise<Notes> {
-  const notes = new Map<string, Note | null>();
+export async function readStatusRecords(store: NodeStore, nodes: readonly string[]): Promise<StatusRecords> {
+  const statusRecords = new Map<string, Note | null>();
   for (const node of nodes) {
     const bytes = await store.readNote(node);
-    notes.set(node, bytes === null ? null : decodeNote(bytes, node));
+    statusRecords.set(node, bytes === null ? null : decodeStatusRecord(bytes, node));
   }
-  return notes;
+  return statusRecords;
 }
 
 /**
  * Rejects with `in-use` if any of the nodes is running. A paused node is not detected, but it exits when it resumes.
  */
-export async function checkNobodyRuns(store: NodeStore, notes: Notes, clock: Clock): Promise<void> {
-  const silent = [...notes.values()].filter((note) => note !== null && !note.stopped) as Note[];
+export async function checkAllStopped(store: NodeStore, statusRecords: StatusRecords, clock: Clock): Promise<void> {
+  const silent = [...statusRecords.values()].filter((note) => note !== null && !note.stopped) as Note[];
   if (silent.length === 0) return;
   await pause(clock, WATCH_MS);
-  const later = await readNotes(
+  const later = await readStatusRecords(
     store,
     silent.map(({ node }) => node),
   );

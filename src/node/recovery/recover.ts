@@ -13,11 +13,11 @@ import type { NodeConfig } from '../config.ts';
 import { readCopies } from '../data/copies.ts';
 import { openStore } from '../open-store.ts';
 import { refuseRemoved } from '../start-checks.ts';
-import { goOnAlone, type Other } from './new-incarnation.ts';
-import { checkNobodyRuns, readNotes } from './other-nodes.ts';
+import { type OtherNode, startIncarnation } from './new-incarnation.ts';
+import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import { storeBase } from './registry-backup/base.ts';
-import { newestState, type SavedState, savedState, stateOfCopy } from './registry-backup/newest-state.ts';
-import { findCopies } from './registry-backup/reader.ts';
+import { newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
+import { findBackups } from './registry-backup/reader.ts';
 import { startFile } from './status-records/start-file.ts';
 
 export interface RecoveryEnvironment {
@@ -67,7 +67,7 @@ export async function recover(
   }
 }
 
-interface Remains {
+interface RecoveryInput {
   readonly config: NodeConfig;
   readonly record: NodeRecord;
   readonly log: NodeLog;
@@ -75,7 +75,7 @@ interface Remains {
 }
 
 async function recoverFrom(
-  { config, record, log, store }: Remains,
+  { config, record, log, store }: RecoveryInput,
   acceptsLoss: boolean,
   { clock, version }: RecoveryEnvironment,
 ): Promise<Recovery> {
@@ -89,21 +89,24 @@ async function recoverFrom(
     savedAt: new Date(clock.wallMs()).toISOString(),
   };
   const own = savedState(origin, [...log.registry.entries()]);
-  const newest = newestState(own, findCopies(await readCopies(store.copies), clusterId).copies.map(stateOfCopy));
+  const newest = newestState(own, findBackups(await readCopies(store.copies), clusterId).backups.map(stateOfBackup));
   const others = othersOf(config, own.registry, newest.registry);
-  const notes = await readNotes(store, [name, ...others.map((other) => other.name)]);
-  const members = Array.from(notes, ([member, note]) => ({
+  const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
+  const members = Array.from(statusRecords, ([member, note]) => ({
     name: member,
     missing: note === null ? null : Math.max(0, note.index - index),
   }));
   const found = { node: name, index, source: newest === own ? 'node' : 'store', members } as const;
-  await checkNobodyRuns(store, notes, clock);
+  await checkAllStopped(store, statusRecords, clock);
   if (!acceptsLoss) return { ...found, incarnation: null };
   await storeBase(store.copies, (await store.incarnation()) + 1, newest);
   if (newest !== own) await log.replace(newest, record);
   const { livenessEpoch: _, alive: __, ...self } = { ...record, version };
   const { registry, survivor } = log;
-  return { ...found, incarnation: await goOnAlone({ config, self, others, notes, store, registry, survivor }) };
+  return {
+    ...found,
+    incarnation: await startIncarnation({ config, self, others, statusRecords, store, registry, survivor }),
+  };
 }
 
 /** The Raft log of the stopped node, applied to a registry. */
@@ -146,7 +149,7 @@ class NodeLog {
 }
 
 /** Returns all other members, including bootstrap members that never started and so are not in the registry. */
-function othersOf({ name, bootstrap }: NodeConfig, own: Registry, newest: Registry): Other[] {
+function othersOf({ name, bootstrap }: NodeConfig, own: Registry, newest: Registry): OtherNode[] {
   const first = (bootstrap?.members ?? []).map((member) => ({
     name: member.name,
     peerId: member.peerId,

@@ -16,13 +16,13 @@ import { readCopies } from '../data/copies.ts';
 import { lockDirectory } from '../local/lock.ts';
 import { openStore } from '../open-store.ts';
 import { refuseRemoved } from '../start-checks.ts';
-import { goOnAlone, type Identity, type Other } from './new-incarnation.ts';
-import { checkNobodyRuns, readNotes } from './other-nodes.ts';
+import { type Identity, type OtherNode, startIncarnation } from './new-incarnation.ts';
+import { checkAllStopped, readStatusRecords } from './other-nodes.ts';
 import type { RecoveryEnvironment } from './recover.ts';
 import { storeBase } from './registry-backup/base.ts';
-import { decodeCopy } from './registry-backup/format.ts';
-import { isNewer, newestState, type SavedState, savedState, stateOfCopy } from './registry-backup/newest-state.ts';
-import { findCopies } from './registry-backup/reader.ts';
+import { decodeBackup } from './registry-backup/format.ts';
+import { isNewer, newestState, type SavedState, savedState, stateOfBackup } from './registry-backup/newest-state.ts';
+import { findBackups } from './registry-backup/reader.ts';
 
 export interface RestoreEnvironment extends RecoveryEnvironment {
   /** Runs after the backup file is read and before the first write. It may drop root privileges. */
@@ -47,7 +47,7 @@ export async function restore(
         'otherwise use another directory',
     });
   }
-  const given = file === null ? null : savedIn(file, config.clusterId);
+  const given = file === null ? null : readBackupFile(file, config.clusterId);
   await environment.prepare?.();
   mkdirSync(dataDirectory, { recursive: true });
   const unlock = await lockDirectory(dataDirectory);
@@ -70,8 +70,8 @@ async function restoreFrom(
   { clock, version }: RecoveryEnvironment,
 ): Promise<Restoration> {
   const { name } = config;
-  const { copies, problems } = findCopies(await readCopies(store.copies), config.clusterId);
-  const stored = copies.map(stateOfCopy);
+  const { backups, problems } = findBackups(await readCopies(store.copies), config.clusterId);
+  const stored = backups.map(stateOfBackup);
   const [newest = null] = stored;
   const newer = given !== null && newest !== null && isNewer(newest.origin, given.origin) ? newest : null;
   const saved = given === null ? newest : newestState(given, stored);
@@ -88,11 +88,11 @@ async function restoreFrom(
   const self = { name, peerId, controlAddresses: [config.listen], dataAddresses: [config.dataListen], version };
   // The backup in the store may have nodes that the file lacks.
   const others = othersOf(self, newest === null ? [saved.registry] : [saved.registry, newest.registry]);
-  const notes = await readNotes(store, [name, ...others.map((other) => other.name)]);
-  await checkNobodyRuns(store, notes, clock);
+  const statusRecords = await readStatusRecords(store, [name, ...others.map((other) => other.name)]);
+  await checkAllStopped(store, statusRecords, clock);
   await storeBase(store.copies, (await store.incarnation()) + 1, saved);
-  const incarnation = await plant(config, saved, (survivor, registry, raftDirectory) =>
-    goOnAlone({ config: { raftDirectory }, self, others, notes, store, registry, survivor }),
+  const incarnation = await createRaftLog(config, saved, (survivor, registry, raftDirectory) =>
+    startIncarnation({ config: { raftDirectory }, self, others, statusRecords, store, registry, survivor }),
   );
   const records = [...saved.registry.volumes()].filter(({ importer }) => importer === null);
   const volumes = records.filter(({ kind }) => kind === 'volume');
@@ -110,11 +110,11 @@ async function restoreFrom(
   };
 }
 
-/** Creates the node's Raft log in a temporary directory, lets `goOn` append to it, and renames it into place. */
-async function plant(
+/** Creates the node's Raft log in a temporary directory, lets `recoverInto` append to it, and renames it into place. */
+async function createRaftLog(
   { name, raftDirectory }: NodeConfig,
   { origin, entries }: SavedState,
-  goOn: (survivor: Survivor, registry: Registry, directory: string) => Promise<number>,
+  recoverInto: (survivor: Survivor, registry: Registry, directory: string) => Promise<number>,
 ): Promise<number> {
   const directory = `${raftDirectory}.restoring`;
   rmSync(directory, { recursive: true, force: true });
@@ -125,7 +125,7 @@ async function plant(
   let incarnation: number;
   try {
     const registry = new Registry();
-    incarnation = await goOn(await Survivor.open(storage, registry), registry, directory);
+    incarnation = await recoverInto(await Survivor.open(storage, registry), registry, directory);
   } finally {
     await storage.close();
   }
@@ -136,7 +136,7 @@ async function plant(
   return incarnation;
 }
 
-function savedIn(file: string, clusterId: string): SavedState {
+function readBackupFile(file: string, clusterId: string): SavedState {
   let bytes: Uint8Array;
   try {
     bytes = readFileSync(file);
@@ -144,7 +144,7 @@ function savedIn(file: string, clusterId: string): SavedState {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw ArchipelagoError.from(error, `reading ${file}`);
     throw new ArchipelagoError('not-found', `there is no file ${file}`, { cause: error });
   }
-  const { origin, entries } = decodeCopy(bytes, file);
+  const { origin, entries } = decodeBackup(bytes, file);
   if (origin.clusterId === clusterId) return savedState(origin, entries);
   throw new ArchipelagoError(
     'conflict',
@@ -158,7 +158,7 @@ function savedIn(file: string, clusterId: string): SavedState {
 /**
  * Returns all former nodes, except this one if it still has its identity. Throws if its name belonged to another node.
  */
-function othersOf(self: Identity, registries: readonly Registry[]): Other[] {
+function othersOf(self: Identity, registries: readonly Registry[]): OtherNode[] {
   const members = registries.flatMap((registry) => registry.nodes());
   const removed = registries.flatMap((registry) => registry.removedNodes());
   const namesake =

@@ -15,8 +15,8 @@ import {
 import { adopt } from '../../../src/node/recovery/adoption.ts';
 import { USERS_LOST_LABEL } from '../../../src/node/recovery/lost-users.ts';
 import { storeBase } from '../../../src/node/recovery/registry-backup/base.ts';
-import { type CopyOrigin, changesText } from '../../../src/node/recovery/registry-backup/format.ts';
-import { packCopy } from '../../../src/node/recovery/registry-backup/full-backup.ts';
+import { type BackupOrigin, changesText } from '../../../src/node/recovery/registry-backup/format.ts';
+import { packBackup } from '../../../src/node/recovery/registry-backup/full-backup.ts';
 import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
 import { bareEntry, objectEntry } from '../../../src/objects/codec.ts';
 import { objectKey, snapshotKey } from '../../../src/objects/core/keys.ts';
@@ -39,11 +39,11 @@ class Lost {
     this.story.registry.do({ type: 'raiseLevel', level: 3 });
   }
 
-  async copy(): Promise<CopyOrigin> {
+  async copy(): Promise<BackupOrigin> {
     const origin = { clusterId: CLUSTER, incarnation: 0, index: 1, term: 1, savedAt: '2026-01-31T12:00:00.000Z' };
     await this.store.copies.writePart(
       { set: SET, part: 0 },
-      await packCopy(origin, this.story.registry.registry.entries()),
+      await packBackup(origin, this.story.registry.registry.entries()),
     );
     return origin;
   }
@@ -58,7 +58,7 @@ class Lost {
   }
 
   /** Recovers the cluster from a stale registry. */
-  goOn(): void {
+  recover(): void {
     this.here.startNode('z', { version: '0.3.0' });
     this.here.do({ type: 'raiseLevel', level: 3 });
     this.here.do({ type: 'recover', incarnation: 1 });
@@ -180,7 +180,7 @@ it('finds a volume created after the last backup by its log, and protects it fro
   await lost.copy();
   const id = await lost.volume('unseen');
   lost.story.create('empty');
-  lost.goOn();
+  lost.recover();
   const adopted = [
     { id: String(id), name: `found-${id}`, kind: 'volume', size: 12 * MIB, was: `found-${id}`, from: 'log' },
   ];
@@ -207,7 +207,7 @@ it('distrusts a backup with a damaged last part, and drops records whose data GC
   await story.release(id);
   const part = Buffer.from(changesText({ ...origin, index: 2, base: 1, part: 1 }, []));
   await lost.store.copies.writePart({ set: SET, part: 1 }, part);
-  lost.goOn();
+  lost.recover();
   const { problems, adopted, gone } = await lost.adoptAsPlanned();
   expect(problems).toEqual([expect.stringMatching(/^part 1 of a registry backup .* is damaged/)]);
   expect(adopted.map((view) => view.id)).toEqual([String(id), String(tuesday)]);
@@ -220,7 +220,7 @@ it('distrusts a backup with a damaged last part, and drops records whose data GC
 it('continues without a backup only if the loss of snapshots is accepted', async () => {
   const lost = new Lost();
   const id = await lost.volume('disk');
-  lost.goOn();
+  lost.recover();
   await expect(lost.adopt()).rejects.toMatchObject({
     code: 'conflict',
     hint: expect.stringContaining('--i-accept-loss'),
@@ -242,7 +242,7 @@ it.each(['has', 'lacks'])(
     await lost.copy();
     await lost.damageOtherCopy();
     if (registry === 'has') lost.backUp();
-    lost.goOn();
+    lost.recover();
     expect(await lost.adoptAsPlanned()).toMatchObject({ problems: [expect.any(String)], gone: [], doubtful: [] });
     expect(lost.names()).toEqual(['clone', 'empty', 'reverted']);
   },
@@ -263,7 +263,7 @@ it('keeps and marks volumes that lack a block or their log, or have grown since 
   await story.open(grown);
   await story.write(grown, 20_000);
   await story.release(grown);
-  lost.goOn();
+  lost.recover();
   expect(await lost.adoptAsPlanned()).toMatchObject({
     gone: [],
     doubtful: [
@@ -291,7 +291,7 @@ it('removes a volume only if it had been removed, is incomplete and was not open
   await story.collect();
   story.remove(whole);
   await lost.copy();
-  lost.goOn();
+  lost.recover();
   lost.here.acquire(opened, 'z');
   expect(await lost.adoptAsPlanned()).toMatchObject({
     gone: [{ name: 'collected' }],
@@ -305,7 +305,7 @@ it('discards an unreadable log only if the loss is accepted, and never for a sto
   await lost.copy();
   const { id, root } = await lost.withSnapshot('unseen');
   await lost.story.release(id);
-  lost.goOn();
+  lost.recover();
   vi.spyOn(lost.store, 'readPage').mockRejectedValueOnce(new ArchipelagoError('timeout', 'the store is slow'));
   await expect(lost.adopt({ acceptsLoss: true })).rejects.toMatchObject({ code: 'timeout' });
   await lost.store.remove('page', [{ generation: root.generation, index: root.sequence }]);
@@ -322,7 +322,7 @@ it('warns that a volume found by a log without a checkpoint may lack shared bloc
   await lost.story.open(clone);
   await lost.story.write(clone, 5);
   await lost.story.map(clone).flush();
-  lost.goOn();
+  lost.recover();
   expect((await lost.adoptAsPlanned()).doubtful).toMatchObject([
     { name: `found-${clone}`, reason: expect.stringContaining('read as zeros') },
   ]);
@@ -346,7 +346,7 @@ it('follows a revert although the new name of the volume is taken', async () => 
   const { id, logId } = await missRevert(lost);
   lost.story.registry.do({ type: 'rename', id, name: 'taken' });
   await lost.copy();
-  lost.goOn();
+  lost.recover();
   lost.here.create('taken');
   expect(await lost.adoptAsPlanned()).toMatchObject({ changed: [{ name: 'disk' }] });
   expect(lost.here.volume(id).reverted?.logId).toBe(logId);
@@ -356,7 +356,7 @@ it('does not resume garbage collection when a client attaches between the plan a
   const lost = new Lost();
   const { id } = await missRevert(lost);
   await lost.copy();
-  lost.goOn();
+  lost.recover();
   lost.beforeCommand = vi.fn().mockImplementationOnce(() => lost.here.acquire(id, 'z'));
   await expect(lost.adopt()).rejects.toMatchObject({
     code: 'conflict',
@@ -375,7 +375,7 @@ it('does not return a volume to the log and name of an older backup', async () =
   await story.revert(id, snapshot);
   const { reverted } = story.registry.do({ type: 'rename', id, name: 'database' });
   lost.backUp();
-  lost.goOn();
+  lost.recover();
   expect(await lost.adoptAsPlanned()).toMatchObject({ changed: [], gone: [] });
   expect(lost.here.volume(id)).toMatchObject({ name: 'database', reverted });
 });
@@ -383,7 +383,7 @@ it('does not return a volume to the log and name of an older backup', async () =
 it.each(['journal', 'checkpoint'])('finds the object index by its log, with entries in the %s', async (place) => {
   const lost = new Lost();
   const { id } = await lost.table(place);
-  lost.goOn();
+  lost.recover();
   expect(await lost.adoptAsPlanned(true)).toMatchObject({
     adopted: [{ name: '/files', kind: 'table', from: 'log' }],
     gone: [],
@@ -395,7 +395,7 @@ it('does not mistake the registered object index for an unknown log', async () =
   const lost = new Lost();
   await lost.table('checkpoint');
   lost.backUp();
-  lost.goOn();
+  lost.recover();
   expect(await lost.adoptAsPlanned(true)).toMatchObject({ adopted: [], gone: [] });
 });
 
@@ -408,7 +408,7 @@ it.each(['its root page is missing', 'the registry has another'])(
     if (fault === 'its root page is missing')
       await lost.store.remove('page', [{ generation: root!.generation, index: root!.sequence }]);
     else await lost.copy();
-    lost.goOn();
+    lost.recover();
     if (fault === 'the registry has another')
       lost.here.do({ type: 'adopt', volume: { ...lost.story.registry.volume(id), id: (id + 1) as VolumeId } });
     await expect(lost.adopt()).rejects.toMatchObject({
@@ -423,7 +423,7 @@ it('adopts the log of a missed revert as a separate volume if a client has opene
   const lost = new Lost();
   const { id, root, logId } = await missRevert(lost);
   await lost.copy();
-  lost.goOn();
+  lost.recover();
   lost.here.acquire(id, 'z');
   const plan = await lost.adopt({ dryRun: true });
   expect(plan).toMatchObject({
@@ -453,7 +453,7 @@ it('keeps and marks a volume and an object index that only the backup has, when 
   const ids = [await lost.volume('disk'), (await lost.table('checkpoint')).id];
   await lost.copy();
   for (const id of ids) await lost.store.removeLog(id);
-  lost.goOn();
+  lost.recover();
   expect(await lost.adoptAsPlanned()).toMatchObject({ gone: [], doubtful: [{ name: 'disk' }, { name: '/files' }] });
   expect(lost.marks()).toEqual({ disk: LOG_IS_MISSING, '/files': LOG_IS_MISSING });
 });
@@ -463,7 +463,7 @@ it('clears the mark of a volume whose log was restored', async () => {
   const id = await lost.volume('disk');
   await lost.copy();
   lost.backUp();
-  lost.goOn();
+  lost.recover();
   lost.here.do({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
   expect(await lost.adoptAsPlanned()).toMatchObject({ doubtful: [] });
   expect(lost.marks()).toEqual({});
@@ -479,7 +479,7 @@ it('requires consent to serve a doubtful volume that has too many labels for the
   });
   await lost.copy();
   await lost.store.removeLog(id);
-  lost.goOn();
+  lost.recover();
   await expect(lost.adopt()).rejects.toMatchObject({
     code: 'conflict',
     message: expect.stringContaining('too many labels'),
@@ -495,7 +495,7 @@ it("verifies the volumes of an old backup file, which does not count as the stor
   await lost.story.release(id);
   lost.story.remove(snapshot);
   await lost.story.collect();
-  lost.goOn();
+  lost.recover();
   await expect(lost.adopt()).rejects.toMatchObject({
     code: 'conflict',
     message: expect.stringContaining('no registry backup'),
@@ -523,7 +523,7 @@ it('applies the users and labels of a newer backup, except those changed since t
     before.do({ type: 'changeKey', account: 'demo', name, keyHash: 'new', changedAtMs: 1 });
   before.do({ type: 'label', id, labels: { dropped: null, twice: 'new', constructor: 'new' } });
   await lost.copy();
-  lost.goOn();
+  lost.recover();
   after.do({ type: 'removeUser', account: 'demo', name: 'revoked' });
   after.do({ type: 'changeKey', account: 'demo', name: 'twice', keyHash: 'newest', changedAtMs: 2 });
   after.do({ type: 'label', id, labels: { twice: 'newest' } });
@@ -557,7 +557,7 @@ describe('a token signing secret that was rotated after the recovered state', ()
     before.do({ type: 'raiseLevel', level: 4 });
     before.do({ type: 'rotateSecret', tokenSecret: ROTATED });
     await lost.copy();
-    lost.goOn();
+    lost.recover();
     return lost;
   }
 
@@ -603,7 +603,7 @@ it.each(['journal', 'checkpoint'])(
     const [{ id, sizeBytes }] = [...lost.story.registry.registry.records()].filter(({ name }) =>
       name.startsWith('/files/'),
     ) as [VolumeRecord];
-    lost.goOn();
+    lost.recover();
     await lost.adoptAsPlanned();
     expect(lost.here.volume(id)).toMatchObject({ kind: 'snapshot', name: `/files/0/${id}`, root, sizeBytes });
   },
@@ -624,7 +624,7 @@ it('drops a hidden snapshot that no object refers to and whose data GC has delet
   await lost.store.remove('page', [
     { generation: lost.here.volume(kept).root!.generation, index: lost.here.volume(kept).root!.sequence },
   ]);
-  lost.goOn();
+  lost.recover();
   expect(await lost.adoptAsPlanned(true)).toMatchObject({ gone: [{ id: String(kept) }], doubtful: [] });
   expect(Array.from(lost.here.registry.records(), (record) => record.id)).toEqual([table.id]);
 });
@@ -647,7 +647,7 @@ it('does not mark a volume as doubtful for blocks that its journal has dropped',
   story.registry.resize(id, 2 * 65_536, true);
   await lost.copy();
   await lost.damageOtherCopy();
-  lost.goOn();
+  lost.recover();
   expect(await lost.adoptAsPlanned()).toMatchObject({ adopted: [{ name: 'disk' }], doubtful: [] });
 });
 
@@ -664,7 +664,7 @@ it.each(['unopened', 'opened'])(
       tokenSecret: 'f'.repeat(64),
     });
     await lost.copy();
-    lost.goOn();
+    lost.recover();
     if (use === 'opened') lost.here.acquire(id, 'z');
     await lost.storeBase(2, 1, 5);
     lost.here.do({ type: 'recover', incarnation: 2 });
@@ -685,7 +685,7 @@ it('clears the mark once a revert has replaced a missing log, also after an inte
   await lost.story.revert(id, snapshot);
   await lost.story.collect();
   await lost.copy();
-  lost.goOn();
+  lost.recover();
   lost.here.do({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });
   lost.beforeCommand = () => {
     if (lost.here.volume(id).reverted) throw new Error('interrupted');
@@ -704,7 +704,7 @@ it.each([
   await lost.backUpAsBase();
   await lost.table('journal');
   if (store === 'a backup') await lost.copy();
-  lost.goOn();
+  lost.recover();
   await lost.adoptAsPlanned(true);
   expect(lost.here.registry.table()?.labels).toEqual(labels);
 });

@@ -9,8 +9,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { goOnAlone } from '../../../src/node/recovery/new-incarnation.ts';
-import { readNotes } from '../../../src/node/recovery/other-nodes.ts';
+import { startIncarnation } from '../../../src/node/recovery/new-incarnation.ts';
+import { readStatusRecords } from '../../../src/node/recovery/other-nodes.ts';
 import { NodeNotes } from '../../../src/node/recovery/status-records/node-notes.ts';
 import { noteIn } from '../../../src/node/recovery/status-records/note.ts';
 import { startFile } from '../../../src/node/recovery/status-records/start-file.ts';
@@ -43,8 +43,16 @@ async function recover(
     const survivor = await Survivor.open(storage, registry);
     const others = registry.removedNodes().length > 0 ? [] : [{ name: 'n2', peerId: 'peern2', controlAddresses: [] }];
     dies(storage);
-    const notes = await readNotes(store, ['n1', 'n2']);
-    await goOnAlone({ config: { raftDirectory }, self: identity('n1'), others, notes, store, registry, survivor });
+    const statusRecords = await readStatusRecords(store, ['n1', 'n2']);
+    await startIncarnation({
+      config: { raftDirectory },
+      self: identity('n1'),
+      others,
+      statusRecords,
+      store,
+      registry,
+      survivor,
+    });
     return registry;
   } finally {
     await storage.close();
@@ -53,7 +61,7 @@ async function recover(
 
 /** Runs the checks that a starting node makes before it participates. */
 async function admit(raftDirectory: string, store: NodeStore): Promise<void> {
-  const notes = new NodeNotes({
+  const statusRecords = new NodeNotes({
     node: 'n1',
     record: startFile(raftDirectory),
     raft: () => ({
@@ -67,16 +75,19 @@ async function admit(raftDirectory: string, store: NodeStore): Promise<void> {
       throw error;
     },
   });
-  await notes.use(noteIn(store, 'n1'));
-  await notes.end();
+  await statusRecords.use(noteIn(store, 'n1'));
+  await statusRecords.end();
 }
 
 const fails = () => Promise.reject(new Error('the process dies here'));
 
 it.each<[string, (store: NodeStore, storage: LevelStorage) => void]>([
   ['before the store has the new incarnation', (store) => Object.assign(store, { beginIncarnation: fails })],
-  ['before its own log says that it is alone', (_store, storage) => Object.assign(storage, { write: fails })],
-  ['before the store has its note', (store) => Object.assign(store, { writeNote: fails })],
+  [
+    'before its own log has the single-member configuration',
+    (_store, storage) => Object.assign(storage, { write: fails }),
+  ],
+  ['before the store has its status record', (store) => Object.assign(store, { writeNote: fails })],
 ])('%s', async (_when, die) => {
   const root = mkdtempSync(join(tmpdir(), 'recovery-'));
   onTestFinished(() => rmSync(root, { recursive: true }));

@@ -11,8 +11,8 @@ import { parseConfig } from '../../../src/node/config.ts';
 import { readCopies } from '../../../src/node/data/copies.ts';
 import { openStore } from '../../../src/node/open-store.ts';
 import { recover } from '../../../src/node/recovery/recover.ts';
-import { packCopy } from '../../../src/node/recovery/registry-backup/full-backup.ts';
-import { findCopies } from '../../../src/node/recovery/registry-backup/reader.ts';
+import { packBackup } from '../../../src/node/recovery/registry-backup/full-backup.ts';
+import { findBackups } from '../../../src/node/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
 import { LevelStorage, Survivor } from '../../../src/raft/index.ts';
 import { LATEST_LEVEL, Registry } from '../../../src/registry/index.ts';
@@ -92,7 +92,7 @@ it.each([
   await withLog((storage) => Survivor.plant(storage, 'a', [...own.entries()], { index: 50, term: 3 }));
   await store.copies.writePart(
     { set: setOf(0, 'b'), part: 0 },
-    await packCopy({ clusterId, incarnation: 0, savedAt: NOON, ...place }, copied.entries()),
+    await packBackup({ clusterId, incarnation: 0, savedAt: NOON, ...place }, copied.entries()),
   );
 
   expect(await recover(config, true, { clock, version: versionOf(LATEST_LEVEL) })).toMatchObject({ source: newer });
@@ -109,5 +109,5 @@ it.each([
   };
   expect(registry.nodes().map(({ name }) => name)).toEqual(['a']);
   expect(facts(registry)).toEqual(facts(late));
-  expect(findCopies(await readCopies(store.copies), clusterId).copies[0]?.origin.index).toBe(adoptedIndex);
+  expect(findBackups(await readCopies(store.copies), clusterId).backups[0]?.origin.index).toBe(adoptedIndex);
 });

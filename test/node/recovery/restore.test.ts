@@ -11,9 +11,9 @@ import { type NodeConfig, parseConfig } from '../../../src/node/config.ts';
 import { readCopies } from '../../../src/node/data/copies.ts';
 import { lockDirectory } from '../../../src/node/local/lock.ts';
 import { openStore } from '../../../src/node/open-store.ts';
-import type { CopyOrigin } from '../../../src/node/recovery/registry-backup/format.ts';
-import { packCopy } from '../../../src/node/recovery/registry-backup/full-backup.ts';
-import { findCopies } from '../../../src/node/recovery/registry-backup/reader.ts';
+import type { BackupOrigin } from '../../../src/node/recovery/registry-backup/format.ts';
+import { packBackup } from '../../../src/node/recovery/registry-backup/full-backup.ts';
+import { findBackups } from '../../../src/node/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../src/node/recovery/registry-backup/sets.ts';
 import { restore } from '../../../src/node/recovery/restore.ts';
 import { type Note, noteIn } from '../../../src/node/recovery/status-records/note.ts';
@@ -90,19 +90,19 @@ class LostCluster {
     });
   }
 
-  pack(origin: Partial<CopyOrigin>, entries: Iterable<StoredEntry> = this.registry.entries()): Promise<Buffer> {
-    return packCopy(
+  pack(origin: Partial<BackupOrigin>, entries: Iterable<StoredEntry> = this.registry.entries()): Promise<Buffer> {
+    return packBackup(
       { clusterId: CLUSTER_ID, incarnation: 0, index: this.index, term: 3, savedAt: EARLY, ...origin },
       entries,
     );
   }
 
-  async backUp(origin: Partial<CopyOrigin> = {}): Promise<string> {
+  async backUp(origin: Partial<BackupOrigin> = {}): Promise<string> {
     return fileWith(await this.pack(origin));
   }
 
   /** Stores a backup as the leader does. */
-  async copyToStore(origin: Partial<CopyOrigin> = {}, leader = 'n1'): Promise<void> {
+  async copyToStore(origin: Partial<BackupOrigin> = {}, leader = 'n1'): Promise<void> {
     await store.copies.writePart({ set: setOf(origin.incarnation ?? 0, leader), part: 0 }, await this.pack(origin));
   }
 }
@@ -296,9 +296,9 @@ describe('a backup', () => {
     await lost.copyToStore();
     await lost.apply<'rename'>({ type: 'rename', id: lost.registry.byName('disk')!.id, name: 'database' });
     await run(await lost.backUp({ savedAt: LATE }));
-    const { copies } = findCopies(await readCopies(store.copies), CLUSTER_ID);
-    expect(copies.map(({ origin }) => origin.savedAt)).toEqual([LATE]);
-    expect(Buffer.concat([...copies[0]!.entries.values()]).toString()).toContain('"database"');
+    const { backups } = findBackups(await readCopies(store.copies), CLUSTER_ID);
+    expect(backups.map(({ origin }) => origin.savedAt)).toEqual([LATE]);
+    expect(Buffer.concat([...backups[0]!.entries.values()]).toString()).toContain('"database"');
   });
 
   it('does not list nodes that were removed before it', async () => {
@@ -335,7 +335,7 @@ describe('a file is refused', () => {
   it.each<[string, (bytes: Buffer) => Uint8Array, ErrorCode, string]>([
     ['empty', () => Buffer.alloc(0), 'corrupt', 'it is empty'],
     ['truncated', (bytes) => bytes.subarray(0, -10), 'corrupt', 'cannot be decompressed'],
-    ['no backup', () => gzipSync('{}\n'), 'corrupt', 'its first line'],
+    ['no backup', () => gzipSync('{}\n'), 'corrupt', 'its header is invalid'],
     ['missing its last line', edited((text) => text.replace(/.*\n$/, '')), 'corrupt', 'it is truncated'],
     ['changed', edited((text) => text.replace('"disk"', '"dusk"')), 'corrupt', 'its checksum is wrong'],
     ['miscounted', edited((text) => text.replace('{"entries":', '{"entries":1')), 'corrupt', 'entries where'],
@@ -416,7 +416,10 @@ describe('a running node', () => {
     for (const node of ['n1', name]) await writeNote(node);
     // A node writes its status record every 2 s.
     whileWatching = async (delayMs) => delayMs > 2000 && writeNote(name, { writes: 2 });
-    await expect(run(file)).rejects.toMatchObject({ code: 'in-use', message: expect.stringMatching(`^${name} runs`) });
+    await expect(run(file)).rejects.toMatchObject({
+      code: 'in-use',
+      message: expect.stringMatching(`^${name} is still running`),
+    });
     expect([await store.incarnation(), existsSync(config.raftDirectory)]).toEqual([0, false]);
     await writeNote(name, { writes: 3, stopped: true });
     whileWatching = () => Promise.resolve();

@@ -16,7 +16,7 @@ import {
 
 export interface AdoptionPlan {
   /** The records in the backups, ordered by id. Those already registered may have another name or size. */
-  readonly copied: readonly VolumeRecord[];
+  readonly backedUp: readonly VolumeRecord[];
   /** Reverts that only an earlier backup has: a later incarnation continued with the log from before the revert. */
   readonly missedReverts: readonly VolumeRecord[];
   /** Volumes in this registry that were removed later. Whether they are kept depends on how much data is left. */
@@ -26,31 +26,31 @@ export interface AdoptionPlan {
 }
 
 /**
- * `copies` are the backups of earlier incarnations, newest first. `logs` lists all logs in the store. `outdated` maps
+ * `backups` are the backups of earlier incarnations, newest first. `logs` lists all logs in the store. `outdated` maps
  * an incarnation to the state it was recovered from, if the store has a newer backup from before that recovery.
  */
 export function planAdoption(
   here: Registry,
-  copies: readonly Registry[],
+  backups: readonly Registry[],
   logs: readonly VolumeId[],
   outdated: ReadonlyMap<number, Registry> = new Map(),
 ): AdoptionPlan {
-  const counting = relevant(copies);
-  const { copied, missed } = merged(counting, outdated);
+  const counting = relevantBackups(backups);
+  const { backedUp, missed } = mergeBackups(counting, outdated);
   // A backup that has completed adoption covers all earlier volumes. Otherwise only a backup of the volume's own
   // incarnation does.
   const wasKnown = (id: VolumeId) =>
-    counting.some((copy) => {
-      const isLater = copy.incarnation > incarnationOf(id);
-      return isLater ? hasAdopted(copy) : copy.incarnation === incarnationOf(id) && id < copy.nextVolumeId;
+    counting.some((backup) => {
+      const isLater = backup.incarnation > incarnationOf(id);
+      return isLater ? hasAdopted(backup) : backup.incarnation === incarnationOf(id) && id < backup.nextVolumeId;
     });
   // An interrupted adoption may have turned the log of a reverted volume into a volume.
-  const copiedLogs = new Set([...copied.values(), ...missed.values()].map(logOf));
-  const isOlder = (id: VolumeId) => incarnationOf(id) < here.incarnation && !copied.has(id) && !copiedLogs.has(id);
+  const backedUpLogs = new Set([...backedUp.values(), ...missed.values()].map(logOf));
+  const isOlder = (id: VolumeId) => incarnationOf(id) < here.incarnation && !backedUp.has(id) && !backedUpLogs.has(id);
   // The log that a volume had before a revert is not unknown either.
   const used = new Set([...here.records()].flatMap((record) => [record.id, logOf(record)]));
   return {
-    copied: [...copied.values()].filter(({ importer }) => importer === null).sort((a, b) => a.id - b.id),
+    backedUp: [...backedUp.values()].filter(({ importer }) => importer === null).sort((a, b) => a.id - b.id),
     missedReverts: [...missed.values()],
     doubtful: [...here.volumes()].filter(({ id }) => isOlder(id) && wasKnown(id)),
     unknown: logs.filter((id) => isOlder(id) && !wasKnown(id) && !used.has(id)).sort((a, b) => a - b),
@@ -58,22 +58,22 @@ export function planAdoption(
 }
 
 /** Returns each volume's record from the newest backup, unless that backup only repeats an outdated state. */
-function merged(copies: readonly Registry[], outdated: ReadonlyMap<number, Registry>) {
-  const copied = new Map<VolumeId, VolumeRecord>();
+function mergeBackups(backups: readonly Registry[], outdated: ReadonlyMap<number, Registry>) {
+  const backedUp = new Map<VolumeId, VolumeRecord>();
   const missed = new Map<VolumeId, VolumeRecord>();
-  for (const copy of copies.toReversed()) {
-    const base = outdated.get(copy.incarnation);
-    for (const record of copy.records()) {
-      const [earlier, before] = [copied.get(record.id), base?.byId(record.id) ?? undefined];
+  for (const backup of backups.toReversed()) {
+    const base = outdated.get(backup.incarnation);
+    for (const record of backup.records()) {
+      const [earlier, before] = [backedUp.get(record.id), base?.byId(record.id) ?? undefined];
       if (isUntouched(record, before)) continue;
       if (earlier !== undefined && logOf(earlier) > logOf(record)) missed.set(record.id, earlier);
-      copied.set(
+      backedUp.set(
         record.id,
         earlier === undefined || before === undefined ? record : withChanges(record, before, earlier),
       );
     }
   }
-  return { copied, missed };
+  return { backedUp, missed };
 }
 
 /** Returns the record with any rename or growth that `newer` has relative to `base`. */
@@ -94,11 +94,11 @@ function isUntouched(record: VolumeRecord, before: VolumeRecord | undefined): bo
 }
 
 /** Drops backups older than one that has completed adoption: they may refer to data that GC has deleted since. */
-function relevant(copies: readonly Registry[]): readonly Registry[] {
-  const last = copies.findIndex(hasAdopted);
-  return last === -1 ? copies : copies.slice(0, last + 1);
+function relevantBackups(backups: readonly Registry[]): readonly Registry[] {
+  const last = backups.findIndex(hasAdopted);
+  return last === -1 ? backups : backups.slice(0, last + 1);
 }
 
-function hasAdopted(copy: Registry): boolean {
-  return copy.collection().suspended !== true;
+function hasAdopted(backup: Registry): boolean {
+  return backup.collection().suspended !== true;
 }

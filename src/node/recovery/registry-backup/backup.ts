@@ -4,7 +4,7 @@ import type { BackupView } from '../../../api/admin.ts';
 import type { Clock } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
-import { packCopy } from './full-backup.ts';
+import { packBackup } from './full-backup.ts';
 
 export interface BackupOptions {
   readonly clusterId: string;
@@ -22,5 +22,5 @@ export async function backupOf({ clusterId, registry, raft, clock }: BackupOptio
   const records = [...registry.volumes()];
   const volumes = records.filter(({ kind }) => kind === 'volume').length;
   const view = { ...origin, level: registry.level, volumes, snapshots: records.length - volumes };
-  return { ...view, content: (await packCopy(origin, entries)).toString('base64') };
+  return { ...view, content: (await packBackup(origin, entries)).toString('base64') };
 }

@@ -6,9 +6,9 @@
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { CopyParts } from '../../../blocker/index.ts';
 import { readCopies, removeSets } from '../../data/copies.ts';
-import type { Copy } from './format.ts';
-import { packCopy } from './full-backup.ts';
-import { findCopies } from './reader.ts';
+import type { RegistryBackup } from './format.ts';
+import { packBackup } from './full-backup.ts';
+import { findBackups } from './reader.ts';
 import { setOf } from './sets.ts';
 
 /** Not a valid node name, so it cannot collide with one. */
@@ -19,16 +19,20 @@ export function baseSetOf(incarnation: number): number {
 }
 
 /** Stores the base of `incarnation`, which is about to start. */
-export async function storeBase(store: CopyParts, incarnation: number, { origin, entries }: Copy): Promise<void> {
+export async function storeBase(
+  store: CopyParts,
+  incarnation: number,
+  { origin, entries }: RegistryBackup,
+): Promise<void> {
   try {
-    await store.writePart({ set: baseSetOf(incarnation), part: 0 }, await packCopy(origin, entries));
+    await store.writePart({ set: baseSetOf(incarnation), part: 0 }, await packBackup(origin, entries));
   } catch (error) {
     if (ArchipelagoError.from(error, 'storing the registry backup').code !== 'no-space') throw error;
     // A full store must not prevent recovery. Delete the older backups instead, so that none of them is applied.
     const parts = await readCopies(store);
     const isOlder = (set: number) => {
       const ofSet = parts.filter((part) => part.set === set);
-      const found = findCopies(ofSet, origin.clusterId).copies[0]?.origin;
+      const found = findBackups(ofSet, origin.clusterId).backups[0]?.origin;
       return found?.incarnation === origin.incarnation && found.index < origin.index;
     };
     await removeSets(store, [...new Set(parts.map(({ set }) => set))].filter(isOlder));

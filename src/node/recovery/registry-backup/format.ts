@@ -21,7 +21,7 @@ import { ArchipelagoError } from '../../../base/index.ts';
 import type { StoredEntry } from '../../../registry/index.ts';
 
 const VERSION = 1;
-const WHOLE = 'archipelago-registry';
+const FULL = 'archipelago-registry';
 const CHANGES = 'archipelago-registry-changes';
 /** Limit on the decompressed size, far above that of any real registry. */
 const MAX_TEXT_BYTES = 2 ** 30 - 1;
@@ -38,7 +38,7 @@ const origin = {
   /** ISO 8601. */
   savedAt: z.string(),
 };
-const wholeHead = z.strictObject({ format: z.literal(WHOLE), version: z.literal(VERSION), ...origin });
+const fullHead = z.strictObject({ format: z.literal(FULL), version: z.literal(VERSION), ...origin });
 const changesHead = z.strictObject({
   format: z.literal(CHANGES),
   version: z.literal(VERSION),
@@ -51,24 +51,24 @@ const changesHead = z.strictObject({
 const entryLine = z.union([z.tuple([z.string(), z.int().min(1).max(255), z.unknown()]), z.tuple([z.string()])]);
 const lastLine = z.strictObject({ entries: counter, sha256: z.string() });
 
-export type CopyOrigin = Readonly<z.output<z.ZodObject<typeof origin>>>;
-export type ChangesOrigin = CopyOrigin & { readonly base: number; readonly part: number };
+export type BackupOrigin = Readonly<z.output<z.ZodObject<typeof origin>>>;
+export type ChangesOrigin = BackupOrigin & { readonly base: number; readonly part: number };
 
 /** The value is null for a deleted entry. */
 export type ChangedEntry = StoredEntry | { readonly key: string; readonly value: null };
 
-export interface Copy {
-  readonly origin: CopyOrigin;
+export interface RegistryBackup {
+  readonly origin: BackupOrigin;
   readonly entries: readonly StoredEntry[];
 }
 
 /** Yields the lines of a full backup. Invitations are omitted: they last an hour and contain secret hashes. */
-export function* copyText(copied: CopyOrigin, entries: Iterable<StoredEntry>): Generator<string> {
-  yield* textOf({ format: WHOLE, version: VERSION, ...copied }, entries);
+export function* backupText(source: BackupOrigin, entries: Iterable<StoredEntry>): Generator<string> {
+  yield* textOf({ format: FULL, version: VERSION, ...source }, entries);
 }
 
-export function changesText(copied: ChangesOrigin, entries: Iterable<ChangedEntry>): string {
-  return [...textOf({ format: CHANGES, version: VERSION, ...copied }, entries)].join('');
+export function changesText(source: ChangesOrigin, entries: Iterable<ChangedEntry>): string {
+  return [...textOf({ format: CHANGES, version: VERSION, ...source }, entries)].join('');
 }
 
 function* textOf(head: object, entries: Iterable<ChangedEntry>): Generator<string> {
@@ -87,22 +87,22 @@ function* textOf(head: object, entries: Iterable<ChangedEntry>): Generator<strin
   yield `${JSON.stringify({ entries: count, sha256: hash.digest('hex') })}\n`;
 }
 
-/** A stored value is a version byte followed by JSON, which is copied verbatim. */
+/** A stored value is a version byte followed by JSON, which is source verbatim. */
 function lineOf({ key, value }: ChangedEntry): string {
   if (value === null) return JSON.stringify([key]);
   return `[${JSON.stringify(key)},${value[0]},${Buffer.from(value.buffer, value.byteOffset + 1, value.byteLength - 1)}]`;
 }
 
 /** Throws `corrupt` or `unsupported-version`. `what` names the backup in error messages. */
-export function decodeCopy(bytes: Uint8Array, what: string): Copy {
-  const { head, entries } = decode(bytes, wholeHead, what);
-  const whole = entries.filter((entry) => entry.value !== null);
-  if (whole.length < entries.length) throw corrupt(what, 'it has an entry without a value');
+export function decodeBackup(bytes: Uint8Array, what: string): RegistryBackup {
+  const { head, entries } = decode(bytes, fullHead, what);
+  const full = entries.filter((entry) => entry.value !== null);
+  if (full.length < entries.length) throw corrupt(what, 'it has an entry without a value');
   const { format: _format, version: _version, ...rest } = head;
-  return { origin: rest, entries: whole };
+  return { origin: rest, entries: full };
 }
 
-/** Throws as `decodeCopy` does. */
+/** Throws as `decodeBackup` does. */
 export function decodeChanges(
   bytes: Uint8Array,
   what: string,

@@ -2,26 +2,26 @@
  * Chooses the newest registry state after a disaster, among a node's log, a backup file and the backups in the store.
  */
 import { Registry, type StoredEntry } from '../../../registry/index.ts';
-import type { Copy, CopyOrigin } from './format.ts';
-import type { FoundCopy } from './reader.ts';
+import type { BackupOrigin, RegistryBackup } from './format.ts';
+import type { StoredBackup } from './reader.ts';
 
-export interface SavedState extends Copy {
+export interface SavedState extends RegistryBackup {
   readonly registry: Registry;
 }
 
-export function savedState(origin: CopyOrigin, entries: readonly StoredEntry[]): SavedState {
+export function savedState(origin: BackupOrigin, entries: readonly StoredEntry[]): SavedState {
   const registry = new Registry();
   registry.load(entries);
   return { origin, entries, registry };
 }
 
-export function stateOfCopy({ origin, entries }: FoundCopy): SavedState {
+export function stateOfBackup({ origin, entries }: StoredBackup): SavedState {
   const list = Array.from(entries, ([key, value]) => ({ key, value }));
   return savedState(origin, list);
 }
 
 /** The tail of a node's log may be uncommitted, so a backup of a later term is newer regardless of its index. */
-export function isNewer(backup: CopyOrigin, other: CopyOrigin): boolean {
+export function isNewer(backup: BackupOrigin, other: BackupOrigin): boolean {
   if (backup.incarnation !== other.incarnation) return backup.incarnation > other.incarnation;
   return backup.index > other.index || backup.term > other.term;
 }

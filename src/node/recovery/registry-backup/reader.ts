@@ -1,11 +1,11 @@
 /** Assembles the newest registry backup of each incarnation from the parts in the store. */
 import { ArchipelagoError } from '../../../base/index.ts';
-import { type CopyOrigin, decodeChanges, decodeCopy } from './format.ts';
+import { type BackupOrigin, decodeBackup, decodeChanges } from './format.ts';
 import { LAST_PART } from './sets.ts';
 
-export interface FoundCopy {
+export interface StoredBackup {
   /** The origin of the last part applied. */
-  readonly origin: CopyOrigin;
+  readonly origin: BackupOrigin;
   /** Entry values by key, in the encoding that `Registry.load` takes. */
   readonly entries: ReadonlyMap<string, Uint8Array>;
 }
@@ -18,43 +18,43 @@ export interface StoredPart {
   readonly bytes: string;
 }
 
-export interface FoundCopies {
+export interface StoredBackups {
   /** The newest backup of each incarnation, newest first. */
-  readonly copies: readonly FoundCopy[];
+  readonly backups: readonly StoredBackup[];
   /** Read errors. If there are any, a newer backup may be missing, and these may refer to data that GC has deleted. */
   readonly problems: readonly string[];
 }
 
-export function findCopies(parts: readonly StoredPart[], clusterId: string): FoundCopies {
-  const newest = new Map<number, FoundCopy>();
+export function findBackups(parts: readonly StoredPart[], clusterId: string): StoredBackups {
+  const newest = new Map<number, StoredBackup>();
   const problems: string[] = [];
-  for (const whole of parts.filter(({ part }) => part === 0)) {
+  for (const full of parts.filter(({ part }) => part === 0)) {
     try {
-      const copy = copyIn(
-        whole,
-        parts.filter(({ set }) => set === whole.set),
+      const backup = assembleBackup(
+        full,
+        parts.filter(({ set }) => set === full.set),
         problems,
       );
-      const { incarnation, index } = copy.origin;
-      if (copy.origin.clusterId !== clusterId)
-        throw new ArchipelagoError('conflict', `a registry backup belongs to cluster ${copy.origin.clusterId}`);
-      if (index > (newest.get(incarnation)?.origin.index ?? -1)) newest.set(incarnation, copy);
+      const { incarnation, index } = backup.origin;
+      if (backup.origin.clusterId !== clusterId)
+        throw new ArchipelagoError('conflict', `a registry backup belongs to cluster ${backup.origin.clusterId}`);
+      if (index > (newest.get(incarnation)?.origin.index ?? -1)) newest.set(incarnation, backup);
     } catch (error) {
       problems.push(ArchipelagoError.from(error, 'a registry backup').message);
     }
   }
-  return { copies: [...newest.values()].sort((a, b) => b.origin.incarnation - a.origin.incarnation), problems };
+  return { backups: [...newest.values()].sort((a, b) => b.origin.incarnation - a.origin.incarnation), problems };
 }
 
 /**
  * Applies consecutive incremental parts to a full backup. Any parts after a mismatch are left over from an earlier
  * backup or were still being written.
  */
-function copyIn(whole: StoredPart, parts: readonly StoredPart[], problems: string[]): FoundCopy {
-  const what = `a registry backup in the store (${whole.set})`;
-  const copy = decodeCopy(Buffer.from(whole.bytes, 'base64'), what);
-  const entries = new Map(copy.entries.map(({ key, value }) => [key, value]));
-  let { origin } = copy;
+function assembleBackup(full: StoredPart, parts: readonly StoredPart[], problems: string[]): StoredBackup {
+  const what = `a registry backup in the store (${full.set})`;
+  const backup = decodeBackup(Buffer.from(full.bytes, 'base64'), what);
+  const entries = new Map(backup.entries.map(({ key, value }) => [key, value]));
+  let { origin } = backup;
   for (let number = 1; number <= LAST_PART; number++) {
     const found = parts.find(({ part }) => part === number);
     if (found === undefined) break;
@@ -67,7 +67,7 @@ function copyIn(whole: StoredPart, parts: readonly StoredPart[], problems: strin
     }
     const { base, part, ...changed } = changes.origin;
     if (
-      base !== copy.origin.index ||
+      base !== backup.origin.index ||
       part !== number ||
       changed.incarnation !== origin.incarnation ||
       changed.term !== origin.term

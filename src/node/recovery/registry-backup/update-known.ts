@@ -9,11 +9,11 @@ export interface Update {
 /** `adopt` applies the registry command of that name. Records that are not in `registry` are skipped. */
 export async function updateKnown(
   registry: Registry,
-  copied: readonly VolumeRecord[],
+  backedUp: readonly VolumeRecord[],
   adopt: (volume: VolumeRecord) => Promise<VolumeRecord>,
 ): Promise<Update[]> {
   const updates: Update[] = [];
-  let waiting = copied.flatMap((record) => {
+  let waiting = backedUp.flatMap((record) => {
     const before = registry.byId(record.id);
     // An earlier adoption has turned that log into a volume, and two volumes must never share a log.
     if (record.reverted !== undefined && registry.byId(record.reverted.logId) !== null) return [];
@@ -25,27 +25,30 @@ export async function updateKnown(
     const blocked: typeof waiting = [];
     for (const { before, record } of waiting) {
       if (record.name !== before.name && registry.isTaken(record.name)) blocked.push({ before, record });
-      else updates.push({ before, after: await adopt(bare(record, registry.level)) });
+      else updates.push({ before, after: await adopt(withoutTransientFields(record, registry.level)) });
     }
     waiting = blocked;
   }
   // A volume whose new name is taken still needs its size and its log.
   for (const { before, record } of waiting)
-    updates.push({ before, after: await adopt({ ...bare(record, registry.level), name: before.name }) });
+    updates.push({
+      before,
+      after: await adopt({ ...withoutTransientFields(record, registry.level), name: before.name }),
+    });
   return updates;
 }
 
-function isUpdate(known: VolumeRecord, copied: VolumeRecord): boolean {
+function isUpdate(known: VolumeRecord, backedUp: VolumeRecord): boolean {
   // Each revert takes a higher log id, so this record is older than the registry's.
-  if (logOf(copied) < logOf(known)) return false;
-  return copied.name !== known.name || copied.sizeBytes > known.sizeBytes || logOf(copied) !== logOf(known);
+  if (logOf(backedUp) < logOf(known)) return false;
+  return backedUp.name !== known.name || backedUp.sizeBytes > known.sizeBytes || logOf(backedUp) !== logOf(known);
 }
 
 /**
  * Returns the record without the fields that were valid only in its own incarnation, and without those that a registry
  * at `level` must not store.
  */
-export function bare({ logEnd, ...record }: VolumeRecord, level: number): VolumeRecord {
+export function withoutTransientFields({ logEnd, ...record }: VolumeRecord, level: number): VolumeRecord {
   const unused = { owner: null, hold: null, fenced: [], openGenerations: [], reservation: null };
   return { ...record, ...unused, ...(level >= LOG_END_LEVEL && logEnd !== undefined && { logEnd }) };
 }

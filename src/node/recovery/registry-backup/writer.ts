@@ -17,14 +17,14 @@ import { ArchipelagoError, assert, type Clock, type Log, type Timer } from '../.
 import type { PartName } from '../../../blocker/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
-import { type CopyOrigin, changesText } from './format.ts';
-import { packCopy } from './full-backup.ts';
+import { type BackupOrigin, changesText } from './format.ts';
+import { packBackup } from './full-backup.ts';
 import { LAST_PART, setOf } from './sets.ts';
 
 /** The first feature level at which GC on every node waits for the backup. */
 const LEVEL = 3;
 /** Changes within this time are batched into one write. */
-const GATHER_MS = 300;
+const BATCH_MS = 300;
 const RETRY_MS = 1_000;
 const MAX_RETRY_MS = 30_000;
 const BARRIER_TIMEOUT_MS = 10_000;
@@ -34,25 +34,25 @@ const PART_BYTES = 64 * 1024;
 const MAX_WAITING = 2048;
 
 /** The store operations that the data process provides. */
-export interface CopyStore {
+export interface BackupStore {
   writePart(name: PartName, bytes: Uint8Array): Promise<void>;
   hasPart(name: PartName): Promise<boolean>;
   listSets(): Promise<readonly number[]>;
   removeSets(sets: readonly number[]): Promise<void>;
 }
 
-export interface CopyWriterOptions {
+export interface BackupWriterOptions {
   readonly node: string;
   readonly clusterId: string;
   readonly registry: Registry;
   readonly raft: () => Pick<RaftNode, 'readBarrier' | 'status'>;
-  readonly store: CopyStore;
+  readonly store: BackupStore;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 /** The full backup that incremental parts currently apply to. */
-interface Following {
+interface BaseBackup {
   /** The term in which it was written. With `base`, this identifies the backup. */
   readonly term: number;
   readonly base: number;
@@ -60,10 +60,10 @@ interface Following {
 }
 
 export class CopyWriter {
-  private readonly options: CopyWriterOptions;
+  private readonly options: BackupWriterOptions;
   private leading = false;
   /** Null if the next write must be a full backup. */
-  private following: Following | null = null;
+  private baseBackup: BaseBackup | null = null;
   /**
    * Changes since the last full backup that are not in a closed part, by key. Null while changes are not being tracked.
    */
@@ -72,41 +72,41 @@ export class CopyWriter {
   private changedIndex = 0;
   private savedIndex = -1;
   /** The time since which the backup has been behind. Null if it is current. */
-  private lacksSinceMs: number | null = null;
+  private behindSinceMs: number | null = null;
   private timer: Timer | null = null;
   private writing: Promise<void> | null = null;
   private retryMs = RETRY_MS;
   /** True once the backups of earlier incarnations have been deleted. */
-  private isAlone = false;
+  private hasRemovedEarlier = false;
 
-  constructor(options: CopyWriterOptions) {
+  constructor(options: BackupWriterOptions) {
     this.options = options;
     const { registry } = options;
     registry.onStored((changes, index) => {
       this.changedIndex = index;
       if (!this.leading) return;
       for (const { key, value } of changes) this.changed?.set(key, value);
-      if (this.changed !== null && this.changed.size > MAX_WAITING) this.beginAnew();
-      this.lack();
+      if (this.changed !== null && this.changed.size > MAX_WAITING) this.requireFullBackup();
+      this.markBehind();
     });
     registry.onChange(({ kind }) => {
-      if (kind === 'level' && this.leading) this.lack();
+      if (kind === 'level' && this.leading) this.markBehind();
     });
   }
 
   /** How long the backup has been behind, or 0 if it is current. Null on a node that does not write the backup. */
   get behindMs(): number | null {
-    if (!this.keeps) return null;
-    return this.lacksSinceMs === null ? 0 : this.options.clock.nowMs() - this.lacksSinceMs;
+    if (!this.isActive) return null;
+    return this.behindSinceMs === null ? 0 : this.options.clock.nowMs() - this.behindSinceMs;
   }
 
   leaderChanged(isLeader: boolean): void {
     if (isLeader === this.leading) return;
     this.leading = isLeader;
-    this.beginAnew();
-    this.lacksSinceMs = null;
+    this.requireFullBackup();
+    this.behindSinceMs = null;
     this.retryMs = RETRY_MS;
-    if (isLeader) this.lack();
+    if (isLeader) this.markBehind();
     else this.cancel();
   }
 
@@ -119,8 +119,9 @@ export class CopyWriter {
     await this.options.raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     const wanted = this.changedIndex;
     // A deposed leader may have deleted this backup to free space.
-    if (this.following !== null && !(await this.options.store.hasPart({ set: this.ownSet, part: 0 }))) this.beginAnew();
-    while (this.following === null || this.savedIndex < wanted) {
+    if (this.baseBackup !== null && !(await this.options.store.hasPart({ set: this.ownSet, part: 0 })))
+      this.requireFullBackup();
+    while (this.baseBackup === null || this.savedIndex < wanted) {
       if (!this.leading) throw new ArchipelagoError('unavailable', `node ${this.options.node} is no longer the leader`);
       try {
         await this.write();
@@ -140,28 +141,28 @@ export class CopyWriter {
   /** Deletes the backups of earlier incarnations, once this one's backup includes the result of `gc adopt`. */
   private async removeEarlier(): Promise<void> {
     const { registry, store } = this.options;
-    if (this.isAlone || registry.incarnation === 0 || registry.collection().suspended) return;
+    if (this.hasRemovedEarlier || registry.incarnation === 0 || registry.collection().suspended) return;
     const own = new Set(
       [...registry.nodes(), ...registry.removedNodes()].map(({ name }) => setOf(registry.incarnation, name)),
     );
     await store.removeSets([...new Set(await store.listSets())].filter((set) => !own.has(set)));
-    this.isAlone = true;
+    this.hasRemovedEarlier = true;
   }
 
   /** Writes any remaining changes. The registry must not change afterwards. */
   async end(): Promise<void> {
     this.cancel();
-    if (this.keeps && !this.hasAll) await this.write();
+    if (this.isActive && !this.isCurrent) await this.write();
     this.leading = false;
   }
 
-  private get keeps(): boolean {
+  private get isActive(): boolean {
     return this.leading && this.options.registry.level >= LEVEL;
   }
 
-  private lack(): void {
-    this.lacksSinceMs ??= this.options.clock.nowMs();
-    if (this.keeps && this.writing === null) this.schedule(GATHER_MS);
+  private markBehind(): void {
+    this.behindSinceMs ??= this.options.clock.nowMs();
+    if (this.isActive && this.writing === null) this.schedule(BATCH_MS);
   }
 
   private schedule(delayMs: number): void {
@@ -176,13 +177,13 @@ export class CopyWriter {
     this.timer = null;
   }
 
-  private beginAnew(): void {
-    this.following = null;
+  private requireFullBackup(): void {
+    this.baseBackup = null;
     this.changed = null;
   }
 
   private run(): void {
-    if (!this.keeps) return;
+    if (!this.isActive) return;
     this.write().catch((error: unknown) => {
       this.options.log.warn(
         { error: String(error), behindMs: this.behindMs },
@@ -199,12 +200,12 @@ export class CopyWriter {
 
   private async writeNext(): Promise<void> {
     try {
-      await (this.following === null ? this.writeWhole() : this.writeChanges(this.following));
+      await (this.baseBackup === null ? this.writeFull() : this.writeChanges(this.baseBackup));
       this.retryMs = RETRY_MS;
-      if (this.hasAll) this.lacksSinceMs = null;
-      else if (this.keeps) this.schedule(GATHER_MS);
+      if (this.isCurrent) this.behindSinceMs = null;
+      else if (this.isActive) this.schedule(BATCH_MS);
     } catch (error) {
-      if (this.keeps) this.schedule(this.retryMs);
+      if (this.isActive) this.schedule(this.retryMs);
       this.retryMs = Math.min(2 * this.retryMs, MAX_RETRY_MS);
       throw error;
     } finally {
@@ -212,11 +213,11 @@ export class CopyWriter {
     }
   }
 
-  private get hasAll(): boolean {
-    return this.following !== null && this.savedIndex >= this.changedIndex;
+  private get isCurrent(): boolean {
+    return this.baseBackup !== null && this.savedIndex >= this.changedIndex;
   }
 
-  private async writeWhole(): Promise<void> {
+  private async writeFull(): Promise<void> {
     const { registry, raft, store, log } = this.options;
     await raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     // From here on, buffer all changes until an incremental part has them.
@@ -224,11 +225,11 @@ export class CopyWriter {
     const { changed } = this;
     const origin = this.originAt(raft().status().appliedIndex);
     const { incarnation, index, term } = origin;
-    const bytes = await packCopy(origin, registry.entries());
+    const bytes = await packBackup(origin, registry.entries());
     await store.writePart({ set: this.ownSet, part: 0 }, bytes);
     // A leader change or a buffer overflow has invalidated this backup meanwhile.
     if (this.changed !== changed) return;
-    this.following = { term, base: index, part: 1 };
+    this.baseBackup = { term, base: index, part: 1 };
     this.savedIndex = index;
     log.debug({ index, bytes: bytes.byteLength }, 'wrote a full registry backup to the store');
     await store
@@ -239,25 +240,25 @@ export class CopyWriter {
       });
   }
 
-  private async writeChanges(following: Following): Promise<void> {
+  private async writeChanges(following: BaseBackup): Promise<void> {
     const { changed } = this;
     assert(changed !== null, 'changes since the full backup are tracked');
-    if (this.hasAll) return;
+    if (this.isCurrent) return;
     const { term, base, part } = following;
     const written = [...changed];
     const origin = this.originAt(this.changedIndex);
     const entries = written.map(([key, value]) => ({ key, value }));
     const text = changesText({ ...origin, term, base, part }, entries);
     await this.options.store.writePart({ set: this.ownSet, part }, gzipSync(text));
-    if (this.following !== following) return;
+    if (this.baseBackup !== following) return;
     this.savedIndex = origin.index;
     if (text.length < PART_BYTES) return;
     following.part++;
     for (const [key, value] of written) if (changed.get(key) === value) changed.delete(key);
-    if (following.part > LAST_PART) this.beginAnew();
+    if (following.part > LAST_PART) this.requireFullBackup();
   }
 
-  private originAt(index: number): CopyOrigin {
+  private originAt(index: number): BackupOrigin {
     const { clusterId, registry, raft, clock } = this.options;
     return {
       clusterId,
@@ -275,7 +276,7 @@ export class CopyWriter {
   /** Deletes all backups, including those of former leaders, which would refer to data that GC is about to delete. */
   private async removeAll(): Promise<void> {
     const { raft, store } = this.options;
-    this.beginAnew();
+    this.requireFullBackup();
     await raft().readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     await store.removeSets([...new Set(await store.listSets())]);
   }

@@ -12,15 +12,15 @@ import { type Note, type OwnNote, type Start, voteOf } from './note.ts';
 import type { KnownStart, RecordedStart, StartRecord } from './start-file.ts';
 
 /** Interval between updates of the status record. */
-const NOTE_MS = 2_000;
+const UPDATE_MS = 2_000;
 /** A running node updates its status record within this time, even on a busy machine. */
-export const WATCH_MS = 3 * NOTE_MS;
+export const WATCH_MS = 3 * UPDATE_MS;
 /** The store counts as unresponsive after this long without a successful update. */
-const SILENT_MS = 5 * NOTE_MS;
+const UNRESPONSIVE_MS = 5 * UPDATE_MS;
 
-const NOWHERE = { term: 0, votedFor: null, index: 0, indexTerm: 0 };
+const EMPTY_POSITION = { term: 0, votedFor: null, index: 0, indexTerm: 0 };
 
-export interface NodeNotesOptions {
+export interface StatusRecorderOptions {
   readonly node: string;
   readonly record: StartRecord;
   readonly raft: () => Pick<RaftNode, 'durablePlace' | 'hasCommitted'>;
@@ -36,22 +36,22 @@ export interface NodeNotesOptions {
 }
 
 export class NodeNotes {
-  private readonly options: NodeNotesOptions;
+  private readonly options: StatusRecorderOptions;
   private start: RecordedStart | null = null;
   private last: Note | null = null;
   private store: OwnNote | null = null;
   private timer: Timer | null = null;
   private writing: Promise<void> | null = null;
-  private notedMs: number;
+  private updatedMs: number;
 
-  constructor(options: NodeNotesOptions) {
+  constructor(options: StatusRecorderOptions) {
     this.options = options;
-    this.notedMs = options.clock.nowMs();
+    this.updatedMs = options.clock.nowMs();
   }
 
   /** True if no update has succeeded for a while. The node keeps running, but it could not restart. */
   get isStoreSilent(): boolean {
-    return this.options.clock.nowMs() - this.notedMs > SILENT_MS;
+    return this.options.clock.nowMs() - this.updatedMs > UNRESPONSIVE_MS;
   }
 
   /**
@@ -67,7 +67,7 @@ export class NodeNotes {
 
   /** Updates the record early, since the node may have voted. */
   termChanged(): void {
-    void this.note();
+    void this.update();
   }
 
   /** Records a clean stop, so that the next start need not check whether this process is still running. */
@@ -80,45 +80,45 @@ export class NodeNotes {
   }
 
   private schedule(): Timer {
-    return this.options.clock.setTimer(NOTE_MS, () => {
+    return this.options.clock.setTimer(UPDATE_MS, () => {
       this.timer = this.schedule();
-      void this.note();
+      void this.update();
     });
   }
 
   private async begin(store: OwnNote): Promise<RecordedStart> {
     const { node, record, log, clock, drawRun, raft } = this.options;
     const [found, known, newest] = [await store.read(), await record.read(), await store.incarnation()];
-    if (known?.isRecovering) throw halfRecovered(node);
+    if (known?.isRecovering) throw interruptedRecoveryError(node);
     // A new node joins whichever incarnation the store has.
-    const isNew = known === null && (raft().durablePlace() ?? NOWHERE).term === 0;
+    const isNew = known === null && (raft().durablePlace() ?? EMPTY_POSITION).term === 0;
     const incarnation = isNew ? newest : (known?.incarnation ?? 0);
-    if (incarnation !== newest) throw leftBehind(node, incarnation, newest);
-    const lack = found === null ? null : this.lackOf(found, known);
-    if (lack !== null) throw refused(node, lack);
+    if (incarnation !== newest) throw incarnationMismatchError(node, incarnation, newest);
+    const missing = found === null ? null : this.findMissingState(found, known);
+    if (missing !== null) throw rolledBackError(node, missing);
     const mayRunElsewhere = found !== null && !found.stopped && known?.hasEnded !== true;
     if (mayRunElsewhere) {
       log.info({}, 'checking whether this node is running elsewhere, because its last run did not end on this host');
       await pause(clock, WATCH_MS);
-      if ((await store.read())?.writes !== found.writes) throw runsElsewhere(node);
+      if ((await store.read())?.writes !== found.writes) throw runsElsewhereError(node);
     }
     const start = { starts: Math.max(found?.starts ?? 0, known?.starts ?? 0) + 1, run: drawRun(), incarnation };
     // Write locally first: a start that only the store had would look like a rolled-back disk.
     await record.write(start);
     await this.write(store, { starts: start.starts, run: start.run }, found);
     // Another copy of the directory may have started at the same time. The last writer wins.
-    if (mayRunElsewhere) await pause(clock, NOTE_MS);
-    if (mayRunElsewhere && (await store.read())?.run !== start.run) throw runsElsewhere(node);
+    if (mayRunElsewhere) await pause(clock, UPDATE_MS);
+    if (mayRunElsewhere && (await store.read())?.run !== start.run) throw runsElsewhereError(node);
     return start;
   }
 
   /** Describes what the status record has and the local disk lacks. Returns null if nothing is missing. */
-  private lackOf(found: Note, known: KnownStart | null): string | null {
+  private findMissingState(found: Note, known: KnownStart | null): string | null {
     const raft = this.options.raft();
     const starts = known?.starts ?? 0;
     if (starts < found.starts) return `its start count is ${starts}, but the store has recorded ${found.starts}`;
     if (starts === found.starts && known?.run !== found.run) return `start number ${starts} was made from another copy`;
-    const { term, votedFor } = raft.durablePlace() ?? NOWHERE;
+    const { term, votedFor } = raft.durablePlace() ?? EMPTY_POSITION;
     const hasForgottenVote = term === found.term && found.vote !== 0 && found.vote !== voteOf(votedFor);
     if (term < found.term || hasForgottenVote) return `it lacks its vote in term ${found.term}`;
     if (!raft.hasCommitted(found.index, found.indexTerm))
@@ -129,12 +129,12 @@ export class NodeNotes {
   /** Writes the first status record of this start. */
   private async write(store: OwnNote, start: Start, found: Note | null): Promise<void> {
     const { node, raft, log } = this.options;
-    const place = raft().durablePlace() ?? NOWHERE;
+    const place = raft().durablePlace() ?? EMPTY_POSITION;
     // The stored applied index can be up to a second old, whereas the record's index is certainly committed.
     const furthest =
       found !== null && found.index > place.index && raft().hasCommitted(found.index, found.indexTerm) ? found : place;
     const { index, indexTerm } = furthest;
-    const note = {
+    const statusRecord = {
       node,
       ...start,
       writes: (found?.writes ?? 0) + 1,
@@ -145,7 +145,7 @@ export class NodeNotes {
       stopped: false,
     };
     try {
-      await store.write(note);
+      await store.write(statusRecord);
     } catch (error) {
       // A full store cannot take a node's first record. The node then runs without rollback detection.
       if (found !== null || ArchipelagoError.from(error, 'the first node status record').code !== 'no-space')
@@ -156,18 +156,18 @@ export class NodeNotes {
           "node's directory cannot be detected",
       );
     }
-    this.last = note;
-    this.notedMs = this.options.clock.nowMs();
+    this.last = statusRecord;
+    this.updatedMs = this.options.clock.nowMs();
   }
 
-  private next(note: Note): Note {
-    this.last = { ...note, writes: note.writes + 1 };
+  private next(statusRecord: Note): Note {
+    this.last = { ...statusRecord, writes: statusRecord.writes + 1 };
     return this.last;
   }
 
   /** Runs one update at a time. Changes that arrive meanwhile go into the next. */
-  private note(): Promise<void> {
-    this.writing ??= this.noteNow()
+  private update(): Promise<void> {
+    this.writing ??= this.updateNow()
       .catch((error: unknown) =>
         this.options.log.debug({ error: String(error) }, 'cannot update the node status record'),
       )
@@ -177,19 +177,19 @@ export class NodeNotes {
     return this.writing;
   }
 
-  private async noteNow(): Promise<void> {
+  private async updateNow(): Promise<void> {
     const { node, raft, clock, onReplaced } = this.options;
     const { store, start, last } = this;
     const place = raft().durablePlace();
     if (store === null || start === null || last === null || place === null) return;
     const [found, newest] = [await store.read(), await store.incarnation()];
     if (newest > start.incarnation) {
-      onReplaced(leftBehind(node, start.incarnation, newest));
+      onReplaced(incarnationMismatchError(node, start.incarnation, newest));
       return;
     }
     // A delayed write from an earlier start does not count, and is overwritten.
     if (found !== null && found.run !== start.run && found.starts >= start.starts) {
-      onReplaced(runsElsewhere(node));
+      onReplaced(runsElsewhereError(node));
       return;
     }
     const furthest = place.index > last.index ? place : last;
@@ -202,26 +202,26 @@ export class NodeNotes {
         indexTerm: furthest.indexTerm,
       }),
     );
-    this.notedMs = clock.nowMs();
+    this.updatedMs = clock.nowMs();
   }
 }
 
-function refused(node: string, lack: string): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `the directory of node ${node} is an earlier copy: ${lack}`, {
+function rolledBackError(node: string, missing: string): ArchipelagoError {
+  return new ArchipelagoError('corrupt', `the directory of node ${node} is an earlier copy: ${missing}`, {
     hint:
       `restore the latest version of the directory, or remove ${node} from the cluster and join a new node; ` +
       'see docs/guides/disaster-recovery.md',
   });
 }
 
-function halfRecovered(node: string): ArchipelagoError {
+function interruptedRecoveryError(node: string): ArchipelagoError {
   return new ArchipelagoError('corrupt', `the recovery of node ${node} was interrupted`, {
     hint: 'run `archipelago node recover` again',
   });
 }
 
 /** Returns the error for an incarnation mismatch. The store can only be behind if it was itself rolled back. */
-function leftBehind(node: string, own: number, newest: number): ArchipelagoError {
+function incarnationMismatchError(node: string, own: number, newest: number): ArchipelagoError {
   if (own > newest) {
     const hint = 'restore the latest version of the store';
     return new ArchipelagoError(
@@ -239,7 +239,7 @@ function leftBehind(node: string, own: number, newest: number): ArchipelagoError
   );
 }
 
-function runsElsewhere(node: string): ArchipelagoError {
+function runsElsewhereError(node: string): ArchipelagoError {
   return new ArchipelagoError('in-use', `node ${node} is also running from another copy of its directory`, {
     hint: 'run only one of them; an additional node must join under its own name',
   });

@@ -49,7 +49,17 @@ export function voteOf(votedFor: string | null): number {
   return votedFor === null ? 0 : crc32(votedFor);
 }
 
-export function encodeNote({ node, starts, run, writes, term, vote, index, indexTerm, stopped }: Note): Uint8Array {
+export function encodeStatusRecord({
+  node,
+  starts,
+  run,
+  writes,
+  term,
+  vote,
+  index,
+  indexTerm,
+  stopped,
+}: Note): Uint8Array {
   const bytes = new Uint8Array(NOTE_BYTES);
   const view = viewOf(bytes);
   const name = Buffer.from(node);
@@ -67,7 +77,7 @@ export function encodeNote({ node, starts, run, writes, term, vote, index, index
 }
 
 /** Throws `corrupt` or `unsupported-version`. */
-export function decodeNote(bytes: Uint8Array, node: string): Note {
+export function decodeStatusRecord(bytes: Uint8Array, node: string): Note {
   const view = viewOf(bytes);
   if (bytes.byteLength !== NOTE_BYTES || view.getUint32(0) !== crc32(bytes.subarray(4))) throw damaged(node);
   const version = view.getUint32(4);
@@ -103,7 +113,7 @@ function damaged(node: string): ArchipelagoError {
 /** A node's access to its own status record. */
 export interface OwnNote {
   read(): Promise<Note | null>;
-  write(note: Note): Promise<void>;
+  write(statusRecord: Note): Promise<void>;
   /** Returns the cluster's incarnation as recorded in the store. */
   incarnation(): Promise<number>;
 }
@@ -113,8 +123,8 @@ export function noteIn(store: NodeStore, node: string): OwnNote {
     incarnation: () => store.incarnation(),
     async read() {
       const bytes = await store.readNote(node);
-      return bytes === null ? null : decodeNote(bytes, node);
+      return bytes === null ? null : decodeStatusRecord(bytes, node);
     },
-    write: (note) => store.writeNote(node, encodeNote(note)),
+    write: (statusRecord) => store.writeNote(node, encodeStatusRecord(statusRecord)),
   };
 }

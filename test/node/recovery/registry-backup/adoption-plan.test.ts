@@ -15,10 +15,10 @@ function cluster(count: number, incarnation = 0): Story {
   return story;
 }
 
-function planned(here: Story, copies: readonly Story[], logs: readonly number[]) {
-  const registries: Registry[] = copies.map(({ registry }) => registry);
-  const { copied, doubtful, unknown } = planAdoption(here.registry, registries, logs as VolumeId[]);
-  return { copied: copied.map((record) => record.id), doubtful: doubtful.map((record) => record.id), unknown };
+function planned(here: Story, backups: readonly Story[], logs: readonly number[]) {
+  const registries: Registry[] = backups.map(({ registry }) => registry);
+  const { backedUp, doubtful, unknown } = planAdoption(here.registry, registries, logs as VolumeId[]);
+  return { backedUp: backedUp.map((record) => record.id), doubtful: doubtful.map((record) => record.id), unknown };
 }
 
 it('adopts the backup’s volumes, doubts removed ones, and finds newer ones by their logs', () => {
@@ -28,31 +28,31 @@ it('adopts the backup’s volumes, doubts removed ones, and finds newer ones by 
   const here = cluster(3, 1);
   const { id: fresh } = here.create('new');
   // Volume 4 was removed, and volume 6 was created after the backup.
-  expect(planned(here, [lost], [1, 2, 4, 5, 6, fresh])).toEqual({ copied: [1, 3, 5], doubtful: [2], unknown: [6] });
+  expect(planned(here, [lost], [1, 2, 4, 5, 6, fresh])).toEqual({ backedUp: [1, 3, 5], doubtful: [2], unknown: [6] });
 });
 
 it('keeps volumes that only this registry has if it is newer than the backup', () => {
-  expect(planned(cluster(4, 1), [cluster(3)], [1, 4])).toEqual({ copied: [1, 2, 3], doubtful: [], unknown: [] });
+  expect(planned(cluster(4, 1), [cluster(3)], [1, 4])).toEqual({ backedUp: [1, 2, 3], doubtful: [], unknown: [] });
 });
 
 it('uses the backup of each incarnation that was lost before its adoption, and no older one', () => {
   const [first, second] = [cluster(9), cluster(2, 1)];
   second.create('of-1');
   expect(planned(cluster(1, 2), [second, first], [1, 9, 10, INCARNATION_RANGE, INCARNATION_RANGE + 1])).toEqual({
-    copied: [1, 2, 3, 4, 5, 6, 7, 8, 9, INCARNATION_RANGE],
+    backedUp: [1, 2, 3, 4, 5, 6, 7, 8, 9, INCARNATION_RANGE],
     doubtful: [],
     unknown: [10, INCARNATION_RANGE + 1],
   });
   second.do({ type: 'endAdoption' });
   expect(planned(cluster(1, 2), [second, first], [1, 9, 10, INCARNATION_RANGE, INCARNATION_RANGE + 1])).toEqual({
-    copied: [1, 2, INCARNATION_RANGE],
+    backedUp: [1, 2, INCARNATION_RANGE],
     doubtful: [],
     unknown: [INCARNATION_RANGE + 1],
   });
 });
 
 it('finds all volumes by their logs if there is no backup', () => {
-  expect(planned(cluster(1, 1), [], [1, 2, 3])).toEqual({ copied: [], doubtful: [], unknown: [2, 3] });
+  expect(planned(cluster(1, 1), [], [1, 2, 3])).toEqual({ backedUp: [], doubtful: [], unknown: [2, 3] });
 });
 
 it('does not mistake the old or new log of a reverted volume for another volume', () => {
@@ -63,5 +63,5 @@ it('does not mistake the old or new log of a reverted volume for another volume'
   story.release(id(1));
   const { reverted } = story.do({ type: 'revert', id: id(1), epoch: epoch(1), snapshotId });
   story.do({ type: 'recover', incarnation: 1 });
-  expect(planned(story, [], [1, reverted!.logId, 9])).toEqual({ copied: [], doubtful: [], unknown: [9] });
+  expect(planned(story, [], [1, reverted!.logId, 9])).toEqual({ backedUp: [], doubtful: [], unknown: [9] });
 });

@@ -4,8 +4,8 @@ import { ArchipelagoError } from '../../../../src/base/index.ts';
 import { openMemoryStore } from '../../../../src/blocker/index.ts';
 import { readCopies } from '../../../../src/node/data/copies.ts';
 import { storeBase } from '../../../../src/node/recovery/registry-backup/base.ts';
-import { packCopy } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
-import { findCopies } from '../../../../src/node/recovery/registry-backup/reader.ts';
+import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
+import { findBackups } from '../../../../src/node/recovery/registry-backup/reader.ts';
 import { setOf } from '../../../../src/node/recovery/registry-backup/sets.ts';
 import { NOON } from '../../../registry/story.ts';
 
@@ -26,8 +26,10 @@ it.each([
 ])('state 1/50 is recovered from a store with %s', async (_, before, isFull, after) => {
   const { copies } = openMemoryStore();
   for (const place of before)
-    await copies.writePart({ set: setOf(0, place), part: 0 }, await packCopy(originAt(place), []));
+    await copies.writePart({ set: setOf(0, place), part: 0 }, await packBackup(originAt(place), []));
   if (isFull) vi.spyOn(copies, 'writePart').mockRejectedValue(new ArchipelagoError('no-space', 'the store is full'));
   await storeBase(copies, 3, { origin: originAt('1/50'), entries: [] });
-  expect(findCopies(await readCopies(copies), CLUSTER).copies.map(({ origin }) => origin)).toEqual(after.map(originAt));
+  expect(findBackups(await readCopies(copies), CLUSTER).backups.map(({ origin }) => origin)).toEqual(
+    after.map(originAt),
+  );
 });

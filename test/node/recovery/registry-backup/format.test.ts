@@ -2,8 +2,8 @@
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { expect, it } from 'vitest';
 import { Prng } from '../../../../src/base/index.ts';
-import { decodeCopy } from '../../../../src/node/recovery/registry-backup/format.ts';
-import { packCopy } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
+import { decodeBackup } from '../../../../src/node/recovery/registry-backup/format.ts';
+import { packBackup } from '../../../../src/node/recovery/registry-backup/full-backup.ts';
 import { Registry } from '../../../../src/registry/index.ts';
 import { hashOf, Story } from '../../../registry/story.ts';
 
@@ -15,12 +15,12 @@ async function backup(): Promise<{ story: Story; bytes: Buffer }> {
   story.create('ä\u2028"\\', { labels: { 2: 'two', 10: '', a: '𝄞' } });
   for (let count = 0; count < 200; count++) story.create(`v${count}`);
   story.do({ type: 'invite', invitation: { id: 'i', secretHash: hashOf('secret'), expiresAtMs: 2 }, nowMs: 1 });
-  return { story, bytes: await packCopy(ORIGIN, story.registry.entries()) };
+  return { story, bytes: await packBackup(ORIGIN, story.registry.entries()) };
 }
 
 it('contains the whole registry except invitations', async () => {
   const { story, bytes } = await backup();
-  const { origin, entries } = decodeCopy(bytes, 'it');
+  const { origin, entries } = decodeBackup(bytes, 'it');
   expect(origin).toEqual(ORIGIN);
   const registry = new Registry();
   registry.load(entries);
@@ -36,16 +36,18 @@ it('is rejected if it is damaged, truncated or of a newer version', async () => 
     const damaged = Buffer.from(bytes);
     const at = 10 + chance.below(bytes.length - 10);
     damaged[at] = damaged[at]! ^ (1 << chance.below(8));
-    expect(() => decodeCopy(damaged, 'it'), `byte ${at}`).toThrow(/it is damaged or is not a registry backup/);
+    expect(() => decodeBackup(damaged, 'it'), `byte ${at}`).toThrow(/it is damaged or is not a registry backup/);
   }
   const text = gunzipSync(bytes).toString();
   const lines = text.split('\n');
-  const changed = (content: string) => () => decodeCopy(gzipSync(content), 'it');
+  const changed = (content: string) => () => decodeBackup(gzipSync(content), 'it');
   expect(changed(text.replace('v17"', 'v71"'))).toThrow('its checksum is wrong');
   expect(changed(lines.slice(0, -2).join('\n'))).toThrow('it is truncated');
-  expect(changed(text.replace('"version":1', '"version":2'))).toThrow('it has version 2; this program knows 1');
+  expect(changed(text.replace('"version":1', '"version":2'))).toThrow(
+    'it has version 2; this program supports version 1',
+  );
   for (const content of ['', 'no JSON\n', '{}\n', '[]\n{}\n'])
     expect(changed(content)).toThrow(/damaged or is not a registry backup/);
-  expect(() => decodeCopy(Buffer.from('a disk image'), 'it')).toThrow('it cannot be decompressed');
-  expect(() => decodeCopy(Buffer.alloc(0), 'it')).toThrow('it is empty');
+  expect(() => decodeBackup(Buffer.from('a disk image'), 'it')).toThrow('it cannot be decompressed');
+  expect(() => decodeBackup(Buffer.alloc(0), 'it')).toThrow('it is empty');
 });

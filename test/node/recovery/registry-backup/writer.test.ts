@@ -7,7 +7,7 @@ import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, Prng, silentLog } from '../../../../src/base/index.ts';
 import { openMemoryStore, type PartName } from '../../../../src/blocker/index.ts';
 import { readCopies, removeSets } from '../../../../src/node/data/copies.ts';
-import { findCopies } from '../../../../src/node/recovery/registry-backup/reader.ts';
+import { findBackups } from '../../../../src/node/recovery/registry-backup/reader.ts';
 import { CopyWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { StateChange } from '../../../../src/raft/index.ts';
 import { encodeCommand } from '../../../../src/registry/codec.ts';
@@ -95,8 +95,8 @@ class Group {
 
   /** Returns the newest backup in the store, after checking it against the registry state at its index. */
   async copy(): Promise<{ index: number; problems: readonly string[] } | null> {
-    const { copies, problems } = findCopies(await readCopies(this.store.copies), CLUSTER);
-    const [newest] = copies;
+    const { backups, problems } = findBackups(await readCopies(this.store.copies), CLUSTER);
+    const [newest] = backups;
     if (newest === undefined) return null;
     const { index } = newest.origin;
     const expected = this.at(index);
