@@ -1,11 +1,11 @@
-/** Which node the CLI talks to. */
+/** Locates the node that a command connects to. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join, resolve } from 'node:path';
 import { ArchipelagoError, type Clock, type HostPaths, hostPaths, serviceNodes, startHint } from '../base/index.ts';
 import { AdminClient } from './client.ts';
 
-/** A node that does not answer this soon is passed over for the next one. */
+/** A node that does not respond within this time is skipped. */
 const PROBE_TIMEOUT_MS = 1_500;
 const SYSTEM_DIRECTORY = '/run/archipelago';
 const DEFAULT_DIRECTORY = 'archipelago-data';
@@ -23,7 +23,7 @@ interface Candidate {
 export interface Surroundings {
   env: Readonly<Record<string, string | undefined>>;
   cwd: string;
-  /** Where this host keeps the nodes that systemd runs. */
+  /** The directories of the systemd-managed nodes on this host. */
   host?: HostPaths | null;
 }
 
@@ -32,7 +32,7 @@ export function surroundings(): Surroundings {
   try {
     cwd = process.cwd();
   } catch {
-    // It was removed, so no cluster lies in it; one that is named can be asked all the same.
+    // The directory was removed, so it contains no cluster. A node that is named explicitly still works.
   }
   return { env: process.env, cwd, host: hostPaths() };
 }
@@ -40,7 +40,7 @@ export function surroundings(): Surroundings {
 export async function connect(options: LocateOptions, clock: Clock, around: Surroundings): Promise<AdminClient> {
   const candidates = locate(options, around);
   const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock));
-  // With one there is nothing to choose, and its own failure tells more than a probe.
+  // With a single candidate, the error of the real request is more informative than a probe.
   if (clients.length === 1) return clients[0]!;
   for (const client of clients) if (await client.answers(PROBE_TIMEOUT_MS)) return client;
   const tried = candidates.map(({ socketPath }) => socketPath).join(', ');
@@ -49,13 +49,13 @@ export async function connect(options: LocateOptions, clock: Clock, around: Surr
   });
 }
 
-/** The nodes in question, at least one. */
+/** Returns the candidate nodes, at least one. */
 export function locate({ socket, node }: LocateOptions, around: Surroundings): Candidate[] {
   const { env, cwd, host = null } = around;
   const given = socket ?? (env['ARCHIPELAGO_SOCKET'] || undefined);
   if (given !== undefined) {
     const socketPath = resolve(cwd, given);
-    // A socket lies in DIR/<name>/, so DIR knows its neighbours.
+    // Sockets are in DIR/<name>/, so the other nodes are in DIR too.
     return node === undefined ? [{ name: null, socketPath }] : named(node, dirname(dirname(socketPath)), host);
   }
   const directories = dataDirectories(around);
@@ -69,7 +69,7 @@ export function locate({ socket, node }: LocateOptions, around: Surroundings): C
   });
 }
 
-/** The directories in which commands look for nodes, in order. */
+/** Returns the directories in which commands search for nodes, in order. */
 export function dataDirectories({ env, cwd, host }: Surroundings): string[] {
   return [join(cwd, DEFAULT_DIRECTORY), env['ARCHIPELAGO_RUN_DIR'] || SYSTEM_DIRECTORY, ...(host ? [host.data] : [])];
 }
@@ -99,9 +99,9 @@ function nodesIn(directory: string, host: HostPaths | null): Candidate[] {
   ];
 }
 
-/** Whether or not the node runs: the CSI driver and Ganeti may start before it. */
+/** Returns the socket from node.toml, even if the node is down: the CSI driver and Ganeti may start before it. */
 function configuredSocket(home: string): string {
-  // Loaded here, so that commands on other hosts start without it.
+  // Loaded lazily, so that commands on other hosts start without it.
   const { parse } = createRequire(import.meta.url)('smol-toml') as typeof import('smol-toml');
   try {
     const { dataDirectory = '.', http } = parse(readFileSync(join(home, 'node.toml'), 'utf8')) as {
@@ -110,12 +110,12 @@ function configuredSocket(home: string): string {
     };
     return resolve(home, dataDirectory, http?.socket ?? 'admin.sock');
   } catch {
-    // Unreadable for this user, or being edited. The connection to the default socket gives the better error.
+    // The file is unreadable or being edited. Connecting to the default socket produces a clearer error.
     return join(home, 'admin.sock');
   }
 }
 
-/** From cluster.json, else from the sockets that lie there. */
+/** Returns the nodes in cluster.json or, without that file, those whose sockets are in the directory. */
 function runningNodesIn(directory: string, host: HostPaths | null): Candidate[] {
   const file = join(directory, 'cluster.json');
   let text: string;
@@ -123,7 +123,7 @@ function runningNodesIn(directory: string, host: HostPaths | null): Candidate[] 
     text = readFileSync(file, 'utf8');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    // A current directory that this user cannot enter, as after `sudo -u` in /root, holds no cluster of this user.
+    // A working directory that this user cannot enter, as after `sudo -u` in /root, has no cluster of this user.
     if (code === 'EACCES' && existsSync(directory)) {
       const own = serviceNodes(host).length > 0 ? '' : ', or start your own cluster with `archipelago up`';
       const hint = `run the command as the user of the node, name a socket with --socket${own}`;
@@ -135,17 +135,19 @@ function runningNodesIn(directory: string, host: HostPaths | null): Candidate[] 
     const { nodes } = JSON.parse(text) as { nodes: { name: string; adminSocket: string }[] };
     return nodes.map(({ name, adminSocket }) => ({ name, socketPath: adminSocket }));
   } catch (error) {
-    throw new ArchipelagoError('corrupt', `${file} is not what \`archipelago up\` writes`, { cause: error });
+    throw new ArchipelagoError('corrupt', `${file} is not a valid cluster file of \`archipelago up\``, {
+      cause: error,
+    });
   }
 }
 
-/** A daemon has its socket in the directory itself or in one of its own name. */
+/** A node's socket is either in the directory itself or in a subdirectory with the node's name. */
 function socketsIn(directory: string): Candidate[] {
   const listing = (path: string) => {
     try {
       return readdirSync(path, { withFileTypes: true });
     } catch {
-      // Not there, or not for us: no node to be found here.
+      // The directory is missing or unreadable, so it has no usable node.
       return [];
     }
   };

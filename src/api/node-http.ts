@@ -1,5 +1,5 @@
 /**
- * Node's HTTP, asked for in the way that loads nothing more. An import of `node:http` looks at each of its exports, and
- * WebSocket is one: it brings all of undici, a quarter of what the start of a command costs. Types may be imported.
+ * `node:http` without its side effects. An ESM import evaluates every export, and `WebSocket` loads all of undici,
+ * which is a quarter of a command's start time. Type imports are harmless.
  */
 export const { createServer, request } = process.getBuiltinModule('node:http');

@@ -32,7 +32,7 @@ function cluster(directory: string, nodes: Record<string, string>): void {
   writeFileSync(join(directory, 'cluster.json'), JSON.stringify({ nodes: list }));
 }
 
-/** Accepts connections and never says a word, as a process that is stopped. */
+/** Accepts connections and never responds, like a stopped process. */
 async function mute(path: string): Promise<string> {
   mkdirSync(join(path, '..'), { recursive: true });
   const server = createServer();
@@ -47,7 +47,7 @@ describe('the node is found', () => {
     cluster(systemDirectory, { s1: '/s/s1/admin.sock' });
   });
 
-  it('by --socket before all', () => {
+  it('by --socket first', () => {
     expect(paths({ socket: '/x' }, { ARCHIPELAGO_SOCKET: '/y' })).toEqual(['/x']);
     expect(paths({ socket: 'rel/x' })).toEqual([join(cwd, 'rel/x')]);
   });
@@ -63,7 +63,7 @@ describe('the node is found', () => {
     expect(paths({})).toEqual(['/s/s1/admin.sock']);
   });
 
-  it('by --node among its neighbours', () => {
+  it('by --node among the nodes of the same directory', () => {
     expect(paths({ node: 'n2' })).toEqual(['/d/n2/admin.sock']);
     expect(() => find({ node: 's1' })).toThrow(expect.objectContaining({ code: 'not-found', hint: 'it has n1, n2' }));
     const socket = join(cwd, 'archipelago-data', 'n1', 'admin.sock');
@@ -83,7 +83,7 @@ describe('without cluster.json', () => {
     expect(find({})).toEqual([{ name: null, socketPath: own }]);
   });
 
-  it('no node is an error that says where it looked', () => {
+  it('finding no node is an error that lists the directories searched', () => {
     expect(() => find({})).toThrow(
       expect.objectContaining({ code: 'unavailable', message: expect.stringContaining('archipelago-data') }),
     );
@@ -102,21 +102,21 @@ describe('on a host with a service node', () => {
     writeFileSync(join(cwd, path), content);
   };
 
-  it('it is found from any directory, also before it runs, at the socket that its node.toml names', () => {
+  it('it is found from any directory, even before it runs, at the socket in its node.toml', () => {
     put('srv/n2/node.toml', 'name = "n2"');
     expect(locate({}, around())).toEqual([{ name: 'n2', socketPath: join(cwd, 'srv/n2/admin.sock') }]);
     put('srv/n2/node.toml', '[http]\nsocket = "/elsewhere/admin.sock"');
     expect(locate({ node: 'n2' }, around())).toEqual([{ name: 'n2', socketPath: '/elsewhere/admin.sock' }]);
   });
 
-  it('a cluster in the current directory comes first, and a removed node does not count', () => {
+  it('a cluster in the current directory takes precedence, and a removed node is ignored', () => {
     for (const path of ['n2/node.toml', 'n2/removed', 'n5/node.toml']) put(`srv/${path}`);
     expect(locate({}, around()).map(({ name }) => name)).toEqual(['n5']);
     cluster(join(cwd, 'archipelago-data'), { n1: '/d/n1/admin.sock' });
     expect(locate({}, around()).map(({ name }) => name)).toEqual(['n1']);
   });
 
-  it('--node with a node of another host says where to run the command', () => {
+  it('--node with a node of another host explains where to run the command', () => {
     put('srv/n2/node.toml');
     const expected = {
       code: 'not-found',
@@ -126,7 +126,7 @@ describe('on a host with a service node', () => {
     expect(() => locate({ node: 'n3' }, around())).toThrow(expect.objectContaining(expected));
   });
 
-  it('the hint for a stopped node fits the way that it is run and installed', () => {
+  it('the hint for a stopped node matches how it is run and installed', () => {
     expect(startHint(host(), 'npm')).toBe('start a cluster with `archipelago up`');
     expect(startHint(host(), 'deb')).toContain('`archipelago cluster init` or `archipelago cluster join`');
     for (const path of ['srv/n1/node.toml', 'srv/archipelago.json']) put(path);
@@ -139,7 +139,7 @@ describe('on a host with a service node', () => {
     expect(dataDirectories(surroundings()).slice(1)).toEqual([process.env['ARCHIPELAGO_RUN_DIR']]));
 });
 
-describe('of several nodes', () => {
+describe('with several nodes', () => {
   let served: Served;
   beforeEach(async () => {
     served = await serve();
@@ -147,13 +147,13 @@ describe('of several nodes', () => {
   afterEach(() => served.stop());
   const connected = () => connect({}, systemClock, { env: { ARCHIPELAGO_RUN_DIR: systemDirectory }, cwd });
 
-  it('the first that answers is taken: not one that is gone, nor one that is stopped', async () => {
+  it('the first responsive node is used, and dead or stopped nodes are skipped', async () => {
     const stopped = await mute(join(cwd, 'stopped.sock'));
     cluster(join(cwd, 'archipelago-data'), { n1: '/nowhere/n1.sock', n2: stopped, n3: served.socketPath });
     expect((await connected()).socketPath).toBe(served.socketPath);
   });
 
-  it('none that answers is an error that names them', async () => {
+  it('the error lists all nodes if none responds', async () => {
     cluster(join(cwd, 'archipelago-data'), { n1: '/nowhere/n1.sock', n2: '/nowhere/n2.sock' });
     await expect(connected()).rejects.toMatchObject({
       code: 'unavailable',
