@@ -1,4 +1,4 @@
-/** The OpenAPI document, made of the route table. */
+/** Generates the OpenAPI document from the routes. */
 import { z } from 'zod';
 import { errorBody } from '../../api/fields.ts';
 import type { Route } from './routes.ts';
@@ -64,7 +64,7 @@ export function openApiDocument(routes: readonly Route[], version: string): obje
     components: {
       schemas: { Error: schemaOf(z.object({ error: errorBody(z) }), 'output') },
       securitySchemes: {
-        token: { type: 'http', scheme: 'bearer', description: 'on TCP; the Unix socket asks for none' },
+        token: { type: 'http', scheme: 'bearer', description: 'required on TCP, but not on the Unix socket' },
       },
     },
     security: [{}, { token: [] }],

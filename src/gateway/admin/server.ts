@@ -1,4 +1,4 @@
-/** The admin HTTP server: routes from the table, errors in their one form, probes and metrics. */
+/** The admin HTTP server: the routes of the contract, error responses, the audit log, probes and metrics. */
 import type { IncomingMessage, RequestListener, Server } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { OPERATIONS } from '../../api/admin.ts';
@@ -7,9 +7,9 @@ import { ArchipelagoError, abbreviate, isLoopback, type Log } from '../../base/i
 import { listenOnTcp, listenOnUnix, type TcpListen } from '../sockets/listeners.ts';
 import type { SocketAccess } from '../sockets/unix-socket.ts';
 
-/** Of a body, in the log. */
+/** The maximum length of a request body in the audit log. */
 const MAX_NOTED_CHARACTERS = 500;
-/** Error messages and hints quote parts of the request, such as tens of thousands of unknown keys. */
+/** Error messages and hints quote parts of the request, which may have tens of thousands of unknown keys. */
 const MAX_ERROR_CHARACTERS = 2_000;
 const MAX_BODY_BYTES = 1024 * 1024;
 /** Three characters for each byte of a percent-encoded name. */
@@ -22,16 +22,16 @@ export interface HttpServerOptions {
   socketPath: string;
   access: SocketAccess;
   tcp: TcpListen | null;
-  /** A prom-client registry, or anything of its shape. */
+  /** A prom-client registry, or an object with the same interface. */
   metrics: { contentType: string; metrics(): Promise<string> };
-  /** Whether this node has a lease. */
+  /** Returns true if this node has a lease. */
   isReady(): boolean;
   log: Log;
   version: string;
 }
 
 export interface HttpServer {
-  /** Null without TCP. */
+  /** Null without a TCP listener. */
   url: string | null;
   /** Reloads the TLS certificate, if there is one. */
   reload(): void;
@@ -40,7 +40,7 @@ export interface HttpServer {
 }
 
 export async function startHttpServer(options: HttpServerOptions): Promise<HttpServer> {
-  // Imported here, so that the CLI, which shares the door with this file, does not pay for it.
+  // Imported lazily, so that loading this module does not load fastify and zod.
   const [{ fastify }, { Dispatcher }, { ROUTES }, { openApiDocument }] = await Promise.all([
     import('fastify'),
     import('./dispatch.ts'),
@@ -60,7 +60,7 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     logger: false,
     bodyLimit: MAX_BODY_BYTES,
     routerOptions: { maxParamLength: MAX_PARAMETER_LENGTH },
-    // Of a URL that cannot be read no route learns; such errors do not come to the error handler.
+    // A malformed URL fails before routing, and does not reach the error handler.
     frameworkErrors: (error, request, reply) => answerError(error, request, reply, options.log),
   });
   app.setErrorHandler((error, request, reply) => answerError(error, request, reply, options.log));
@@ -95,7 +95,8 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
       const { host, port } = options.tcp;
       options.log.warn(
         { host, port },
-        "the admin API is on the network without TLS, and its token can be read there: set 'http.cert' and 'http.key'",
+        'the admin API is on the network without TLS, so its token is sent in clear text: ' +
+          "set 'http.cert' and 'http.key'",
       );
     }
     return { url: tcp?.url ?? null, reload: () => tcp?.reload(), close };
@@ -113,14 +114,14 @@ function audit({ id, method, url, body, socket, routeOptions }: FastifyRequest, 
   const asked = body == null ? undefined : excerpt(body);
   reply.raw.once('close', () => {
     const { statusCode, writableFinished } = reply.raw;
-    const message = isChange ? 'a change was asked for' : 'a backup was requested';
+    const message = isChange ? 'a change was requested' : 'a backup was requested';
     log.info({ from, method, url, asked, status: statusCode, answered: writableFinished, requestId: id }, message);
   });
 }
 
 /**
- * The start of a body, without users' keys. The number of values is limited, so that deep nesting cannot overflow the
- * stack.
+ * Returns the start of a body, with user keys redacted. Limits the number of values, so that deep nesting cannot
+ * overflow the stack.
  */
 function excerpt(body: unknown): string {
   let values = 0;
@@ -155,7 +156,7 @@ function addProbes(app: FastifyInstance, options: HttpServerOptions): void {
 }
 
 function answerError(thrown: unknown, request: FastifyRequest, reply: FastifyReply, log: Log): void {
-  // Whoever asked is gone; there is nobody to tell.
+  // The client has disconnected.
   if (reply.raw.destroyed) return;
   const error = asCoded(thrown);
   if (error.code === 'internal')
@@ -172,7 +173,7 @@ function answerError(thrown: unknown, request: FastifyRequest, reply: FastifyRep
     .send(JSON.stringify({ error: body }));
 }
 
-/** Errors of fastify itself are about the request: bad JSON, a wrong media type, a body too large. */
+/** Fastify's own errors concern the request: invalid JSON, a wrong media type, or a body that is too large. */
 function asCoded(thrown: unknown): ArchipelagoError {
   if (thrown instanceof ArchipelagoError) return thrown;
   const { statusCode, code, message } = thrown as { statusCode?: number; code?: string; message?: string };

@@ -1,4 +1,4 @@
-/** Who can reach the admin API on TCP, and what is written down of what they ask. */
+/** Access to the admin API on TCP, and its audit log. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -13,7 +13,7 @@ import { ask, serve } from './serve.ts';
 const tcp = { host: '127.0.0.1', port: 0, token: 'secret' };
 const authorization = 'Bearer secret';
 
-it('warns where the token can be read on the way', async () => {
+it('warns if the token is sent over the network in clear text', async () => {
   const { log, lines } = memoryLog();
   for (const host of ['127.0.0.1', 'localhost', '::ffff:127.0.0.1'])
     await (await serve({ log, tcp: { ...tcp, host } })).stop();
@@ -22,7 +22,7 @@ it('warns where the token can be read on the way', async () => {
   ]);
 });
 
-it('notes each change with who asked and what became of it, and no secret', async () => {
+it('logs each change with its client and result, but no secret', async () => {
   const { log, lines } = memoryLog();
   const served = await serve({ log, tcp });
   const url = served.server.url ?? '';
@@ -102,7 +102,7 @@ it.each([
   expect(lines).toMatchObject([{ level: 'warn', fields: { error: expect.stringContaining(reason) } }]);
 });
 
-it('limits the length of every error, and keeps its beginning and its end', async () => {
+it('limits the length of every error, and keeps its start and its end', async () => {
   const served = await serve();
   onTestFinished(() => served.stop());
   const long = 'x'.repeat(500_000);
@@ -138,7 +138,7 @@ it.each([
   await waitFor(() => expect(lines).toMatchObject([{ level: 'info', fields: { status: 400 } }]));
 });
 
-it('lets so many connect on TCP at a time, and the Unix socket answers all the while', async () => {
+it('limits concurrent TCP connections, while the Unix socket keeps responding', async () => {
   const served = await serve({ tcp });
   const port = Number(new URL(served.server.url ?? '').port);
   const sockets: Socket[] = [];

@@ -30,9 +30,9 @@ interface State {
   uriOf: (name: string, node: string | null) => string;
   cluster: ClusterView;
   checkProblems: string[];
-  /** Thrown by every method while it is set. */
+  /** Thrown by every handler while it is set. */
   failure: unknown;
-  /** Awaited by every method first. */
+  /** Awaited by every handler first. */
   gate: Promise<void>;
 }
 
@@ -214,7 +214,7 @@ export function memoryAdmin(nodes: readonly string[] = ['n1', 'n2', 'n3']) {
       find(from);
       find(to);
       const page = Number(cursor ?? 0);
-      // Three pages, of which the second goes on where the first has ended.
+      // Three pages; the extent of the second is adjacent to that of the first.
       const extents = [
         [{ offset: 0, length: 4096, zero: false }],
         [{ offset: 4096, length: 4096, zero: false }],

@@ -1,4 +1,4 @@
-/** Starts the real server before a service in memory, in a directory of its own, and asks it as a client would. */
+/** Starts the real server over in-memory handlers, in a temporary directory, and sends raw HTTP requests to it. */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
@@ -52,7 +52,7 @@ export interface Answer {
   json: any;
 }
 
-/** `body` goes as it is when it is text, else as JSON. */
+/** Sends `body` unchanged if it is a string, and as JSON otherwise. */
 export function ask(
   where: string,
   method: string,

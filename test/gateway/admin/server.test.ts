@@ -12,7 +12,7 @@ import { waitFor } from '../../support/wait.ts';
 import { ask, type Served, serve } from './serve.ts';
 
 const GIB = 1024 ** 3;
-/** All that a name may hold and that something on the way could take for its own. */
+/** Valid names with characters that are special in URLs or in a shell. */
 const ODD_NAMES = [
   'a b',
   '50%',
@@ -43,7 +43,7 @@ const NOT_OPEN = { mode: null, holder: null, nodes: [], sticky: [], openings: {}
 const call = (method: string, path: string, body?: unknown) => ask(served.socketPath, method, path, body);
 
 describe('the admin API', () => {
-  it('makes, shows, changes and removes a volume', async () => {
+  it('creates, shows, changes and removes a volume', async () => {
     const made = await call('POST', '/v1/volumes', { name: 'd', size: GIB, blockSize: 65536, labels: { a: '1' } });
     expect(made.status).toBe(201);
     expect(made.json).toMatchObject({
@@ -98,7 +98,7 @@ describe('the admin API', () => {
     expect((await call('POST', '/v1/cluster/upgrade')).json).toEqual({ level: 2 });
   });
 
-  it('shrinks only where that is said', async () => {
+  it('shrinks a volume only with `shrink`', async () => {
     await call('POST', '/v1/volumes', { name: 'd', size: GIB });
     const refused = await call('POST', '/v1/volumes/d/resize', { size: 512 });
     expect(refused.status).toBe(409);
@@ -108,7 +108,7 @@ describe('the admin API', () => {
     });
   });
 
-  it.each(ODD_NAMES)('takes %j as a name', async (name) => {
+  it.each(ODD_NAMES)('accepts %j as a name', async (name) => {
     const path = `/v1/volumes/${encodeURIComponent(name)}`;
     expect((await call('POST', '/v1/volumes', { name, size: 512 })).status).toBe(201);
     expect((await call('GET', path)).json.name).toBe(name);
@@ -154,7 +154,7 @@ describe('the admin API', () => {
     expect(served.admin.calls).toEqual([]);
   });
 
-  it('says what it wants instead of a form, a body too large and a path that leads nowhere', async () => {
+  it('rejects a form, an oversized body and an unknown path with a coded error', async () => {
     const form = await ask(served.socketPath, 'POST', '/v1/volumes', 'name=d', {
       'content-type': 'application/x-www-form-urlencoded',
     });
@@ -180,14 +180,14 @@ describe('the admin API', () => {
     ['timeout', 504],
     ['no-space', 507],
     ['corrupt', 500],
-  ] as const)('answers %s with HTTP %i', async (code, status) => {
+  ] as const)('reports %s as HTTP %i', async (code, status) => {
     served.admin.failure = new ArchipelagoError(code, 'what happened', { hint: 'what to do' });
     const answer = await call('GET', '/v1/volumes/d');
     expect(answer.status).toBe(status);
     expect(answer.json).toEqual({ error: { code, message: 'what happened', hint: 'what to do' } });
   });
 
-  it('calls what nobody foresaw internal', async () => {
+  it('reports an unexpected exception as internal', async () => {
     served.admin.failure = new TypeError('x is not a function');
     const answer = await call('GET', '/v1/volumes/d');
     expect(answer.status).toBe(500);
@@ -200,7 +200,7 @@ describe('the admin API', () => {
 });
 
 describe('probes, metrics and the OpenAPI document', () => {
-  it('tells alive from ready', async () => {
+  it('distinguishes liveness from readiness', async () => {
     expect((await call('GET', '/healthz')).status).toBe(200);
     expect((await call('GET', '/readyz')).status).toBe(200);
     served.ready = false;
@@ -208,7 +208,7 @@ describe('probes, metrics and the OpenAPI document', () => {
     expect((await call('GET', '/readyz')).json.error.code).toBe('unavailable');
   });
 
-  it('hands out the metrics in the type that the registry names', async () => {
+  it('serves the metrics with the content type of their registry', async () => {
     const answer = await call('GET', '/metrics');
     expect(answer.headers['content-type']).toContain('version=0.0.4');
     expect(answer.text).toBe('archipelago_up 1\n');
@@ -237,7 +237,7 @@ describe('an import', () => {
   const begin = (name = 'i') =>
     new AdminClient(served.socketPath, systemClock).open('beginImport', { body: { name, size: GIB } });
 
-  it('hands the volume out at once and keeps it when it is finished', async () => {
+  it('returns the volume immediately, and keeps it once the import is finished', async () => {
     const session = await begin();
     expect(session.value).toMatchObject({ name: 'i', size: GIB, uri: expect.stringContaining('nbd+unix:///i') });
     expect((await call('GET', '/v1/volumes')).json).toEqual([]);
@@ -249,14 +249,14 @@ describe('an import', () => {
     expect((await call('POST', '/v1/imports/i/finish')).json.error.code).toBe('not-found');
   });
 
-  it('leaves nothing when its connection is cut, and its name is free again', async () => {
+  it('removes the volume and frees its name when the connection closes', async () => {
     const session = await begin();
     session.close();
     await waitFor(() => expect(served.admin.volumes.size).toBe(0));
     (await begin()).close();
   });
 
-  it('leaves nothing when its connection is cut before the service has begun it', async () => {
+  it('removes the volume when the connection closes before the handler has returned', async () => {
     let open = () => {};
     served.admin.gate = new Promise((resolve) => {
       open = resolve;
@@ -281,7 +281,7 @@ describe('an import', () => {
     });
   });
 
-  it('fails as a plain error when its name is taken', async () => {
+  it('fails with an ordinary error response if the name is taken', async () => {
     await call('POST', '/v1/volumes', { name: 'i', size: 512 });
     await expect(begin()).rejects.toMatchObject({ code: 'exists' });
     const session = await begin('j');
@@ -289,7 +289,7 @@ describe('an import', () => {
     session.close();
   });
 
-  it('tells its client when the node stops', async () => {
+  it('notifies the client when the node stops', async () => {
     const session = await begin();
     await served.server.close();
     await waitFor(() => expect(session.lost.aborted).toBe(true));
@@ -303,7 +303,7 @@ describe('the sockets', () => {
     expect((statSync(served.socketPath).mode & 0o777).toString(8)).toBe('660');
   });
 
-  it('take a stale Unix socket over, and leave one in use alone', async () => {
+  it('replace a stale Unix socket, but not one that is in use', async () => {
     const stale = join(served.directory, 'stale.sock');
     spawnSync(process.execPath, [
       '-e',
@@ -318,7 +318,7 @@ describe('the sockets', () => {
     expect(existsSync(stale)).toBe(false);
   });
 
-  it('refuse a path that the system would cut', async () => {
+  it('refuse a path that the kernel would truncate', async () => {
     const path = join(served.directory, 'x'.repeat(107 - served.directory.length));
     expect(Buffer.byteLength(path)).toBe(108);
     await expect(serve({ socketPath: path })).rejects.toMatchObject({
@@ -347,7 +347,7 @@ describe('the sockets', () => {
     await tcp.stop();
   });
 
-  it('name the port that is in use, and give the Unix socket back', async () => {
+  it('report a port that is in use, and release the Unix socket', async () => {
     const other = createServer().listen(0, '127.0.0.1');
     await new Promise((resolve) => other.once('listening', resolve));
     const { port } = other.address() as { port: number };
@@ -360,7 +360,7 @@ describe('the sockets', () => {
     other.close();
   });
 
-  it('survive a client that leaves before its answer', async () => {
+  it('survive a client that disconnects before the response', async () => {
     let open = () => {};
     served.admin.gate = new Promise((resolve) => {
       open = resolve;

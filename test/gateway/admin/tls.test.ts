@@ -1,4 +1,4 @@
-/** The admin API over TLS, with certificates made by openssl. */
+/** The admin API over TLS, with certificates from openssl. */
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { get } from 'node:https';
@@ -35,7 +35,7 @@ requireTools(['openssl'])('TLS', () => {
     ]);
     expect(made.status, String(made.stderr)).toBe(0);
   };
-  /** With this certificate as the only one that is trusted. */
+  /** Trusts only this certificate. */
   const statusOf = (url: string, ca: Buffer) =>
     new Promise((resolve, reject) => {
       get(`${url}/healthz`, { ca, headers: { authorization }, agent: false }, ({ statusCode }) =>
@@ -49,7 +49,7 @@ requireTools(['openssl'])('TLS', () => {
   });
   afterAll(() => rmSync(directory, { recursive: true }));
 
-  it('is spoken with the certificate of the node', async () => {
+  it("uses the node's certificate", async () => {
     const served = await serve({ tcp: { ...tcp, tls: { certFile, keyFile } } });
     const url = served.server.url ?? '';
     expect(url).toMatch(/^https:/);
@@ -58,7 +58,7 @@ requireTools(['openssl'])('TLS', () => {
     await served.stop();
   });
 
-  it('takes a new certificate once its key is there too', async () => {
+  it('loads a new certificate once its key is present too', async () => {
     const served = await serve({ tcp: { ...tcp, tls: { certFile, keyFile } } });
     const url = served.server.url ?? '';
     const former = readFileSync(certFile);
