@@ -1,4 +1,4 @@
-/** `volume accept`: the operator's decision to serve a doubtful volume, or one whose log has lost data, as it is. */
+/** `volume accept`: serves a doubtful volume, or one whose log has lost data, in its current state. */
 import { ArchipelagoError } from '../../../base/index.ts';
 import { DOUBT_LABEL, doubtOf, LOG_END_LEVEL, type VolumeRecord } from '../../../registry/index.ts';
 import { NODE_METHODS } from '../../protocol.ts';
@@ -20,15 +20,16 @@ export async function acceptVolume(
   };
   const clearMark = () => cluster.propose({ type: 'label', id, labels: { [DOUBT_LABEL]: null } });
   const damage = kind === 'volume' ? await open(record).then(() => null, asDamage) : null;
-  // A log that opens keeps its record in the registry, which is what detects a later loss.
+  // If the log opens, its record stays in the registry, so that a later loss is detected.
   if (damage === null) return clearMark();
   if (!acceptsLoss) {
     const hint =
-      'put the log back into the store; if it is missing or too short for good, --i-accept-loss serves what is left';
+      'restore the log in the store; ' +
+      'if it is permanently missing or truncated, --i-accept-loss serves the remaining data';
     throw new ArchipelagoError('corrupt', damage.message, { cause: damage, hint });
   }
-  // Below that level, a recovered volume has only the mark. For any other volume, the refusal names the level that it
-  // needs.
+  // Below that level, a recovered volume has only the mark. For any other volume, the registry's error names the
+  // required level.
   if (registry.level >= LOG_END_LEVEL || doubtOf(record) === null) {
     // The attempt to open the log has used an epoch.
     await cluster.propose({ type: 'forgetLog', id, epoch: (await latest()).epoch });

@@ -1,6 +1,6 @@
 /**
- * What an account leaves behind after its last user: it is purged, or passed to a new user who explicitly reuses the
- * name.
+ * Handles the data of an account whose last user was removed. It is either purged, or passed to a new user who
+ * explicitly reuses the account name.
  */
 
 import type { PurgeView } from '../../../api/admin.ts';
@@ -34,9 +34,7 @@ export class AccountRemoval {
     this.files = files;
   }
 
-  /**
-   * Must succeed before a user is added. With `reuse`, it deletes the temporary URL keys that the previous users know.
-   */
+  /** Must succeed before a user is added. With `reuse`, it deletes the temporary URL keys of the previous users. */
   async prepareForUser(account: string, reuse: boolean): Promise<void> {
     const { registry } = this.cluster;
     await this.cluster.barrier();
@@ -59,15 +57,14 @@ export class AccountRemoval {
   }
 
   /**
-   * One bounded step. Users go first and metadata last, so an interrupted purge leaves an account that is closed and
-   * whose name is reserved.
+   * Runs one bounded step of a purge. Users are removed first and metadata last, so an interrupted purge leaves a
+   * closed account whose name is reserved.
    */
   async purge(account: string, { resume }: { resume: boolean }): Promise<PurgeView> {
     const { cluster } = this;
     await cluster.barrier();
     const users = resume ? [] : this.usersOf(account);
-    // Also without users: the remains of an interrupted purge must not pass for an account whose users a recovery has
-    // lost.
+    // Even without users: an interrupted purge must not look like an account whose users were lost in a recovery.
     if (users.length > 0 || (await this.recordOf(account)) !== null)
       await beforeUserRemoval(cluster.raft, cluster.registry);
     for (const name of users) await ignoreMissing(cluster.propose({ type: 'removeUser', account, name }));
@@ -189,13 +186,13 @@ export class AccountRemoval {
   }
 }
 
-/** The change that removes the matching headers, or null if none matches. */
+/** Returns the change that removes the matching headers, or null if none matches. */
 function removalOf(headers: Headers, names: RegExp): Headers | null {
   const matching = Object.keys(headers).filter((name) => names.test(name));
   return matching.length === 0 ? null : Object.fromEntries(matching.map((name) => [name, '']));
 }
 
-/** For example "2 objects, 1 container, metadata". Empty if the account has nothing. */
+/** Returns, for example, "2 objects, 1 container, metadata", or an empty string if the account has no data. */
 function describeRemains(record: AccountRecord | null, volumes: number): string {
   const counts = Object.entries({ object: record?.objects ?? 0, container: record?.containers ?? 0, volume: volumes });
   const parts = counts.flatMap(([noun, count]) => (count === 0 ? [] : `${count} ${noun}${count === 1 ? '' : 's'}`));

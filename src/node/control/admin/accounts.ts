@@ -1,6 +1,6 @@
 /**
- * Accounts as an operator sees them. An account has no record of its own in the registry: it consists of users,
- * labelled volumes and index entries.
+ * The handlers for accounts. An account has no record of its own in the registry: it consists of users, labelled
+ * volumes and index entries.
  */
 
 import type { AccountView } from '../../../api/admin.ts';
@@ -56,8 +56,8 @@ export class AccountList {
   }
 
   /**
-   * Every account with a user, a volume or a container, in name order. The usage is null if the index does not respond
-   * within `timeoutMs`.
+   * Returns every account that has a user, a volume or a container, sorted by name. The usage is null if the index does
+   * not respond within `timeoutMs`.
    */
   async list(timeoutMs: number): Promise<AccountView[]> {
     const usage = await this.usageWithin(timeoutMs);

@@ -1,6 +1,6 @@
 /**
- * Clones of snapshots and of objects, and the account that each belongs to. A clone starts with the blocks of its
- * source, so nothing is copied.
+ * The handlers that clone snapshots and stored objects, and assign the clone's account. A clone shares the blocks of
+ * its source, so no data is copied.
  */
 import { posix } from 'node:path';
 import type { CloneView } from '../../../api/admin.ts';
@@ -17,7 +17,7 @@ import { createIfMissing } from './repeats.ts';
 
 /** From this feature level on, one command creates a clone together with its account. */
 const ATOMIC_ACCOUNT_LEVEL = 4;
-/** A client may replace the object while its disk is being laid out. */
+/** A client may replace the object while its image is being unpacked. */
 const MAX_LAYOUTS = 5;
 
 export interface CloneOptions {
@@ -62,7 +62,7 @@ async function cloneSnapshot(cluster: ClusterAccess, input: Input<'cloneSnapshot
   return account === undefined ? record : assignAccount(cluster, record, account);
 }
 
-/** Adds to `warnings` what the operator should know about the clone. */
+/** Appends warnings for the operator to `warnings`. */
 async function cloneObject(
   cluster: ClusterAccess,
   options: CloneOptions,
@@ -77,8 +77,8 @@ async function cloneObject(
   const disk = await mapOf(options, { ...place, reading: format }, size ?? null, signal);
   const least = Math.ceil(disk.size / SECTOR_BYTES) * SECTOR_BYTES;
   if (size !== undefined && size < least)
-    throw new ArchipelagoError('invalid-argument', `size ${size} is below that of the disk in ${file}, ${least}`);
-  // Read after the layout, which may take minutes.
+    throw new ArchipelagoError('invalid-argument', `size ${size} is below the size of the disk in ${file}, ${least}`);
+  // Read after unpacking, which may take minutes.
   const { container, object } = await options.files('look', place);
   const isShared = container === null || isReadableByOthers(container.headers, place.account, registry.users());
   const account = request.account ?? (isShared ? null : place.account);
@@ -95,7 +95,7 @@ async function cloneObject(
     warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
   const named = formatByName(posix.basename(place.name));
   if (format === 'auto' && named !== 'raw' && object?.size === disk.size)
-    warnings.push(`${file} is named like ${named}, but its content is not: its bytes were taken as a raw disk`);
+    warnings.push(`${file} is named like ${named}, but its content is not: it was cloned as a raw disk`);
   return assignAccount(cluster, record, account);
 }
 
@@ -125,7 +125,7 @@ async function mapOf(
     if (layouts === MAX_LAYOUTS) {
       const file = `/${query.account}/${query.container}/${query.name}`;
       throw new ArchipelagoError('conflict', `${file} was replaced each time it was unpacked`, {
-        hint: 'try again when its uploads have ended',
+        hint: 'try again when no client is uploading it',
       });
     }
     await layOut({ ...query, maxBytes });
@@ -135,7 +135,7 @@ async function mapOf(
 function placeOf(file: string): Place {
   const [, account, container, name] = /^\/([^/]+)\/([^/]+)\/(.+)$/s.exec(file) ?? [];
   if (account !== undefined && container !== undefined && name !== undefined) return { account, container, name };
-  throw new ArchipelagoError('invalid-argument', `'${file}' is not the name of a file`, {
-    hint: 'a file is named /ACCOUNT/CONTAINER/NAME',
+  throw new ArchipelagoError('invalid-argument', `'${file}' is not an object path`, {
+    hint: 'use the form /ACCOUNT/CONTAINER/NAME',
   });
 }

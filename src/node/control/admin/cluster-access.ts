@@ -133,7 +133,7 @@ export class ClusterAccess {
   livenessEpoch(): LivenessEpoch {
     const livenessEpoch = this.options.livenessEpoch();
     if (livenessEpoch !== null) return livenessEpoch;
-    throw new ArchipelagoError('unavailable', `node ${this.node} is being started`, { hint: 'try again in a second' });
+    throw new ArchipelagoError('unavailable', `node ${this.node} is starting`, { hint: 'try again in a second' });
   }
 
   /** Returns the wall-clock time in ISO 8601. */

@@ -1,5 +1,6 @@
 /**
- * Serves the `diagnostics` operation: measures this node, and collects the measurements of the others. It needs no quorum.
+ * Serves the `diagnostics` operation: measures this node, and collects the measurements of the others. It needs no
+ * quorum.
  */
 import { readFileSync } from 'node:fs';
 import type { DiagnosticsView, NodeDiagnostics, NodeMeasurements } from '../../../api/diagnostics.ts';
@@ -11,7 +12,7 @@ import { openFileLimit } from '../../data/open-files.ts';
 import { NODE_METHODS, type NodeMethods } from '../../protocol.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 
-/** The feature level of the request `measure`. */
+/** The feature level of the RPC method `measure`. */
 export const MEASURE_LEVEL = NODE_METHODS.measure.level!;
 const MAX_SYNCS = 20;
 const MAX_SYNC_AGE_MS = 15 * 60_000;
@@ -26,7 +27,7 @@ export interface DiagnosticsOptions {
 
 export class Diagnostics {
   private readonly options: DiagnosticsOptions;
-  /** The histogram of the metrics counts since the start, so it shows neither a recent slowdown nor its repair. */
+  /** The metrics histogram is cumulative, so it shows neither a recent slowdown nor the recovery from one. */
   private readonly syncs: { readonly atMs: number; readonly elapsedMs: number }[] = [];
 
   constructor(options: DiagnosticsOptions) {
@@ -88,7 +89,7 @@ function openFileLimits(dataPid: number | null): NodeMeasurements['openFileLimit
     const frontPid = Number(/^PPid:\s+(\d+)/m.exec(readFileSync(`/proc/${dataPid}/status`, 'latin1'))?.[1]);
     if (frontPid !== process.pid) limits.push({ process: 'front', limit: openFileLimit(frontPid) });
   } catch {
-    // The process has just exited, and has no limit any more.
+    // The process has just exited.
   }
   return limits;
 }

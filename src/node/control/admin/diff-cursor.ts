@@ -10,7 +10,7 @@ const counter = z.int().min(0);
 const cursorSchema = z.strictObject({
   from: counter,
   to: counter,
-  /** Where the map of the newer side begins, and its size, at the moment when the comparison was begun. */
+  /** The map root and the size of the newer side when the comparison started. */
   root: z.strictObject({ generation: counter, sequence: counter, checksum: counter, blocks: counter }).nullable(),
   sizeBytes: counter,
   start: counter,
@@ -31,13 +31,13 @@ export async function diffVolume(
   const from = await cluster.find(name);
   const to = await cluster.find(query.to);
   if (from.kind !== 'snapshot') {
-    const hint = 'make a snapshot of it first; only a snapshot stays what it is';
-    const message = `'${name}' is a volume, and what is compared with has to be a snapshot`;
+    const hint = 'take a snapshot of it, and compare with that';
+    const message = `'${name}' is a volume, but the base of a diff must be a snapshot`;
     throw new ArchipelagoError('invalid-argument', message, { hint });
   }
   if (from.blockSizeBytes !== to.blockSizeBytes) {
     const sizes = `${from.blockSizeBytes} and ${to.blockSizeBytes} bytes`;
-    const hint = 'their maps have nothing in common; compare the data itself';
+    const hint = 'their maps share no blocks; compare the data instead';
     throw new ArchipelagoError('invalid-argument', `'${name}' and '${query.to}' have blocks of ${sizes}`, { hint });
   }
   const cursor =
@@ -57,18 +57,18 @@ function encodeCursor(cursor: DiffCursor): string {
   return Buffer.from(JSON.stringify(cursor)).toString('base64url');
 }
 
-/** Throws `invalid-argument` for what is none, or one of another comparison. */
+/** Throws `invalid-argument` if the cursor is malformed or belongs to another comparison. */
 function decodeCursor(text: string, from: VolumeId, to: VolumeId): DiffCursor {
   let value: unknown = null;
   try {
     value = JSON.parse(Buffer.from(text, 'base64url').toString());
   } catch {
-    // Refused below.
+    // Rejected below.
   }
   const checked = cursorSchema.safeParse(value);
   if (!checked.success || checked.data.from !== from || checked.data.to !== to) {
-    throw new ArchipelagoError('invalid-argument', 'the cursor is not of this comparison', {
-      hint: 'begin without one',
+    throw new ArchipelagoError('invalid-argument', 'the cursor does not belong to this comparison', {
+      hint: 'start again without a cursor',
     });
   }
   const { root, sizeBytes, start } = checked.data;

@@ -11,7 +11,7 @@ const END_TIMEOUT_MS = 30_000;
 
 /** Ends the ownership in the given record. An unresponsive owner loses the volume when its lease expires. */
 export async function endOwnership(cluster: ClusterAccess, { id, name, epoch, owner }: VolumeRecord): Promise<void> {
-  let reason = 'it does not answer';
+  let reason = 'it does not respond';
   const currentOwnership = () => {
     const record = cluster.registry.byId(id);
     return record?.owner && record.epoch === epoch ? record : null;
@@ -27,14 +27,12 @@ export async function endOwnership(cluster: ClusterAccess, { id, name, epoch, ow
     return record === null;
   });
   if (currentOwnership() === null) return;
-  throw committedButPending(
-    `node ${owner?.node}, the owner of volume '${name}', has not given the volume up: ${reason}`,
-  );
+  throw committedButPending(`node ${owner?.node}, the owner of volume '${name}', has not released it: ${reason}`);
 }
 
 /** Returns the error for a change that is committed, but not yet in effect. */
 export function committedButPending(cause: string): ArchipelagoError {
-  return new ArchipelagoError('timeout', `it is decided, but ${cause}`, {
-    hint: 'see `archipelago cluster status`; the command may be given again',
+  return new ArchipelagoError('timeout', `the change is committed, but ${cause}`, {
+    hint: 'see `archipelago cluster status`; the command is safe to repeat',
   });
 }

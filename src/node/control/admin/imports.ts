@@ -34,7 +34,7 @@ export class Imports {
   async begin(body: Input<'beginImport'>['body']): Promise<Stream<Output<'beginImport'>>> {
     const { cluster } = this;
     const { name } = body;
-    if (this.open.has(name)) throw new ArchipelagoError('exists', `an import of '${name}' goes on already`);
+    if (this.open.has(name)) throw new ArchipelagoError('exists', `an import of '${name}' is already in progress`);
     const record = await createVolume(cluster, body, { node: cluster.node, livenessEpoch: cluster.livenessEpoch() });
     const ended = Promise.withResolvers<void>();
     const entry: OpenImport = { finishing: null, end: ended.resolve };
@@ -53,10 +53,10 @@ export class Imports {
     const { cluster } = this;
     const entry = this.open.get(name);
     if (entry === undefined)
-      throw new ArchipelagoError('not-found', `no import of '${name}' goes on here`, {
-        hint: 'finish it at the node that began it',
+      throw new ArchipelagoError('not-found', `no import of '${name}' is in progress on this node`, {
+        hint: 'finish it on the node that started it',
       });
-    if (entry.finishing) throw new ArchipelagoError('in-use', `the import of '${name}' is being finished already`);
+    if (entry.finishing) throw new ArchipelagoError('in-use', `the import of '${name}' is already being finished`);
     entry.finishing = cluster
       .find(name)
       .then(async ({ id }) => viewVolume(cluster, await cluster.propose({ type: 'finishImport', id })));

@@ -62,7 +62,7 @@ function livenessEpochOf(cluster: ClusterAccess, name: string): LivenessEpoch {
   const node = cluster.registry.node(name);
   if (node === null) throw unknownNode(name);
   if (!node.alive)
-    throw new ArchipelagoError('unavailable', `node ${name} does not answer`, {
+    throw new ArchipelagoError('unavailable', `node ${name} does not respond`, {
       hint: 'see `archipelago cluster status`',
     });
   return node.livenessEpoch;
@@ -76,7 +76,7 @@ async function apply(cluster: ClusterAccess, command: LockCommand, node = cluste
   // The owner may still have writes of the fenced nodes in flight. Below level 3, no request can make it end them.
   if (fences && cluster.registry.level >= 3) await endOwnership(cluster, record);
   else await waitForOwner(cluster, record);
-  if (!(await settle(cluster, node))) throw committedButPending(`node ${node} itself has not seen it yet`);
+  if (!(await settle(cluster, node))) throw committedButPending(`node ${node} has not applied it yet`);
   return lockView(cluster.registry.byId(record.id) ?? record);
 }
 
@@ -91,7 +91,7 @@ async function waitForOwner(cluster: ClusterAccess, { id, name }: VolumeRecord):
     owner = record.owner.node;
     return !record.revoked && settle(cluster, owner);
   });
-  if (!isApplied) throw committedButPending(`node ${owner}, the owner of volume '${name}', does not answer`);
+  if (!isApplied) throw committedButPending(`node ${owner}, the owner of volume '${name}', does not respond`);
 }
 
 /** Returns true if the node confirms that it has applied all commands that are committed now. */

@@ -37,7 +37,7 @@ export async function createIfMissing(
 /** Returns the existing record after `error` has prevented its creation. Otherwise throws that or the mismatch. */
 function findMatching(registry: Registry, spec: VolumeSpec, error: unknown): VolumeRecord {
   const { name } = spec;
-  const { code } = ArchipelagoError.from(error, 'making a volume');
+  const { code } = ArchipelagoError.from(error, 'creating a volume');
   // The origin may have been removed since the first request.
   const there = (code === 'exists' || code === 'not-found') && registry.isTaken(name) ? registry.byName(name) : null;
   if (there === null || there.importer !== null) throw error;
@@ -54,11 +54,11 @@ function differenceOf(
   there: VolumeRecord,
   { kind, origin, sizeBytes, blockSizeBytes, account }: VolumeSpec,
 ): string | null {
-  if (there.kind !== kind) return `what was asked for is a ${kind}`;
+  if (there.kind !== kind) return `the request is for a ${kind}`;
   if (there.originId !== (origin === null ? null : registry.idOf(origin))) {
     return there.originId === null
-      ? 'it was made empty'
-      : `it was made of '${registry.originName(there) ?? `id:${there.originId}`}'`;
+      ? 'it was created empty'
+      : `it was created from '${registry.originName(there) ?? `id:${there.originId}`}'`;
   }
   if (sizeBytes !== undefined && there.sizeBytes !== sizeBytes)
     return `it has ${there.sizeBytes} bytes, not ${sizeBytes}`;

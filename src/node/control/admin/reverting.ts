@@ -45,7 +45,7 @@ async function attempt(cluster: ClusterAccess, record: VolumeRecord, snapshotId:
   // A client that attaches from now on makes a node the owner, under a new epoch.
   if (owner !== null && registry.level >= 3) {
     await cluster.atNode(owner.node, 'release', { id }, TIMEOUT_MS);
-    throw new ArchipelagoError('stale-epoch', `volume '${name}' was just given up`);
+    throw new ArchipelagoError('stale-epoch', `volume '${name}' was just released`);
   }
   return cluster.propose({ type: 'revert', id, epoch, snapshotId });
 }

@@ -1,4 +1,4 @@
-/** Users of files, as an administrator adds and removes them. */
+/** The handlers for the users of the object store. */
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { KeyView, UserView } from '../../../api/admin.ts';
@@ -29,7 +29,7 @@ export function userHandlers(cluster: ClusterAccess, config: NodeConfig, removal
     async addUser({ body }) {
       const { account, user: name, operator, member } = body;
       if (operator && member)
-        throw new ArchipelagoError('invalid-argument', 'a user is an operator or a member, not both');
+        throw new ArchipelagoError('invalid-argument', 'a user cannot be both an operator and a member');
       const role = operator ? 'operator' : member ? 'member' : 'owner';
       const { key, keyHash } = await prepareKey(body.key, registry.level);
       await removal.prepareForUser(account, body.reuse);
@@ -76,7 +76,7 @@ function userView({ account, name, role, changedAtMs }: User): UserView {
   };
 }
 
-/** Where clients sign in at this node; null where it serves no files. */
+/** Returns this node's auth URL, or null if it has no object gateway. */
 function authUrl(objects: NodeConfig['objects']): string | null {
   if (objects === null) return null;
   const { host, port, tls, publicUrl } = objects;

@@ -18,7 +18,7 @@ export async function listVolumes(
   await cluster.barrier();
   const originId = origin === undefined ? null : registry.idOf(origin);
   if (origin !== undefined && originId === null) {
-    const hint = 'one that was removed is named by its id, as id:42';
+    const hint = 'if it was removed, use its id, as in id:42';
     throw new ArchipelagoError('not-found', `there is no volume or snapshot '${origin}'`, { hint });
   }
   const [key, value] = label?.split(/=(.*)/s) ?? [];

@@ -1,14 +1,14 @@
-/** Volumes as the admin API shows them: what the registry says, with what the nodes know of those that are open. */
+/** Converts registry records and node statistics to the volume views of the admin API. */
 
 import type { HoldView, VolumeView } from '../../../api/admin.ts';
 import { assert, type VolumeId } from '../../../base/index.ts';
 import type { Registry, VolumeRecord } from '../../../registry/index.ts';
 import type { VolumeStats } from '../../../volume/index.ts';
 
-/** Of a volume that the store was too slow to tell of. */
+/** The block count of a volume for which the store did not respond in time. */
 export const UNKNOWN = -1;
 
-/** What all nodes that answered know, added up by volume. */
+/** The statistics of all responsive nodes, summed per volume. */
 export type GatheredStats = ReadonlyMap<VolumeId, { clients: number; blocks: number | null }>;
 
 export function gatherStats(answers: readonly (readonly VolumeStats[])[]): GatheredStats {
@@ -16,7 +16,7 @@ export function gatherStats(answers: readonly (readonly VolumeStats[])[]): Gathe
   for (const { id, clients, blocks } of answers.flat()) {
     const sum = gathered.get(id) ?? { clients: 0, blocks: null };
     sum.clients += clients;
-    // A volume's map is open at its owner alone; a snapshot's is the same wherever it is.
+    // Only the owner has a volume's map open. A snapshot's map is the same on every node.
     sum.blocks ??= blocks;
     gathered.set(id, sum);
   }
@@ -25,7 +25,7 @@ export function gatherStats(answers: readonly (readonly VolumeStats[])[]): Gathe
 
 /** `stats` may be omitted for a volume that no node can have open. */
 export function volumeView(registry: Registry, record: VolumeRecord, stats?: GatheredStats): VolumeView {
-  assert(record.kind !== 'table', 'people see no tables');
+  assert(record.kind !== 'table', 'the object index has no volume view');
   const known = stats?.get(record.id);
   const blocks = record.kind === 'snapshot' ? (record.root?.blocks ?? 0) : (known?.blocks ?? record.root?.blocks ?? 0);
   return {

@@ -130,7 +130,7 @@ async function migrateVolume(cluster: ClusterAccess, volume: string, to: string)
   if (!cluster.registry.node(to)) throw unknownNode(to);
   if (kind !== 'volume')
     throw new ArchipelagoError('read-only', `'${name}' is a snapshot, which every node serves`, {
-      hint: 'nothing has to move',
+      hint: 'a snapshot needs no migration',
     });
   if (owner === null) {
     const startedMs = cluster.clock.nowMs();

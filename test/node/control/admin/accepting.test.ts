@@ -1,4 +1,4 @@
-/** What an operator can do with a doubtful volume. */
+/** Accepting a doubtful volume. */
 import { expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
@@ -17,7 +17,7 @@ function doubtful(level: number, reason: string) {
   const { id } = story.create('disk', { labels: doubtLabel(reason) });
   const { epoch } = story.acquire(id, 'a').record;
   if (level >= 4) story.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
-  /** As an owner does: each attempt uses an epoch, and a log without a record gets one. */
+  /** Like a real owner: each attempt uses an epoch, and a log without a record gets one. */
   const open = async () => {
     story.do({ type: 'releaseUnclean', id, epoch: story.volume(id).epoch });
     const { record } = story.acquire(id, 'a');
@@ -45,7 +45,7 @@ it.each([false, true])(
   },
 );
 
-it.each([3, 4])('gives a missing log up only if the loss is accepted, at level %i', async (level) => {
+it.each([3, 4])('discards a missing log only if the loss is accepted, at level %i', async (level) => {
   const { accept, record } = doubtful(level, LOG_IS_MISSING);
   await expect(accept(false)).rejects.toMatchObject({
     code: 'corrupt',
@@ -60,7 +60,7 @@ it('shortens a reason to a valid label', () => {
   expect(doubtOf(doubtful(3, `line\n${'ä'.repeat(200)}`).record())).toBe(`line ${'ä'.repeat(125)}`);
 });
 
-it('makes no clone of a doubtful snapshot, and reverts to none, until it is accepted', async () => {
+it('refuses to clone or revert to a doubtful snapshot until it is accepted', async () => {
   const { admin, snapshot } = await newAccountCluster();
   await admin.request('createVolume', { body: { name: 'disk', size: 8 * MIB } });
   await snapshot('disk', 'monday');

@@ -1,6 +1,6 @@
 /**
- * The admin service and the object gateway of one node, in this process: the real registry, object service and layouts
- * over a store in memory.
+ * The admin handlers and the object gateway of one node, in this process: the real registry, object service and image
+ * unpacking over an in-memory store.
  */
 
 import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';

@@ -1,4 +1,4 @@
-/** Removed accounts, purges, usage and keys, through the admin service and the object gateway. */
+/** Removed accounts, purges, usage and keys, through the admin handlers and the object gateway. */
 import { createHmac } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { USERS_LOST_LABEL } from '../../../../src/node/recovery/lost-users.ts';
@@ -240,7 +240,7 @@ describe.each([3, 4])('at feature level %d', (level) => {
     expect(await statusOf({ method: 'HEAD', path: REPORT }, heir)).toBe(200);
   });
 
-  it('a purge waits for an expired object to be swept, but not for ever', async () => {
+  it('a purge waits for an expired object to be swept, but times out', async () => {
     await cluster.store(anna, { method: 'PUT', path: 'demo/box/brief', headers: { 'x-delete-after': '1' }, body: 'x' });
     await expect(purge()).rejects.toMatchObject({
       code: 'conflict',
@@ -273,7 +273,7 @@ describe.each([3, 4])('at feature level %d', (level) => {
     expect([cluster.calls.count(call), cluster.calls.count(level === 3 ? 'accountUsage' : 'none')]).toEqual([sent, 0]);
   });
 
-  it('only a generated key gets a fast hash, and only where version 0.3.0 cannot meet it', async () => {
+  it('only a generated key gets a fast hash, and only if no 0.3.0 node can read it', async () => {
     await cluster.addUser('demo:chosen', { key: 'a\tkey for Zoë' });
     expect(cluster.registry.users().map(({ keyHash }) => keyHash.split(':')[0])).toEqual([
       level === 3 ? 'scrypt' : 'sha256',

@@ -1,7 +1,4 @@
-/**
- * What a node asks of another one for its admin API: tried again if nothing was done, and not if something may have
- * been.
- */
+/** Calls to other nodes are retried if they had no effect, but not if their outcome is unknown. */
 import { expect, it } from 'vitest';
 import { type LocalAdmin, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError, type Clock } from '../../../../src/base/index.ts';
@@ -18,7 +15,7 @@ const lost: Answer = () => {
   throw new ArchipelagoError('timeout', 'connection to n2 lost before its answer');
 };
 
-/** Time passes by itself, as fast as it is asked to. */
+/** A clock whose timers fire immediately and advance the time. */
 class QuickClock implements Clock {
   private now = 0;
   nowMs = () => this.now;
@@ -33,8 +30,8 @@ class QuickClock implements Clock {
 }
 
 /**
- * Node n1, whose cluster has a volume `disk` that n2 owns. Each request to n2 takes the next of these answers, then the
- * last for ever.
+ * Returns node n1 of a cluster in which n2 owns the volume `disk`. Each request to n2 gets the next of the given
+ * responses; the last one repeats.
  */
 async function atN1(
   answers: readonly Answer[],
@@ -91,7 +88,7 @@ async function atN1(
   return { service, asked, clock };
 }
 
-it('asks the owner again while it cannot do it, for want of a link that is not up yet', async () => {
+it('retries while the owner has no link to the target yet', async () => {
   const { service, asked } = await atN1([unavailable, unavailable, () => ({ epoch: 7, pauseMs: 1 })]);
   expect(await service.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).toMatchObject({
     from: 'n2',
@@ -101,7 +98,7 @@ it('asks the owner again while it cannot do it, for want of a link that is not u
   expect(asked).toEqual(Array(3).fill('handOver at n2'));
 });
 
-it('gives up after a while, and says why', async () => {
+it('fails with the last error after the timeout', async () => {
   const { service, asked, clock } = await atN1([unavailable]);
   await expect(service.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).rejects.toMatchObject({
     code: 'unavailable',
@@ -111,7 +108,7 @@ it('gives up after a while, and says why', async () => {
   expect(clock.nowMs()).toBeLessThan(20_000);
 });
 
-it('asks nobody again when it may have been done', async () => {
+it('does not retry a call whose outcome is unknown', async () => {
   const { service, asked } = await atN1([lost, () => ({ epoch: 7, pauseMs: 1 })]);
   await expect(service.request('migrateVolume', { name: 'disk', body: { to: 'n1' } })).rejects.toMatchObject({
     code: 'timeout',
@@ -119,7 +116,7 @@ it('asks nobody again when it may have been done', async () => {
   expect(asked).toEqual(['handOver at n2']);
 });
 
-it('tells the state of the cluster though a node leaves it meanwhile', async () => {
+it('reports the cluster status even if a node leaves meanwhile', async () => {
   const members = ['n1', 'n2'];
   const left: Answer = () => {
     members.pop();

@@ -1,4 +1,4 @@
-/** A volume that is taken back to its snapshot, where answers are lost and others are in the way. */
+/** Reverting a volume, with lost responses and attached clients. */
 import { expect, it } from 'vitest';
 import { fakeClusterAccess } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
@@ -37,7 +37,7 @@ function cluster() {
   };
 }
 
-it('asks the owner to give it up, and reverts once though the answer is lost', async () => {
+it('makes the owner release the volume, and reverts only once if the response is lost', async () => {
   const { story, revert, loseAnswers } = cluster();
   loseAnswers(1);
   const reverted = await revert();
@@ -46,7 +46,7 @@ it('asks the owner to give it up, and reverts once though the answer is lost', a
   expect((await revert()).epoch, 'whoever asks again wants it again').toBe(epoch(3));
 });
 
-it('waits a moment for clients that are leaving, and refuses where they stay', async () => {
+it('waits briefly for clients to disconnect, and refuses if they stay attached', async () => {
   const { story, clients, revert } = cluster();
   clients.set('b', 1);
   await expect(revert()).rejects.toMatchObject({ code: 'in-use', message: "volume 'disk' has 1 attached client" });

@@ -1,12 +1,12 @@
-/** `cluster rotate-secret`, through the admin service and the object gateway. */
+/** `cluster rotate-secret`, through the admin handlers and the object gateway. */
 import { expect, it } from 'vitest';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { newAccountCluster } from './account-cluster.ts';
 
-it('refuses cached tokens, and tokens that are made with the old secret, as soon as it returns', async () => {
+it('refuses cached tokens, and tokens signed with the old secret, as soon as it returns', async () => {
   const cluster = await newAccountCluster();
   const anna = await cluster.addUser('demo:anna');
-  // As anyone with a backup can make it, in the form of 0.3.0 and without an expiry.
+  // A token that can be forged from a backup, in the format of 0.3.0 and without an expiry.
   const claims = {
     account: 'demo',
     user: 'anna',

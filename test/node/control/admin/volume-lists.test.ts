@@ -1,4 +1,4 @@
-/** What a list says of volumes that nobody has open. */
+/** The allocated size of volumes that no node has open. */
 import { expect, test } from 'vitest';
 import { fakeClusterAccess } from '../../../../chaos/sim/local-admin.ts';
 import type { VolumeId } from '../../../../src/base/index.ts';
@@ -32,7 +32,7 @@ async function allocated(stored: { id: VolumeId; clients: number; blocks: number
   return view?.allocatedBytes;
 }
 
-test('is what the store has, nothing where that has none, and null where nobody knows', async () => {
+test('comes from the store: 0 if it has no blocks, and null if it does not respond', async () => {
   expect(await allocated([{ id: volume.id, clients: 0, blocks: 3 }])).toBe(3 << 22);
   expect(await allocated([])).toBe(0);
   expect(await allocated(null)).toBeNull();
