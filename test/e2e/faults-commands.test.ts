@@ -131,7 +131,7 @@ stories('down and up keep data, snapshots, clones, labels and names', async () =
     await cluster.down();
     // No step of the stop took so long that it was given up, nor was a volume left for recovery.
     for (const log of logs)
-      expect(readFileSync(log, 'utf8')).not.toMatch(/given away|disconnected abruptly|did not close cleanly/);
+      expect(readFileSync(log, 'utf8')).not.toMatch(/could not hand over|disconnected abruptly|did not close cleanly/);
     await cluster.up();
     for (const node of cluster.names) {
       const listed = await cluster.jsonVia<VolumeInfo[]>(node, 'volume', 'ls');

@@ -1,7 +1,6 @@
 /**
- * When collection runs, and where: at the leader of the Raft group, one cycle at a time. A leader that is deposed stops
- * its cycle, and its successor begins another; should both run for a while, neither does harm
- * (`src/mapper/collection`).
+ * Schedules garbage collection. It runs on the Raft leader, one cycle at a time. A deposed leader stops its cycle, and
+ * its successor starts a new one. It is harmless if both run for a while.
  */
 import { type Job, onAbort, startJob } from '../../../api/job.ts';
 import { ArchipelagoError, type Clock, type LivenessEpoch, type Log, type Timer } from '../../../base/index.ts';
@@ -10,16 +9,16 @@ import type { Caller } from '../../../rpc/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import type { DataMethods } from '../../protocol.ts';
 
-/** After a removal: others often follow it. Also before a cycle that did not end is tried again. */
+/** The delay after a removal, which others often follow, and before the retry of an unfinished cycle. */
 const SOON_MS = 3000;
 
 export interface CollectionScheduleOptions {
   readonly node: string;
   readonly config: NodeConfig['gc'];
   readonly registry: Registry;
-  /** Of this node's data process; null while it is being started. */
+  /** This node's liveness epoch; null while its data process is starting. */
   readonly livenessEpoch: () => LivenessEpoch | null;
-  /** Has the data process do something. */
+  /** Calls this node's data process. */
   readonly request: Caller<DataMethods>;
   readonly propose: <Type extends Command['type']>(
     command: Extract<Command, { type: Type }>,
@@ -30,11 +29,11 @@ export interface CollectionScheduleOptions {
 
 export class CollectionSchedule {
   private readonly options: CollectionScheduleOptions;
-  /** Objects and pages that cycles here have looked at. */
+  /** The number of block objects and pages that cycles on this node have examined. */
   seen = 0;
   private leading = false;
   private cycle: Job<void> | null = null;
-  /** Somebody waits for a cycle. */
+  /** A client is waiting for a cycle. */
   private urgent = false;
   private timer: Timer | null = null;
   private dueMs = Number.POSITIVE_INFINITY;
@@ -50,15 +49,17 @@ export class CollectionSchedule {
     else this.suspend();
   }
 
-  /** The registry's record of collection has changed. */
+  /** Must be called when the GC record in the registry changes. */
   changed(): void {
     if (this.leading && this.cycle === null) this.plan();
   }
 
-  /** A cycle begins as soon as none runs. Only the leader can promise that. */
+  /** Starts a cycle as soon as none is running. Throws `unavailable` unless this node is the leader. */
   collectNow(): void {
     if (!this.leading)
-      throw new ArchipelagoError('unavailable', `node ${this.options.node} does not lead`, { hint: 'ask the leader' });
+      throw new ArchipelagoError('unavailable', `node ${this.options.node} is not the leader`, {
+        hint: 'send the request to the leader',
+      });
     this.urgent = true;
     if (this.cycle === null) this.plan();
   }
@@ -78,13 +79,13 @@ export class CollectionSchedule {
     const { cycle, wanted, running, suspended } = this.options.registry.collection();
     if (suspended) return;
     const { intervalMs } = this.options.config;
-    // One that another leader began, or that our data process did not survive, has nobody else to end it.
+    // A recorded cycle of a previous leader or of a crashed data process is ended only by the next cycle.
     if (this.urgent) this.wake(0);
     else if (running !== null || (wanted > cycle && intervalMs > 0)) this.wake(SOON_MS);
     else if (intervalMs > 0) this.wake(intervalMs);
   }
 
-  /** Sees to it that a cycle begins after `delayMs`, if none is to begin earlier. */
+  /** Schedules a cycle after `delayMs`, unless one is due earlier. */
   private wake(delayMs: number): void {
     const { clock } = this.options;
     const dueMs = clock.nowMs() + delayMs;
@@ -113,10 +114,7 @@ export class CollectionSchedule {
       await cycle.result;
     } catch (error) {
       failed = true;
-      this.options.log.warn(
-        { job: cycle.id, error: String(error) },
-        'a cycle of collection did not come to its end; another follows',
-      );
+      this.options.log.warn({ job: cycle.id, error: String(error) }, 'a GC cycle failed; another one will follow');
     }
     this.cycle = null;
     if (!this.leading) return;
@@ -127,7 +125,7 @@ export class CollectionSchedule {
   private async runCycle(signal: AbortSignal): Promise<void> {
     const { node, propose, request, livenessEpoch: current } = this.options;
     const livenessEpoch = current();
-    if (livenessEpoch === null) throw new ArchipelagoError('unavailable', 'the data process is being started');
+    if (livenessEpoch === null) throw new ArchipelagoError('unavailable', 'the data process is starting');
     const begun: BegunCycle = await propose<'beginCollection'>({
       type: 'beginCollection',
       node,
@@ -139,7 +137,7 @@ export class CollectionSchedule {
     onAbort(signal, () => void request('stopCollecting', {}).catch(() => undefined));
     const { freedObjects, freedBytes, seen, error } = await request('collect', begun);
     this.seen += seen;
-    // Of a cycle that was stopped its successor tells.
+    // The next cycle records the end of one that was stopped.
     if (!this.leading) return;
     await propose<'finishCollection'>({
       type: 'finishCollection',

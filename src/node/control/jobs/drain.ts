@@ -1,36 +1,35 @@
-/** Gives away what this node owns, many volumes at a time. */
+/** Hands over or releases the volumes that this node owns, several at a time. */
 import { ArchipelagoError, type Clock, type Log, withTimeout } from '../../../base/index.ts';
 import type { ResultOf } from '../../../rpc/index.ts';
 import type { NodeMethods } from '../../protocol.ts';
 import type { DataChild } from '../data-child.ts';
 
-/** Handovers and releases under way at a time: each mostly waits for disks and Raft. */
+/** The number of handovers and releases in flight. Each mostly waits for disks and Raft. */
 const PARALLEL = 8;
-/** After this long the rest is left, for whoever asks again. */
+/** After this time, the remaining volumes are left for the next request. */
 const DRAIN_TIMEOUT_MS = 15_000;
-/** None is begun so shortly before that: it would move between two requests, and be counted by neither. */
+/** No handover starts this close to the deadline: it would finish between two requests, and neither would count it. */
 const HANDOVER_MS = 5000;
 
 export interface Drained {
-  /** Volumes that are no longer owned here. */
+  /** The number of volumes that this node no longer owns. */
   readonly moved: number;
   readonly left: number;
 }
 
 export interface DrainOptions {
   readonly child: Pick<DataChild, 'request'>;
-  /** Nodes that can take volumes. */
+  /** The nodes that can accept volumes. */
   readonly targets: readonly string[];
-  /** This node's own clients are gone for good. */
+  /** True if this node is stopping, and its clients are disconnected. */
   readonly last: boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 /**
- * Volumes with clients are handed over, so that those wait as little as possible; the others are released with
- * everything synced, and so are all of them when there is no node to take them and `last` says that nobody will attach
- * here again. Who stops then leaves the rest to be recovered as after a crash.
+ * Hands over volumes that have clients, to minimize their I/O pause, and syncs and releases the others. With `last` and
+ * without a target, it releases all volumes. Those that a stopping node still owns are recovered as after a crash.
  */
 export async function drain({ child, targets, last, clock, log }: DrainOptions): Promise<Drained> {
   const owned = await child.request('owned', {});
@@ -52,10 +51,10 @@ export async function drain({ child, targets, last, clock, log }: DrainOptions):
         moved++;
       } catch (error) {
         const code = error instanceof ArchipelagoError ? error.code : null;
-        // The volume has got another owner meanwhile, or the target has not taken it.
+        // Another node has acquired the volume meanwhile, or the target has refused it.
         if (code === 'stale-epoch' && !(await child.request('owned', {})).some((each) => each.id === id)) moved++;
         else if (code === 'unavailable' && ++volume.refusals < targets.length) queue.push(volume);
-        else log.warn({ volume: id, error: String(error) }, 'a volume could not be given away');
+        else log.warn({ volume: id, error: String(error) }, 'could not hand over or release a volume');
       }
     }
   };
@@ -63,7 +62,7 @@ export async function drain({ child, targets, last, clock, log }: DrainOptions):
   return { moved, left: owned.length - moved };
 }
 
-/** Asks a node to drain as often as something moves, and fails when anything is left. */
+/** Repeats a drain request while volumes move. Fails if any are left. */
 export async function drainWhole(
   ask: () => Promise<ResultOf<NodeMethods, 'drain'>>,
 ): Promise<{ node: string; moved: number }> {
@@ -78,6 +77,8 @@ export async function drainWhole(
 function undrained(node: string, moved: number, left: number): ArchipelagoError {
   const volumes = left === 1 ? 'a volume' : `${left} volumes`;
   return new ArchipelagoError('unavailable', `node ${node} still has ${volumes}; ${moved} were moved`, {
-    hint: 'see whether other nodes are up, with `archipelago cluster status`, and why they took no more, in its log',
+    hint:
+      'check with `archipelago cluster status` that other nodes are up; ' +
+      "this node's log shows why the handovers failed",
   });
 }

@@ -1,4 +1,4 @@
-/** When this node gives away what it owns, and to whom: on request, and before it stops. */
+/** This node's drain state and its choice of target nodes. A node drains on request, and before it stops. */
 import { type Clock, type Log, pause } from '../../../base/index.ts';
 import type { DrainState } from '../../protocol.ts';
 import type { DataChild } from '../data-child.ts';
@@ -11,9 +11,9 @@ const ASKED_AGAIN_WITHIN_MS = 1000;
 
 export interface DrainingOptions {
   readonly child: Pick<DataChild, 'request'>;
-  /** Other nodes that there is a link to. */
+  /** Returns the other nodes that are connected. */
   readonly others: () => readonly string[];
-  /** Rejects for a node that does not answer. */
+  /** Rejects if the node does not respond. */
   readonly stateOf: (node: string) => Promise<DrainState>;
   readonly clock: Clock;
   readonly log: Log;
@@ -30,8 +30,8 @@ export class Draining {
   }
 
   /**
-   * A part of it, where there is much: whoever asked asks again at once. Who is being drained takes nothing, or two
-   * nodes would give each other the same volumes again and again.
+   * Drains one batch; the caller requests the next one immediately. A draining node accepts no volumes, because
+   * otherwise two nodes would hand the same volumes back and forth.
    */
   async drainPart(): Promise<Drained> {
     if (this.isStopping) return this.drain(false);
@@ -61,8 +61,7 @@ export class Draining {
   }
 
   /**
-   * While the whole cluster stops, a node that has nothing to give away any more stays, so that the others keep the
-   * quorum that they need.
+   * When the whole cluster stops, a drained node keeps running, so that the other nodes have a quorum for their drains.
    */
   private async whenOthersDrained(): Promise<void> {
     const { clock, others } = this.options;
@@ -80,16 +79,16 @@ export class Draining {
     return drain({ child, targets: await this.targets(), last, clock, log });
   }
 
-  /** Nodes that answer and keep what they have. */
+  /** Returns the nodes that respond and are not draining. */
   private async targets(): Promise<string[]> {
     const others = this.options.others();
     const states = await Promise.all(others.map((name) => this.stateOf(name)));
     return others.filter((_, place) => states[place] === 'serving');
   }
 
-  /** Null for a node that does not answer. */
+  /** Resolves to null if the node does not respond. */
   private stateOf(name: string): Promise<DrainState | null> {
-    // It may be gone by now, and nobody waits for it or gives it anything.
+    // The node may have stopped. It is then neither a target nor waited for.
     return this.options.stateOf(name).catch(() => null);
   }
 }

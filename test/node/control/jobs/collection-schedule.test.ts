@@ -1,7 +1,4 @@
-/**
- * When cycles of collection begin, and at which node: the schedule of a control process, with everything around it made
- * by hand.
- */
+/** When GC cycles start, and on which node: the schedule with a fake data process and a manual clock. */
 import { expect, it } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
@@ -16,7 +13,7 @@ class ScheduledNode {
   readonly clock = new ManualClock();
   readonly story = new Story();
   readonly schedule: CollectionSchedule;
-  /** Cycles that the data process runs; each ends when the test says so. */
+  /** The cycles of the data process. The test ends each one. */
   readonly cycles: { resolve: (collected: Collected) => void; reject: (error: Error) => void }[] = [];
   stops = 0;
   private alive = true;
@@ -52,7 +49,7 @@ class ScheduledNode {
     return this.story.do<Type>(command);
   }
 
-  /** Whether the data process has been asked for that many cycles in all. */
+  /** Advances the clock, and returns the total number of cycles that were started. */
   async pass(ms: number): Promise<number> {
     this.clock.advance(ms);
     for (let turn = 0; turn < 10; turn++) await new Promise((resolve) => setImmediate(resolve));
@@ -74,7 +71,7 @@ class ScheduledNode {
   }
 }
 
-it('a leader collects from time to time, and soon after a removal', async () => {
+it('a leader runs GC periodically, and soon after a removal', async () => {
   const node = new ScheduledNode();
   expect(await node.pass(3 * INTERVAL_MS)).toBe(0);
   node.schedule.leaderChanged(true);
@@ -89,7 +86,7 @@ it('a leader collects from time to time, and soon after a removal', async () => 
   expect(node.schedule.seen).toBe(14);
   node.remove();
   expect(await node.pass(4000)).toBe(2);
-  // What is removed while a cycle runs is for the next one.
+  // A removal during a cycle is left for the next cycle.
   node.remove();
   expect(await node.pass(INTERVAL_MS)).toBe(2);
   await node.end(0);
@@ -99,7 +96,7 @@ it('a leader collects from time to time, and soon after a removal', async () => 
   expect(await node.pass(1)).toBe(4);
 });
 
-it('with an interval of 0 it collects only when it is asked, and then at once', async () => {
+it('with an interval of 0, GC runs only on request, and then immediately', async () => {
   const node = new ScheduledNode(0);
   node.schedule.leaderChanged(true);
   node.remove();
@@ -107,7 +104,7 @@ it('with an interval of 0 it collects only when it is asked, and then at once', 
   node.story.do({ type: 'requestCollection' });
   node.schedule.collectNow();
   expect(await node.pass(1)).toBe(1);
-  // Asked again meanwhile: the one that runs may have begun too early.
+  // A request during a cycle needs another one: the running cycle may have started too early.
   node.schedule.collectNow();
   await node.end(1);
   expect(await node.pass(1)).toBe(2);
@@ -115,12 +112,12 @@ it('with an interval of 0 it collects only when it is asked, and then at once', 
   expect(await node.pass(10 * INTERVAL_MS)).toBe(2);
 });
 
-it('only the leader can be asked', () => {
+it('only the leader accepts a request', () => {
   const node = new ScheduledNode();
   expect(() => node.schedule.collectNow()).toThrow(ArchipelagoError);
 });
 
-it('a leader that is deposed stops its cycle and does not end it; the next one begins another', async () => {
+it('a deposed leader stops its cycle without recording its end, and the next leader starts another', async () => {
   const node = new ScheduledNode();
   node.schedule.leaderChanged(true);
   await node.pass(INTERVAL_MS);
@@ -135,7 +132,7 @@ it('a leader that is deposed stops its cycle and does not end it; the next one b
   expect(node.record).toMatchObject({ running: null, last: { cycle: 2, freedObjects: 3 } });
 });
 
-it('a cycle whose data process has died is followed by another, soon', async () => {
+it('a cycle whose data process has died is retried soon', async () => {
   const node = new ScheduledNode();
   node.schedule.leaderChanged(true);
   await node.pass(INTERVAL_MS);
@@ -145,7 +142,7 @@ it('a cycle whose data process has died is followed by another, soon', async () 
   expect(await node.pass(4000)).toBe(2);
 });
 
-it('tells why a cycle was cut short', async () => {
+it('records why a cycle ended early', async () => {
   const node = new ScheduledNode();
   node.schedule.leaderChanged(true);
   await node.pass(INTERVAL_MS);

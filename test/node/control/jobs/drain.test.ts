@@ -1,4 +1,4 @@
-/** Which node is asked to take what a drained node owns. */
+/** The choice of target nodes during a drain. */
 import { expect, test } from 'vitest';
 import { ArchipelagoError, silentLog } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/node/clock.ts';
@@ -6,10 +6,7 @@ import { drain, drainWhole } from '../../../../src/node/control/jobs/drain.ts';
 
 type Asked = readonly [type: string, id: number, to?: string];
 
-/**
- * Gives away volumes 1 to `count`, of which each has a client; `refuse` says what a node answers that is asked to take
- * one.
- */
+/** Drains volumes 1 to `count`, each with one client. `refuse` returns a target's error for a handover. */
 async function drained(count: number, targets: readonly string[], refuse: (to: string) => ArchipelagoError | null) {
   const asked: Asked[] = [];
   const request = async (type: string, message: { id: number; to?: string }): Promise<unknown> => {
@@ -29,7 +26,7 @@ async function drained(count: number, targets: readonly string[], refuse: (to: s
   return { moved, left, asked };
 }
 
-test('what a node does not take, the next one is asked to take', async () => {
+test('offers a volume to the next target if one refuses it', async () => {
   const { moved, asked } = await drained(4, ['b', 'c'], (to) =>
     to === 'b' ? new ArchipelagoError('unavailable', 'no') : null,
   );
@@ -42,7 +39,7 @@ test('what a node does not take, the next one is asked to take', async () => {
   ).toEqual([1, 2, 3, 4]);
 });
 
-test('a volume that nobody takes is left after each was asked once', async () => {
+test('keeps a volume after every target has refused it once', async () => {
   const { moved, left, asked } = await drained(1, ['b', 'c'], () => new ArchipelagoError('unavailable', 'no'));
   expect([moved, left]).toEqual([0, 1]);
   expect(asked).toEqual([
@@ -51,13 +48,13 @@ test('a volume that nobody takes is left after each was asked once', async () =>
   ]);
 });
 
-test('a handover whose outcome is unknown is not tried elsewhere', async () => {
+test('does not retry a handover whose outcome is unknown', async () => {
   const { moved, left, asked } = await drained(1, ['b', 'c'], () => new ArchipelagoError('timeout', 'unknown'));
   expect([moved, left]).toEqual([0, 1]);
   expect(asked).toEqual([['handOver', 1, 'b']]);
 });
 
-test('a node is asked again as long as something moves', async () => {
+test('repeats the drain request while volumes move', async () => {
   const answers = [
     { moved: 3, left: 5 },
     { moved: 4, left: 1 },
@@ -66,7 +63,7 @@ test('a node is asked again as long as something moves', async () => {
   expect(await drainWhole(async () => ({ node: 'a', ...answers.shift()! }))).toEqual({ node: 'a', moved: 8 });
 });
 
-test('what is left in the end is told, with what has moved', async () => {
+test('reports how many volumes are left, and how many have moved', async () => {
   const answers = [
     { moved: 3, left: 2 },
     { moved: 0, left: 2 },

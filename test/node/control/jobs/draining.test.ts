@@ -1,11 +1,11 @@
-/** Drains that take more than one request, also of several nodes at the same time. */
+/** Drains that need more than one request, and concurrent drains of several nodes. */
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type Clock, nextTurn, pause, silentLog } from '../../../../src/base/index.ts';
 import { drain, drainWhole } from '../../../../src/node/control/jobs/drain.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 
-/** Each handover takes two seconds of its time, so that a request gives away only a part. */
+/** Each handover takes two simulated seconds, so that one request moves only some of the volumes. */
 function cluster(volumes: Readonly<Record<string, number>>) {
   let nowMs = 0;
   const clock: Clock = {
@@ -42,7 +42,7 @@ function cluster(volumes: Readonly<Record<string, number>>) {
   return { owned, nodes, drainAll };
 }
 
-test('they give all to those that are not', async () => {
+test('draining nodes hand all volumes to nodes that are not draining', async () => {
   const { owned, nodes, drainAll } = cluster({ a: 40, b: 40, c: 0 });
   expect(await Promise.all(['a', 'b'].map(drainAll))).toEqual(['a', 'b'].map((node) => ({ node, moved: 40 })));
   expect([...owned].map(([name, { length }]) => [name, length])).toEqual([
@@ -54,13 +54,13 @@ test('they give all to those that are not', async () => {
   expect(await drainAll('c')).toEqual({ node: 'c', moved: 80 });
 });
 
-test('two that have only each other come to an end', async () => {
+test('two draining nodes without another target terminate', async () => {
   const { drainAll } = cluster({ a: 40, b: 40 });
   const drained = await Promise.allSettled(['a', 'b'].map(drainAll));
   expect(drained.some(({ status }) => status === 'rejected')).toBe(true);
 });
 
-test('each volume that has moved is counted', async () => {
+test('every moved volume is counted', async () => {
   const clock = new ManualClock();
   let begun = 0;
   const request = async (method: string): Promise<unknown> => {

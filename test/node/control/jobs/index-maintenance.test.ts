@@ -1,4 +1,4 @@
-/** Which node checks and repairs the object index. */
+/** The choice of the node that checks or repairs the object index. */
 import { expect, it } from 'vitest';
 import { fakeClusterAccess, localAdmin } from '../../../../chaos/sim/local-admin.ts';
 import { ArchipelagoError } from '../../../../src/base/index.ts';
@@ -8,7 +8,7 @@ import type { Registry } from '../../../../src/registry/index.ts';
 import { OwnerCluster } from '../../../objects/owner-cluster.ts';
 import { settle } from '../../../objects/support.ts';
 
-/** At node `here`. The first request to node `gone` fails, and ends that node's ownership. */
+/** Runs on node `here`. The first request to node `gone` fails, and ends that node's ownership. */
 async function withOwner(name: string, level: number) {
   const cluster = new OwnerCluster();
   const owner = cluster.start(name);
@@ -37,7 +37,7 @@ async function withOwner(name: string, level: number) {
   return { cluster, maintenance, sent, scan };
 }
 
-it('checks at this node, and repairs at the owner only if the loss is accepted', async () => {
+it('checks on this node, and repairs on the owner only if the loss is accepted', async () => {
   const { maintenance, sent } = await withOwner('there', 4);
   await maintenance.request('checkObjects');
   await maintenance.request('repairObjects', { body: { acceptLoss: false } });
@@ -58,7 +58,7 @@ it('sends nothing to another node below level 4', async () => {
   ).toMatchObject({ ok: true });
 });
 
-it('repairs here when the owner has died', async () => {
+it('repairs on this node when the owner has died', async () => {
   const { cluster, maintenance, sent } = await withOwner('gone', 4);
   const repaired = maintenance.request('repairObjects', { body: { acceptLoss: true } });
   await settle();
