@@ -13,7 +13,7 @@ import { isReadableByOthers } from '../../../objects/index.ts';
 import { ACCOUNT_LABEL, refuseDoubtful, type VolumeRecord } from '../../../registry/index.ts';
 import type { LayoutRequest } from '../../objects/questions.ts';
 import type { ClusterAccess } from './cluster-access.ts';
-import { createIfMissing } from './repeats.ts';
+import { createIfMissing } from './if-missing.ts';
 
 /** From this feature level on, one command creates a clone together with its account. */
 const ATOMIC_ACCOUNT_LEVEL = 4;

@@ -7,10 +7,10 @@ import { ACCOUNT_LABEL, type Command, checkSize, type VolumeRecord } from '../..
 import { refuseClients } from '../../../volume/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { acceptVolume } from './accepting.ts';
-import { disconnectClients, listClients } from './client-operations.ts';
+import { disconnectClients, listClients } from './clients.ts';
 import { type ClusterAccess, unknownNode } from './cluster-access.ts';
-import { diffVolume } from './diff-cursor.ts';
-import { createIfMissing } from './repeats.ts';
+import { diffVolume } from './diff.ts';
+import { createIfMissing } from './if-missing.ts';
 import { revertVolume } from './reverting.ts';
 import { listVolumes, viewVolume } from './volume-lists.ts';
 import { holdView, volumeView } from './volume-views.ts';
