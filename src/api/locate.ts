@@ -37,31 +37,31 @@ export function surroundings(): Surroundings {
   return { env: process.env, cwd, host: hostPaths() };
 }
 
-export async function connect(options: LocateOptions, clock: Clock, around: Surroundings): Promise<AdminClient> {
-  const candidates = locate(options, around);
+export async function connect(options: LocateOptions, clock: Clock, context: Surroundings): Promise<AdminClient> {
+  const candidates = locate(options, context);
   const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock));
   // With a single candidate, the error of the real request is more informative than a probe.
   if (clients.length === 1) return clients[0]!;
   for (const client of clients) if (await client.answers(PROBE_TIMEOUT_MS)) return client;
   const tried = candidates.map(({ socketPath }) => socketPath).join(', ');
   throw new ArchipelagoError('unavailable', `no node answers; tried ${tried}`, {
-    hint: startHint(around.host ?? null),
+    hint: startHint(context.host ?? null),
   });
 }
 
 /** Returns the candidate nodes, at least one. */
-export function locate({ socket, node }: LocateOptions, around: Surroundings): Candidate[] {
-  const { env, cwd, host = null } = around;
+export function locate({ socket, node }: LocateOptions, context: Surroundings): Candidate[] {
+  const { env, cwd, host = null } = context;
   const given = socket ?? (env['ARCHIPELAGO_SOCKET'] || undefined);
   if (given !== undefined) {
     const socketPath = resolve(cwd, given);
     // Sockets are in DIR/<name>/, so the other nodes are in DIR too.
-    return node === undefined ? [{ name: null, socketPath }] : named(node, dirname(dirname(socketPath)), host);
+    return node === undefined ? [{ name: null, socketPath }] : findNode(node, dirname(dirname(socketPath)), host);
   }
-  const directories = dataDirectories(around);
+  const directories = dataDirectories(context);
   for (const directory of directories) {
     const nodes = nodesIn(directory, host);
-    if (nodes.length > 0) return node === undefined ? nodes : named(node, directory, host);
+    if (nodes.length > 0) return node === undefined ? nodes : findNode(node, directory, host);
   }
   const places = directories.map((directory, index) => (index === 0 ? `./${DEFAULT_DIRECTORY}` : directory));
   throw new ArchipelagoError('unavailable', `found no running node in ${places.join(', ')}`, {
@@ -74,7 +74,7 @@ export function dataDirectories({ env, cwd, host }: Surroundings): string[] {
   return [join(cwd, DEFAULT_DIRECTORY), env['ARCHIPELAGO_RUN_DIR'] || SYSTEM_DIRECTORY, ...(host ? [host.data] : [])];
 }
 
-function named(node: string, directory: string, host: HostPaths | null): Candidate[] {
+function findNode(node: string, directory: string, host: HostPaths | null): Candidate[] {
   const nodes = nodesIn(directory, host);
   const found = nodes.find(({ name }) => name === node);
   if (found !== undefined) return [found];

@@ -8,7 +8,7 @@ import { listenOnTcp, listenOnUnix, type TcpListen } from '../sockets/listeners.
 import type { SocketAccess } from '../sockets/unix-socket.ts';
 
 /** The maximum length of a request body in the audit log. */
-const MAX_NOTED_CHARACTERS = 500;
+const MAX_AUDITED_CHARACTERS = 500;
 /** Error messages and hints quote parts of the request, which may have tens of thousands of unknown keys. */
 const MAX_ERROR_CHARACTERS = 2_000;
 const MAX_BODY_BYTES = 1024 * 1024;
@@ -61,9 +61,9 @@ export async function startHttpServer(options: HttpServerOptions): Promise<HttpS
     bodyLimit: MAX_BODY_BYTES,
     routerOptions: { maxParamLength: MAX_PARAMETER_LENGTH },
     // A malformed URL fails before routing, and does not reach the error handler.
-    frameworkErrors: (error, request, reply) => answerError(error, request, reply, options.log),
+    frameworkErrors: (error, request, reply) => sendError(error, request, reply, options.log),
   });
-  app.setErrorHandler((error, request, reply) => answerError(error, request, reply, options.log));
+  app.setErrorHandler((error, request, reply) => sendError(error, request, reply, options.log));
   app.setNotFoundHandler((request) => {
     throw new ArchipelagoError('not-found', `there is no ${request.method} ${request.url}`, {
       hint: 'see /v1/openapi.json',
@@ -126,8 +126,8 @@ function audit({ id, method, url, body, socket, routeOptions }: FastifyRequest, 
 function excerpt(body: unknown): string {
   let values = 0;
   const replacer = (name: string, value: unknown) =>
-    ++values > MAX_NOTED_CHARACTERS || (name === 'key' && value) ? '…' : value;
-  return JSON.stringify(body, replacer).slice(0, MAX_NOTED_CHARACTERS);
+    ++values > MAX_AUDITED_CHARACTERS || (name === 'key' && value) ? '…' : value;
+  return JSON.stringify(body, replacer).slice(0, MAX_AUDITED_CHARACTERS);
 }
 
 async function closeAll(app: FastifyInstance, servers: readonly Server[]): Promise<void> {
@@ -155,10 +155,10 @@ function addProbes(app: FastifyInstance, options: HttpServerOptions): void {
   });
 }
 
-function answerError(thrown: unknown, request: FastifyRequest, reply: FastifyReply, log: Log): void {
+function sendError(thrown: unknown, request: FastifyRequest, reply: FastifyReply, log: Log): void {
   // The client has disconnected.
   if (reply.raw.destroyed) return;
-  const error = asCoded(thrown);
+  const error = toApiError(thrown);
   if (error.code === 'internal')
     log.error({ err: thrown, method: request.method, url: request.url, requestId: request.id }, 'a request failed');
   const { code, message, hint } = error;
@@ -174,7 +174,7 @@ function answerError(thrown: unknown, request: FastifyRequest, reply: FastifyRep
 }
 
 /** Fastify's own errors concern the request: invalid JSON, a wrong media type, or a body that is too large. */
-function asCoded(thrown: unknown): ArchipelagoError {
+function toApiError(thrown: unknown): ArchipelagoError {
   if (thrown instanceof ArchipelagoError) return thrown;
   const { statusCode, code, message } = thrown as { statusCode?: number; code?: string; message?: string };
   if (typeof code === 'string' && code.startsWith('FST_') && (statusCode ?? 400) < 500) {

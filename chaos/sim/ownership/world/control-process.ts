@@ -4,7 +4,7 @@ import { ClusterAccess, type ClusterAccessOptions } from '../../../../src/node/c
 import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
 import { revertVolume } from '../../../../src/node/control/admin/reverting.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
-import { type Drained, drain } from '../../../../src/node/control/jobs/drain.ts';
+import { type DrainResult, drain } from '../../../../src/node/control/jobs/drain.ts';
 import { NodeLeases } from '../../../../src/node/control/leases/leases.ts';
 import { NodeLife } from '../../../../src/node/control/leases/life.ts';
 import { proposeUntilKnown } from '../../../../src/node/control/proposing.ts';
@@ -249,7 +249,7 @@ export class ControlProcess implements ControlPatient {
     return this.locks.request('unlockVolume', { name: VOLUME, body: { force } });
   }
 
-  drain(targets: readonly string[]): Promise<Drained> {
+  drain(targets: readonly string[]): Promise<DrainResult> {
     return drain({
       child: { request: (method, parameters) => this.toData(method, parameters) },
       targets,

@@ -73,27 +73,30 @@ async function cloneObject(
   const { registry } = cluster;
   const { file, name, size, format } = request;
   const createdAt = cluster.now();
-  const place = placeOf(file);
-  const disk = await mapOf(options, { ...place, reading: format }, size ?? null, signal);
-  const least = Math.ceil(disk.size / SECTOR_BYTES) * SECTOR_BYTES;
-  if (size !== undefined && size < least)
-    throw new ArchipelagoError('invalid-argument', `size ${size} is below the size of the disk in ${file}, ${least}`);
+  const key = parseObjectPath(file);
+  const disk = await mapOf(options, { ...key, reading: format }, size ?? null, signal);
+  const minBytes = Math.ceil(disk.size / SECTOR_BYTES) * SECTOR_BYTES;
+  if (size !== undefined && size < minBytes)
+    throw new ArchipelagoError(
+      'invalid-argument',
+      `size ${size} is below the size of the disk in ${file}, ${minBytes}`,
+    );
   // Read after unpacking, which may take minutes.
-  const { container, object } = await options.files('look', place);
-  const isShared = container === null || isReadableByOthers(container.headers, place.account, registry.users());
-  const account = request.account ?? (isShared ? null : place.account);
+  const { container, object } = await options.files('look', key);
+  const isShared = container === null || isReadableByOthers(container.headers, key.account, registry.users());
+  const account = request.account ?? (isShared ? null : key.account);
   const fields = {
     generation: disk.generation,
     root: disk.root,
     name,
-    sizeBytes: size ?? least,
+    sizeBytes: size ?? minBytes,
     blockSizeBytes: disk.blockBytes,
     createdAt,
   };
   const record = await cluster.propose({ type: 'cloneFile', ...fields, account: account ?? '' });
   if (account === null)
     warnings.push(`other accounts may read ${file}, so the volume belongs to no account; --account names one`);
-  const named = formatByName(posix.basename(place.name));
+  const named = formatByName(posix.basename(key.name));
   if (format === 'auto' && named !== 'raw' && object?.size === disk.size)
     warnings.push(`${file} is named like ${named}, but its content is not: it was cloned as a raw disk`);
   return assignAccount(cluster, record, account);
@@ -132,7 +135,7 @@ async function mapOf(
   }
 }
 
-function placeOf(file: string): Place {
+function parseObjectPath(file: string): Place {
   const [, account, container, name] = /^\/([^/]+)\/([^/]+)\/(.+)$/s.exec(file) ?? [];
   if (account !== undefined && container !== undefined && name !== undefined) return { account, container, name };
   throw new ArchipelagoError('invalid-argument', `'${file}' is not an object path`, {

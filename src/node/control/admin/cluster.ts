@@ -7,7 +7,7 @@ import { LATEST_LEVEL } from '../../../registry/index.ts';
 import type { NodeConfig } from '../../config.ts';
 import { backupOf } from '../../recovery/registry-backup/backup.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
-import { drainWhole } from '../jobs/drain.ts';
+import { drainCompletely } from '../jobs/drain.ts';
 import type { Invitations } from '../membership/invitations.ts';
 import type { MemberOperations } from '../membership/member-operations.ts';
 import type { ClusterAccess } from './cluster-access.ts';
@@ -35,7 +35,7 @@ export function clusterHandlers(cluster: ClusterAccess, options: ClusterOptions)
     },
     drainNode: ({ body }) =>
       startJob('drain', (signal) =>
-        drainWhole(() => cluster.atNode(body.node ?? cluster.node, 'drain', {}, undefined, signal)),
+        drainCompletely(() => cluster.atNode(body.node ?? cluster.node, 'drain', {}, undefined, signal)),
       ),
     removeNode: ({ node, query }) => members.remove(node, query),
     transferLeader: ({ body }) => members.transferLeader(body.to),

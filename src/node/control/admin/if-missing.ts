@@ -39,32 +39,32 @@ function findMatching(registry: Registry, spec: VolumeSpec, error: unknown): Vol
   const { name } = spec;
   const { code } = ArchipelagoError.from(error, 'creating a volume');
   // The origin may have been removed since the first request.
-  const there = (code === 'exists' || code === 'not-found') && registry.isTaken(name) ? registry.byName(name) : null;
-  if (there === null || there.importer !== null) throw error;
-  const difference = differenceOf(registry, there, spec);
-  if (difference === null) return there;
-  throw new ArchipelagoError('exists', `there is another ${there.kind} '${name}': ${difference}`, {
+  const existing = (code === 'exists' || code === 'not-found') && registry.isTaken(name) ? registry.byName(name) : null;
+  if (existing === null || existing.importer !== null) throw error;
+  const difference = describeMismatch(registry, existing, spec);
+  if (difference === null) return existing;
+  throw new ArchipelagoError('exists', `there is another ${existing.kind} '${name}': ${difference}`, {
     cause: error,
     hint: 'choose another name',
   });
 }
 
-function differenceOf(
+function describeMismatch(
   registry: Registry,
-  there: VolumeRecord,
+  existing: VolumeRecord,
   { kind, origin, sizeBytes, blockSizeBytes, account }: VolumeSpec,
 ): string | null {
-  if (there.kind !== kind) return `the request is for a ${kind}`;
-  if (there.originId !== (origin === null ? null : registry.idOf(origin))) {
-    return there.originId === null
+  if (existing.kind !== kind) return `the request is for a ${kind}`;
+  if (existing.originId !== (origin === null ? null : registry.idOf(origin))) {
+    return existing.originId === null
       ? 'it was created empty'
-      : `it was created from '${registry.originName(there) ?? `id:${there.originId}`}'`;
+      : `it was created from '${registry.originName(existing) ?? `id:${existing.originId}`}'`;
   }
-  if (sizeBytes !== undefined && there.sizeBytes !== sizeBytes)
-    return `it has ${there.sizeBytes} bytes, not ${sizeBytes}`;
-  if (blockSizeBytes !== undefined && there.blockSizeBytes !== blockSizeBytes)
-    return `its blocks have ${there.blockSizeBytes} bytes, not ${blockSizeBytes}`;
-  if (account !== undefined && there.labels[ACCOUNT_LABEL] !== account)
+  if (sizeBytes !== undefined && existing.sizeBytes !== sizeBytes)
+    return `it has ${existing.sizeBytes} bytes, not ${sizeBytes}`;
+  if (blockSizeBytes !== undefined && existing.blockSizeBytes !== blockSizeBytes)
+    return `its blocks have ${existing.blockSizeBytes} bytes, not ${blockSizeBytes}`;
+  if (account !== undefined && existing.labels[ACCOUNT_LABEL] !== account)
     return `it does not belong to account '${account}'`;
   return null;
 }

@@ -11,9 +11,9 @@ export const UNKNOWN = -1;
 /** The statistics of all responsive nodes, summed per volume. */
 export type GatheredStats = ReadonlyMap<VolumeId, { clients: number; blocks: number | null }>;
 
-export function gatherStats(answers: readonly (readonly VolumeStats[])[]): GatheredStats {
+export function gatherStats(responses: readonly (readonly VolumeStats[])[]): GatheredStats {
   const gathered = new Map<VolumeId, { clients: number; blocks: number | null }>();
-  for (const { id, clients, blocks } of answers.flat()) {
+  for (const { id, clients, blocks } of responses.flat()) {
     const sum = gathered.get(id) ?? { clients: 0, blocks: null };
     sum.clients += clients;
     // Only the owner has a volume's map open. A snapshot's map is the same on every node.
@@ -26,8 +26,9 @@ export function gatherStats(answers: readonly (readonly VolumeStats[])[]): Gathe
 /** `stats` may be omitted for a volume that no node can have open. */
 export function volumeView(registry: Registry, record: VolumeRecord, stats?: GatheredStats): VolumeView {
   assert(record.kind !== 'table', 'the object index has no volume view');
-  const known = stats?.get(record.id);
-  const blocks = record.kind === 'snapshot' ? (record.root?.blocks ?? 0) : (known?.blocks ?? record.root?.blocks ?? 0);
+  const reported = stats?.get(record.id);
+  const blocks =
+    record.kind === 'snapshot' ? (record.root?.blocks ?? 0) : (reported?.blocks ?? record.root?.blocks ?? 0);
   return {
     name: record.name,
     id: String(record.id),
@@ -37,7 +38,7 @@ export function volumeView(registry: Registry, record: VolumeRecord, stats?: Gat
     origin: registry.originName(record),
     originId: record.originId === null ? null : String(record.originId),
     owner: record.owner && { node: record.owner.node, epoch: String(record.owner.epoch) },
-    clients: known?.clients ?? 0,
+    clients: reported?.clients ?? 0,
     allocatedBytes:
       blocks === UNKNOWN
         ? null

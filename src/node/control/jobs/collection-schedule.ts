@@ -12,7 +12,7 @@ import type { DataMethods } from '../../protocol.ts';
 /** The delay after a removal, which others often follow, and before the retry of an unfinished cycle. */
 const SOON_MS = 3000;
 
-export interface CollectionScheduleOptions {
+export interface GcScheduleOptions {
   readonly node: string;
   readonly config: NodeConfig['gc'];
   readonly registry: Registry;
@@ -28,7 +28,7 @@ export interface CollectionScheduleOptions {
 }
 
 export class CollectionSchedule {
-  private readonly options: CollectionScheduleOptions;
+  private readonly options: GcScheduleOptions;
   /** The number of block objects and pages that cycles on this node have examined. */
   seen = 0;
   private leading = false;
@@ -38,7 +38,7 @@ export class CollectionSchedule {
   private timer: Timer | null = null;
   private dueMs = Number.POSITIVE_INFINITY;
 
-  constructor(options: CollectionScheduleOptions) {
+  constructor(options: GcScheduleOptions) {
     this.options = options;
   }
 

@@ -11,7 +11,7 @@ const DRAIN_TIMEOUT_MS = 15_000;
 /** No handover starts this close to the deadline: it would finish between two requests, and neither would count it. */
 const HANDOVER_MS = 5000;
 
-export interface Drained {
+export interface DrainResult {
   /** The number of volumes that this node no longer owns. */
   readonly moved: number;
   readonly left: number;
@@ -31,10 +31,10 @@ export interface DrainOptions {
  * Hands over volumes that have clients, to minimize their I/O pause, and syncs and releases the others. With `last` and
  * without a target, it releases all volumes. Those that a stopping node still owns are recovered as after a crash.
  */
-export async function drain({ child, targets, last, clock, log }: DrainOptions): Promise<Drained> {
+export async function drain({ child, targets, last, clock, log }: DrainOptions): Promise<DrainResult> {
   const owned = await child.request('owned', {});
   const deadlineMs = clock.nowMs() + DRAIN_TIMEOUT_MS;
-  const queue = owned.map((volume, place) => ({ ...volume, place, refusals: 0 }));
+  const queue = owned.map((volume, index) => ({ ...volume, place: index, refusals: 0 }));
   let moved = 0;
   const work = async (): Promise<void> => {
     for (let volume = queue.shift(); volume; volume = queue.shift()) {
@@ -42,12 +42,12 @@ export async function drain({ child, targets, last, clock, log }: DrainOptions):
       const { id, clients } = volume;
       const target = targets[(volume.place + volume.refusals) % Math.max(1, targets.length)];
       if (clients > 0 && target === undefined && !last) continue;
-      const gone =
+      const moving =
         clients > 0 && target !== undefined
           ? child.request('handOver', { id, to: target })
           : child.request('release', { id });
       try {
-        await withTimeout(gone, deadlineMs - clock.nowMs(), clock);
+        await withTimeout(moving, deadlineMs - clock.nowMs(), clock);
         moved++;
       } catch (error) {
         const code = error instanceof ArchipelagoError ? error.code : null;
@@ -63,18 +63,18 @@ export async function drain({ child, targets, last, clock, log }: DrainOptions):
 }
 
 /** Repeats a drain request while volumes move. Fails if any are left. */
-export async function drainWhole(
-  ask: () => Promise<ResultOf<NodeMethods, 'drain'>>,
+export async function drainCompletely(
+  request: () => Promise<ResultOf<NodeMethods, 'drain'>>,
 ): Promise<{ node: string; moved: number }> {
   for (let before = 0; ; ) {
-    const { node, moved, left = 0 } = await ask();
+    const { node, moved, left = 0 } = await request();
     before += moved;
     if (left === 0) return { node, moved: before };
-    if (moved === 0) throw undrained(node, before, left);
+    if (moved === 0) throw incompleteDrain(node, before, left);
   }
 }
 
-function undrained(node: string, moved: number, left: number): ArchipelagoError {
+function incompleteDrain(node: string, moved: number, left: number): ArchipelagoError {
   const volumes = left === 1 ? 'a volume' : `${left} volumes`;
   return new ArchipelagoError('unavailable', `node ${node} still has ${volumes}; ${moved} were moved`, {
     hint:

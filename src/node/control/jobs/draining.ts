@@ -2,12 +2,12 @@
 import { type Clock, type Log, pause } from '../../../base/index.ts';
 import type { DrainState } from '../../protocol.ts';
 import type { DataChild } from '../data-child.ts';
-import { type Drained, drain } from './drain.ts';
+import { type DrainResult, drain } from './drain.ts';
 
 /** How long a stop waits for other nodes that are stopping too. */
 const OTHERS_WAIT_MS = 15_000;
 const POLL_MS = 20;
-const ASKED_AGAIN_WITHIN_MS = 1000;
+const NEXT_BATCH_WITHIN_MS = 1000;
 
 export interface DrainingOptions {
   readonly child: Pick<DataChild, 'request'>;
@@ -23,7 +23,7 @@ export class Draining {
   state: DrainState = 'serving';
   private readonly options: DrainingOptions;
   private isStopping = false;
-  private parts = 0;
+  private batches = 0;
 
   constructor(options: DrainingOptions) {
     this.options = options;
@@ -33,19 +33,19 @@ export class Draining {
    * Drains one batch; the caller requests the next one immediately. A draining node accepts no volumes, because
    * otherwise two nodes would hand the same volumes back and forth.
    */
-  async drainPart(): Promise<Drained> {
+  async drainPart(): Promise<DrainResult> {
     if (this.isStopping) return this.drain(false);
     this.state = 'draining';
-    const part = ++this.parts;
+    const batch = ++this.batches;
     const end = () => {
-      if (part === this.parts && !this.isStopping) this.state = 'serving';
+      if (batch === this.batches && !this.isStopping) this.state = 'serving';
     };
     try {
       const drained = await this.drain(false);
       if (drained.left === 0) end();
       return drained;
     } finally {
-      this.options.clock.setTimer(ASKED_AGAIN_WITHIN_MS, end);
+      this.options.clock.setTimer(NEXT_BATCH_WITHIN_MS, end);
     }
   }
 
@@ -74,7 +74,7 @@ export class Draining {
     }
   }
 
-  private async drain(last: boolean): Promise<Drained> {
+  private async drain(last: boolean): Promise<DrainResult> {
     const { child, clock, log } = this.options;
     return drain({ child, targets: await this.targets(), last, clock, log });
   }
@@ -83,7 +83,7 @@ export class Draining {
   private async targets(): Promise<string[]> {
     const others = this.options.others();
     const states = await Promise.all(others.map((name) => this.stateOf(name)));
-    return others.filter((_, place) => states[place] === 'serving');
+    return others.filter((_, index) => states[index] === 'serving');
   }
 
   /** Resolves to null if the node does not respond. */

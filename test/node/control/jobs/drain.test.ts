@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { ArchipelagoError, silentLog } from '../../../../src/base/index.ts';
 import { systemClock } from '../../../../src/node/clock.ts';
-import { drain, drainWhole } from '../../../../src/node/control/jobs/drain.ts';
+import { drain, drainCompletely } from '../../../../src/node/control/jobs/drain.ts';
 
 type Asked = readonly [type: string, id: number, to?: string];
 
@@ -60,7 +60,7 @@ test('repeats the drain request while volumes move', async () => {
     { moved: 4, left: 1 },
     { moved: 1, left: 0 },
   ];
-  expect(await drainWhole(async () => ({ node: 'a', ...answers.shift()! }))).toEqual({ node: 'a', moved: 8 });
+  expect(await drainCompletely(async () => ({ node: 'a', ...answers.shift()! }))).toEqual({ node: 'a', moved: 8 });
 });
 
 test('reports how many volumes are left, and how many have moved', async () => {
@@ -68,7 +68,7 @@ test('reports how many volumes are left, and how many have moved', async () => {
     { moved: 3, left: 2 },
     { moved: 0, left: 2 },
   ];
-  await expect(drainWhole(async () => ({ node: 'a', ...answers.shift()! }))).rejects.toMatchObject({
+  await expect(drainCompletely(async () => ({ node: 'a', ...answers.shift()! }))).rejects.toMatchObject({
     code: 'unavailable',
     message: 'node a still has 2 volumes; 3 were moved',
   });

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../../../chaos/sim/manual-clock.ts';
 import { ArchipelagoError, type Clock, nextTurn, pause, silentLog } from '../../../../src/base/index.ts';
-import { drain, drainWhole } from '../../../../src/node/control/jobs/drain.ts';
+import { drain, drainCompletely } from '../../../../src/node/control/jobs/drain.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 
 /** Each handover takes two simulated seconds, so that one request moves only some of the volumes. */
@@ -38,7 +38,7 @@ function cluster(volumes: Readonly<Record<string, number>>) {
     nodes.set(name, new Draining({ child: { request: request as never }, others, stateOf, clock, log: silentLog }));
   }
   const drainAll = (name: string) =>
-    drainWhole(async () => ({ node: name, ...(await (nodes.get(name) as Draining).drainPart()) }));
+    drainCompletely(async () => ({ node: name, ...(await (nodes.get(name) as Draining).drainPart()) }));
   return { owned, nodes, drainAll };
 }
 
