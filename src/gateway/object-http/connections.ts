@@ -21,6 +21,10 @@ export class Connections {
     server.on(event, (socket: Duplex) => this.add(socket));
   }
 
+  get count(): number {
+    return this.all.size;
+  }
+
   private add(socket: Duplex): void {
     this.all.add(socket);
     this.idle.add(socket);

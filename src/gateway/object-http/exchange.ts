@@ -4,8 +4,11 @@ import type { ArchipelagoError } from '../../base/index.ts';
 import type { Conditions } from '../../objects/index.ts';
 
 export interface ProtocolHandler {
-  /** Returns the account whose share of the connections a request uses. Null: the protocol limits it by itself. */
-  accountOf(url: string): string | null;
+  /**
+   * Classifies a request before it is admitted. `account` is the one whose share of the connections it uses, or null if
+   * the protocol limits such requests by itself. `operation` labels its metrics, and must come from a fixed set.
+   */
+  classify(request: Pick<HttpRequest, 'method' | 'url' | 'headers'>): { account: string | null; operation: string };
   /** Never rejects. */
   handle(request: HttpRequest): Promise<HttpResponse>;
 }

@@ -11,6 +11,7 @@ import { limitConnections } from '../sockets/connection-limit.ts';
 import { listenAt } from '../sockets/listeners.ts';
 import { Connections } from './connections.ts';
 import { type HttpResponse, type ProtocolHandler, split, text } from './exchange.ts';
+import type { RequestMonitor, RequestRecord } from './monitor.ts';
 import { createClientResolver, type ProxyOptions } from './proxies.ts';
 
 const MAX_CONNECTIONS = 1024;
@@ -40,12 +41,14 @@ export interface ObjectServerOptions extends ProxyOptions {
   readonly tls: TlsFiles | null;
   readonly handler: ProtocolHandler;
   readonly log: Log;
+  readonly monitor?: RequestMonitor;
   /** 1024 by default. */
   readonly maxConnections?: number;
 }
 
 export interface ObjectServer {
   readonly port: number;
+  countConnections(): number;
   /** Reloads the TLS certificate, if there is one. */
   reload(): void;
   /** Also aborts the requests in flight. */
@@ -53,7 +56,7 @@ export interface ObjectServer {
 }
 
 export async function startObjectServer(options: ObjectServerOptions): Promise<ObjectServer> {
-  const { host, port, tls, handler, log, maxConnections = MAX_CONNECTIONS } = options;
+  const { host, port, tls, handler, log, monitor, maxConnections = MAX_CONNECTIONS } = options;
   const scheme = tls === null ? 'http' : 'https';
   const resolveClient = createClientResolver(options);
   const inFlight = new WeakMap<Duplex, IncomingMessage>();
@@ -69,11 +72,13 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     );
     inFlight.set(socket, request);
     connections.markBusy(socket);
-    const account = handler.accountOf(url);
+    const { account, operation } = handler.classify({ method, url, headers });
+    const record: RequestRecord = { operation, status: null, aborted: false, receivedBytes: 0, sentBytes: 0 };
+    monitor?.start(record);
     const release = account === null ? () => undefined : connections.admit(account);
     // Otherwise the connection would stay busy with a body that is discarded.
     if (release === null) response.shouldKeepAlive = false;
-    const body = bodyOf(request, response, expectsContinue, paused);
+    const body = bodyOf(request, response, expectsContinue, paused, record);
     const pending =
       release === null
         ? Promise.resolve(ACCOUNT_BUSY)
@@ -81,31 +86,20 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     pending
       .then((reply) => {
         // An upload that the client aborted is not a failure of the server.
-        if (reply.error !== undefined && !request.errored) {
-          const { code, message, hint } = reply.error;
-          log.warn(
-            {
-              method,
-              path: split(url, '?')[0],
-              transaction: reply.requestId,
-              code,
-              error: message,
-              ...(hint !== null && { hint }),
-            },
-            'a request failed',
-          );
-        }
-        return send(reply, request, response);
+        if (!request.errored) logFailure(log, request, reply);
+        return send(reply, socket, response, record);
       })
       .catch((error: NodeJS.ErrnoException) => {
         // A client may disconnect at any time. After a server failure, the reset shows the client that the body is
         // incomplete.
         if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
           log.warn({ path: split(url, '?')[0], error: error.message }, 'a response was aborted');
+        record.aborted = true;
         response.destroy();
       })
       .finally(() => {
         release?.();
+        monitor?.finish(record);
         // A pipelined request may have followed already.
         if (inFlight.get(socket) !== request) return;
         inFlight.delete(socket);
@@ -130,7 +124,15 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
   server.setTimeout(IDLE_TIMEOUT_MS, (socket) =>
     paused.has(socket) ? socket.setTimeout(IDLE_TIMEOUT_MS) : socket.destroy(),
   );
-  return { port: await listenAt(server, { host, port }, 'objects.listen'), reload, close: () => close(server) };
+  const boundPort = await listenAt(server, { host, port }, 'objects.listen');
+  return { port: boundPort, countConnections: () => connections.count, reload, close: () => close(server) };
+}
+
+function logFailure(log: Log, { method, url = '/' }: IncomingMessage, { error, requestId }: HttpResponse): void {
+  if (error === undefined) return;
+  const { code, message, hint } = error;
+  const fields = { method, path: split(url, '?')[0], transaction: requestId, code, error: message };
+  log.warn({ ...fields, ...(hint !== null && { hint }) }, 'a request failed');
 }
 
 /** With `expectsContinue`, the client sends its body only after `100 Continue`. */
@@ -139,11 +141,13 @@ async function* bodyOf(
   response: ServerResponse,
   expectsContinue: boolean,
   paused: WeakSet<Duplex>,
+  record: RequestRecord,
 ): AsyncGenerator<Uint8Array> {
   if (expectsContinue) response.writeContinue();
   const { socket } = request;
   // A handler that stops reading must still be able to send its response.
   for await (const piece of request.iterator({ destroyOnReturn: false })) {
+    record.receivedBytes += piece.byteLength;
     paused.add(socket);
     try {
       yield piece;
@@ -155,9 +159,14 @@ async function* bodyOf(
 
 async function send(
   { status, headers, body = '' }: HttpResponse,
-  request: IncomingMessage,
+  socket: Duplex,
   response: ServerResponse,
+  record: RequestRecord,
 ): Promise<void> {
+  const { req: request } = response;
+  // Do not return early for a closed connection: only iterating over a streamed body releases its resources.
+  if (socket.destroyed) record.aborted = true;
+  else record.status = status;
   const lines: (string | number)[] = [];
   for (const name in headers) lines.push(capitalize(name), headers[name]!);
   const hasLength = typeof body !== 'string' || status === 204 || status === 304;
@@ -168,8 +177,10 @@ async function send(
   response.writeHead(status, lines);
   if (request.method === 'HEAD') response.end();
   // With a string, Node would encode the headers as UTF-8 too, although each of their characters is already one byte.
-  else if (typeof body === 'string') response.end(body === '' ? undefined : Buffer.from(body));
-  else await stream(body, Number(headers['content-length']), response);
+  else if (typeof body === 'string') {
+    if (!record.aborted) record.sentBytes = Buffer.byteLength(body);
+    response.end(body === '' ? undefined : Buffer.from(body));
+  } else await stream(body, Number(headers['content-length']), response, record);
   if (!request.complete) discardRest(request);
 }
 
@@ -177,7 +188,12 @@ async function send(
  * Requests the next chunk only after the kernel has taken the previous one, which is invalid from then on. The last
  * chunk is sent with the end of the response, so a small object takes one write with its headers.
  */
-async function stream(body: AsyncIterable<Uint8Array>, length: number, response: ServerResponse): Promise<void> {
+async function stream(
+  body: AsyncIterable<Uint8Array>,
+  length: number,
+  response: ServerResponse,
+  record: RequestRecord,
+): Promise<void> {
   let wake: ((error?: Error | null) => void) | null = null;
   response.once('close', () => wake?.(disconnected()));
   let rest = length;
@@ -191,6 +207,7 @@ async function stream(body: AsyncIterable<Uint8Array>, length: number, response:
     });
     wake = null;
     if (error) throw error;
+    record.sentBytes += piece.byteLength;
   }
   if (!response.writableEnded) response.end();
 }

@@ -8,13 +8,14 @@ import { parseExpiry, parseMetadata } from './metadata.ts';
 import { ACCOUNT_PREFIX, isReading, isTrue, parseObjectPath, type SwiftRequest } from './parsing.ts';
 import { empty, notAllowed } from './responses.ts';
 
+export const METHODS = ['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY'];
 /** A body of this size is in flight before the server could refuse it. */
 const SMALL_UPLOAD_BYTES = 64 << 10;
 
 export async function handleObject(request: SwiftRequest, context: core.ObjectContext): Promise<HttpResponse> {
   const { method, headers, query } = request;
   if (isReading(method)) return downloadResponse(await core.getObject(context), headers, query);
-  if (method === 'COPY' || (method === 'PUT' && headers['x-copy-from'] !== undefined)) return copy(request, context);
+  if (isCopy(method, headers)) return copy(request, context);
   if (method === 'PUT') return upload(request, context);
   if (method === 'POST') {
     await core.updateObject(context, () => ({
@@ -23,12 +24,16 @@ export async function handleObject(request: SwiftRequest, context: core.ObjectCo
     }));
     return empty(202);
   }
-  if (method !== 'DELETE') return notAllowed(['GET', 'HEAD', 'PUT', 'POST', 'DELETE', 'COPY']);
+  if (method !== 'DELETE') return notAllowed(METHODS);
   const deleteAt = firstHeader(headers, 'x-if-delete-at');
   if (deleteAt !== undefined && !/^\d+$/.test(deleteAt))
     return text(400, 'X-If-Delete-At must be a number of seconds.');
   await core.deleteObject(context, { ...conditionsOf(headers), ...(deleteAt && { deleteAt: Number(deleteAt) }) });
   return empty(204);
+}
+
+export function isCopy(method: string, headers: SwiftRequest['headers']): boolean {
+  return method === 'COPY' || (method === 'PUT' && headers['x-copy-from'] !== undefined);
 }
 
 /** An upload with an `ETag` does not count, because a missing container must be reported before a mismatch. */

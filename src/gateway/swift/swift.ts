@@ -6,7 +6,7 @@ import { firstHeader, type HttpRequest, type HttpResponse, split, text } from '.
 import { handleBulkDelete } from './bulk.ts';
 import { handleAccount, handleContainer } from './containers.ts';
 import { infoOf } from './info.ts';
-import { handleObject, isSmallUpload } from './objects.ts';
+import { handleObject, isCopy, isSmallUpload, METHODS } from './objects.ts';
 import { ACCOUNT_PREFIX, decodePath, isReading, type SwiftRequest } from './parsing.ts';
 import { errorResponse, notAllowed, unauthorized } from './responses.ts';
 import { signatureTest, temporaryUrlResponse } from './temporary-urls.ts';
@@ -22,9 +22,16 @@ export class Swift implements http.ProtocolHandler {
     this.version = version;
   }
 
-  accountOf(url: string): string | null {
-    const segment = /^\/v1\/([^/?]+)/.exec(url)?.[1];
-    return segment === undefined ? null : (decodePath(segment)?.split('/')[0] ?? null);
+  classify({ method, url, headers }: Pick<HttpRequest, 'method' | 'url' | 'headers'>) {
+    const [path, query = ''] = split(url, '?');
+    if (!/^\/v1\/[^/]/.test(path)) return { account: null, operation: endpointOf(path) ?? 'other' };
+    // An invalid container or object name must not exempt the request from the account's limit.
+    const account = decodePath(split(path.slice('/v1/'.length), '/')[0])?.split('/')[0] ?? null;
+    if (isBulkDelete(method, new URLSearchParams(query))) return { account, operation: 'bulk_delete' };
+    if (!METHODS.includes(method)) return { account, operation: 'other' };
+    const [, , , container, ...name] = path.split(/\/|%2f/i);
+    const verb = isCopy(method, headers) ? 'copy' : method.toLowerCase();
+    return { account, operation: `${verb}_${container ? (name.join('/') ? 'object' : 'container') : 'account'}` };
   }
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
@@ -41,9 +48,10 @@ export class Swift implements http.ProtocolHandler {
 
   private async route(request: HttpRequest): Promise<HttpResponse> {
     const [path = '', query = ''] = split(request.url, '?');
-    if (path === '/healthcheck') return text(200, 'OK');
-    if (path === '/info') return http.json(infoOf(this.version));
-    if (/^\/auth\/v1(\.0)?\/?$/.test(path)) return this.authenticate(request);
+    const endpoint = endpointOf(path);
+    if (endpoint === 'healthcheck') return text(200, 'OK');
+    if (endpoint === 'info') return http.json(infoOf(this.version));
+    if (endpoint === 'authenticate') return this.authenticate(request);
     const [root = '', ...segments] = path.slice(1).split('/');
     if (root !== 'v1') return text(404, 'Unknown path. Authenticate at /auth/v1.0.');
     const prefixed = await this.resourceOf(segments);
@@ -115,10 +123,18 @@ export class Swift implements http.ProtocolHandler {
   }
 }
 
+function endpointOf(path: string): 'healthcheck' | 'info' | 'authenticate' | null {
+  if (/^\/auth\/v1(\.0)?\/?$/.test(path)) return 'authenticate';
+  return path === '/healthcheck' ? 'healthcheck' : path === '/info' ? 'info' : null;
+}
+
+function isBulkDelete(method: string, query: URLSearchParams): boolean {
+  return (method === 'POST' || method === 'DELETE') && query.has('bulk-delete');
+}
+
 function dispatch(request: SwiftRequest, context: core.RequestContext): Promise<HttpResponse> {
   const { account, container, name } = context.resource;
-  if (request.query.has('bulk-delete') && ['POST', 'DELETE'].includes(request.method))
-    return handleBulkDelete(request, context);
+  if (isBulkDelete(request.method, request.query)) return handleBulkDelete(request, context);
   if (container === null) return handleAccount(request, context);
   if (name === null) return handleContainer(request, { ...context, resource: { account, container, name } });
   return handleObject(request, { ...context, resource: { account, container, name } });

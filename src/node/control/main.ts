@@ -346,6 +346,8 @@ class ControlProcess {
       isReady: () => this.ready,
       store: () => this.store(),
       dataFigures: () => child.request('figures', {}),
+      gatewayStatistics: () =>
+        this.config.objects === null || registry.tokenSecret === null ? null : this.files.request('statistics', {}),
     });
   }
 

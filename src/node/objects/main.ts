@@ -2,10 +2,12 @@
  * The object gateway. It accesses the store directly, so that volume I/O never waits behind a download. It owns nothing
  * and may crash at any time: the control process supervises it and serves its registry queries.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
-import { startObjectServer } from '../../gateway/object-http/server.ts';
+import { ArchipelagoError } from '../../base/index.ts';
+import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
+import { type ObjectServer, startObjectServer } from '../../gateway/object-http/server.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
 import { PageCache } from '../../mapper/index.ts';
 import { Authentication, GatewayGenerations, ObjectData, objectCalls } from '../../objects/index.ts';
@@ -14,25 +16,27 @@ import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
 import { dieOnBugs, openLog } from '../log.ts';
 import { openStore } from '../open-store.ts';
+import { VERSION } from '../version.ts';
 import { DiskLayouts } from './disk-layouts.ts';
 import { FileRequests } from './file-requests.ts';
 import { FILES_SOCKET, GATEWAY_CONTROL, type ObjectOrders, type ObjectQuestions } from './questions.ts';
 import { SnapshotObjects } from './snapshot-objects.ts';
-
-const { version } = JSON.parse(readFileSync(new URL('../../../package.json', import.meta.url), 'utf8')) as {
-  version: string;
-};
 
 /** The total buffer memory of all uploads. Further uploads wait. */
 const UPLOAD_BYTES = 128 << 20;
 
 /** A layout request may arrive before the store is open. */
 const disks = Promise.withResolvers<DiskLayouts>();
+let listening: { readonly server: ObjectServer; readonly monitor: RequestMonitor } | null = null;
 /** Does nothing until the server listens, which reads the certificate anyway. */
-let reload = () => {};
+const reload = () => listening?.server.reload();
 const handlers: Handlers<ObjectOrders> = {
   start,
-  reload: () => reload(),
+  reload,
+  statistics() {
+    if (listening === null) throw new ArchipelagoError('unavailable', 'the object gateway is starting');
+    return { connections: listening.server.countConnections(), operations: listening.monitor.statistics() };
+  },
   layOut: async (query) => (await disks.promise).layOut(query),
 };
 const channel = new Channel<ObjectOrders, ObjectQuestions>(process, handlers, GATEWAY_CONTROL, systemClock);
@@ -47,7 +51,7 @@ process.on('disconnect', () => process.exit(0));
 // Ctrl-C reaches the whole process group. The control process handles it.
 process.on('SIGINT', () => undefined);
 process.on('SIGTERM', () => undefined);
-process.on('SIGHUP', () => reload());
+process.on('SIGHUP', reload);
 
 async function start(config: NodeConfig): Promise<{ port: number }> {
   const log = openLog(config, 'objects');
@@ -71,10 +75,11 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   });
   disks.resolve(new DiskLayouts({ blockStore, data, files, clock: systemClock }));
   const authentication = new Authentication(users, systemClock);
-  const handler = new Swift({ authentication, index: objectCalls(files), data, virtual, clock: systemClock }, version);
+  const handler = new Swift({ authentication, index: objectCalls(files), data, virtual, clock: systemClock }, VERSION);
   const objects = config.objects!;
-  const server = await startObjectServer({ ...objects, handler, log });
-  reload = server.reload;
+  const monitor = new RequestMonitor(systemClock);
+  const server = await startObjectServer({ ...objects, handler, log, monitor });
+  listening = { server, monitor };
   log.info({ host: objects.host, port: server.port }, 'the object gateway is listening');
   return { port: server.port };
 }

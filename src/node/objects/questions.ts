@@ -1,4 +1,5 @@
 /** The RPC methods between the object gateway and the control process of its node. */
+import type { OperationStatistics } from '../../gateway/object-http/monitor.ts';
 import type { DiskQuery } from '../../objects/index.ts';
 import type { User, VolumeRecord } from '../../registry/index.ts';
 import { method, type None } from '../../rpc/index.ts';
@@ -39,6 +40,8 @@ export const OBJECT_GATEWAY = {
     start: method<NodeConfig, { port: number }>(ESSENTIAL),
     /** Reloads the TLS certificate. */
     reload: method<None>(ESSENTIAL),
+    /** Fails with `unavailable` until the gateway listens. */
+    statistics: method<None, GatewayStatistics>({ timeoutMs: 1000, idempotent: true }),
     /** Records the layout of a disk image in the object index. Unpacking an image takes time in proportion to it. */
     layOut: method<LayoutRequest, null>({ timeoutMs: Number.POSITIVE_INFINITY }),
   },
@@ -46,6 +49,11 @@ export const OBJECT_GATEWAY = {
 
 export type ObjectQuestions = typeof GATEWAY_CONTROL.methods;
 export type ObjectOrders = typeof OBJECT_GATEWAY.methods;
+
+export interface GatewayStatistics {
+  readonly connections: number;
+  readonly operations: readonly OperationStatistics[];
+}
 
 export interface LayoutRequest extends DiskQuery {
   /** The requested size of the volume, which the disk must not exceed. Null if the request names none. */

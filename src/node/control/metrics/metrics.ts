@@ -8,6 +8,7 @@ import { type Clock, withTimeout } from '../../../base/index.ts';
 import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
 import { FAILURES, IO_NAMES } from '../../../volume/index.ts';
+import type { GatewayStatistics } from '../../objects/questions.ts';
 import type { DataFigures, NodeStatus } from '../../protocol.ts';
 import type { AccountList } from '../admin/accounts.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
@@ -15,6 +16,7 @@ import type { CollectionSchedule } from '../jobs/collection-schedule.ts';
 import type { NodeLife } from '../leases/life.ts';
 import type { ControlCounts } from './counts.ts';
 import { counter, gauge, histogram, known, type MetricFamily, type Sample } from './exposition.ts';
+import { objectGatewayMetrics } from './object-gateway.ts';
 
 /** How long a scrape waits for the data process, and for each other node. */
 const ANSWER_MS = 1000;
@@ -41,6 +43,8 @@ export interface MetricSources {
   readonly store: () => Promise<NodeStatus['store']>;
   /** Fetches the statistics of the data process. */
   readonly dataFigures: () => Promise<DataFigures>;
+  /** Fetches the statistics of the object gateway. Returns null if this node runs none. */
+  readonly gatewayStatistics: () => Promise<GatewayStatistics> | null;
 }
 
 /** The values that a scrape must fetch from other processes. */
@@ -74,7 +78,7 @@ export class NodeMetrics {
 
   /** Returns the `archipelago_*` metrics. */
   async told(): Promise<MetricFamily[]> {
-    const asked = await this.ask();
+    const [asked, gateway] = await Promise.all([this.ask(), objectGatewayMetrics(this.sources.gatewayStatistics())]);
     const { data } = asked;
     return [
       ...this.ofNode(asked),
@@ -83,6 +87,7 @@ export class NodeMetrics {
       ...(data === null ? [] : ofIo(data)),
       ...ofStore(asked),
       this.lostWrites(),
+      ...gateway,
       ...ofAccounts(asked.accounts),
       ...this.ofCollection(),
     ];

@@ -45,6 +45,7 @@ function nodeMetrics(story: Story, sources: Partial<MetricSources> = {}): NodeMe
     isReady: () => true,
     store: async () => ({ kind: 'memory', location: '', usedBytes: 0, availableBytes: null, copyBehindMs: 0 }),
     dataFigures: () => Promise.reject(new Error('no data process')),
+    gatewayStatistics: () => null,
     ...sources,
   });
 }
@@ -173,4 +174,36 @@ it('shows the 100 largest accounts and the sum of the rest, without making the n
     'objects{account="_other"}': 3,
   });
   expect(await scrape(null)).toEqual({});
+});
+
+it('reports the object gateway, and only that it is down while it does not respond', async () => {
+  const scrape = (gatewayStatistics: MetricSources['gatewayStatistics']) =>
+    values(
+      nodeMetrics(new Story(), {
+        gatewayStatistics,
+        links: { memberNames: () => ['a'], isConnected: () => false, call: silence },
+      }),
+      'archipelago_object_',
+    );
+  const latency = { counts: [3], sumMs: 250 };
+  const put = {
+    operation: 'put_object',
+    requests: { 201: 2, aborted: 1 },
+    latency,
+    inFlight: 4,
+    receivedBytes: 5,
+    sentBytes: 6,
+  };
+  expect(await scrape(async () => ({ connections: 7, operations: [put] }))).toMatchObject({
+    gateway_up: 1,
+    connections: 7,
+    'requests_total{op="put_object",status="201"}': 2,
+    'requests_total{op="put_object",status="aborted"}': 1,
+    'request_seconds_sum{op="put_object"}': 0.25,
+    'requests_in_flight{op="put_object"}': 4,
+    'received_bytes_total{op="put_object"}': 5,
+    'sent_bytes_total{op="put_object"}': 6,
+  });
+  expect(await scrape(() => Promise.reject(new ArchipelagoError('timeout', 'no response')))).toEqual({ gateway_up: 0 });
+  expect(await scrape(() => null), 'a node that runs no gateway').toEqual({});
 });

@@ -1,0 +1,75 @@
+/** Counts the requests of the object gateway for the node's `/metrics`. */
+import { type Clock, type TimingFigures, Timings } from '../../base/index.ts';
+
+/** One request. The server updates it until the response has ended. */
+export interface RequestRecord {
+  /** One of the protocol's fixed operation names. It is a metric label, so it must not contain client input. */
+  readonly operation: string;
+  /** Null until the response starts. */
+  status: number | null;
+  /** The connection ended before the response was complete. */
+  aborted: boolean;
+  /** The bytes of the bodies so far, without headers and framing. */
+  receivedBytes: number;
+  sentBytes: number;
+}
+
+/** The totals of one operation since the gateway started. They are sent to the control process as JSON. */
+export interface OperationStatistics {
+  readonly operation: string;
+  /** The requests that have ended, by HTTP status or as `aborted`. */
+  readonly requests: Record<string, number>;
+  readonly latency: TimingFigures;
+  readonly inFlight: number;
+  /** These include the requests in flight, so that a long transfer shows as a steady rate. */
+  readonly receivedBytes: number;
+  readonly sentBytes: number;
+}
+
+class OperationTotals {
+  readonly requests: Record<string, number> = {};
+  readonly latency = new Timings(1);
+  /** The start time of each request in flight. */
+  readonly inFlight = new Map<RequestRecord, number>();
+  receivedBytes = 0;
+  sentBytes = 0;
+}
+
+export class RequestMonitor {
+  private readonly clock: Clock;
+  private readonly operations = new Map<string, OperationTotals>();
+
+  constructor(clock: Clock) {
+    this.clock = clock;
+  }
+
+  start(record: RequestRecord): void {
+    if (!this.operations.has(record.operation)) this.operations.set(record.operation, new OperationTotals());
+    this.operations.get(record.operation)!.inFlight.set(record, this.clock.nowMs());
+  }
+
+  finish(record: RequestRecord): void {
+    const totals = this.operations.get(record.operation)!;
+    const durationMs = this.clock.nowMs() - totals.inFlight.get(record)!;
+    const outcome = record.aborted ? 'aborted' : String(record.status);
+    totals.inFlight.delete(record);
+    totals.requests[outcome] = (totals.requests[outcome] ?? 0) + 1;
+    totals.latency.add(0, durationMs);
+    totals.receivedBytes += record.receivedBytes;
+    totals.sentBytes += record.sentBytes;
+  }
+
+  statistics(): OperationStatistics[] {
+    return Array.from(this.operations, ([operation, { requests, latency, inFlight, receivedBytes, sentBytes }]) => {
+      const records = [...inFlight.keys()];
+      return {
+        operation,
+        requests: { ...requests },
+        latency: latency.figures()[0]!,
+        inFlight: records.length,
+        receivedBytes: records.reduce((total, record) => total + record.receivedBytes, receivedBytes),
+        sentBytes: records.reduce((total, record) => total + record.sentBytes, sentBytes),
+      };
+    });
+  }
+}

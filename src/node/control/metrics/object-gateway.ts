@@ -1,0 +1,41 @@
+/** The metrics of the object gateway. Its counters restart at 0 with the process, which Prometheus treats as a reset. */
+import type { OperationStatistics } from '../../../gateway/object-http/monitor.ts';
+import type { GatewayStatistics } from '../../objects/questions.ts';
+import { counter, gauge, histogram, type MetricFamily } from './exposition.ts';
+
+/** `request` is null on a node that runs no gateway. It must have a timeout. */
+export async function objectGatewayMetrics(request: Promise<GatewayStatistics> | null): Promise<MetricFamily[]> {
+  const statistics = await request?.catch(() => undefined); // reported as object_gateway_up 0
+  const operations = statistics?.operations ?? [];
+  const byOperation = (value: (each: OperationStatistics) => number) =>
+    operations.map((each) => ({ value: value(each), labels: { op: each.operation } }));
+  const requests = operations.flatMap(({ operation: op, requests }) =>
+    Object.entries(requests).map(([status, value]) => ({ value, labels: { op, status } })),
+  );
+  const latencies = operations.map(({ operation: op, latency }) => ({ labels: { op }, figures: latency }));
+  return [
+    gauge(
+      'object_gateway_up',
+      '1 if the object gateway responded to this scrape.',
+      request === null ? [] : Number(statistics !== undefined),
+    ),
+    gauge('object_connections', 'Open client connections of the object gateway.', statistics?.connections ?? []),
+    counter('object_requests_total', 'Object requests that have ended.', requests),
+    histogram('object_request_seconds', 'Duration of object requests, including their bodies.', latencies),
+    gauge(
+      'object_requests_in_flight',
+      'Object requests in flight.',
+      byOperation((each) => each.inFlight),
+    ),
+    counter(
+      'object_received_bytes_total',
+      'Bytes of request bodies.',
+      byOperation((each) => each.receivedBytes),
+    ),
+    counter(
+      'object_sent_bytes_total',
+      'Bytes of response bodies.',
+      byOperation((each) => each.sentBytes),
+    ),
+  ];
+}
