@@ -120,6 +120,7 @@ const objectsSchema = z.strictObject({
       'IP addresses and CIDR ranges of proxies whose `X-Forwarded-Proto`, `-Host` and `-For` are trusted. ' +
         'When absent, loopback peers may set the first two',
     ),
+  accessLog: path.optional().describe('File to which the gateway appends one JSON line per request. Off when absent'),
 });
 
 const raftSchema = z.strictObject({
@@ -248,7 +249,14 @@ export interface NodeConfig extends Omit<NodeFile, 'nbd' | 'http' | 'objects' | 
     tokenFile: string | null;
   };
   /** Null if this node runs no object gateway. */
-  objects: (HostPort & { tls: TlsFiles | null; publicUrl: string | null; trustedProxies: string[] | null }) | null;
+  objects:
+    | (HostPort & {
+        tls: TlsFiles | null;
+        publicUrl: string | null;
+        trustedProxies: string[] | null;
+        accessLog: string | null;
+      })
+    | null;
   bootstrap: NodeFile['bootstrap'] | null;
   join: NodeFile['join'] | null;
 }
@@ -325,6 +333,7 @@ function resolved(given: NodeFile, file: string): NodeConfig {
       publicUrl:
         given.objects.publicUrl === undefined ? null : new URL(given.objects.publicUrl).href.replace(/\/+$/, ''),
       trustedProxies: given.objects.trustedProxies ?? null,
+      accessLog: given.objects.accessLog === undefined ? null : absolute(given.objects.accessLog),
     },
     lease: derivedLease(given.lease),
     bootstrap: given.bootstrap ?? null,

@@ -35,6 +35,8 @@ export interface HttpResponse {
   /** The cause of a server error. It is logged, and never sent. */
   readonly error?: ArchipelagoError;
   readonly requestId?: string;
+  /** The authenticated user as `ACCOUNT:USER`, for the access log. */
+  readonly user?: string | null;
 }
 
 /** A plain text response. Status 503 asks the client to retry after a second. */

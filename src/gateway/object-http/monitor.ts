@@ -1,10 +1,17 @@
-/** Counts the requests of the object gateway for the node's `/metrics`. */
+/** Counts the requests of the object gateway for the node's `/metrics`, and passes them to the access log. */
 import { type Clock, type TimingFigures, Timings } from '../../base/index.ts';
+import type { AccessLog } from './access-log.ts';
 
 /** One request. The server updates it until the response has ended. */
 export interface RequestRecord {
   /** One of the protocol's fixed operation names. It is a metric label, so it must not contain client input. */
   readonly operation: string;
+  readonly method: string;
+  /** The request target as received. It may contain credentials. */
+  readonly url: string;
+  readonly address: string;
+  requestId: string | null;
+  user: string | null;
   /** Null until the response starts. */
   status: number | null;
   /** The connection ended before the response was complete. */
@@ -37,10 +44,12 @@ class OperationTotals {
 
 export class RequestMonitor {
   private readonly clock: Clock;
+  private readonly accessLog: Pick<AccessLog, 'write'> | null;
   private readonly operations = new Map<string, OperationTotals>();
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, accessLog: Pick<AccessLog, 'write'> | null = null) {
     this.clock = clock;
+    this.accessLog = accessLog;
   }
 
   start(record: RequestRecord): void {
@@ -57,6 +66,7 @@ export class RequestMonitor {
     totals.latency.add(0, durationMs);
     totals.receivedBytes += record.receivedBytes;
     totals.sentBytes += record.sentBytes;
+    this.accessLog?.write(record, durationMs);
   }
 
   statistics(): OperationStatistics[] {

@@ -9,8 +9,9 @@ import type { Log } from '../../base/index.ts';
 import { type TlsFiles, tlsServer } from '../sockets/certificates.ts';
 import { limitConnections } from '../sockets/connection-limit.ts';
 import { listenAt } from '../sockets/listeners.ts';
+import { loggablePath } from './access-log.ts';
 import { Connections } from './connections.ts';
-import { type HttpResponse, type ProtocolHandler, split, text } from './exchange.ts';
+import { type HttpResponse, type ProtocolHandler, text } from './exchange.ts';
 import type { RequestMonitor, RequestRecord } from './monitor.ts';
 import { createClientResolver, type ProxyOptions } from './proxies.ts';
 
@@ -32,6 +33,7 @@ const LIMITS = {
 /** The limit for draining an unread body. Most clients read the response only after they have sent everything. */
 const MAX_DISCARDED_BYTES = 64 << 20;
 
+const NOT_STARTED = { requestId: null, user: null, status: null, aborted: false, receivedBytes: 0, sentBytes: 0 };
 const ACCOUNT_BUSY = text(503, 'This account has too many requests in flight. Send the request again.');
 
 export interface ObjectServerOptions extends ProxyOptions {
@@ -73,7 +75,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
     inFlight.set(socket, request);
     connections.markBusy(socket);
     const { account, operation } = handler.classify({ method, url, headers });
-    const record: RequestRecord = { operation, status: null, aborted: false, receivedBytes: 0, sentBytes: 0 };
+    const record: RequestRecord = { operation, method, url, address, ...NOT_STARTED };
     monitor?.start(record);
     const release = account === null ? () => undefined : connections.admit(account);
     // Otherwise the connection would stay busy with a body that is discarded.
@@ -85,6 +87,8 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
         : handler.handle({ method, url, origin, headers, address, body });
     pending
       .then((reply) => {
+        record.requestId = reply.requestId ?? null;
+        record.user = reply.user ?? null;
         // An upload that the client aborted is not a failure of the server.
         if (!request.errored) logFailure(log, request, reply);
         return send(reply, socket, response, record);
@@ -93,7 +97,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
         // A client may disconnect at any time. After a server failure, the reset shows the client that the body is
         // incomplete.
         if (error.code !== 'ERR_STREAM_PREMATURE_CLOSE')
-          log.warn({ path: split(url, '?')[0], error: error.message }, 'a response was aborted');
+          log.warn({ path: loggablePath(url), error: error.message }, 'a response was aborted');
         record.aborted = true;
         response.destroy();
       })
@@ -131,7 +135,7 @@ export async function startObjectServer(options: ObjectServerOptions): Promise<O
 function logFailure(log: Log, { method, url = '/' }: IncomingMessage, { error, requestId }: HttpResponse): void {
   if (error === undefined) return;
   const { code, message, hint } = error;
-  const fields = { method, path: split(url, '?')[0], transaction: requestId, code, error: message };
+  const fields = { method, path: loggablePath(url), transaction: requestId, code, error: message };
   log.warn({ ...fields, ...(hint !== null && { hint }) }, 'a request failed');
 }
 

@@ -12,6 +12,11 @@ import { errorResponse, notAllowed, unauthorized } from './responses.ts';
 import { signatureTest, temporaryUrlResponse } from './temporary-urls.ts';
 import { refuseUnsupported } from './unsupported.ts';
 
+/** Set only after authentication has succeeded, so that the access log never has a name that a client has merely claimed. */
+interface Client {
+  user: string | null;
+}
+
 export class Swift implements http.ProtocolHandler {
   private readonly core: core.ObjectCore;
   private readonly version: string;
@@ -36,28 +41,30 @@ export class Swift implements http.ProtocolHandler {
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
     const id = `tx${randomUUID().replaceAll('-', '')}`;
-    const routed = this.route(request);
+    const client: Client = { user: null };
+    const routed = this.route(request, client);
     const response = await (request.method === 'GET' ? routed.then(http.prefetch) : routed).catch(errorResponse);
     const ids = { 'x-trans-id': id, 'x-openstack-request-id': id };
     return {
       ...response,
       requestId: id,
+      user: client.user,
       headers: { 'x-content-type-options': 'nosniff', ...response.headers, ...ids },
     };
   }
 
-  private async route(request: HttpRequest): Promise<HttpResponse> {
+  private async route(request: HttpRequest, client: Client): Promise<HttpResponse> {
     const [path = '', query = ''] = split(request.url, '?');
     const endpoint = endpointOf(path);
     if (endpoint === 'healthcheck') return text(200, 'OK');
     if (endpoint === 'info') return http.json(infoOf(this.version));
-    if (endpoint === 'authenticate') return this.authenticate(request);
+    if (endpoint === 'authenticate') return this.authenticate(request, client);
     const [root = '', ...segments] = path.slice(1).split('/');
     if (root !== 'v1') return text(404, 'Unknown path. Authenticate at /auth/v1.0.');
     const prefixed = await this.resourceOf(segments);
     if (prefixed === null) return { ...text(412, ''), body: 'Invalid UTF8 or contains NULL' };
     if (prefixed.account === '') return { ...text(412, ''), body: 'Bad URL' };
-    return this.handleStorage({ ...request, query: new URLSearchParams(query) }, prefixed);
+    return this.handleStorage({ ...request, query: new URLSearchParams(query) }, prefixed, client);
   }
 
   /**
@@ -75,7 +82,7 @@ export class Swift implements http.ProtocolHandler {
     return { account, container: container || null, name: name.join('/') || null };
   }
 
-  private async authenticate({ method, headers, origin }: HttpRequest): Promise<HttpResponse> {
+  private async authenticate({ method, headers, origin }: HttpRequest, client: Client): Promise<HttpResponse> {
     if (!isReading(method)) return notAllowed(['GET', 'HEAD']);
     const [account = '', name = ''] = split(
       firstHeader(headers, 'x-auth-user') ?? firstHeader(headers, 'x-storage-user') ?? '',
@@ -87,6 +94,7 @@ export class Swift implements http.ProtocolHandler {
       return { ...text(503, 'Too many authentication requests are in flight.'), headers: { 'retry-after': 1 } };
     if (issued === null)
       return unauthorized(account || 'unknown', 'X-Auth-User (ACCOUNT:USER) or X-Auth-Key is wrong.');
+    client.user = `${account}:${name}`;
     const { token, expiresInSeconds } = issued;
     const tokens = { 'x-auth-token': token, 'x-storage-token': token, 'x-auth-token-expires': expiresInSeconds };
     return {
@@ -96,11 +104,12 @@ export class Swift implements http.ProtocolHandler {
     };
   }
 
-  private async handleStorage(request: SwiftRequest, prefixed: core.Resource): Promise<HttpResponse> {
+  private async handleStorage(request: SwiftRequest, prefixed: core.Resource, client: Client): Promise<HttpResponse> {
     const { method, headers } = request;
     const token = firstHeader(headers, 'x-auth-token') ?? firstHeader(headers, 'x-storage-token');
     const hasPrefix = prefixed.account.startsWith(ACCOUNT_PREFIX);
     const identity = await this.core.authentication.identify(token);
+    client.user = identity && `${identity.account}:${identity.user}`;
     if (identity === null && (token !== undefined || !hasPrefix))
       return unauthorized(prefixed.account, 'X-Auth-Token is missing, invalid or expired. Authenticate at /auth/v1.0.');
     if (!hasPrefix) throw new core.ObjectError('forbidden');

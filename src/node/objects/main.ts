@@ -6,6 +6,7 @@ import { readdirSync } from 'node:fs';
 import { constants, getPriority, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { ArchipelagoError } from '../../base/index.ts';
+import { AccessLog } from '../../gateway/object-http/access-log.ts';
 import { RequestMonitor } from '../../gateway/object-http/monitor.ts';
 import { type ObjectServer, startObjectServer } from '../../gateway/object-http/server.ts';
 import { Swift } from '../../gateway/swift/swift.ts';
@@ -27,7 +28,7 @@ const UPLOAD_BYTES = 128 << 20;
 
 /** A layout request may arrive before the store is open. */
 const disks = Promise.withResolvers<DiskLayouts>();
-let listening: { readonly server: ObjectServer; readonly monitor: RequestMonitor } | null = null;
+let listening: { server: ObjectServer; monitor: RequestMonitor; accessLog: AccessLog | null } | null = null;
 /** Does nothing until the server listens, which reads the certificate anyway. */
 const reload = () => listening?.server.reload();
 const handlers: Handlers<ObjectOrders> = {
@@ -35,7 +36,9 @@ const handlers: Handlers<ObjectOrders> = {
   reload,
   statistics() {
     if (listening === null) throw new ArchipelagoError('unavailable', 'the object gateway is starting');
-    return { connections: listening.server.countConnections(), operations: listening.monitor.statistics() };
+    const { server, monitor, accessLog } = listening;
+    const droppedLogLines = accessLog?.droppedLines ?? null;
+    return { connections: server.countConnections(), droppedLogLines, operations: monitor.statistics() };
   },
   layOut: async (query) => (await disks.promise).layOut(query),
 };
@@ -77,9 +80,10 @@ async function start(config: NodeConfig): Promise<{ port: number }> {
   const authentication = new Authentication(users, systemClock);
   const handler = new Swift({ authentication, index: objectCalls(files), data, virtual, clock: systemClock }, VERSION);
   const objects = config.objects!;
-  const monitor = new RequestMonitor(systemClock);
+  const accessLog = objects.accessLog === null ? null : new AccessLog(objects.accessLog, systemClock, log);
+  const monitor = new RequestMonitor(systemClock, accessLog);
   const server = await startObjectServer({ ...objects, handler, log, monitor });
-  listening = { server, monitor };
+  listening = { server, monitor, accessLog };
   log.info({ host: objects.host, port: server.port }, 'the object gateway is listening');
   return { port: server.port };
 }

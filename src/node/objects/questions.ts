@@ -52,6 +52,8 @@ export type ObjectOrders = typeof OBJECT_GATEWAY.methods;
 
 export interface GatewayStatistics {
   readonly connections: number;
+  /** Null if the access log is off. */
+  readonly droppedLogLines: number | null;
   readonly operations: readonly OperationStatistics[];
 }
 

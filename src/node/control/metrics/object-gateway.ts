@@ -37,5 +37,10 @@ export async function objectGatewayMetrics(request: Promise<GatewayStatistics> |
       'Bytes of response bodies.',
       byOperation((each) => each.sentBytes),
     ),
+    counter(
+      'object_access_log_dropped_total',
+      'Access log lines that were dropped.',
+      statistics?.droppedLogLines ?? [],
+    ),
   ];
 }
