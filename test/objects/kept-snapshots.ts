@@ -8,7 +8,7 @@ export class SnapshotsInMemory {
   readonly present = new Map<VolumeId, Snapshot & { readonly madeBy: Epoch | null }>();
   private last = 0;
 
-  /** One that a disk has. */
+  /** Adds a snapshot of a volume. */
   add(sizeBytes: number): VolumeId {
     return this.put({ root: null, sizeBytes, blockSizeBytes: 4 << 20, madeBy: null }).id;
   }

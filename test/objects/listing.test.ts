@@ -1,4 +1,4 @@
-/** Lists of names, as clients page through them. */
+/** Listings as clients page through them. */
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -40,7 +40,7 @@ const { value } = objectEntry(Buffer.alloc(0), {
   deleteAt: null,
 });
 
-/** A container with these names, between others. */
+/** A container with these names, between two other containers. */
 function containerOf(given: readonly string[]) {
   const keys = ['bow', 'box', 'boy'].flatMap((container) =>
     given.map((name) => objectKey({ account: 'demo', container, name })),
@@ -61,14 +61,14 @@ function containerOf(given: readonly string[]) {
 
 const TREE = ['a', 'b/1', 'b/2', 'b/c/3', 'b0', 'd', 'é', '\u{1f600}', '\uffee'];
 
-describe('a list', () => {
+describe('a listing', () => {
   const { list } = containerOf(TREE);
 
-  it('is in the order of bytes, also where JavaScript has another', async () => {
+  it("is in byte order, also where JavaScript's string order differs", async () => {
     expect((await list(query())).slice(-3)).toEqual(['é', '\uffee', '\u{1f600}']);
   });
 
-  it('shows what begins with the prefix, and folds what lies below a delimiter', async () => {
+  it('filters by prefix, and groups names by their common prefix up to a delimiter', async () => {
     expect(await list(query({ prefix: 'b' }))).toEqual(['b/1', 'b/2', 'b/c/3', 'b0']);
     expect(await list(query({ delimiter: '/' }))).toEqual(['a', 'b/…', 'b0', 'd', 'é', '\uffee', '\u{1f600}']);
     expect(await list(query({ prefix: 'b/', delimiter: '/' }))).toEqual(['b/1', 'b/2', 'b/c/…']);
@@ -79,7 +79,7 @@ describe('a list', () => {
     expect(await list(query({ marker: 'd', endMarker: 'b/1', reverse: true }))).toEqual(['b0', 'b/c/3', 'b/2']);
   });
 
-  it('does not read what it folds', async () => {
+  it('does not read the names that it groups', async () => {
     const directories = 300;
     const given = Array.from({ length: directories }, (_, at) =>
       Array.from({ length: 200 }, (__, file) => `${at}/${file}`),
@@ -94,7 +94,7 @@ describe('a list', () => {
   });
 });
 
-/** Looks at every name, as a reader of the documentation would. */
+/** The reference model: examines every name, as the documentation describes. */
 function naively(
   given: readonly string[],
   { limit, prefix, delimiter, marker, endMarker, reverse }: ListQuery,
@@ -113,7 +113,7 @@ function naively(
   return found.slice(0, limit);
 }
 
-describe('any list', () => {
+describe('any listing', () => {
   const text = (minLength: number) =>
     fc.string({ unit: fc.constantFrom('a', 'b', '/', '0', 'é', '\u{1f600}'), minLength, maxLength: 6 });
   const given = fc.uniqueArray(text(1), { maxLength: 25 });
@@ -126,7 +126,7 @@ describe('any list', () => {
     reverse: fc.boolean(),
   });
 
-  it('has what a look at each name finds, in slices of any size and all at once', async () => {
+  it('matches the model, with scans of any size and in memory', async () => {
     await fc.assert(
       fc.asyncProperty(given, asked, fc.integer({ min: 1, max: 4 }), async (all, one, slice) => {
         const { table, list } = containerOf(all);
@@ -139,7 +139,7 @@ describe('any list', () => {
     );
   });
 
-  it('is whole when it is read in pages, each from where the last one ended', async () => {
+  it('is complete when each page continues from the end of the previous one', async () => {
     await fc.assert(
       fc.asyncProperty(given, asked, fc.integer({ min: 1, max: 4 }), async (all, one, limit) => {
         const { list } = containerOf(all);

@@ -1,4 +1,4 @@
-/** The bytes of objects on their way to the store and back. */
+/** Writing object data to the store, and reading it back. */
 
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
@@ -38,7 +38,7 @@ function dataOf(uploadBytes: number): ObjectData {
   return new ObjectData({ blockStore: store, names, clock, uploadBytes, pageCache: new PageCache() });
 }
 
-/** No block of it is like another: they are no multiple of what repeats. */
+/** All blocks differ, because the block size is not a multiple of the pattern's length. */
 const bytes = (length: number, seed = 1) =>
   Buffer.alloc(
     length,
@@ -55,13 +55,13 @@ async function readOf(written: WrittenObject, start = 0, end = written.size): Pr
   return Buffer.concat(pieces);
 }
 
-/** Every operation that is ready to go on has gone on. */
+/** Runs all operations that are ready to continue. */
 const settled = async () => {
   for (let turn = 0; turn < 20; turn++) await new Promise(setImmediate);
 };
 
 describe('an upload', () => {
-  it('is cut into blocks, and can be read from anywhere to anywhere', async () => {
+  it('is split into blocks, and any range of it can be read', async () => {
     const content = bytes(2 * BLOCK_BYTES + 12_345);
     const written = await put(content);
     expect(written).toMatchObject({
@@ -79,7 +79,7 @@ describe('an upload', () => {
     );
   });
 
-  it('shares a generation where it is small, and has one of its own from block 0 on where it is large or may be', async () => {
+  it('shares a generation if it is small, and otherwise has its own from block 0', async () => {
     const [small, , next] = [await put(bytes(10)), await put(bytes(0)), await put(bytes(BLOCK_BYTES + 1))];
     expect(next.blocks).toEqual([{ generation: small.generation, first: 1, count: 2 }]);
     const unknown = await put(bytes(BLOCK_BYTES + 1), null);
@@ -109,7 +109,7 @@ describe('an upload', () => {
     expect(open.size).toBe(0);
   });
 
-  it('gets new names after its generation was closed by others', async () => {
+  it('gets a new generation after the owner has closed the previous one', async () => {
     const generations: number[] = [];
     const refused = () =>
       data.write(inPieces(bytes(5)), 5, async ({ generation }) => {
@@ -121,7 +121,7 @@ describe('an upload', () => {
     expect(generations).toEqual([1, 2]);
   });
 
-  it('is not committed when its body has another length than was said', async () => {
+  it('is not committed if its body differs from the declared length', async () => {
     let commits = 0;
     for (const said of [9, 11, BLOCK_BYTES + 5]) {
       const written = data.write(inPieces(bytes(10)), said, async () => ({ commits: ++commits }));
@@ -131,7 +131,7 @@ describe('an upload', () => {
     expect((await put(bytes(10))).size, 'and the memory is there again').toBe(10);
   });
 
-  it('fails with the store, and gives back all that it held', async () => {
+  it('fails if the store fails, and releases its resources', async () => {
     data = dataOf(2 * BLOCK_BYTES);
     const writeBlock = store.writeBlock.bind(store);
     store.writeBlock = () => Promise.reject(new ArchipelagoError('no-space', 'planted'));
@@ -142,8 +142,8 @@ describe('an upload', () => {
   });
 });
 
-describe('many uploads at a time', () => {
-  it('wait for memory in line, and all end', async () => {
+describe('concurrent uploads', () => {
+  it('wait for memory in order, and all complete', async () => {
     data = dataOf(3 * BLOCK_BYTES);
     let [underWay, most] = [0, 0];
     const writeBlock = store.writeBlock.bind(store);
@@ -161,7 +161,7 @@ describe('many uploads at a time', () => {
     expect(most).toBeLessThanOrEqual(3 * BLOCK_BYTES);
   });
 
-  it('do not wait for ever for one that hardly sends anything', async () => {
+  it('do not wait indefinitely for a very slow client', async () => {
     data = dataOf(BLOCK_BYTES);
     let send: (result: IteratorResult<Uint8Array>) => void = () => undefined;
     const body = {
@@ -181,8 +181,8 @@ describe('many uploads at a time', () => {
   });
 });
 
-describe('a disk that is written out', () => {
-  it('has its blocks where their numbers say, and none for zeros', async () => {
+describe('an unpacked disk', () => {
+  it('stores each block at its index, and no blocks for zeros', async () => {
     const pieces = fc.array(fc.tuple(fc.boolean(), fc.integer({ min: 1, max: 6 * MIB })), {
       minLength: 1,
       maxLength: 6,

@@ -1,6 +1,6 @@
 /**
- * A table in memory, without any tree: what the rules of object storage are tried on. Changes may take their time,
- * fail, or lose their answer.
+ * A table in memory, without a tree, for tests of the object service. A change can be delayed, fail, or lose its
+ * response.
  */
 import { ArchipelagoError } from '../../src/base/index.ts';
 import type { Decision, Scanned, ScanQuery, Table, TableEntry, TableValue } from '../../src/mapper/index.ts';
@@ -9,16 +9,16 @@ import { toByteString } from '../../src/mapper/table/core/byte-string.ts';
 type Fault = 'none' | 'fails' | 'answer is lost';
 
 export class SortedTable implements Table {
-  /** In the order of their keys. Decisions see them at once, reads when they are durable. */
+  /** In key order. Decisions see a change at once, and reads see it when it is durable. */
   private decided: readonly TableEntry[];
   private durable: readonly TableEntry[];
   private last: Promise<void> = Promise.resolve();
-  /** Before each change is durable. */
+  /** Runs before each change becomes durable. */
   delay: () => Promise<void> = async () => undefined;
   fault: () => Fault = () => 'none';
-  /** No scan gives out more. */
+  /** The most entries that one scan returns. */
   sliceEntries = Number.POSITIVE_INFINITY;
-  /** Entries that scans have given out. */
+  /** The number of entries that scans have returned. */
   scanned = 0;
 
   constructor(entries: readonly TableEntry[] = []) {
@@ -40,7 +40,7 @@ export class SortedTable implements Table {
     const entries = within.slice(0, Math.min(limit, this.sliceEntries));
     this.scanned += entries.length;
     const [last, rest] = [entries.at(-1), within[entries.length]];
-    // With `reverse` it takes the place of `to`, which is not included.
+    // With `reverse`, the continuation replaces `to`, which is exclusive.
     return { entries, next: rest === undefined ? null : reverse ? (last?.key ?? to) : rest.key };
   }
 
@@ -69,7 +69,7 @@ export class SortedTable implements Table {
   }
 }
 
-/** Of the first entry whose key is not below this one. */
+/** Returns the position of the first entry whose key is not below this one. */
 function placeOf(entries: readonly TableEntry[], key: Uint8Array): number {
   let [low, high] = [0, entries.length];
   while (low < high) {

@@ -4,7 +4,7 @@ import { PassThrough } from 'node:stream';
 import { expect, it } from 'vitest';
 import { Connections } from '../../../src/gateway/object-http/connections.ts';
 
-it('as many go as there are too many, though all come before the first has closed', () => {
+it('closes one connection for each above the limit, even if all arrive before the first closes', () => {
   const server = new EventEmitter();
   const connections = new Connections(server as Server, 'secureConnection', 3);
   const sockets = Array.from({ length: 8 }, () => new PassThrough());

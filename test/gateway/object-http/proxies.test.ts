@@ -108,13 +108,16 @@ describe('the server', () => {
     ['trustedProxies = ["127.0.0.1"]', '198.51.100.7, 203.0.113.1', 401],
     ['trustedProxies = ["127.0.0.1"]', 'unknown', 401],
     ['', '198.51.100.7', 401],
-  ])('with %j answers a temporary URL for 198.51.100.0/24, forwarded for %s, with %i', async (keys, chain, status) => {
-    const head = await start(keys);
-    const [path, range, expires] = ['/v1/AUTH_demo/box/a', '198.51.100.0/24', 9_999_999_999];
-    const signature = createHmac('sha256', 'secret').update(`ip=${range}\nGET\n${expires}\n${path}`).digest('hex');
-    const url = `${path}?temp_url_sig=${signature}&temp_url_expires=${expires}&temp_url_ip_range=${range}`;
-    expect((await head(url, { 'x-forwarded-for': chain })).status).toBe(status);
-  });
+  ])(
+    'with %j responds to a temporary URL for 198.51.100.0/24, forwarded for %s, with %i',
+    async (keys, chain, status) => {
+      const head = await start(keys);
+      const [path, range, expires] = ['/v1/AUTH_demo/box/a', '198.51.100.0/24', 9_999_999_999];
+      const signature = createHmac('sha256', 'secret').update(`ip=${range}\nGET\n${expires}\n${path}`).digest('hex');
+      const url = `${path}?temp_url_sig=${signature}&temp_url_expires=${expires}&temp_url_ip_range=${range}`;
+      expect((await head(url, { 'x-forwarded-for': chain })).status).toBe(status);
+    },
+  );
 });
 
 describe('node.toml', () => {

@@ -1,4 +1,4 @@
-/** What a client and the operator see when the store has lost or damaged data. */
+/** Responses and log entries when the store has lost or damaged data. */
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { ArchipelagoError, ERROR_CODES, silentLog } from '../../../src/base/index.ts';
 import { startObjectServer } from '../../../src/gateway/object-http/server.ts';

@@ -1,4 +1,4 @@
-/** What clients of the Object Storage API see on their sockets. */
+/** The behaviour of the object server at the socket level. */
 import { connect, type Socket } from 'node:net';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { silentLog } from '../../../src/base/index.ts';
@@ -26,7 +26,7 @@ afterEach(async () => {
   await server.close();
 });
 
-/** A client that says what it is told to, and looks at what comes back. */
+/** A client that writes raw HTTP and collects the response. */
 function open() {
   const socket = connect(server.port, '127.0.0.1');
   sockets.push(socket);
@@ -34,7 +34,7 @@ function open() {
   socket.on('data', (piece) => {
     received += piece.toString('latin1');
   });
-  // A broken connection is what some of the stories are about.
+  // Some tests expect a reset connection.
   socket.on('error', () => undefined);
   const happened = (...events: string[]) =>
     new Promise<void>((resolve) => events.forEach((event) => void socket.once(event, () => resolve())));
@@ -48,7 +48,7 @@ function open() {
       socket.write(body);
       return client;
     },
-    /** Waits for it, and takes all that has come. */
+    /** Waits until the received data matches, then consumes all of it. */
     async answer(expected: RegExp): Promise<string> {
       while (!expected.test(received)) {
         if (socket.closed) throw new Error(`the connection ended after: ${received}`);
@@ -67,8 +67,8 @@ function open() {
 }
 const send = (line: string, ...headers: string[]) => open().send(line, ...headers);
 
-describe('where there are too many connections', () => {
-  it('those who ask for nothing make room, and nobody else', async () => {
+describe('at the connection limit', () => {
+  it('only idle connections are closed', async () => {
     await server.close();
     server = await startObjectServer({
       host: '127.0.0.1',
@@ -89,7 +89,7 @@ describe('where there are too many connections', () => {
 });
 
 describe('an upload', () => {
-  it('is asked for its body only when it may be stored', async () => {
+  it('gets 100 Continue only if it can be stored', async () => {
     const waiting = ['Expect: 100-continue', 'Content-Length: 3'];
     const client = send('PUT /v1/AUTH_demo/box/x', ...waiting);
     expect(await client.answer(/\r\n\r\n/)).toMatch(/^HTTP\/1.1 100 /);
@@ -98,9 +98,9 @@ describe('an upload', () => {
     expect(await refused.end()).toMatch(/^HTTP\/1.1 404 /);
   });
 
-  it('that ends early leaves nothing', async () => {
+  it('that ends early stores nothing', async () => {
     const client = send('PUT /v1/AUTH_demo/box/x', `Content-Length: ${9 * MIB}`).write(Buffer.alloc(5 * MIB));
-    // It is under way: its first block is in the store.
+    // The upload is in flight: its first block is in the store.
     await expect.poll(async () => (await world.blockStore.status()).usedBytes, { timeout: 60_000 }).toBeGreaterThan(0);
     client.socket.destroy();
     await client.end();
@@ -108,23 +108,23 @@ describe('an upload', () => {
     await send('PUT /v1/AUTH_demo/box/x', 'Transfer-Encoding: chunked').write('3\r\nabc\r\n0\r\n\r\n').answer(/ 201 /);
   });
 
-  it('that is refused early is let go by, and the connection goes on', async () => {
+  it('that is refused early has its body drained, and the connection stays usable', async () => {
     const client = send('PUT /v1/AUTH_demo/none/x', `Content-Length: ${20 * MIB}`).write(Buffer.alloc(20 * MIB));
     await client.answer(/ 404 [\s\S]*\n$/);
     await client.send('HEAD /v1/AUTH_demo/box').answer(/ 204 /);
   });
 
-  it('without a length hears of that, whatever follows', async () => {
+  it('without a length gets 411, whatever follows its headers', async () => {
     expect(await send('PUT /v1/AUTH_demo/box/x').write('a body').end()).toMatch(/^HTTP\/1.1 411 /);
   });
 
-  it('is given up when its body makes no sense', async () => {
+  it('is aborted if its body is malformed', async () => {
     const client = send('PUT /v1/AUTH_demo/box/x', 'Transfer-Encoding: chunked').write('3\r\nabc\r\nno length\r\n');
     expect(await client.end()).toMatch(/^HTTP\/1.1 400 /);
     await send('GET /v1/AUTH_demo/box/x').answer(/ 404 /);
   });
 
-  it('does not say two things about its length', async () => {
+  it('is rejected if it declares two conflicting lengths', async () => {
     const client = send('PUT /v1/AUTH_demo/box/x', 'Content-Length: 3', 'Transfer-Encoding: chunked').write(
       '0\r\n\r\n',
     );
@@ -133,7 +133,7 @@ describe('an upload', () => {
 });
 
 describe('a download', () => {
-  it('that fails on its way ends with a broken connection, never as a shorter file', async () => {
+  it('that fails midway aborts the connection, and never looks like a shorter object', async () => {
     await send('PUT /v1/AUTH_demo/box/x', `Content-Length: ${12 * MIB}`)
       .write(Buffer.alloc(12 * MIB, 'x'))
       .answer(/ 201 /);
@@ -148,7 +148,7 @@ describe('a download', () => {
 });
 
 describe('requests', () => {
-  it('have names of headers as Swift writes them, and no word about the connection that was not asked for', async () => {
+  it("get Swift's spelling of header names, and a Connection header only on request", async () => {
     const answer = await send('HEAD /v1/AUTH_demo/box').answer(/\r\n\r\n/);
     expect(answer).toContain('\r\nX-Container-Object-Count: 0\r\n');
     expect(answer).not.toMatch(/^connection/im);
@@ -157,7 +157,7 @@ describe('requests', () => {
     );
   });
 
-  it('of methods that nobody knows are refused as such', async () => {
+  it('with an unknown method get 405', async () => {
     expect(await send('LICK /v1/AUTH_demo/box').end()).toMatch(/^HTTP\/1.1 405 /);
   });
 });

@@ -1,4 +1,6 @@
-/** Makes a self-signed certificate for 127.0.0.1 without the `openssl` program, which the fast tier cannot rely on. */
+/**
+ * Creates a self-signed certificate for 127.0.0.1 without the `openssl` program, which the fast tier cannot rely on.
+ */
 import { generateKeyPairSync, sign, X509Certificate } from 'node:crypto';
 
 const [SEQUENCE, SET, INTEGER, BIT_STRING, OCTET_STRING, OID, UTF8_STRING, UTC_TIME] = [

@@ -49,13 +49,15 @@ describe.each([
   const headers = 'Host: node\r\nAuthorization: Bearer secret\r\n';
   const scrape = `GET /metrics HTTP/1.1\r\n${headers}\r\n`;
 
-  it('serves new and open connections with a token, and other addresses, beside more idle connections than its limit', async () => {
+  it('serves authenticated connections and other addresses despite too many idle connections', async () => {
     const served = await serve({ tcp: { host, port: 0, token: 'secret', tls: isTls ? files : null } });
     onTestFinished(() => served.stop());
     const port = Number(new URL(served.server.url!).port);
     const body = '{"name":"disk","size":512}';
     const authenticated = await open(port, { isTls });
-    const post = `POST /v1/volumes HTTP/1.1\r\n${headers}Content-Type: application/json\r\nContent-Length: ${body.length}\r\nExpect: 100-continue\r\n\r\n`;
+    const post =
+      `POST /v1/volumes HTTP/1.1\r\n${headers}Content-Type: application/json\r\nContent-Length: ` +
+      `${body.length}\r\nExpect: 100-continue\r\n\r\n`;
     expect(await statusOf(authenticated, post)).toBe('100');
     const ofAnotherAddress = await open(port, { isTls, localAddress: '127.0.0.2' });
     await openIdle(port, 300);

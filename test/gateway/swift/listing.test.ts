@@ -1,8 +1,8 @@
-/** Lists in the forms that clients of Swift ask for. */
+/** The output formats of Swift listings. */
 import { describe, expect, it } from 'vitest';
 import { formatContainers, formatObjects } from '../../../src/gateway/swift/listing.ts';
 
-describe('the forms of a list', () => {
+describe('listings', () => {
   const object = {
     name: 'a&b',
     bytes: 5,
@@ -11,7 +11,7 @@ describe('the forms of a list', () => {
     modifiedAtMs: Date.UTC(2026, 0, 2, 3, 4, 5, 678),
   };
 
-  it('are lines, JSON and XML', () => {
+  it('are rendered as plain text, JSON and XML', () => {
     const found = [object, { subdir: 'c/' }];
     expect(formatObjects('box', found, 'plain')).toBe('a&b\nc/\n');
     expect(JSON.parse(formatObjects('box', found, 'json'))).toEqual([
@@ -19,13 +19,13 @@ describe('the forms of a list', () => {
       { subdir: 'c/' },
     ]);
     expect(formatObjects('b"x', found, 'xml')).toBe(
-      '<?xml version="1.0" encoding="UTF-8"?>\n<container name="b&quot;x"><object><name>a&amp;b</name><hash>e</hash><bytes>5</bytes>' +
-        '<content_type>text/plain</content_type><last_modified>2026-01-02T03:04:05.678000</last_modified></object>' +
-        '<subdir name="c/"><name>c/</name></subdir></container>',
+      '<?xml version="1.0" encoding="UTF-8"?>\n<container ' +
+        'name="b&quot;x"><object><name>a&amp;b</name><hash>e</hash><bytes>5</bytes><content_type>text/plain</content_type><last_modified>2026-01-02T03:04:05.678000</last_modified></object><subdir ' +
+        'name="c/"><name>c/</name></subdir></container>',
     );
   });
 
-  it('name the containers of an account with what is in them', () => {
+  it('of an account show its containers with their counts', () => {
     const container = { name: 'box', objects: 2, bytes: 7, modifiedAtMs: 0 };
     expect(JSON.parse(formatContainers('AUTH_demo', [container], 'json'))).toEqual([
       { name: 'box', count: 2, bytes: 7, last_modified: '1970-01-01T00:00:00.000000' },

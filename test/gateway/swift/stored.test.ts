@@ -1,4 +1,4 @@
-/** Storing over the Object Storage API, without sockets: each rule that a client can see. */
+/** Storing objects through the Swift handler, without sockets: each rule that a client can observe. */
 import { createHmac } from 'node:crypto';
 import { beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import type { HttpResponse } from '../../../src/gateway/object-http/exchange.ts';
@@ -62,7 +62,7 @@ const read = async (path: string, asked: Asked = {}) => textOf(await ask('GET', 
 const status = async (answer: Promise<HttpResponse>) => (await answer).status;
 
 describe('an upload', () => {
-  it('comes back as it was, with what the client set', async () => {
+  it('is returned unchanged, with the metadata that the client set', async () => {
     const sum = '900150983cd24fb0d6963f7d28e17f72';
     const set = {
       'x-object-meta-colour': 'blå',
@@ -85,7 +85,7 @@ describe('an upload', () => {
     });
   });
 
-  it('is refused for what is wrong with it, and leaves nothing', async () => {
+  it('that is invalid is refused, and stores nothing', async () => {
     expect(await status(put('none/x', 'abc'))).toBe(404);
     expect(await status(put('box/x', 'abc', { etag: '0'.repeat(32) }))).toBe(422);
     expect(await status(put('box/x', 'abc', { 'content-length': '4' }))).toBe(400);
@@ -100,7 +100,7 @@ describe('an upload', () => {
     expect(await read('box')).toBe('');
   });
 
-  it('keeps to conditions', async () => {
+  it('honours preconditions', async () => {
     expect(await status(put('box/x', 'one', { 'if-none-match': '*' }))).toBe(201);
     expect(await status(put('box/x', 'two', { 'if-none-match': '*' }))).toBe(412);
     const { etag } = (await ask('HEAD', 'box/x')).headers;
@@ -110,7 +110,7 @@ describe('an upload', () => {
     expect(await read('box/x')).toBe('two');
   });
 
-  it('may have no length, and a type by its name', async () => {
+  it('may be chunked, and gets its content type from its name', async () => {
     expect(await status(ask('PUT', 'box/x.txt', { headers: { 'transfer-encoding': 'chunked' } }))).toBe(201);
     expect((await ask('HEAD', 'box/x.txt')).headers).toMatchObject({
       'content-type': 'text/plain',
@@ -118,7 +118,7 @@ describe('an upload', () => {
     });
   });
 
-  it('is told to come again when its answer is lost, and is there', async () => {
+  it("gets a retryable error if the commit's response is lost, and is stored", async () => {
     table.fault = () => 'answer is lost';
     expect(await put('box/x', 'abc')).toMatchObject({ status: 503, headers: { 'retry-after': 1 } });
     table.fault = () => 'none';
@@ -127,7 +127,7 @@ describe('an upload', () => {
 });
 
 describe('metadata', () => {
-  it('of an object is replaced as a whole, but for its type', async () => {
+  it('of an object is replaced as a whole, except for the content type', async () => {
     await put('box/x', 'abc', { 'x-object-meta-a': '1', 'content-type': 'text/x-own', 'cache-control': 'no-cache' });
     expect(await status(ask('POST', 'box/x', { headers: { 'x-object-meta-b': '2' } }))).toBe(202);
     const { headers } = await ask('HEAD', 'box/x');
@@ -137,7 +137,7 @@ describe('metadata', () => {
     expect(await status(ask('POST', 'box/none'))).toBe(404);
   });
 
-  it('of accounts and containers is added to, up to a limit for all together', async () => {
+  it('of accounts and containers is merged, up to a total limit', async () => {
     for (const [level, path] of [
       ['account', ''],
       ['container', 'box'],
@@ -154,7 +154,7 @@ describe('metadata', () => {
     }
   });
 
-  it('says when an object deletes itself', async () => {
+  it('sets the expiry time of an object', async () => {
     expect(await status(put('box/x', 'abc', { 'x-delete-after': 'soon' }))).toBe(400);
     expect(await status(put('box/x', 'abc', { 'x-delete-at': '1' }))).toBe(400);
     expect(await status(put('box/x', 'abc', { 'x-delete-after': '60' }))).toBe(201);
@@ -170,7 +170,7 @@ describe('metadata', () => {
 });
 
 describe('a container', () => {
-  it('is made, listed and removed when it is empty', async () => {
+  it('is created, listed, and removed when it is empty', async () => {
     expect(await status(ask('PUT', 'box'))).toBe(202);
     expect(await status(ask('PUT', 'c'.repeat(257)))).toBe(400);
     expect(await status(ask('PUT', 'gold', { headers: { 'x-storage-policy': 'gold' } }))).toBe(400);
@@ -183,7 +183,7 @@ describe('a container', () => {
     expect(await status(ask('GET', 'box'))).toBe(404);
   });
 
-  it('lists more than the owner of a table gives out at once, and what lies in a folder', async () => {
+  it('lists more objects than one index page has, and the content of a directory', async () => {
     const names = Array.from({ length: 1200 }, (_, at) => `f/${String(at).padStart(4, '0')}`);
     await Promise.all(names.map((name) => put(`box/${name}`, '')));
     await put('box/f/sub/', '');
@@ -197,7 +197,7 @@ describe('a container', () => {
     expect((await read('box?limit=700&marker=f/0100')).split('\n').filter(Boolean)).toEqual(names.slice(101, 801));
   });
 
-  it('may be shared with others, who do not see with whom', async () => {
+  it('may be shared with other users, who cannot read its ACL', async () => {
     await put('box/x', 'abc');
     const bob = { user: 'bob' };
     expect(await status(ask('GET', 'box/x', bob))).toBe(403);
@@ -223,7 +223,7 @@ describe('a container', () => {
 });
 
 describe('a copy', () => {
-  it('is made from either end, with what the source has and the request adds', async () => {
+  it("works from either end, and merges the request's metadata into the source's", async () => {
     await put('box/a b', 'abcdef', { 'x-object-meta-a': '1', 'content-type': 'text/x-own' });
     const made = await ask('COPY', 'box/a%20b', { headers: { destination: 'box/to', 'x-object-meta-b': '2' } });
     expect(made).toMatchObject({
@@ -243,7 +243,7 @@ describe('a copy', () => {
     expect(await read('box/to')).toBe('abcdef');
   });
 
-  it('is refused for what is not there, or not to be seen', async () => {
+  it('is refused for a source that is missing or not readable', async () => {
     await put('box/x', 'abc');
     const copy = (headers: Record<string, string>, path = 'box/x', rest: Asked = {}) =>
       status(ask('COPY', path, { ...rest, headers }));
@@ -260,7 +260,7 @@ describe('a copy', () => {
     expect(await status(put('box/y', 'body', { 'x-copy-from': 'box/x' }))).toBe(400);
   });
 
-  it('of a snapshot is an object of its own', async () => {
+  it('of a snapshot is an independent object', async () => {
     expect(await status(ask('COPY', 'snapshots/monday', { headers: { destination: 'box/image' } }))).toBe(201);
     expect(await read('box/image')).toBe('of monday');
     expect(await status(ask('COPY', 'box/image', { headers: { destination: 'snapshots/tuesday' } }))).toBe(405);
@@ -268,7 +268,7 @@ describe('a copy', () => {
 });
 
 describe('snapshots', () => {
-  it('stay beside what is stored, to be read', async () => {
+  it('are readable alongside stored objects', async () => {
     expect(await read('')).toBe('box\nsnapshots\n');
     expect(await read('?reverse=1&limit=1')).toBe('snapshots\n');
     expect(await read('?marker=box')).toBe('snapshots\n');
@@ -280,7 +280,7 @@ describe('snapshots', () => {
   });
 });
 
-describe('a signed address', () => {
+describe('a temporary URL', () => {
   const sign = (text: string, { digest = 'sha256', key = 'secret' } = {}) =>
     createHmac(digest, key).update(text).digest('hex');
   const visit = (method: string, query: string, path = 'box/x') => ask(method, `${path}?${query}`, { user: null });
@@ -293,7 +293,7 @@ describe('a signed address', () => {
     await ask('POST', 'box', { headers: { 'x-container-meta-temp-url-key-2': 'of the box' } });
   });
 
-  it('is good for its method, object and time', async () => {
+  it('is valid only for its method, object and time', async () => {
     const signed = `temp_url_sig=${sign(`GET\n${expires}\n/v1/AUTH_demo/box/x`)}&temp_url_expires=${expires}`;
     const found = await visit('GET', signed);
     expect(found).toMatchObject({
@@ -312,7 +312,7 @@ describe('a signed address', () => {
     expect(await status(visit('GET', signed))).toBe(401);
   });
 
-  it('takes keys of containers, SHA-512, prefixes and addresses of clients', async () => {
+  it('supports container keys, SHA-512, prefixes and client address ranges', async () => {
     const by = (text: string, options: Parameters<typeof sign>[1], more = '') =>
       status(visit('GET', `temp_url_sig=${sign(text, options)}&temp_url_expires=${expires}${more}`));
     const path = '/v1/AUTH_demo/box/x';
@@ -326,7 +326,7 @@ describe('a signed address', () => {
     expect(await ranged('nowhere')).toBe(401);
   });
 
-  it('of one container copies nothing out of another', async () => {
+  it('of one container cannot copy from another', async () => {
     await ask('PUT', 'private');
     await put('private/x', 'secret');
     const copied = (key: string) => {
@@ -338,8 +338,8 @@ describe('a signed address', () => {
   });
 });
 
-describe('removing many at once', () => {
-  it('tells what became of each', async () => {
+describe('a bulk delete', () => {
+  it('reports the result for each target', async () => {
     await Promise.all(['a', 'b', 'c%20d'].map((name) => put(`box/${name}`, '')));
     const asked = { body: 'box/a\n/box/c%20d\n\nbox/none\nbox\n%ff', headers: { accept: 'application/json' } };
     expect(JSON.parse(await textOf(await ask('POST', '?bulk-delete', asked)))).toEqual({

@@ -1,4 +1,4 @@
-/** The Object Storage API without sockets: who may read what, and in which part. */
+/** The Swift handler without sockets: authentication, and reads from a virtual container. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { HttpResponse } from '../../../src/gateway/object-http/exchange.ts';
@@ -74,8 +74,8 @@ async function textOf({ body = '' }: HttpResponse): Promise<string> {
   return Buffer.concat(pieces).toString();
 }
 
-describe('signing in', () => {
-  it('gives a token and the address of the account', async () => {
+describe('authentication', () => {
+  it('returns a token and the storage URL of the account', async () => {
     const { status, headers } = await ask('GET', '/auth/v1.0', {
       'x-auth-user': 'demo:anna',
       'x-auth-key': 'key of anna',
@@ -88,7 +88,7 @@ describe('signing in', () => {
     expect(headers['x-storage-token']).toBe(headers['x-auth-token']);
   });
 
-  it('is refused alike for a wrong key, an unknown user and none', async () => {
+  it('fails identically for a wrong key, an unknown user and missing headers', async () => {
     const refused = [
       { 'x-auth-user': 'demo:anna', 'x-auth-key': 'no' },
       { 'x-auth-user': 'demo:nobody', 'x-auth-key': 'no' },
@@ -101,7 +101,7 @@ describe('signing in', () => {
     expect(answers[0]!.headers['www-authenticate']).toBe('Swift realm="demo"');
   });
 
-  it('counts no more once the user has another key', async () => {
+  it("ends when the user's key changes", async () => {
     const token = await signedIn('other:bob');
     expect((await ask('GET', '/v1/AUTH_other', token)).status).toBe(200);
     const place = users.findIndex(({ name }) => name === 'bob');
@@ -111,9 +111,9 @@ describe('signing in', () => {
     users[place] = before;
   });
 
-  // Counterexample: a user is made at a host whose clock is ahead. Where he signs in, his token would not count before
-  // that time has come.
-  it('counts at once, whatever the clock says where the key was made', async () => {
+  // Counterexample: a user is created on a host whose clock is ahead. Another host would reject the user's token until
+  // its own clock had caught up.
+  it('is valid at once, whatever the clock of the host that created the key', async () => {
     const place = users.findIndex(({ name }) => name === 'bob');
     const before = users[place]!;
     users[place] = { ...before, changedAtMs: systemClock.wallMs() + 3_600_000 };
@@ -121,7 +121,7 @@ describe('signing in', () => {
     users[place] = before;
   });
 
-  it('with a token of an earlier version counts until the key is changed, by the clock', async () => {
+  it('compares a token of an earlier version with the time of the last key change', async () => {
     const nowMs = systemClock.wallMs();
     const tokenOf = (issuedAtMs: number) =>
       signToken(SECRET, {
@@ -140,7 +140,7 @@ describe('signing in', () => {
     users[place] = before;
   });
 
-  it('knows its own tokens, whole and in time', () => {
+  it('accepts only its own tokens, unaltered and unexpired', () => {
     const claims = { account: 'demo', user: 'anna', issuedAtMs: 1000, expiresAtMs: 2000, keySign: 'sign' };
     const token = signToken(SECRET, claims);
     expect(readToken(SECRET, token, 1999)).toEqual(claims);
@@ -158,7 +158,7 @@ describe('signing in', () => {
       expect(readToken(SECRET, wrong, 1500), wrong).toBeNull();
   });
 
-  it('keeps no key that could be used', async () => {
+  it('stores only a salted hash of a key', async () => {
     const key = newKey();
     const [kept, again] = await Promise.all([hashKey(key), hashKey(key)]);
     expect(kept).not.toContain(key);
@@ -169,7 +169,7 @@ describe('signing in', () => {
 });
 
 describe('reading', () => {
-  it('is for the account itself, and for operators of the cluster', async () => {
+  it("is allowed for the account's owners and for operators", async () => {
     const [anna, root] = [await signedIn('demo:anna'), await signedIn('ops:root')];
     expect((await ask('GET', '/v1/AUTH_demo')).status).toBe(401);
     expect((await ask('GET', '/v1/AUTH_other/box', anna)).status).toBe(403);
@@ -198,7 +198,7 @@ describe('reading', () => {
     expect((await ask('GET', '/v1/AUTH_demo/none', anna)).status).toBe(404);
   });
 
-  it('takes names as they are, decoded once', async () => {
+  it('decodes names exactly once', async () => {
     const anna = await signedIn('demo:anna');
     expect(await textOf(await ask('GET', '/v1/AUTH_demo/box/a%2F%2Fb', anna))).toBe(CONTENT.toString());
     expect(await textOf(await ask('GET', '/v1/AUTH_demo/box/a//b', anna))).toBe(CONTENT.toString());
@@ -207,7 +207,7 @@ describe('reading', () => {
       expect((await ask('GET', `/v1/AUTH_demo/box/${path}`, anna)).status, path).toBe(412);
   });
 
-  it('gives out parts', async () => {
+  it('serves byte ranges', async () => {
     const anna = await signedIn('demo:anna');
     const part = (range: string) => ask('GET', '/v1/AUTH_demo/box/x', { ...anna, range });
     const first = await part('bytes=5-9');
@@ -230,7 +230,7 @@ describe('reading', () => {
     ]);
   });
 
-  it('keeps to the conditions of the client', async () => {
+  it('honours preconditions', async () => {
     const anna = await signedIn('demo:anna');
     const when = async (headers: Record<string, string>) =>
       (await ask('GET', '/v1/AUTH_demo/box/x', { ...anna, ...headers })).status;
@@ -250,7 +250,7 @@ describe('reading', () => {
     expect(await when({ 'if-unmodified-since': at })).toBe(200);
   });
 
-  it('says when it cannot tell, and what it does not do', async () => {
+  it('reports an unavailable cluster, a read-only container and an unknown path', async () => {
     const anna = await signedIn('demo:anna');
     nobodyCanTell = true;
     expect(await ask('GET', '/v1/AUTH_demo', anna)).toMatchObject({

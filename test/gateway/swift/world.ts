@@ -1,7 +1,4 @@
-/**
- * The Object Storage API over a table that is a sorted array and a store in memory, with a snapshot beside what is
- * stored.
- */
+/** The Swift handler over an index and a store in memory, with one snapshot in a virtual container. */
 
 import type { Clock, Generation } from '../../../src/base/index.ts';
 import { type NodeStore, openMemoryStore } from '../../../src/blocker/index.ts';
@@ -33,7 +30,7 @@ const authentication = new Authentication(
   systemClock,
 );
 
-/** Makes users of two accounts, and signs them in: gives their tokens by their names. */
+/** Creates and authenticates users of two accounts. Returns their tokens by user name. */
 export async function signedIn(): Promise<Record<string, string>> {
   const tokens: Record<string, string> = {};
   const add = async (account: string, name: string, role: UserRecord['role']) => {

@@ -56,7 +56,7 @@ it('unpacking stops when a compressed image file outgrows the requested size', a
   });
 });
 
-it('a clone succeeds although a concurrent one with a smaller size fails, and the account is charged until the object is deleted', async () => {
+it('a clone survives a concurrent smaller one, and is charged until the object is deleted', async () => {
   const file = await upload('disk.raw.gz', Buffer.concat([compressed(1, 4), compressed(0, 4), compressed(1, 4)]));
   const clones = await Promise.allSettled(
     [MIB, 12 * MIB].map((size) => cluster.admin.request('cloneFile', { body: { file, name: `vm${size}`, size } })),
@@ -71,7 +71,7 @@ it('a clone succeeds although a concurrent one with a smaller size fails, and th
   expect(await unpackedBytes()).toBe(0);
 });
 
-it('without a requested size, the limits follow from the size of the object, and scattered bytes count as whole blocks', async () => {
+it("without a size, the limits follow from the object's, and scattered bytes count as blocks", async () => {
   const { stream, knownSize, temporaryFile } = unpackLimits('/demo/images/x', MIB, null);
   const limited = (limit: UnpackLimit) =>
     limitedSink({ write: async () => undefined, zero: async () => undefined } as unknown as ImageSink, limit);

@@ -1,4 +1,4 @@
-/** Who may do what: a table of cases. */
+/** Access decisions as a table of cases, and the syntax of ACLs. */
 import { describe, expect, it } from 'vitest';
 import { normalizeAcl } from '../../../src/objects/auth/acl.ts';
 import { type Action, authorize, type Verdict } from '../../../src/objects/auth/authorize.ts';
@@ -18,7 +18,7 @@ const WHO = {
   anonymous: null,
 } as const;
 
-/** What is asked for: nothing but the account, `box/`, or an object in it. */
+/** The resource: the account, the container `box`, or an object in it. */
 const WHERE = { account: [null, null], container: ['box', null], object: ['box', 'x'] } as const;
 
 type Row = readonly [
@@ -32,14 +32,14 @@ type Row = readonly [
 
 const ALL = '.r:*,.rlistings';
 const CASES: readonly Row[] = [
-  // Users of the account, and of the cluster, whatever a container says.
+  // Owners and operators, regardless of the ACLs.
   ['anna', 'read', 'account', '', '', 'owner'],
   ['anna', 'write', 'account', '', '', 'owner'],
   ['anna', 'write', 'container', '', '', 'owner'],
   ['anna', 'write', 'object', 'other', 'other', 'owner'],
   ['root', 'write', 'object', '', '', 'owner'],
   ['root', 'read', 'account', '', '', 'owner'],
-  // All others have nothing but what a container gives.
+  // All other principals have only the rights that the ACLs grant.
   ['bob', 'read', 'account', ALL, 'other', 'forbidden'],
   ['bob', 'read', 'container', '', '', 'forbidden'],
   ['bob', 'read', 'object', '', 'other', 'forbidden'],
@@ -68,7 +68,7 @@ const CASES: readonly Row[] = [
   ['bob', 'write', 'container', '', 'other:bob', 'forbidden'],
   ['carl', 'read', 'object', 'demo:carl', '', 'granted'],
   ['carl', 'write', 'object', '', 'demo', 'granted'],
-  // Everybody, by the page that the request comes from.
+  // Any client, by its referrer.
   ['anonymous', 'read', 'object', '.r:*', '', 'granted'],
   ['anonymous', 'read', 'container', '.r:*', '', 'unauthenticated'],
   ['anonymous', 'read', 'container', ALL, '', 'granted'],
@@ -120,7 +120,7 @@ describe('authorize', () => {
   });
 });
 
-describe('an access list', () => {
+describe('an ACL', () => {
   it.each([
     ['bob , sue:ann,,', 'bob,sue:ann'],
     ['.referrer : *', '.r:*'],
@@ -132,11 +132,11 @@ describe('an access list', () => {
     ['.r:.', null],
     ['.x:*', null],
     ['.rlisting', null],
-  ])('%j is kept as %j', (given, kept) => {
+  ])('%j is stored as %j', (given, kept) => {
     expect(normalizeAcl(given, true)).toBe(kept);
   });
 
-  it('lets nobody write by the page that he comes from', () => {
+  it('cannot grant write access by referrer', () => {
     expect(normalizeAcl('.r:*', false)).toBeNull();
     expect(normalizeAcl('.rlistings', false)).toBeNull();
     expect(normalizeAcl('other:bob', false)).toBe('other:bob');

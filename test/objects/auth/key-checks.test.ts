@@ -1,4 +1,4 @@
-/** The order of scrypt runs during a sign-in storm. */
+/** The order of scrypt runs during a burst of logins. */
 import { beforeEach, expect, it, vi } from 'vitest';
 import { Authentication, type UserRecord } from '../../../src/objects/auth/authentication.ts';
 import { KeyChecks } from '../../../src/objects/auth/key-checks.ts';
@@ -51,7 +51,7 @@ it('bounds the queues, and still admits an account that has no check waiting', a
   expect(await run('calm', 2)).toBe('busy');
 });
 
-it('puts invented accounts and wrong generated keys in one queue, and needs no queue for a right generated key', async () => {
+it('queues unknown accounts and wrong generated keys together, and a right generated key not at all', async () => {
   const hashes: Record<string, string> = { generated: hashGeneratedKey('key'), chosen: await hashKey('key') };
   const user = async (account: string, name: string) => {
     const keyHash = hashes[account];

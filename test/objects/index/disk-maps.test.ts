@@ -1,11 +1,11 @@
-/** Maps of disks that begin as files. */
+/** The maps of volumes that are cloned from objects. */
 import { expect, test } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';
 import { DiskMaps } from '../../../src/objects/index/disk-maps.ts';
 
-// Counterexample: the file is removed after the look, and its grave is given up, since no generation of a map is open.
-// Then the map is made.
-test('a generation is open before anybody looks at the file, so that what it has is kept until then', async () => {
+// Counterexample: the object is deleted after the lookup, and its tombstone is purged because no map generation is
+// open. The map is created after that.
+test("a generation is opened before the lookup, so that the object's blocks are kept", async () => {
   const order: string[] = [];
   const maps = new DiskMaps({
     table: { store: {}, flush: async () => undefined } as never,

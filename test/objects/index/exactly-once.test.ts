@@ -27,7 +27,7 @@ let cluster: OwnerCluster;
 let nodes: OwnerNode[];
 let owner: OwnerNode;
 let requests: IndexRequests;
-/** What happens to the next attempt at a change. */
+/** The fault that hits the next attempt at a change. */
 let fate: 'delivered' | 'response lost' | 'delayed';
 let delayed: () => Promise<unknown>;
 let sent: string[];
@@ -178,7 +178,7 @@ describe('receipts', () => {
     expect(await stored(RECEIPTS)).toEqual([]);
   });
 
-  it('get a new stamp when a gateway whose clock stood still has used an expired one', async () => {
+  it('get a new stamp when a gateway with a stalled clock has used an expired one', async () => {
     requests = new IndexRequests(send as AskFiles, new OwnerCluster().clock, 'suspended');
     await requests.begin('changeAccount', { account: X.account, headers: {} }).send();
     await cluster.run(RECEIPT_MS + MINUTE_MS);

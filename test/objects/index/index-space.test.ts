@@ -21,7 +21,7 @@ async function setUp(journalLimitBytes = Number.POSITIVE_INFINITY) {
   Object.assign(cluster.store, { uploads, indexReserve: { journalLimitBytes, reserveForIndex } });
   const node = cluster.start('a');
   await node.createContainer();
-  /** What `gc run --now` asks of an owner. */
+  /** The call that `gc run --now` sends to the owner. */
   const purge = async ({ owner } = node) => {
     const purged = owner.answer('giveUpGraves', {});
     // The caller gets the outcome below.

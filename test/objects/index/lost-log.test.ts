@@ -17,7 +17,7 @@ async function withObjects() {
   return { cluster, node, last: await node.put('last') };
 }
 
-/** Cuts the last byte off the journal, as a torn write would. */
+/** Truncates the journal by one byte, as a torn write would. */
 async function cutEnd({ store, record }: OwnerCluster): Promise<void> {
   const takeover = await store.takeOver(record.id, record.epoch, true);
   const { number, bytes } = takeover.segments.at(-1)!;
@@ -25,7 +25,7 @@ async function cutEnd({ store, record }: OwnerCluster): Promise<void> {
   await takeover.store.close();
 }
 
-/** What garbage collection makes of the log. */
+/** The outcome of garbage collection for the log. */
 async function damage({ store, record }: OwnerCluster) {
   return damageOf(await store.readLog(record.id), {
     volume: record.id,
@@ -60,7 +60,7 @@ it.each(['a release', 'ten idle seconds'])('refuses a journal that has lost its 
   });
 });
 
-it('records the end of the journal before garbage collection may look at the blocks of an upload', async () => {
+it('records the end of the journal before GC may examine the blocks of an upload', async () => {
   const { cluster, node, last } = await withObjects();
   const before = cluster.record.logEnd!;
   const resume = node.calls.hold('closeGenerations');
@@ -77,7 +77,7 @@ it('records the end of the journal before garbage collection may look at the blo
   await purged;
 });
 
-it('takes the cut end for a torn write right after a kill', async () => {
+it('treats a truncated end as a torn write right after a kill', async () => {
   const { cluster, node } = await withObjects();
   cluster.expire(node);
   await cutEnd(cluster);

@@ -409,7 +409,7 @@ describe('an expired object', () => {
     expect(kinds()).toBe('acgg');
   });
 
-  it('does not take along an upload that replaces it during the sweep', async () => {
+  it('does not remove an upload that replaces it during the sweep', async () => {
     await put('x', { deleteAt: inSeconds(1) });
     clock.advance(1_000);
     const [, request] = await Promise.all([sweep(), put('x')]);
@@ -574,7 +574,7 @@ describe('the snapshot of an object', () => {
   });
 
   it.each([[[1]], [[2]], [[0, 1]], [[0, 1, 0, 2]]])(
-    'is told from orphans when index scans return %j entries',
+    'is distinguished from orphans when index scans return %j entries',
     async (pages) => {
       const source = snapshots.add(9);
       const named: (VolumeId | undefined)[] = [];

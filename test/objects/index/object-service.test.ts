@@ -42,7 +42,7 @@ beforeEach(() => {
   service = owner(1);
 });
 
-/** An upload at its end; its size is its generation, so that each has blocks of its own. */
+/** The commit of an upload. Its size is also its generation, so that each upload has its own blocks. */
 function upload(fields: Partial<UploadCommit> = {}): UploadCommit {
   const generation = ++uploads as Generation;
   return {
@@ -63,7 +63,7 @@ function upload(fields: Partial<UploadCommit> = {}): UploadCommit {
 
 const makeBox = (container = 'box') => service.changeContainer({ account, container, headers: {}, mayCreate: true });
 const look = async (name = 'x') => service.look({ account, container: 'box', name });
-/** As a gateway does it, which looks first. */
+/** Looks the object up first, as a gateway does. */
 async function remove(name = 'x', container = 'box') {
   const { object } = await service.look({ account, container, name });
   return object === null
@@ -73,7 +73,7 @@ async function remove(name = 'x', container = 'box') {
 const graves = () => table.entries.filter(({ key }) => key[0] === TOMBSTONES[0]);
 
 describe('uploads', () => {
-  it('need a container, and change its counters with them', async () => {
+  it('need a container, and update its counters in the same step', async () => {
     expect(await service.commit(upload())).toEqual({ refused: 'no-container' });
     expect(await makeBox()).toEqual({ isNew: true });
     expect(await makeBox()).toEqual({ isNew: false });
@@ -87,14 +87,14 @@ describe('uploads', () => {
     expect(await service.removeContainer(place)).toEqual({ refused: 'not-empty' });
   });
 
-  it('of which two want to be the first are done once', async () => {
+  it('that both require a new name succeed only once', async () => {
     await makeBox();
     const first = () => upload({ conditions: { noneMatch: ['*'] } });
     const answers = await Promise.all([service.commit(first()), service.commit(first())]);
     expect(answers).toEqual([{ etag: expect.any(String), modifiedAtMs: HOUR_MS }, { refused: 'unmet' }]);
   });
 
-  it('are done once, however often they are asked for, and whatever has come since', async () => {
+  it('are applied once, despite retries and later changes', async () => {
     await makeBox();
     const lost = upload();
     table.fault = () => 'answer is lost';
@@ -111,7 +111,7 @@ describe('uploads', () => {
     expect((await look()).object).toBeNull();
   });
 
-  it('under names that are closed are refused', async () => {
+  it('are refused if their generation is closed', async () => {
     await makeBox();
     const late = upload();
     closed.add(late.generation);
@@ -120,8 +120,8 @@ describe('uploads', () => {
   });
 });
 
-describe('what was overwritten or deleted', () => {
-  it('keeps its blocks for two hours, and anew with each owner', async () => {
+describe('an overwritten or deleted object', () => {
+  it('keeps its blocks for two hours, counted again by each owner', async () => {
     await makeBox();
     const [first, second] = [upload(), upload()];
     await service.commit(first);
@@ -145,7 +145,7 @@ describe('what was overwritten or deleted', () => {
     expect(blocks()).toEqual([]);
   });
 
-  it('leaves a copy whole, which has the same blocks', async () => {
+  it('does not affect a copy that shares its blocks', async () => {
     await makeBox();
     await makeBox('other');
     const source = upload({ headers: { 'x-object-meta-a': '1', 'x-object-meta-b': '2' } });
@@ -184,7 +184,7 @@ describe('the copy of a snapshot', () => {
     };
   };
 
-  it('has a snapshot of its own, which goes when nobody reads it any more', async () => {
+  it('has its own snapshot, which is dropped with its tombstone', async () => {
     const monday = snapshots.add(9000);
     expect(await service.copySnapshot(copy(monday))).toEqual({ refused: 'no-container' });
     expect(snapshots.present.size, 'what is refused keeps nothing').toBe(1);
@@ -218,7 +218,7 @@ describe('the copy of a snapshot', () => {
     expect(snapshots.present.size).toBe(0);
   });
 
-  it('that came to nothing leaves one behind for the next owner to remove', async () => {
+  it('that was never committed leaves a snapshot for the next owner to drop', async () => {
     await makeBox();
     const monday = snapshots.add(1);
     await service.copySnapshot(copy(monday));
@@ -232,8 +232,8 @@ describe('the copy of a snapshot', () => {
   });
 });
 
-describe('graves that are given up', () => {
-  it('have no blocks any more, and tell repeated uploads all the same', async () => {
+describe('tombstones whose data is released', () => {
+  it('have no blocks, but still identify retried uploads', async () => {
     await makeBox();
     const [first, second] = [upload(), upload()];
     await service.commit(first);
@@ -259,7 +259,7 @@ describe('the disk in an object', () => {
     generation: 77 as Generation,
   });
 
-  it('is laid out once, and stays while somebody may make a volume of it', async () => {
+  it('is laid out once, and stays while a volume can be cloned from it', async () => {
     await makeBox();
     await expect(findDisk(service, query)).rejects.toMatchObject({
       code: 'not-found',
@@ -289,7 +289,7 @@ describe('the disk in an object', () => {
     expect(isKept()).toBe(false);
   });
 
-  it('may be the object itself, and is not kept under closed names', async () => {
+  it("may share the object's blocks, and is refused in a closed generation", async () => {
     await makeBox();
     const image = upload();
     await service.commit(image);
@@ -306,8 +306,8 @@ describe('the disk in an object', () => {
   });
 });
 
-describe('what a client does to an object that it has seen', () => {
-  it('never meets another one, however often it is asked for', async () => {
+describe('a change to one version of an object', () => {
+  it('never affects another version, however often it is retried', async () => {
     await makeBox();
     const [seen, later] = [upload(), upload()];
     await service.commit(seen);
@@ -323,8 +323,8 @@ describe('what a client does to an object that it has seen', () => {
   });
 });
 
-describe('an object that is to delete itself', () => {
-  it('is gone when its time has come, for readers at once', async () => {
+describe('an object with an expiry time', () => {
+  it('disappears for readers as soon as it expires', async () => {
     await makeBox();
     const deleteAt = clock.wallMs() / 1000 + 60;
     await service.commit(upload({ deleteAt }));
@@ -352,7 +352,7 @@ describe('an object that is to delete itself', () => {
 });
 
 describe('names', () => {
-  it('of one account never reach into another', async () => {
+  it('of one account never collide with those of another', async () => {
     await expect(service.look({ account: 'demo\0box', container: null, name: null })).rejects.toMatchObject({
       code: 'invalid-argument',
     });
@@ -367,7 +367,7 @@ describe('names', () => {
     ).toEqual([]);
   });
 
-  it('can be removed many at once, a container after what is in it', async () => {
+  it('can be removed in bulk, a container after its objects', async () => {
     await makeBox();
     await service.commit(upload());
     const doomed = [null, 'x', 'none'].map((name) => ({ container: 'box', name }));
@@ -376,7 +376,7 @@ describe('names', () => {
   });
 });
 
-/** What a client would keep in a notebook. */
+/** The reference model. */
 interface Noted {
   readonly etag: string;
   readonly size: number;
@@ -401,7 +401,7 @@ const step = fc.oneof(
 );
 type Taken = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 
-/** Does a step on both sides, and compares the answers. */
+/** Applies a step to the service and the model, and compares the results. */
 async function both(noted: Map<string, Map<string, Noted>>, answered: UploadCommit[], taken: Taken): Promise<void> {
   if (taken.kind === 'rest') {
     clock.advance(taken.minutes * 60_000);
@@ -459,7 +459,7 @@ async function both(noted: Map<string, Map<string, Noted>>, answered: UploadComm
 }
 
 describe('any history', () => {
-  it('ends as a notebook of it says', async () => {
+  it('ends in the same state as the model', async () => {
     await fc.assert(
       fc
         .asyncProperty(fc.array(step, { minLength: 5, maxLength: 60 }), async (steps) => {

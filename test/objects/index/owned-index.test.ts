@@ -1,6 +1,6 @@
 /**
- * What the owner of the object index does for garbage collection: it closes generations, purges tombstones, drops
- * snapshots and writes checkpoints.
+ * The index owner's part in garbage collection: it closes generations, purges tombstones, drops snapshots and writes
+ * checkpoints.
  */
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Generation } from '../../../src/base/index.ts';

@@ -5,7 +5,7 @@ import { KEPT_OPEN_MS, UploadGenerations } from '../../../src/objects/index/uplo
 
 const generation = (number: number) => number as Generation;
 
-/** What was asked of the registry and of the log, in order. */
+/** The calls to the registry and the log, in order. */
 function start({ given = [], over = [] }: { given?: Generation[]; over?: Generation[] } = {}) {
   const clock = new ManualClock();
   const asked: string[] = [];
@@ -23,7 +23,7 @@ function start({ given = [], over = [] }: { given?: Generation[]; over?: Generat
   return { clock, generations, asked };
 }
 
-test('each is given out once, and stays open as long as somebody needs it', async () => {
+test('each generation is issued once, and stays open while a gateway reports it', async () => {
   const { clock, generations, asked } = start();
   const [kept, left] = await Promise.all([generations.take(), generations.take()]);
   expect(kept).not.toBe(left);
@@ -37,7 +37,7 @@ test('each is given out once, and stays open as long as somebody needs it', asyn
   expect(generations.isOpen(left), 'what is closed stays so').toBe(false);
 });
 
-test('nothing is closed before all that was committed of it is in the log', async () => {
+test('a generation is closed only after all of its commits are in the log', async () => {
   const { clock, generations, asked } = start({ given: [generation(7)], over: [generation(3)] });
   await generations.closeUnneeded();
   expect(asked).toEqual(['settled, 1 open', 'close 3']);
@@ -46,7 +46,7 @@ test('nothing is closed before all that was committed of it is in the log', asyn
   expect(asked.slice(2), 'refused first, then settled, then closed').toEqual(['settled, 0 open', 'close 7']);
 });
 
-test('what is released is closed with the next look, and maps when they are in the way', async () => {
+test('released generations are closed by the next run, and those of maps on request', async () => {
   const { clock, generations, asked } = start({ given: [generation(7)] });
   const [used, map] = [await generations.take(), await generations.takeForMap()];
   generations.keep([], [used]);

@@ -23,7 +23,7 @@ interface StoreContent {
 export interface StoredPage {
   readonly ref: PageRef;
   readonly level: number;
-  /** Of the records in it and below it. */
+  /** The number of records in the page and below it. */
   readonly keys: string[];
 }
 
@@ -34,7 +34,7 @@ export class DamagedIndex {
   private starts = 0;
   private readonly content = this.cluster.store as unknown as StoreContent;
 
-  /** A public container with `count` objects, of which every tenth expires. All is in pages. */
+  /** A public container with `count` objects, of which every tenth expires. All records are in pages. */
   static async create(count: number): Promise<DamagedIndex> {
     const index = new DamagedIndex();
     await index.node.owner.answer('changeContainer', { ...CONTAINER, headers: PUBLIC, mayCreate: true });

@@ -85,7 +85,7 @@ it.each(['io-error', 'timeout'] as const)('drops nothing after a read that fails
   await expect(index.check()).rejects.toMatchObject({ code });
 });
 
-it('does not believe a single read that misses a page', async () => {
+it('does not declare a page lost after a single failed read', async () => {
   const index = await DamagedIndex.create(SMALL);
   index.node.calls.fail('readPage', 'corrupt');
   expect(await index.check()).toMatchObject({ ok: true });

@@ -46,7 +46,7 @@ async function withAllKinds() {
   return index;
 }
 
-/** Changes the index behind the back of the object service. */
+/** Changes the index directly, bypassing the object service. */
 async function tamper(index: DamagedIndex, put: TableEntry[], remove: Uint8Array[] = []): Promise<void> {
   const { cluster } = index;
   await index.node.owner.release();
@@ -124,7 +124,7 @@ it('drops a record that cannot be decoded, and keeps one of an unknown kind', as
   expect((await entriesOf(index)).at(-1)!.key).toEqual(unknown.key);
 });
 
-it('refuses to judge a record of a newer version', async () => {
+it('refuses to check a record of a newer version', async () => {
   const index = await withAllKinds();
   await tamper(index, [raw(objectKey(placeOf('expiring')), 2)]);
   await expect(index.repair()).rejects.toMatchObject({ code: 'unsupported-version' });
