@@ -12,7 +12,7 @@ export interface Principal {
   readonly referer: string | undefined;
 }
 
-/** `administer` covers bulk delete, and reading ACLs and temporary URL keys. */
+/** Only owners may `administer`: use the account itself, change containers, delete in bulk, and read ACLs and keys. */
 export type Action = 'read' | 'write' | 'administer';
 
 /** An account, a container (`name` is null) or an object. */

@@ -15,7 +15,7 @@ export type ContainerContext = RequestContext<Resource & { readonly container: s
 
 /** Returns the account's record and a function that lists its containers. Both include the virtual ones. */
 export async function getAccount(context: RequestContext) {
-  enforce(context, 'read');
+  enforce(context, 'administer');
   const { core, principal, resource, found } = context;
   const { account } = resource;
   // Empty virtual containers are hidden, because a client could not delete them.
@@ -25,7 +25,7 @@ export async function getAccount(context: RequestContext) {
     containers: containers + virtual.length,
     objects: virtual.reduce((total, each) => total + each.objects, objects),
     bytes: virtual.reduce((total, each) => total + each.bytes, bytes),
-    headers: visibleHeaders(context, headers),
+    headers,
     createdAtMs,
     async list(query: ListQuery): Promise<(ListedContainer | Subdirectory)[]> {
       const stored = await inPages(query, (page) => core.index.containers({ account, query: page }).then(containersIn));
@@ -45,7 +45,7 @@ export async function updateAccount(context: RequestContext, headers: Headers): 
 
 /** Returns the container's counts and a function that lists its objects. A virtual container has no `record`. */
 export async function getContainer(context: ContainerContext) {
-  enforce(context, 'read');
+  enforce({ ...context, resource: { ...context.resource, name: null } }, 'read');
   const { core, principal, resource, found } = context;
   const { account, container } = resource;
   const rows = isVirtual(core, resource) ? await core.virtual.objects(account, container, principal.identity!) : null;
@@ -57,7 +57,8 @@ export async function getContainer(context: ContainerContext) {
   const { objects, bytes, headers, ...times } = found.container;
   const list = (query: ListQuery) =>
     inPages(query, (page) => core.index.objects({ account, container, query: page }).then(objectsIn));
-  return { objects, bytes, record: { ...times, headers: visibleHeaders(context, headers) }, list };
+  const visible = verdictOf(context, 'administer') === 'owner' ? headers : withoutSecrets(headers);
+  return { objects, bytes, record: { ...times, headers: visible }, list };
 }
 
 /** For parsing a path, before the resource is known and can be authorized. The result must not reach the client. */
@@ -86,10 +87,6 @@ export async function deleteContainer(context: ContainerContext): Promise<void> 
 export function deleteMany(context: RequestContext, doomed: readonly DeleteTarget[]): Promise<(Refused | null)[]> {
   enforce(context, 'administer');
   return context.core.index.removeAll({ account: context.resource.account, doomed });
-}
-
-function visibleHeaders(context: RequestContext, headers: Headers): Headers {
-  return verdictOf(context, 'administer') === 'owner' ? headers : withoutSecrets(headers);
 }
 
 const nameOf = (row: { readonly name: string } | Subdirectory) => ('subdir' in row ? row.subdir : row.name);
