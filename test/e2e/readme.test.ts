@@ -1,4 +1,4 @@
-/** Runs the commands of the README's tour, as they are written. */
+/** Runs the commands of the quick start, and the README's example, as they are written. */
 import { cpSync, readFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { expect } from 'vitest';
@@ -9,10 +9,15 @@ import { stories } from './support/stories.ts';
 
 const CHECKOUT = resolve(import.meta.dirname, '../..');
 
-requireTools(['git', 'fio', 'nbdinfo', 'qemu-io', 'qemu-img', 'mke2fs', 'swift'])('the README', () => {
-  stories('has a tour that works unchanged, and leaves nothing in `git status`', async () => {
-    const tour = /^## Five minutes$(.*?)^## /ms.exec(readFileSync(join(CHECKOUT, 'README.md'), 'utf8'))![1]!;
-    const commands = [...tour.matchAll(/^```\n(.*?)^```/gms)].map((block) => block[1]).join('');
+function commandBlocks(page: string): string[] {
+  return Array.from(readFileSync(join(CHECKOUT, page), 'utf8').matchAll(/^```\n(.*?)^```/gms), (block) => block[1]!);
+}
+
+requireTools(['git', 'fio', 'nbdinfo', 'qemu-io', 'qemu-img', 'mke2fs', 'swift'])('the quick start', () => {
+  stories('works unchanged, and leaves nothing in `git status`', async () => {
+    const [start, ...tour] = commandBlocks('docs/getting-started/quick-start.md');
+    // The README's first block starts a cluster in the foreground, and its second one uses that cluster.
+    const commands = [start, commandBlocks('README.md')[1], ...tour].join('');
     const directory = dirname((await prepareCluster(atTestEnd)).directory);
     for (const name of ['docs', '.gitignore']) cpSync(join(CHECKOUT, name), join(directory, name), { recursive: true });
     await run('git', ['init', '--quiet'], { directory });

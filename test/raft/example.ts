@@ -5,14 +5,14 @@ import { join } from 'node:path';
 import { type Clock, Prng, silentLog } from '../../src/base/index.ts';
 import { RaftNode, type StateChange, type StateMachine } from '../../src/raft/index.ts';
 
-/** A command is a number to add, as text; its result is the sum. */
+/** A command is a number to add, as text. Its result is the new sum. */
 class Counter implements StateMachine {
   sum = 0;
 
   apply(command: Uint8Array): { result: Uint8Array; changes: StateChange[] } {
     this.sum += Number(Buffer.from(command).toString());
     const text = Buffer.from(String(this.sum));
-    // What changed goes to the disk and into snapshots; what is not named here is forgotten at the next start.
+    // Changes are persisted and go into snapshots. State that is not listed here is lost on restart.
     return { result: text, changes: [{ key: 'sum', value: text }] };
   }
 
@@ -31,7 +31,7 @@ const clock: Clock = {
   },
 };
 
-/** The sums that two members saw. */
+/** Returns the sum at two members. */
 export async function main(): Promise<[string, number]> {
   const root = mkdtempSync(join(tmpdir(), 'counter-'));
   const ids = ['a', 'b', 'c'];
@@ -45,8 +45,7 @@ export async function main(): Promise<[string, number]> {
       directory: join(root, id),
       bootstrap: ids,
       stateMachine: counter,
-      // A real transport carries the frame to another process and tells there, authenticated, who sent it. Never inside
-      // the call.
+      // A real transport sends the frame to another process and authenticates the sender. Never deliver within `send`.
       transport: { send: (to, frame) => void setImmediate(() => nodes.get(to)?.receive(id, frame)) },
       clock,
       log: silentLog,
@@ -60,12 +59,11 @@ export async function main(): Promise<[string, number]> {
   }
   const [a, b] = [nodes.get('a') as RaftNode, nodes.get('b') as RaftNode];
 
-  // To any member; it waits for a leader, and resolves when the command is durable on two of the three and applied at
-  // `a`.
+  // Any member can propose. Resolves once the command is durable on two of the three and applied on `a`.
   await a.propose(Buffer.from('40'), { timeoutMs: 20_000 });
   const result = await a.propose(Buffer.from('2'), { timeoutMs: 20_000 });
 
-  // Afterwards `b` has everything that was answered anywhere before the call.
+  // Afterwards `b` has applied every command that completed before the call.
   await b.readBarrier({ timeoutMs: 20_000 });
   const seen = counters.get('b')?.sum ?? Number.NaN;
 
