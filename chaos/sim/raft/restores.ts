@@ -48,7 +48,7 @@ export class MemberNotes {
         throw error;
       },
     });
-    if (this.acceptsLoss) Object.assign(notes, { lackOf: () => null });
+    if (this.acceptsLoss) Object.assign(notes, { findMissingState: () => null });
     try {
       await notes.use({
         read: () => later(() => this.notes.get(id) ?? null),
