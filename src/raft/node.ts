@@ -398,7 +398,7 @@ export class RaftNode {
     for (const entry of ready.committed) this.apply(entry);
     const last = ready.committed.at(-1);
     if (last !== undefined) this.noteApplied(last.index);
-    for (const read of ready.reads) this.barriers.answer(read, this.core.appliedIndex);
+    for (const read of ready.reads) this.barriers.handleResponse(read, this.core.appliedIndex);
   }
 
   private apply(entry: Entry): void {

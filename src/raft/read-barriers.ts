@@ -47,7 +47,7 @@ export class ReadBarriers {
     this.requestIndex(this.inFlight.context);
   }
 
-  answer(read: ReadState, appliedIndex: number): void {
+  handleResponse(read: ReadState, appliedIndex: number): void {
     if (this.inFlight?.context !== read.context) return;
     const { waiting } = this.inFlight;
     this.inFlight = null;

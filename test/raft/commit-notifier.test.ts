@@ -86,7 +86,7 @@ describe('a group', () => {
 
   /** `notices` are the frames that carry only a commit index. */
   async function withNotices(
-    story: (cluster: Cluster, leader: string, notices: Notice[]) => Promise<void>,
+    body: (cluster: Cluster, leader: string, notices: Notice[]) => Promise<void>,
   ): Promise<void> {
     const cluster = await Cluster.start(THREE);
     const notices: Notice[] = [];
@@ -100,7 +100,7 @@ describe('a group', () => {
       const leader = await cluster.leader();
       await cluster.pass(1_000);
       notices.length = 0;
-      await story(cluster, leader, notices);
+      await body(cluster, leader, notices);
     } finally {
       await cluster.stop();
     }

@@ -76,7 +76,7 @@ describe('linearizability', () => {
   it.each<[string, boolean, Operation[]]>([
     ['nothing', true, []],
     ['a read of nothing', true, [read(undefined, 1, 2)]],
-    ['a read of what nobody wrote', false, [read('1', 1, 2)]],
+    ['a read of a value that was never written', false, [read('1', 1, 2)]],
     ['a read after a write', true, [write('1', 1, 2), read('1', 3, 4)]],
     ['a stale read', false, [write('1', 1, 2), write('2', 3, 4), read('1', 5, 6)]],
     ['a lost write', false, [write('1', 1, 2), read(undefined, 3, 4)]],

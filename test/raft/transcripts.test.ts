@@ -201,7 +201,7 @@ class Transcript {
       `${id}: ${role} of term ${term}, leader ${leader ?? 'none'}; ${log}; ${describeConfiguration(configuration)}`,
     );
     for (const [other, { state, match, next, inflightAppends }] of progress) {
-      this.world.say(`   ${other}: ${state}, match ${match}, next ${next}, ${inflightAppends} under way`);
+      this.world.say(`   ${other}: ${state}, match ${match}, next ${next}, ${inflightAppends} in flight`);
     }
   }
 }

@@ -15,12 +15,12 @@ const MAX_PENDING_READS = 4096;
 export function requestRead(state: CoreState, context: number): void {
   if (state.leadership !== null) addRead(state, state.leadership, state.id, context);
   else if (state.leader !== null) state.send(state.leader, { type: 'readIndex', context });
-  else state.answerRead({ from: state.id, context }, 0 as LogIndex, true);
+  else state.respondToRead({ from: state.id, context }, 0 as LogIndex, true);
 }
 
 export function handleReadIndex(state: CoreState, message: MessageOf<'readIndex'>): void {
   if (state.leadership !== null) addRead(state, state.leadership, message.from, message.context);
-  else state.answerRead(message, 0 as LogIndex, true);
+  else state.respondToRead(message, 0 as LogIndex, true);
 }
 
 export function handleReadIndexReply(state: CoreState, message: MessageOf<'readIndexReply'>): void {
@@ -36,7 +36,7 @@ export function confirmReads(state: CoreState, leadership: Leadership): void {
   );
   const waiting = leadership.reads.findIndex((read) => read.round > confirmed);
   const ready = waiting < 0 ? leadership.reads.splice(0) : leadership.reads.splice(0, waiting);
-  for (const read of ready) state.answerRead(read, read.index, false);
+  for (const read of ready) state.respondToRead(read, read.index, false);
 }
 
 export function broadcastHeartbeat(state: CoreState, leadership: Leadership): void {
@@ -55,7 +55,7 @@ export function hasCommittedInTerm(state: CoreState): boolean {
 
 function addRead(state: CoreState, leadership: Leadership, from: NodeId, context: number): void {
   if (!hasCommittedInTerm(state) || leadership.reads.length >= MAX_PENDING_READS) {
-    state.answerRead({ from, context }, 0 as LogIndex, true);
+    state.respondToRead({ from, context }, 0 as LogIndex, true);
     return;
   }
   leadership.round++;

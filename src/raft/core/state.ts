@@ -142,13 +142,13 @@ export class CoreState {
     this.votes = new Map();
   }
 
-  answerRead(read: Pick<PendingRead, 'from' | 'context'>, index: LogIndex, refused: boolean): void {
+  respondToRead(read: Pick<PendingRead, 'from' | 'context'>, index: LogIndex, refused: boolean): void {
     const { from, context } = read;
     if (from === this.id) this.reads.push({ context, index, refused });
     else this.send(from, { type: 'readIndexReply', context, index, refused });
   }
 
   private refuseReads(reads: readonly PendingRead[]): void {
-    for (const read of reads) this.answerRead(read, 0 as LogIndex, true);
+    for (const read of reads) this.respondToRead(read, 0 as LogIndex, true);
   }
 }

@@ -54,7 +54,7 @@ export const READ_BUGS: readonly Bug[] = [
     plant({ inside: { barriers } }) {
       wrap(
         barriers,
-        'answer',
+        'handleResponse',
         (answer) => (read, applied) => answer({ ...read, index: 0 as typeof read.index }, applied),
       );
     },
