@@ -17,8 +17,8 @@ export async function propose<Type extends Command['type'], Options = unknown>(
   options?: Options,
 ): Promise<CommandValues[Type]> {
   const bytes = encodeCommand(command);
-  const answer = await (options === undefined ? proposer.propose(bytes) : proposer.propose(bytes, options));
-  const result = decodeResult<Type>(command.type, answer);
+  const encoded = await (options === undefined ? proposer.propose(bytes) : proposer.propose(bytes, options));
+  const result = decodeResult<Type>(command.type, encoded);
   if ('error' in result) throw ArchipelagoError.fromBody(result.error);
   return result.ok;
 }

@@ -48,7 +48,7 @@ export const ownershipCommands = {
       if (record.owner !== null || command.epoch !== record.epoch) throw staleEpoch(record, command.epoch);
       const epoch = nextEpoch(record);
       const generation = state.takeGeneration();
-      const answer = { generation, clean: record.clean };
+      const result = { generation, clean: record.clean };
       const owned = {
         ...record,
         owner: { node: command.node, epoch },
@@ -56,7 +56,7 @@ export const ownershipCommands = {
         clean: false,
         openGenerations: withOpen(record, generation),
       };
-      return { record: state.putVolume({ record: owned, acquired: answer }), ...answer };
+      return { record: state.putVolume({ record: owned, acquired: result }), ...result };
     },
   ),
 

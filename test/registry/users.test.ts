@@ -39,7 +39,7 @@ it('changes a key and removes a user', () => {
   harness.do({ type: 'removeUser', account: 'demo', name: 'anna' });
   expect(harness.registry.user('demo', 'anna')).toBeNull();
   expect([...harness.stored.keys()].filter((key) => key.startsWith('u'))).toEqual([]);
-  expect(harness.registry.tokenSecret, 'tokens of others go on').toBe(hashOf('first'));
+  expect(harness.registry.tokenSecret, 'other tokens stay valid').toBe(hashOf('first'));
 });
 
 it('refuses duplicate users, unknown users and invalid names', () => {

@@ -6,7 +6,7 @@ import type { HeartbeatAnswer } from './types.ts';
 const MAX_WAITING = 8;
 
 interface PendingResponse {
-  readonly answer: HeartbeatAnswer;
+  readonly response: HeartbeatAnswer;
   readonly sentMs: number;
 }
 
@@ -26,8 +26,8 @@ export class LeaseHolder {
    * Handles the response to the heartbeat sent at `sentMs`. Responses may be late, duplicated or reordered.
    * `appliedIndex` is this node's applied index. Returns true if the deadline advanced.
    */
-  answered(answer: HeartbeatAnswer, sentMs: number, appliedIndex: number): boolean {
-    this.waiting.push({ answer, sentMs });
+  answered(response: HeartbeatAnswer, sentMs: number, appliedIndex: number): boolean {
+    this.waiting.push({ response, sentMs });
     if (this.waiting.length > MAX_WAITING) this.waiting.shift();
     return this.applied(appliedIndex);
   }
@@ -35,11 +35,11 @@ export class LeaseHolder {
   /** Reports this node's applied index. Returns true if the deadline advanced. */
   applied(index: number): boolean {
     let moved = false;
-    this.waiting = this.waiting.filter(({ answer, sentMs }) => {
-      if (answer.appliedIndex > index) return true;
+    this.waiting = this.waiting.filter(({ response, sentMs }) => {
+      if (response.appliedIndex > index) return true;
       // The lease is for an earlier liveness epoch and does not cover the volumes that the node owns now.
-      if (answer.livenessEpoch !== this.livenessEpoch) return false;
-      const deadlineMs = sentMs + answer.leaseMs;
+      if (response.livenessEpoch !== this.livenessEpoch) return false;
+      const deadlineMs = sentMs + response.leaseMs;
       moved ||= deadlineMs > this.deadlineMs;
       this.deadlineMs = Math.max(this.deadlineMs, deadlineMs);
       return false;
