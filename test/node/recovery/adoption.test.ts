@@ -30,30 +30,30 @@ const MIB = 1024 ** 2;
 const ENTRY = { key: Buffer.from('key'), value: Buffer.from('value'), blocks: [] };
 
 class Lost {
-  readonly story = new CollectionStory();
-  readonly store = this.story.store as NodeStore;
+  readonly harness = new CollectionStory();
+  readonly store = this.harness.store as NodeStore;
   readonly here = new Story();
   beforeCommand: () => unknown = () => undefined;
 
   constructor() {
-    this.story.registry.do({ type: 'raiseLevel', level: 3 });
+    this.harness.registry.do({ type: 'raiseLevel', level: 3 });
   }
 
   async copy(): Promise<BackupOrigin> {
     const origin = { clusterId: CLUSTER, incarnation: 0, index: 1, term: 1, savedAt: '2026-01-31T12:00:00.000Z' };
     await this.store.copies.writePart(
       { set: SET, part: 0 },
-      await packBackup(origin, this.story.registry.registry.entries()),
+      await packBackup(origin, this.harness.registry.registry.entries()),
     );
     return origin;
   }
 
   /** Creates a volume with one block of data. */
   async volume(name: string): Promise<VolumeId> {
-    const id = this.story.create(name);
-    await this.story.open(id);
-    await this.story.write(id, 2);
-    await this.story.release(id);
+    const id = this.harness.create(name);
+    await this.harness.open(id);
+    await this.harness.write(id, 2);
+    await this.harness.release(id);
     return id;
   }
 
@@ -71,7 +71,7 @@ class Lost {
 
   /** Saves the current registry as the state that the cluster is later recovered from. */
   backUp(): void {
-    this.here.registry.load(this.story.registry.registry.entries());
+    this.here.registry.load(this.harness.registry.registry.entries());
   }
 
   /** Like `backUp`, and stores the base as a recovery does. The store's backup counts as newer. */
@@ -102,18 +102,18 @@ class Lost {
 
   /** Creates a volume with a block of data and a snapshot. The volume stays open. */
   async withSnapshot(name: string) {
-    const id = this.story.create(name);
-    await this.story.open(id);
-    await this.story.write(id, 1);
-    const snapshot = await this.story.snapshot(id, `${name}-snapshot`);
-    return { id, snapshot, root: this.story.registry.volume(snapshot).root! };
+    const id = this.harness.create(name);
+    await this.harness.open(id);
+    await this.harness.write(id, 1);
+    const snapshot = await this.harness.snapshot(id, `${name}-snapshot`);
+    return { id, snapshot, root: this.harness.registry.volume(snapshot).root! };
   }
 
   /** Creates the object index with one entry, in its journal or in a checkpoint. */
   async table(place: string, entries: (held: { id: VolumeId; epoch: Epoch }) => TableEntry[] = () => [ENTRY]) {
-    const { store, story } = this;
-    const { id } = story.registry.do({ type: 'createTable', createdAt: NOON });
-    const { record, generation } = story.registry.acquire(id, 'a');
+    const { store, harness } = this;
+    const { id } = harness.registry.do({ type: 'createTable', createdAt: NOON });
+    const { record, generation } = harness.registry.acquire(id, 'a');
     const { epoch } = record;
     const takeover = await store.takeOver(id, epoch, true);
     const context = { blockStore: store, bootId: 'boot', cache: new PageCache(), log: silentLog };
@@ -128,7 +128,7 @@ class Lost {
     await table.change([], () => ({ put: entries({ id, epoch }), remove: [], result: null }));
     const root = place === 'checkpoint' ? await table.fold() : null;
     await table.close();
-    story.registry.release(id);
+    harness.registry.release(id);
     return { id, root };
   }
 
@@ -179,7 +179,7 @@ it('finds a volume created after the last backup by its log, and protects it fro
   const lost = new Lost();
   await lost.copy();
   const id = await lost.volume('unseen');
-  lost.story.create('empty');
+  lost.harness.create('empty');
   lost.recover();
   const adopted = [
     { id: String(id), name: `found-${id}`, kind: 'volume', size: 12 * MIB, was: `found-${id}`, from: 'log' },
@@ -194,17 +194,17 @@ it('finds a volume created after the last backup by its log, and protects it fro
 
 it('distrusts a backup with a damaged last part, and drops records whose data GC has deleted', async () => {
   const lost = new Lost();
-  const { story } = lost;
-  const id = story.create('disk');
-  await story.open(id);
-  await story.write(id, 1);
-  const monday = await story.snapshot(id, 'monday');
-  await story.record(id, { kind: 'absent', index: 1 });
-  const tuesday = await story.snapshot(id, 'tuesday');
+  const { harness } = lost;
+  const id = harness.create('disk');
+  await harness.open(id);
+  await harness.write(id, 1);
+  const monday = await harness.snapshot(id, 'monday');
+  await harness.record(id, { kind: 'absent', index: 1 });
+  const tuesday = await harness.snapshot(id, 'tuesday');
   const origin = await lost.copy();
-  story.remove(monday);
-  await story.collect();
-  await story.release(id);
+  harness.remove(monday);
+  await harness.collect();
+  await harness.release(id);
   const part = Buffer.from(changesText({ ...origin, index: 2, base: 1, part: 1 }, []));
   await lost.store.copies.writePart({ set: SET, part: 1 }, part);
   lost.recover();
@@ -234,11 +234,11 @@ it.each(['has', 'lacks'])(
   async (registry) => {
     const lost = new Lost();
     const { id, snapshot } = await lost.withSnapshot('reverted');
-    lost.story.clone(snapshot, 'clone');
-    await lost.story.revert(id, snapshot);
-    lost.story.remove(snapshot);
-    lost.story.create('empty');
-    await lost.story.collect();
+    lost.harness.clone(snapshot, 'clone');
+    await lost.harness.revert(id, snapshot);
+    lost.harness.remove(snapshot);
+    lost.harness.create('empty');
+    await lost.harness.collect();
     await lost.copy();
     await lost.damageOtherCopy();
     if (registry === 'has') lost.backUp();
@@ -250,19 +250,19 @@ it.each(['has', 'lacks'])(
 
 it('keeps and marks volumes that lack a block or their log, or have grown since the backup', async () => {
   const lost = new Lost();
-  const { story } = lost;
+  const { harness } = lost;
   await lost.volume('holed');
-  const [generation, index] = (await story.stored())[0]!.split('/').map(Number);
-  await lost.store.remove('object', [{ generation: story.generation(generation!), index: index! }]);
-  const grown = story.create('grown');
+  const [generation, index] = (await harness.stored())[0]!.split('/').map(Number);
+  await lost.store.remove('object', [{ generation: harness.generation(generation!), index: index! }]);
+  const grown = harness.create('grown');
   await lost.store.removeLog(await lost.volume('logless'));
   await lost.copy();
   await lost.damageOtherCopy();
   lost.backUp();
-  story.registry.resize(grown, 2048 * MIB);
-  await story.open(grown);
-  await story.write(grown, 20_000);
-  await story.release(grown);
+  harness.registry.resize(grown, 2048 * MIB);
+  await harness.open(grown);
+  await harness.write(grown, 20_000);
+  await harness.release(grown);
   lost.recover();
   expect(await lost.adoptAsPlanned()).toMatchObject({
     gone: [],
@@ -277,19 +277,19 @@ it('keeps and marks volumes that lack a block or their log, or have grown since 
 
 it('removes a volume only if it had been removed, is incomplete and was not opened since the recovery', async () => {
   const lost = new Lost();
-  const { story } = lost;
+  const { harness } = lost;
   const { id, snapshot } = await lost.withSnapshot('disk');
-  await story.release(id);
+  await harness.release(id);
   const [clone, collected, opened, whole] = [
-    story.clone(snapshot, 'clone'),
+    harness.clone(snapshot, 'clone'),
     await lost.volume('collected'),
     await lost.volume('opened'),
     await lost.volume('whole'),
   ];
   lost.backUp();
-  for (const each of [clone, collected, opened]) story.remove(each);
-  await story.collect();
-  story.remove(whole);
+  for (const each of [clone, collected, opened]) harness.remove(each);
+  await harness.collect();
+  harness.remove(whole);
   await lost.copy();
   lost.recover();
   lost.here.acquire(opened, 'z');
@@ -304,7 +304,7 @@ it('discards an unreadable log only if the loss is accepted, and never for a sto
   const lost = new Lost();
   await lost.copy();
   const { id, root } = await lost.withSnapshot('unseen');
-  await lost.story.release(id);
+  await lost.harness.release(id);
   lost.recover();
   vi.spyOn(lost.store, 'readPage').mockRejectedValueOnce(new ArchipelagoError('timeout', 'the store is slow'));
   await expect(lost.adopt({ acceptsLoss: true })).rejects.toMatchObject({ code: 'timeout' });
@@ -318,10 +318,10 @@ it('warns that a volume found by a log without a checkpoint may lack shared bloc
   const lost = new Lost();
   const { snapshot } = await lost.withSnapshot('disk');
   await lost.copy();
-  const clone = lost.story.clone(snapshot, 'clone');
-  await lost.story.open(clone);
-  await lost.story.write(clone, 5);
-  await lost.story.map(clone).flush();
+  const clone = lost.harness.clone(snapshot, 'clone');
+  await lost.harness.open(clone);
+  await lost.harness.write(clone, 5);
+  await lost.harness.map(clone).flush();
   lost.recover();
   expect((await lost.adoptAsPlanned()).doubtful).toMatchObject([
     { name: `found-${clone}`, reason: expect.stringContaining('read as zeros') },
@@ -331,20 +331,20 @@ it('warns that a volume found by a log without a checkpoint may lack shared bloc
 
 /** The recovered registry has missed a revert, and the writes after it. */
 async function missRevert(lost: Lost) {
-  const { story } = lost;
+  const { harness } = lost;
   const { id, snapshot, root } = await lost.withSnapshot('disk');
   lost.backUp();
-  await story.revert(id, snapshot);
-  await story.open(id);
-  await story.write(id, 7);
-  await story.release(id);
-  return { id, root, logId: story.registry.volume(id).reverted!.logId };
+  await harness.revert(id, snapshot);
+  await harness.open(id);
+  await harness.write(id, 7);
+  await harness.release(id);
+  return { id, root, logId: harness.registry.volume(id).reverted!.logId };
 }
 
 it('follows a revert although the new name of the volume is taken', async () => {
   const lost = new Lost();
   const { id, logId } = await missRevert(lost);
-  lost.story.registry.do({ type: 'rename', id, name: 'taken' });
+  lost.harness.registry.do({ type: 'rename', id, name: 'taken' });
   await lost.copy();
   lost.recover();
   lost.here.create('taken');
@@ -367,13 +367,13 @@ it('does not resume garbage collection when a client attaches between the plan a
 
 it('does not return a volume to the log and name of an older backup', async () => {
   const lost = new Lost();
-  const { story } = lost;
+  const { harness } = lost;
   const { id, snapshot } = await lost.withSnapshot('test');
-  await story.revert(id, snapshot);
+  await harness.revert(id, snapshot);
   await lost.copy();
-  await story.open(id);
-  await story.revert(id, snapshot);
-  const { reverted } = story.registry.do({ type: 'rename', id, name: 'database' });
+  await harness.open(id);
+  await harness.revert(id, snapshot);
+  const { reverted } = harness.registry.do({ type: 'rename', id, name: 'database' });
   lost.backUp();
   lost.recover();
   expect(await lost.adoptAsPlanned()).toMatchObject({ changed: [], gone: [] });
@@ -410,7 +410,7 @@ it.each(['its root page is missing', 'the registry has another'])(
     else await lost.copy();
     lost.recover();
     if (fault === 'the registry has another')
-      lost.here.do({ type: 'adopt', volume: { ...lost.story.registry.volume(id), id: (id + 1) as VolumeId } });
+      lost.here.do({ type: 'adopt', volume: { ...lost.harness.registry.volume(id), id: (id + 1) as VolumeId } });
     await expect(lost.adopt()).rejects.toMatchObject({
       code: 'conflict',
       message: expect.stringContaining('object index'),
@@ -472,7 +472,7 @@ it('clears the mark of a volume whose log was restored', async () => {
 it('requires consent to serve a doubtful volume that has too many labels for the mark', async () => {
   const lost = new Lost();
   const id = await lost.volume('disk');
-  lost.story.registry.do({
+  lost.harness.registry.do({
     type: 'label',
     id,
     labels: Object.fromEntries(Array.from({ length: 64 }, (_, key) => [key, ''])),
@@ -491,10 +491,10 @@ it("verifies the volumes of an old backup file, which does not count as the stor
   const lost = new Lost();
   const { id, snapshot } = await lost.withSnapshot('disk');
   await lost.backUpAsBase();
-  await lost.story.record(id, { kind: 'absent', index: 1 });
-  await lost.story.release(id);
-  lost.story.remove(snapshot);
-  await lost.story.collect();
+  await lost.harness.record(id, { kind: 'absent', index: 1 });
+  await lost.harness.release(id);
+  lost.harness.remove(snapshot);
+  await lost.harness.collect();
   lost.recover();
   await expect(lost.adopt()).rejects.toMatchObject({
     code: 'conflict',
@@ -505,7 +505,7 @@ it("verifies the volumes of an old backup file, which does not count as the stor
 
 it('applies the users and labels of a newer backup, except those changed since the recovery', async () => {
   const lost = new Lost();
-  const [before, after] = [lost.story.registry, lost.here];
+  const [before, after] = [lost.harness.registry, lost.here];
   const add = (name: string, role: 'owner' | 'member' = 'owner') =>
     before.do({
       type: 'addUser',
@@ -547,7 +547,7 @@ describe('a token signing secret that was rotated after the recovered state', ()
   /** The recovered cluster is at level 3. */
   async function lostAfterRotation(): Promise<Lost> {
     const lost = new Lost();
-    const before = lost.story.registry;
+    const before = lost.harness.registry;
     before.do({
       type: 'addUser',
       user: { account: 'demo', name: 'anna', role: 'owner', keyHash: 'k', changedAtMs: 0 },
@@ -592,7 +592,7 @@ it.each(['journal', 'checkpoint'])(
         id,
         sizeBytes: size,
         blockSizeBytes: blockBytes,
-      } = lost.story.registry.do({ type: 'keepSnapshot', ...held, snapshotId, createdAt: NOON });
+      } = lost.harness.registry.do({ type: 'keepSnapshot', ...held, snapshotId, createdAt: NOON });
       const metadata = { upload: 'u', etag: '', contentType: '', headers: {}, deleteAt: null, modifiedAtMs: 0 };
       const key = objectKey({ account: 'demo', container: 'box', name: 'archive' });
       return [
@@ -600,7 +600,7 @@ it.each(['journal', 'checkpoint'])(
         bareEntry(snapshotKey(id)),
       ];
     });
-    const [{ id, sizeBytes }] = [...lost.story.registry.registry.records()].filter(({ name }) =>
+    const [{ id, sizeBytes }] = [...lost.harness.registry.registry.records()].filter(({ name }) =>
       name.startsWith('/files/'),
     ) as [VolumeRecord];
     lost.recover();
@@ -614,11 +614,11 @@ it('drops a hidden snapshot that no object refers to and whose data GC has delet
   const { id, snapshot: snapshotId } = await lost.withSnapshot('disk');
   let kept = snapshotId;
   const table = await lost.table('journal', (held) => {
-    kept = lost.story.registry.do({ type: 'keepSnapshot', ...held, snapshotId, createdAt: NOON }).id;
+    kept = lost.harness.registry.do({ type: 'keepSnapshot', ...held, snapshotId, createdAt: NOON }).id;
     return [ENTRY];
   });
-  await lost.story.release(id);
-  for (const each of [id, snapshotId]) lost.story.remove(each);
+  await lost.harness.release(id);
+  for (const each of [id, snapshotId]) lost.harness.remove(each);
   await lost.store.removeLog(id);
   lost.backUp();
   await lost.store.remove('page', [
@@ -631,20 +631,20 @@ it('drops a hidden snapshot that no object refers to and whose data GC has delet
 
 it('does not mark a volume as doubtful for blocks that its journal has dropped', async () => {
   const lost = new Lost();
-  const { story } = lost;
-  const id = story.create('disk');
-  await story.open(id);
-  await story.write(id, 0, 1, 2);
-  await story.map(id).fold();
-  await story.write(id, 3);
-  await story.record(id, { kind: 'absent', index: 1 });
-  await story.record(id, { kind: 'truncate', index: 2 });
-  const generation = story.map(id).naming;
+  const { harness } = lost;
+  const id = harness.create('disk');
+  await harness.open(id);
+  await harness.write(id, 0, 1, 2);
+  await harness.map(id).fold();
+  await harness.write(id, 3);
+  await harness.record(id, { kind: 'absent', index: 1 });
+  await harness.record(id, { kind: 'truncate', index: 2 });
+  const generation = harness.map(id).naming;
   await lost.store.remove(
     'object',
     [1, 2, 3].map((index) => ({ generation, index })),
   );
-  story.registry.resize(id, 2 * 65_536, true);
+  harness.registry.resize(id, 2 * 65_536, true);
   await lost.copy();
   await lost.damageOtherCopy();
   lost.recover();
@@ -657,8 +657,8 @@ it.each(['unopened', 'opened'])(
     const lost = new Lost();
     const { id, logId } = await missRevert(lost);
     await lost.storeBase(1, 0, 0);
-    lost.story.registry.do({ type: 'rename', id, name: 'database' });
-    lost.story.registry.do({
+    lost.harness.registry.do({ type: 'rename', id, name: 'database' });
+    lost.harness.registry.do({
       type: 'addUser',
       user: { account: 'demo', name: 'new', role: 'owner', keyHash: 'k', changedAtMs: 0 },
       tokenSecret: 'f'.repeat(64),
@@ -682,8 +682,8 @@ it('clears the mark once a revert has replaced a missing log, also after an inte
   const lost = new Lost();
   const { id, snapshot } = await lost.withSnapshot('disk');
   lost.backUp();
-  await lost.story.revert(id, snapshot);
-  await lost.story.collect();
+  await lost.harness.revert(id, snapshot);
+  await lost.harness.collect();
   await lost.copy();
   lost.recover();
   lost.here.do({ type: 'label', id, labels: doubtLabel(LOG_IS_MISSING) });

@@ -111,18 +111,18 @@ it.each([3, 4])('marks the volumes whose log is missing, and no other, at level 
   const root = mkdtempSync(join(tmpdir(), 'recovery-'));
   onTestFinished(() => rmSync(root, { recursive: true }));
   const raftDirectory = join(root, 'raft');
-  const [story, store] = [new Story(), openMemoryStore()];
-  story.do({ type: 'raiseLevel', level });
-  story.startNode('n1');
-  story.create('unused');
+  const [harness, store] = [new Story(), openMemoryStore()];
+  harness.do({ type: 'raiseLevel', level });
+  harness.startNode('n1');
+  harness.create('unused');
   for (const name of ['lost', 'intact']) {
-    const { id, epoch } = story.acquire(story.create(name).id, 'n1').record;
-    if (level >= 4) story.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
-    story.do({ type: 'release', id, epoch });
+    const { id, epoch } = harness.acquire(harness.create(name).id, 'n1').record;
+    if (level >= 4) harness.do({ type: 'noteLog', id, epoch, end: { segment: 1, length: 100 } });
+    harness.do({ type: 'release', id, epoch });
     if (name === 'intact') await (await store.takeOver(id, epoch, true)).store.writeHeader(new Uint8Array(8));
   }
   const storage = await LevelStorage.open({ id: 'n1', directory: raftDirectory, bootstrap: [], log: silentLog });
-  await Survivor.plant(storage, 'n1', [...story.registry.entries()], { index: 100, term: 1 }).finally(() =>
+  await Survivor.plant(storage, 'n1', [...harness.registry.entries()], { index: 100, term: 1 }).finally(() =>
     storage.close(),
   );
   const registry = await recover(raftDirectory, store);

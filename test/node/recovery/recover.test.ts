@@ -32,33 +32,33 @@ const clock: Clock = {
 
 /** Two states of the same history. */
 function history(wasRecovered: boolean) {
-  const story = ownedDisk();
-  story.do({ type: 'raiseLevel', level: 3 });
+  const harness = ownedDisk();
+  harness.do({ type: 'raiseLevel', level: 3 });
   const addUser = (name: string) =>
-    story.do({
+    harness.do({
       type: 'addUser',
       user: { account: 'demo', name, role: 'owner', keyHash: 'old', changedAtMs: 0 },
       tokenSecret: 'f'.repeat(64),
     });
   for (const name of ['changed', 'kept', 'removed']) addUser(name);
-  story.do({ type: 'label', id: DISK, labels: { dropped: 'yes', 'archipelago/account': 'old' } });
-  const early = story.reload();
+  harness.do({ type: 'label', id: DISK, labels: { dropped: 'yes', 'archipelago/account': 'old' } });
+  const early = harness.reload();
   addUser('made');
-  story.do({ type: 'removeUser', account: 'demo', name: 'removed' });
-  story.do({ type: 'changeKey', account: 'demo', name: 'changed', keyHash: 'new', changedAtMs: 1 });
-  story.do({ type: 'label', id: DISK, labels: { dropped: null, 'archipelago/account': 'demo' } });
-  story.do({ type: 'revert', id: DISK, epoch: story.release(DISK).epoch, snapshotId: id(2) });
-  story.do({ type: 'rename', id: DISK, name: 'database' });
-  story.resize(DISK, 8 * MIB, true);
-  story.create('new');
+  harness.do({ type: 'removeUser', account: 'demo', name: 'removed' });
+  harness.do({ type: 'changeKey', account: 'demo', name: 'changed', keyHash: 'new', changedAtMs: 1 });
+  harness.do({ type: 'label', id: DISK, labels: { dropped: null, 'archipelago/account': 'demo' } });
+  harness.do({ type: 'revert', id: DISK, epoch: harness.release(DISK).epoch, snapshotId: id(2) });
+  harness.do({ type: 'rename', id: DISK, name: 'database' });
+  harness.resize(DISK, 8 * MIB, true);
+  harness.create('new');
   if (wasRecovered) {
-    story.startNode('z');
-    story.do({ type: 'expireNode', node: 'a', livenessEpoch: story.lifeOf('a'), term: 1 });
-    story.do({ type: 'removeNode', name: 'a', peerId: 'peera', controlAddresses: [], force: true });
-    story.do({ type: 'recover', incarnation: 1 });
-    story.do({ type: 'endAdoption' });
+    harness.startNode('z');
+    harness.do({ type: 'expireNode', node: 'a', livenessEpoch: harness.lifeOf('a'), term: 1 });
+    harness.do({ type: 'removeNode', name: 'a', peerId: 'peera', controlAddresses: [], force: true });
+    harness.do({ type: 'recover', incarnation: 1 });
+    harness.do({ type: 'endAdoption' });
   }
-  return { early, late: story.registry };
+  return { early, late: harness.registry };
 }
 
 it.each([

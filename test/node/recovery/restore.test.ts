@@ -265,7 +265,7 @@ describe('a backup', () => {
 
   it.each([
     ['is used if the store has no backup of its incarnation that is as new', 49, 'file'],
-    ['yields if the store has such a copy', 50, 'store'],
+    ['yields if the store has such a backup', 50, 'store'],
   ])('that is older than an incarnation lost before its adoption %s', async (_, index, source) => {
     const file = await lost.backUp({ index: 50 });
     await lost.copyToStore({ index });
@@ -407,7 +407,7 @@ describe('a store is refused', () => {
 describe('a running node', () => {
   it.each([
     ['of the backup', 'n2'],
-    ['that only the copy in the store has', 'n3'],
+    ['that only the backup in the store has', 'n3'],
     ['with the name of the new node', 'new'],
   ])('%s prevents the restore', async (_, name) => {
     const file = await lost.backUp();

@@ -8,11 +8,11 @@ import { epoch, id, Story } from '../../../registry/story.ts';
 
 /** Returns a registry with volumes 1 to `count`. */
 function cluster(count: number, incarnation = 0): Story {
-  const story = new Story();
-  story.do({ type: 'raiseLevel', level: 3 });
-  for (let number = 1; number <= count; number++) story.create(`v${number}`);
-  if (incarnation > 0) story.do({ type: 'recover', incarnation });
-  return story;
+  const harness = new Story();
+  harness.do({ type: 'raiseLevel', level: 3 });
+  for (let number = 1; number <= count; number++) harness.create(`v${number}`);
+  if (incarnation > 0) harness.do({ type: 'recover', incarnation });
+  return harness;
 }
 
 function planned(here: Story, backups: readonly Story[], logs: readonly number[]) {
@@ -56,12 +56,12 @@ it('finds all volumes by their logs if there is no backup', () => {
 });
 
 it('does not mistake the old or new log of a reverted volume for another volume', () => {
-  const story = cluster(1);
-  story.startNode('a');
-  story.acquire(id(1), 'a');
-  const { id: snapshotId } = story.snapshot(id(1), 's');
-  story.release(id(1));
-  const { reverted } = story.do({ type: 'revert', id: id(1), epoch: epoch(1), snapshotId });
-  story.do({ type: 'recover', incarnation: 1 });
-  expect(planned(story, [], [1, reverted!.logId, 9])).toEqual({ backedUp: [], doubtful: [], unknown: [9] });
+  const harness = cluster(1);
+  harness.startNode('a');
+  harness.acquire(id(1), 'a');
+  const { id: snapshotId } = harness.snapshot(id(1), 's');
+  harness.release(id(1));
+  const { reverted } = harness.do({ type: 'revert', id: id(1), epoch: epoch(1), snapshotId });
+  harness.do({ type: 'recover', incarnation: 1 });
+  expect(planned(harness, [], [1, reverted!.logId, 9])).toEqual({ backedUp: [], doubtful: [], unknown: [9] });
 });

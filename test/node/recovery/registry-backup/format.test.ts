@@ -9,23 +9,23 @@ import { hashOf, Story } from '../../../registry/story.ts';
 
 const ORIGIN = { clusterId: 'c'.repeat(32), incarnation: 0, index: 7, term: 2, savedAt: '2026-01-31T12:00:00.000Z' };
 
-async function backup(): Promise<{ story: Story; bytes: Buffer }> {
-  const story = new Story();
-  story.startNode('a');
-  story.create('ä\u2028"\\', { labels: { 2: 'two', 10: '', a: '𝄞' } });
-  for (let count = 0; count < 200; count++) story.create(`v${count}`);
-  story.do({ type: 'invite', invitation: { id: 'i', secretHash: hashOf('secret'), expiresAtMs: 2 }, nowMs: 1 });
-  return { story, bytes: await packBackup(ORIGIN, story.registry.entries()) };
+async function backup(): Promise<{ harness: Story; bytes: Buffer }> {
+  const harness = new Story();
+  harness.startNode('a');
+  harness.create('ä\u2028"\\', { labels: { 2: 'two', 10: '', a: '𝄞' } });
+  for (let count = 0; count < 200; count++) harness.create(`v${count}`);
+  harness.do({ type: 'invite', invitation: { id: 'i', secretHash: hashOf('secret'), expiresAtMs: 2 }, nowMs: 1 });
+  return { harness, bytes: await packBackup(ORIGIN, harness.registry.entries()) };
 }
 
 it('contains the whole registry except invitations', async () => {
-  const { story, bytes } = await backup();
+  const { harness, bytes } = await backup();
   const { origin, entries } = decodeBackup(bytes, 'it');
   expect(origin).toEqual(ORIGIN);
   const registry = new Registry();
   registry.load(entries);
-  expect([...registry.volumes()]).toEqual([...story.registry.volumes()]);
-  expect(registry.nodes()).toEqual(story.registry.nodes());
+  expect([...registry.volumes()]).toEqual([...harness.registry.volumes()]);
+  expect(registry.nodes()).toEqual(harness.registry.nodes());
   expect(gunzipSync(bytes).toString()).not.toContain(hashOf('secret'));
 });
 

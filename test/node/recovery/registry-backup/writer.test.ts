@@ -26,14 +26,14 @@ class Group {
   private readonly changes: StateChange[][] = [];
   private known = { index: 0, entries: new Map<string, Uint8Array>() };
   readonly nodes = new Map(NAMES.map((name) => [name, new Node(this, name)]));
-  readonly story = new Story();
+  readonly harness = new Story();
   leader: string | null = null;
   term = 1;
   /** The outcome of a store operation: whether it takes effect, and whether it is acknowledged. */
   fate: () => { done: boolean; error: ArchipelagoError | null } = () => ({ done: true, error: null });
 
   constructor() {
-    this.story.registry.onStored((changes, index) => {
+    this.harness.registry.onStored((changes, index) => {
       this.changes[index] = [...changes];
     });
     this.commit({ type: 'raiseLevel', level: 3 });
@@ -50,7 +50,7 @@ class Group {
   }
 
   commit(command: Parameters<Story['apply']>[0]): void {
-    this.story.apply(command);
+    this.harness.apply(command);
     this.log.push(encodeCommand(command));
     if (this.leader !== null) this.nodes.get(this.leader as 'n1')?.catchUp();
   }
@@ -250,7 +250,7 @@ it('is always a consistent past state under random faults, and never regresses',
       if (chance.chance(0.2))
         for (const name of NAMES) if (name !== group.leader) group.nodes.get(name)?.writer.leaderChanged(false);
       for (let count = chance.below(4); count > 0; count--) {
-        const old = group.story.registry.byName(`v${chance.below(names + 1)}`);
+        const old = group.harness.registry.byName(`v${chance.below(names + 1)}`);
         if (old !== null && chance.chance(0.5)) group.commit({ type: 'remove', id: old.id, epoch: epoch(0) });
         else group.create(`v${names++}`);
       }
