@@ -72,9 +72,9 @@ suite('a platform', () => {
       /has 16777216 bytes, not 33554432/,
     );
     await twice('snapshot', 'again', 'again@1', '--if-missing');
-    expect(await refused('snapshot', 'again', 'again', '--if-missing')).toMatch(/what was asked for is a snapshot/);
+    expect(await refused('snapshot', 'again', 'again', '--if-missing')).toMatch(/the request is for a snapshot/);
     await twice('clone', 'again@1', 'again-clone', '--if-missing');
-    expect(await refused('clone', 'again@1', 'again', '--if-missing')).toMatch(/made empty/);
+    expect(await refused('clone', 'again@1', 'again', '--if-missing')).toMatch(/created empty/);
     await twice('resize', 'again', '--size', '32M');
     await cluster().json('volume', 'rm', 'again@1');
     expect(await refused('clone', 'again@1', 'again-clone')).toMatch(/no volume or snapshot 'again@1'/);
