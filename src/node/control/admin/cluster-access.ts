@@ -117,6 +117,7 @@ export class ClusterAccess {
     parameters: ParametersOf<NodeMethods, Name>,
     timeoutMs = GATHER_TIMEOUT_MS,
   ): Promise<ResultOf<NodeMethods, Name> | null> {
+    // The caller reports the node as unresponsive, or does without its part.
     return this.atNode(node, method, parameters, timeoutMs).catch(() => null);
   }
 
