@@ -13,7 +13,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { volumePath } from '../src/api/client.ts';
+import { volumePath } from '../chaos/process/raw-admin.ts';
 import { nodePaths } from '../src/node/local/layout.ts';
 import { groupMembers, readPidFile } from '../src/node/local/processes.ts';
 import { DATA_PID_FILE } from '../src/node/start-checks.ts';

@@ -1,6 +1,6 @@
 /** Takeover of all volumes of a dead node, each with a writer at another node. */
 
-import { volumePath } from '../../src/api/client.ts';
+import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { assert } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';

@@ -1,7 +1,7 @@
 /** The owner of one volume is killed, or paused and resumed, while clients at other nodes write. */
 import { closeSync, fstatSync, openSync, readdirSync, readlinkSync, readSync, statSync } from 'node:fs';
+import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { eventually } from '../../chaos/process/wait.ts';
-import { volumePath } from '../../src/api/client.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { groupMembers } from '../../src/node/local/processes.ts';
 import type { BenchResult } from '../main.ts';

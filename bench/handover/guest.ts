@@ -4,7 +4,7 @@ import { Ending } from '../../chaos/process/ending.ts';
 import { bootSector } from '../../chaos/process/qemu/guest.ts';
 import type { Disk } from '../../chaos/process/qemu/machine.ts';
 import { TravellingGuest } from '../../chaos/process/qemu/travel.ts';
-import { volumePath } from '../../src/api/client.ts';
+import { volumePath } from '../../chaos/process/raw-admin.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';
 import { withNbd } from '../support/nbd.ts';

@@ -1,7 +1,7 @@
 /** A writer at one node, while its volume moves away from that node and back. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { volumePath } from '../../src/api/client.ts';
+import { volumePath } from '../../chaos/process/raw-admin.ts';
 import type { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note, percentile } from '../support/figures.ts';

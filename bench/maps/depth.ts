@@ -1,6 +1,6 @@
 /** Random reads from the end of a chain of 1,000 clones, compared with a direct clone of the origin. */
 import { join } from 'node:path';
-import { volumePath } from '../../src/api/client.ts';
+import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { Prng } from '../../src/base/index.ts';
 import type { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';

@@ -1,8 +1,8 @@
 /** The first 4 KiB write to each of 256 shared blocks of a clone: write amplification and latency. */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
-import { volumePath } from '../../src/api/client.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, middlePair, note } from '../support/figures.ts';
 import { BLOCK_BYTES, DATA, SUB_BLOCK_BYTES, timed, withNbd, writeAll } from '../support/nbd.ts';

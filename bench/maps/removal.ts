@@ -5,8 +5,8 @@
  * during each GC cycle, and for equally long without GC just before or after it.
  */
 import { join } from 'node:path';
+import { type RawAdminClient, volumePath } from '../../chaos/process/raw-admin.ts';
 import { allocatedBytes } from '../../chaos/process/store-files.ts';
-import { type AdminClient, volumePath } from '../../src/api/client.ts';
 import { Prng } from '../../src/base/index.ts';
 import type { NbdClient } from '../../src/gateway/nbd/client.ts';
 import type { BenchResult } from '../main.ts';
@@ -105,7 +105,7 @@ async function fill(cluster: BenchCluster, blocks: number): Promise<void> {
 }
 
 /** Returns the latency of the request. */
-async function removal(admin: AdminClient): Promise<number> {
+async function removal(admin: RawAdminClient): Promise<number> {
   const began = performance.now();
   await admin.call('DELETE', volumePath('removed'));
   return performance.now() - began;

@@ -1,6 +1,6 @@
 /** Snapshot and clone latency through the admin API at three sizes, each with 10,000 sequential or scattered blocks. */
 
-import { volumePath } from '../../src/api/client.ts';
+import { volumePath } from '../../chaos/process/raw-admin.ts';
 import { Prng } from '../../src/base/index.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, middlePair, note } from '../support/figures.ts';

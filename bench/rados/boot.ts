@@ -1,5 +1,5 @@
 /** A boot storm: the OSD load when many clones of one image are read at once. */
-import { volumePath } from '../../src/api/client.ts';
+import { volumePath } from '../../chaos/process/raw-admin.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note } from '../support/figures.ts';
 import { runFio, type Target } from './fio.ts';

@@ -1,5 +1,5 @@
 /** Snapshot and clone latency, and the first write to each shared block of a clone. */
-import { volumePath } from '../../src/api/client.ts';
+import { volumePath } from '../../chaos/process/raw-admin.ts';
 import type { BenchResult } from '../main.ts';
 import { figure, note } from '../support/figures.ts';
 import { timed } from '../support/nbd.ts';

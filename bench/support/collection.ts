@@ -1,9 +1,9 @@
 /** Runs garbage collection for benchmarks. */
-import type { AdminClient } from '../../src/api/client.ts';
+import type { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import { sleep } from './processes.ts';
 
 /** Resolves when a GC cycle that started after the call has ended. */
-export async function collect(admin: AdminClient, lookMs = 250): Promise<void> {
+export async function collect(admin: RawAdminClient, lookMs = 250): Promise<void> {
   const { cycle } = await admin.call<{ cycle: number }>('POST', '/v1/gc');
   for (;;) {
     const { last } = await admin.call<{ last: { cycle: number; error: unknown } | null }>('GET', '/v1/gc');

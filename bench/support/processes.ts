@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { AdminClient } from '../../src/api/client.ts';
+import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { nodePaths } from '../../src/node/local/layout.ts';
 import { groupMembers, type ProcessIdentity, readPidFile, signalProcess } from '../../src/node/local/processes.ts';
@@ -133,8 +133,8 @@ export class BenchCluster {
   }
 
   /** Returns an admin API client for a node, which avoids the startup time of the CLI. */
-  admin(node: number): AdminClient {
-    return new AdminClient((this.nodes[node] as ClusterNode).adminSocket, systemClock);
+  admin(node: number): RawAdminClient {
+    return new RawAdminClient((this.nodes[node] as ClusterNode).adminSocket, systemClock);
   }
 
   uri(node: number, volume: string): string {

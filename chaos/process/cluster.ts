@@ -11,7 +11,6 @@ import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { AdminClient, volumePath } from '../../src/api/client.ts';
 import { connect } from '../../src/api/locate.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
@@ -32,6 +31,7 @@ import { DATA_PID_FILE } from '../../src/node/start-checks.ts';
 import { parseSize } from '../../src/terminal/sizes.ts';
 import type { AtEnd } from './ending.ts';
 import { type Ended, LAUNCHER, run, runToEnd } from './programs.ts';
+import { RawAdminClient, volumePath } from './raw-admin.ts';
 import { eventually } from './wait.ts';
 
 const LOG_TAIL_LINES = 25;
@@ -228,8 +228,8 @@ export class Cluster {
   }
 
   /** For requests without the CLI, which is a process each time. */
-  admin(name: string): AdminClient {
-    return new AdminClient(this.node(name).adminSocket, systemClock);
+  admin(name: string): RawAdminClient {
+    return new RawAdminClient(this.node(name).adminSocket, systemClock);
   }
 
   /** Signals the process group of a node: its control and its data process. */
@@ -372,8 +372,10 @@ export class Cluster {
   }
 
   /** To that node, or to the first that answers. */
-  private async client(via: string | null): Promise<AdminClient> {
-    return via === null ? connect({}, systemClock, { env: this.isolation, cwd: this.home }) : this.admin(via);
+  private async client(via: string | null): Promise<RawAdminClient> {
+    if (via !== null) return this.admin(via);
+    const { socketPath } = await connect({}, systemClock, { env: this.isolation, cwd: this.home });
+    return new RawAdminClient(socketPath, systemClock);
   }
 
   /** While this cluster is down, its commands must not find a node that the host runs. */

@@ -4,9 +4,9 @@
  * it sees is a violation.
  */
 
-import { type AdminClient, volumePath } from '../../src/api/client.ts';
 import { ArchipelagoError, type Prng } from '../../src/base/index.ts';
 import { Violation } from '../checkers/checker.ts';
+import { type RawAdminClient, volumePath } from './raw-admin.ts';
 import { MADE_BY, type Shown, VolumeModel } from './registry-model.ts';
 import { sleep, sleepUntilAborted } from './wait.ts';
 
@@ -34,7 +34,7 @@ export interface RegistryClientOptions {
   readonly name: string;
   readonly prng: Prng;
   /** By node. */
-  readonly nodes: ReadonlyMap<string, AdminClient>;
+  readonly nodes: ReadonlyMap<string, RawAdminClient>;
   /** The node that commands go to, without a rest between them, while there is one; else each goes to any. */
   readonly drawnTo: () => string | null;
   readonly signal: AbortSignal;
@@ -47,7 +47,7 @@ export class RegistryClient {
   unknown = 0;
   private readonly options: RegistryClientOptions;
   private readonly prng: Prng;
-  private readonly nodes: readonly (readonly [string, AdminClient])[];
+  private readonly nodes: readonly (readonly [string, RawAdminClient])[];
   private current: VolumeModel[] = [];
   private names = 0;
 
@@ -209,8 +209,8 @@ export class RegistryClient {
     }
   }
 
-  private anyNode(): readonly [string, AdminClient] {
-    return this.nodes[this.prng.below(this.nodes.length)] as readonly [string, AdminClient];
+  private anyNode(): readonly [string, RawAdminClient] {
+    return this.nodes[this.prng.below(this.nodes.length)] as readonly [string, RawAdminClient];
   }
 }
 

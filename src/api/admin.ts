@@ -5,7 +5,7 @@
 import { accountOperations } from './accounts.ts';
 import { clusterOperations } from './cluster.ts';
 import { diagnosticsOperations } from './diagnostics.ts';
-import { type AdoptionView, type CollectionView, gcOperations } from './gc.ts';
+import { gcOperations } from './gc.ts';
 import { objectIndexOperations } from './object-index.ts';
 import type { Infer } from './operation.ts';
 import { lockOperations, transferOperations, volumeOperations } from './volumes.ts';
@@ -35,17 +35,6 @@ export type StreamId = { [Id in OperationId]: Contract[Id] extends { kind: 'stre
 /** The response body of an operation. */
 export type Output<Id extends OperationId> = Infer<Contract[Id]['response']>;
 
-export type DisconnectView = Output<'disconnectClients'>;
-export type UriView = Output<'volumeUri'>;
-export type MigrationView = Output<'migrateVolume'>;
-export type IdentityView = Output<'identity'>;
 export type InvitationView = Output<'invite'>;
 export type MembersView = Output<'removeNode'>;
 export type TransferView = Output<'transferLeader'>;
-export type CheckView = Output<'checkVolume'>;
-export type DiffView = Output<'diffVolume'>;
-export type IndexProgressView = Output<'objectsProgress'>;
-export type RotationView = Output<'rotateSecret'>;
-export type AdoptedView = AdoptionView['adopted'][number];
-export type RunningCollectionView = NonNullable<CollectionView['running']>;
-export type FinishedCollectionView = NonNullable<CollectionView['last']>;

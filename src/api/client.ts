@@ -1,33 +1,27 @@
-/**
- * The other end of the admin socket, for the CLI and for `up`. Imports nothing heavy: each run of the CLI pays for it.
- */
+/** The typed client of the admin API, over the Unix socket. Every CLI run loads it, so it imports nothing heavy. */
 import type { ClientRequest, IncomingMessage } from 'node:http';
 import { ArchipelagoError, type Clock, type ErrorBody, startHint } from '../base/index.ts';
-import { type Contract, OPERATIONS, type OperationId, type Output, type StreamId, type VolumeView } from './admin.ts';
+import { type Contract, OPERATIONS, type OperationId, type Output, type StreamId } from './admin.ts';
 import { request as httpRequest } from './node-http.ts';
 import type { ClientInput, Operation } from './operation.ts';
 
-type Method = 'GET' | 'POST' | 'DELETE';
+export type HttpMethod = 'GET' | 'POST' | 'DELETE';
 
-/** What a failure is told of. */
-interface Asked {
-  readonly socketPath: string;
-  readonly method: Method;
+interface HttpRequest {
+  readonly method: HttpMethod;
+  readonly path: string;
+  readonly body?: unknown;
 }
 
-/** What an open connection keeps. */
-export interface KeptSession<Volume> {
-  volume: Volume;
-  /** Aborts when the node ends the connection from its side; never after `close`. */
-  lost: AbortSignal;
-  /** Ends the connection, and with it the snapshot of an export, or an import that is not finished. */
-  close(): void;
+export interface RequestOptions {
+  /** By default a request waits indefinitely, because checks and migrations may take long. */
+  readonly timeoutMs?: number;
 }
 
-/** The input may be omitted if the operation requires none. Without `timeoutMs`, a call waits indefinitely. */
+/** The input may be omitted if the operation requires none. */
 type Arguments<Id extends OperationId, Input = ClientInput<Contract[Id]>> = object extends Input
-  ? [input?: Input, options?: { timeoutMs?: number }]
-  : [input: Input, options?: { timeoutMs?: number }];
+  ? [input?: Input, options?: RequestOptions]
+  : [input: Input, options?: RequestOptions];
 
 /** Calls an operation of the admin API. */
 export type AdminRequest = <Id extends Exclude<OperationId, StreamId>>(
@@ -47,10 +41,10 @@ export interface AdminStream<Value> {
 export class AdminClient {
   readonly socketPath: string;
   readonly #clock: Clock;
-  readonly #defaults: { timeoutMs?: number };
+  readonly #defaults: RequestOptions;
 
   /** `defaults` applies to each request that has no options of its own. */
-  constructor(socketPath: string, clock: Clock, defaults: { timeoutMs?: number } = {}) {
+  constructor(socketPath: string, clock: Clock, defaults: RequestOptions = {}) {
     this.socketPath = socketPath;
     this.#clock = clock;
     this.#defaults = defaults;
@@ -59,9 +53,8 @@ export class AdminClient {
   /** Responses are not validated: a node of an older version may omit fields that were added later. */
   readonly request: AdminRequest = async (id, ...[input, options = this.#defaults]) => {
     const operation: Operation = OPERATIONS[id];
-    const { method, path, body } = encodeRequest(operation, input ?? {});
     try {
-      return await this.call(method, path, body, options);
+      return (await this.send(encodeRequest(operation, input ?? {}), options)) as never;
     } catch (error) {
       const isNotFound = error instanceof ArchipelagoError && error.code === 'not-found';
       throw isNotFound && operation.olderNodeHint !== undefined ? olderNode(operation.olderNodeHint) : error;
@@ -69,86 +62,59 @@ export class AdminClient {
   };
 
   /** Rejects with `unavailable` while the node has no lease. */
-  async checkReady(): Promise<void> {
-    await this.call('GET', '/readyz', undefined, this.#defaults);
+  async checkReady(options = this.#defaults): Promise<void> {
+    await this.send({ method: 'GET', path: '/readyz' }, options);
   }
 
+  /** Returns true if a node responds on the socket within the timeout. */
+  isAlive(timeoutMs: number): Promise<boolean> {
+    return this.send({ method: 'GET', path: '/healthz' }, { timeoutMs }).then(
+      () => true,
+      () => false,
+    );
+  }
+
+  /** Calls a stream operation. */
   async open<Id extends StreamId>(id: Id, input: ClientInput<Contract[Id]>): Promise<AdminStream<Output<Id>>> {
-    const { path, body } = encodeRequest(OPERATIONS[id], input as object);
-    const { volume: value, ...rest } = await this.#keep<Output<Id>>(path, body as object, 'the transfer');
-    return { value, ...rest };
-  }
-
-  /** The JSON of the answer. Waits as long as it takes, unless a time is given: checks and migrations may be long. */
-  async call<T>(method: Method, path: string, body?: unknown, options: { timeoutMs?: number } = {}): Promise<T> {
-    const request = this.#request(method, path, body);
-    const asked = { socketPath: this.socketPath, method };
-    const timer =
-      options.timeoutMs === undefined ? null : this.#cutAfter(request, options.timeoutMs, `${method} ${path}`);
-    try {
-      const response = await responseTo(request, asked);
-      const text = await readAll(response, asked);
-      return decode(response, text, this.socketPath) as T;
-    } finally {
-      timer?.cancel();
-    }
-  }
-
-  /** Whether a node answers there, within the time. */
-  async answers(timeoutMs: number): Promise<boolean> {
-    try {
-      await this.call('GET', '/healthz', undefined, { timeoutMs });
-      return true;
-    } catch {
-      // Absent, refused, silent or no node at all: in each case not one to talk to.
-      return false;
-    }
-  }
-
-  openImport(body: {
-    name: string;
-    size: number;
-    blockSize?: number;
-  }): Promise<KeptSession<VolumeView & { uri: string }>> {
-    return this.#keep('/v1/imports', body, 'the import');
-  }
-
-  openExport(body: { volume: string; name: string }): Promise<KeptSession<VolumeView>> {
-    return this.#keep('/v1/exports', body, 'the export');
-  }
-
-  async #keep<Volume>(path: string, body: object, what: string): Promise<KeptSession<Volume>> {
-    const request = this.#request('POST', path, body);
-    const asked = { socketPath: this.socketPath, method: 'POST' } as const;
-    const response = await responseTo(request, asked);
-    if (response.statusCode !== 201) decode(response, await readAll(response, asked), this.socketPath);
-    const line = await firstLine(response, asked);
+    const request = this.#start(encodeRequest(OPERATIONS[id], input as object));
+    const response = await this.#guard(request, responseTo(request));
+    if (response.statusCode !== 201) decode(response, await this.#guard(request, readAll(response)), this.socketPath);
+    const line = await this.#guard(request, firstLine(response, this.socketPath));
     const lost = new AbortController();
-    const onEnd = () =>
-      lost.abort(new ArchipelagoError('unavailable', `the node ended ${what}`, { hint: 'see its log, and try again' }));
+    const hint = "see the node's log, and try again";
+    const onEnd = () => lost.abort(new ArchipelagoError('unavailable', 'the node aborted the transfer', { hint }));
     response.on('error', onEnd).on('close', onEnd).resume();
     const close = () => {
       response.removeListener('close', onEnd);
       request.destroy();
     };
-    return { volume: JSON.parse(line) as Volume, lost: lost.signal, close };
+    return { value: JSON.parse(line), lost: lost.signal, close };
   }
 
-  #request(method: Method, path: string, body: unknown): ClientRequest {
-    const text = body === undefined ? null : JSON.stringify(body);
+  /** Returns the parsed body of the response, or rejects with the node's error. */
+  protected async send(http: HttpRequest, { timeoutMs }: RequestOptions): Promise<unknown> {
+    const request = this.#start(http);
+    const message = `no response from ${this.socketPath} to ${http.method} ${http.path} within ${timeoutMs} ms`;
+    const expire = () => request.destroy(new ArchipelagoError('timeout', message));
+    const timer = timeoutMs === undefined ? null : this.#clock.setTimer(timeoutMs, expire);
+    try {
+      const response = await this.#guard(request, responseTo(request));
+      return decode(response, await this.#guard(request, readAll(response)), this.socketPath);
+    } finally {
+      timer?.cancel();
+    }
+  }
+
+  #start({ method, path, body }: HttpRequest): ClientRequest {
+    const text = body === undefined ? undefined : JSON.stringify(body);
     const headers =
-      text === null ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) };
-    const request = httpRequest({ socketPath: this.socketPath, method, path, headers, agent: false });
-    request.end(text ?? undefined);
-    return request;
+      text === undefined ? {} : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(text) };
+    return httpRequest({ socketPath: this.socketPath, method, path, headers, agent: false }).end(text);
   }
 
-  #cutAfter(request: ClientRequest, timeoutMs: number, what: string) {
-    return this.#clock.setTimer(timeoutMs, () => {
-      request.destroy(
-        new ArchipelagoError('timeout', `no answer from ${this.socketPath} to ${what} within ${timeoutMs} ms`),
-      );
-    });
+  /** Converts the socket errors of a step of `request` to `ArchipelagoError`. */
+  #guard<Result>(request: ClientRequest, step: Promise<Result>): Promise<Result> {
+    return step.catch((error: Error) => Promise.reject(connectionError(error, this.socketPath, request.method)));
   }
 }
 
@@ -157,8 +123,8 @@ export function olderNode(hint: string = OPERATIONS.finishUpgrade.olderNodeHint)
   return new ArchipelagoError('conflict', 'the node has an older version, which lacks this operation', { hint });
 }
 
-function encodeRequest({ route }: Operation, input: { query?: object; body?: unknown }) {
-  const [method, template] = route.split(' ') as [Method, string];
+function encodeRequest({ route }: Operation, input: { query?: object; body?: unknown }): HttpRequest {
+  const [method, template] = route.split(' ') as [HttpMethod, string];
   const path = template.replace(/:(\w+)/g, (_, name) => encodeURIComponent(Reflect.get(input, name)));
   // False is the default of every flag. It is omitted, because an older node rejects parameters that it lacks.
   const query = Object.entries(input.query ?? {})
@@ -167,40 +133,24 @@ function encodeRequest({ route }: Operation, input: { query?: object; body?: unk
   return { method, path: query.length === 0 ? path : `${path}?${query.join('&')}`, body: input.body };
 }
 
-/** `name` may hold anything but `/`; in a path it is percent-encoded. */
-export function volumePath(name: string, operation?: string): string {
-  return `/v1/volumes/${encodeURIComponent(name)}${operation === undefined ? '' : `/${operation}`}`;
+function responseTo(request: ClientRequest): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => request.once('response', resolve).on('error', reject));
 }
 
-/** The query that makes a request do nothing where it is done already. A node of an older version refuses it. */
-export function condition(name: 'ifMissing' | 'ifExists' | 'ifOpen' | 'now', isAsked: true | undefined): string {
-  return isAsked ? `?${name}=true` : '';
-}
-
-function responseTo(request: ClientRequest, asked: Asked): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    request.once('response', resolve);
-    request.on('error', (error) => reject(connectionError(error, asked)));
-  });
-}
-
-function readAll(response: IncomingMessage, asked: Asked): Promise<string> {
+function readAll(response: IncomingMessage): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = '';
-    response.setEncoding('utf8');
-    response.on('data', (chunk: string) => {
+    response.setEncoding('utf8').on('data', (chunk: string) => {
       text += chunk;
     });
-    response.once('end', () => resolve(text));
-    response.once('error', (error) => reject(connectionError(error, asked)));
+    response.once('end', () => resolve(text)).once('error', reject);
   });
 }
 
-/** Keeps the response open and leaves what follows the line to whoever reads on. */
-function firstLine(response: IncomingMessage, asked: Asked): Promise<string> {
+/** Reads up to the first line break, and leaves the response open. */
+function firstLine(response: IncomingMessage, socketPath: string): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = '';
-    response.setEncoding('utf8');
     const onData = (chunk: string) => {
       text += chunk;
       const end = text.indexOf('\n');
@@ -208,11 +158,8 @@ function firstLine(response: IncomingMessage, asked: Asked): Promise<string> {
       response.removeListener('data', onData);
       resolve(text.slice(0, end));
     };
-    response.on('data', onData);
-    response.once('error', (error) => reject(connectionError(error, asked)));
-    response.once('end', () =>
-      reject(new ArchipelagoError('unavailable', `the node at ${asked.socketPath} closed the connection`)),
-    );
+    const onEnd = () => reject(new ArchipelagoError('unavailable', `the node at ${socketPath} closed the connection`));
+    response.setEncoding('utf8').on('data', onData).once('error', reject).once('end', onEnd);
   });
 }
 
@@ -222,19 +169,22 @@ function decode(response: IncomingMessage, text: string, socketPath: string): un
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new ArchipelagoError('internal', `${socketPath} answered with no JSON (HTTP ${response.statusCode})`, {
-      cause: error,
-    });
+    throw new ArchipelagoError(
+      'internal',
+      `${socketPath} sent a response that is not JSON (HTTP ${response.statusCode})`,
+      {
+        cause: error,
+      },
+    );
   }
   if (!failed) return value;
   const body = (value as { error?: ErrorBody }).error;
   if (typeof body?.code === 'string' && typeof body.message === 'string') throw ArchipelagoError.fromBody(body);
-  throw new ArchipelagoError('internal', `${socketPath} answered HTTP ${response.statusCode} in an unknown form`);
+  throw new ArchipelagoError('internal', `${socketPath} sent HTTP ${response.statusCode} with an unknown error format`);
 }
 
-function connectionError(error: Error, asked: Asked): ArchipelagoError {
+function connectionError(error: Error, socketPath: string, method: string): ArchipelagoError {
   if (error instanceof ArchipelagoError) return error;
-  const { socketPath, method } = asked;
   const { code, syscall } = error as NodeJS.ErrnoException;
   if (code === 'EACCES' || code === 'EPERM') {
     return new ArchipelagoError('forbidden', `no permission for ${socketPath}`, {
@@ -243,11 +193,14 @@ function connectionError(error: Error, asked: Asked): ArchipelagoError {
     });
   }
   if (syscall === 'connect') {
-    return new ArchipelagoError('unavailable', `no node answers at ${socketPath}`, { cause: error, hint: startHint() });
+    return new ArchipelagoError('unavailable', `no node responds at ${socketPath}`, {
+      cause: error,
+      hint: startHint(),
+    });
   }
   const message = `the node at ${socketPath} ended the connection`;
   if (method === 'GET')
     return new ArchipelagoError('unavailable', message, { cause: error, hint: 'it may have been stopped; try again' });
-  const hint = 'it may have been stopped; look whether it was done';
-  return new ArchipelagoError('timeout', `${message} before it answered`, { cause: error, hint });
+  const hint = 'it may have been stopped; check whether the change took effect';
+  return new ArchipelagoError('timeout', `${message} before it responded`, { cause: error, hint });
 }

@@ -42,9 +42,9 @@ export async function connect(options: LocateOptions, clock: Clock, context: Sur
   const clients = candidates.map(({ socketPath }) => new AdminClient(socketPath, clock));
   // With a single candidate, the error of the real request is more informative than a probe.
   if (clients.length === 1) return clients[0]!;
-  for (const client of clients) if (await client.answers(PROBE_TIMEOUT_MS)) return client;
+  for (const client of clients) if (await client.isAlive(PROBE_TIMEOUT_MS)) return client;
   const tried = candidates.map(({ socketPath }) => socketPath).join(', ');
-  throw new ArchipelagoError('unavailable', `no node answers; tried ${tried}`, {
+  throw new ArchipelagoError('unavailable', `no node responds; tried ${tried}`, {
     hint: startHint(context.host ?? null),
   });
 }

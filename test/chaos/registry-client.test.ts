@@ -4,9 +4,9 @@
  */
 import { expect, it } from 'vitest';
 import { Violation } from '../../chaos/checkers/checker.ts';
+import type { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import { RegistryClient } from '../../chaos/process/registry-client.ts';
 import { observeAll, type Shown } from '../../chaos/process/registry-model.ts';
-import type { AdminClient } from '../../src/api/client.ts';
 import { ArchipelagoError, Prng } from '../../src/base/index.ts';
 
 const NAMES = ['n1', 'n2', 'n3'];
@@ -41,10 +41,10 @@ class SleepyCluster {
     return [...this.volumes.values()].map(({ id, name, labels }) => ({ id, name, labels: { ...labels } }));
   }
 
-  admin(node: string): AdminClient {
+  admin(node: string): RawAdminClient {
     return {
       call: async (method: string, path: string, body?: unknown) => this.call(node, method, path, body),
-    } as unknown as AdminClient;
+    } as unknown as RawAdminClient;
   }
 
   wakeAll(): void {

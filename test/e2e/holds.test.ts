@@ -1,6 +1,6 @@
 /** Holds that outlive their node, and what takes them away. */
 import { expect } from 'vitest';
-import { AdminClient } from '../../src/api/client.ts';
+import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { requireTools } from '../support/tools.ts';
 import { tryQemuIo } from './support/clients.ts';
@@ -50,7 +50,7 @@ requireTools(['qemu-io'])('holds of a volume', () => {
       });
 
       // One node can be asked for all.
-      const n3 = new AdminClient(cluster.node('n3').adminSocket, systemClock);
+      const n3 = new RawAdminClient(cluster.node('n3').adminSocket, systemClock);
       const openFor = (node: string) => n3.call('POST', '/v1/volumes/disk/open', { sticky: true, node });
       await expect(openFor('n9')).rejects.toMatchObject({ code: 'not-found' });
       expect(await openFor('n1')).toMatchObject({ holder: 'n1', sticky: ['n1'], fenced: ['n2'] });

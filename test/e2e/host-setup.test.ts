@@ -198,7 +198,7 @@ requireTools(SETUP_TOOLS)('setting up a packaged host', () => {
     await second.run('systemctl stop archipelago-front@n2');
     await first.run('systemctl stop archipelago-front@n1');
     expect(await refusal(first, 'archipelago volume ls')).toEqual(
-      refused('unavailable', 'no node answers', 'systemctl start archipelago@n1'),
+      refused('unavailable', 'no node responds', 'systemctl start archipelago@n1'),
     );
     const starting = await second.run(`archipelago node start --config /var/lib/plain/n3/node.toml >/dev/null 2>&1 &
       until archipelago cluster status --socket /var/lib/plain/n3/admin.sock; do kill -0 $!; done; ps -o user:20= $!; kill $!; wait $!`);

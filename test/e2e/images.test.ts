@@ -346,7 +346,10 @@ suite('an export', () => {
   });
 
   it('takes away what it has made and nothing else: a snapshot that was renamed stays, and so does what has its name now', async () => {
-    const begin = (name: string) => cluster().admin('n1').openExport({ volume: 'disk', name });
+    const begin = (name: string) =>
+      cluster()
+        .admin('n1')
+        .open('beginExport', { body: { volume: 'disk', name } });
     const first = await begin('taken');
     await cluster().json('volume', 'rename', 'taken', 'kept');
     await cluster().json('volume', 'create', 'taken', '--size', '1M');

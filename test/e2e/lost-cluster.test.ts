@@ -3,8 +3,8 @@ import { appendFileSync, copyFileSync, mkdirSync, readFileSync, renameSync, writ
 import { join } from 'node:path';
 import { parse, stringify } from 'smol-toml';
 import { expect, it } from 'vitest';
+import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import type { AdoptionView } from '../../src/api/admin.ts';
-import { AdminClient } from '../../src/api/client.ts';
 import { silentLog } from '../../src/base/index.ts';
 import { systemClock } from '../../src/node/clock.ts';
 import { loadConfig } from '../../src/node/config.ts';
@@ -55,8 +55,8 @@ class NewNode {
     return value as Value;
   }
 
-  get admin(): AdminClient {
-    return new AdminClient(join(this.home, 'admin.sock'), systemClock);
+  get admin(): RawAdminClient {
+    return new RawAdminClient(join(this.home, 'admin.sock'), systemClock);
   }
 
   uri(volume: string): string {

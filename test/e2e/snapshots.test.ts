@@ -2,7 +2,7 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { AdminClient } from '../../src/api/client.ts';
+import { RawAdminClient } from '../../chaos/process/raw-admin.ts';
 import { Prng } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { systemClock } from '../../src/node/clock.ts';
@@ -27,7 +27,7 @@ suite('snapshots and clones', () => {
     cluster().json<VolumeInfo>('volume', 'clone', from, name, ...args);
 
   it('have their new names at once, on every node', async () => {
-    const admin = new AdminClient(cluster().node('n1').adminSocket, systemClock);
+    const admin = new RawAdminClient(cluster().node('n1').adminSocket, systemClock);
     for (let round = 1; round <= 10; round++) {
       const size = round * MIB;
       await admin.call('POST', '/v1/volumes', { name: 'next', size });

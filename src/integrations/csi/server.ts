@@ -51,10 +51,7 @@ export async function startDriver(options: DriverOptions): Promise<() => Promise
   const path = socketPath(options.endpoint);
   const api = lazyRequest(client, { timeoutMs: REQUEST_TIMEOUT_MS });
   const devices = openHostDevices({ api, clock });
-  const watch = new NodeWatch(
-    async () => (await client()).call('GET', '/readyz', undefined, { timeoutMs: READY_TIMEOUT_MS }),
-    clock,
-  );
+  const watch = new NodeWatch(async () => (await client()).checkReady({ timeoutMs: READY_TIMEOUT_MS }), clock);
   const grpc = new Server();
   const calls = new CallQueues();
   const add = (service: keyof typeof SERVICES, handlers: Handlers) =>

@@ -47,7 +47,8 @@ export async function serveDriver(
   const directory = mkdtempSync(join(tmpdir(), 'arch-csi-'));
   const socket = join(directory, 'csi.sock');
   const notes: string[] = [];
-  const client = async () => ({ request: api, call: api }) as unknown as AdminClient;
+  // The node counts as ready while `api` responds to `identity`.
+  const client = async () => ({ request: api, checkReady: () => api('identity') }) as unknown as AdminClient;
   const stop = await startDriver({
     endpoint: `unix://${socket}`,
     mode,

@@ -75,7 +75,7 @@ describe('the driver', () => {
 
   it('is ready only while its node is ready', async () => {
     let isReady = false;
-    const api = async (_method: string, path: unknown) => (path === '/readyz' && !isReady ? noNode() : {});
+    const api = async () => (isReady ? {} : noNode());
     const { identity } = await serve(api as AdminRequest);
     expect(await identity.Probe()).toEqual({ ready: { value: false } });
     isReady = true;

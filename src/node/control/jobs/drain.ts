@@ -34,13 +34,13 @@ export interface DrainOptions {
 export async function drain({ child, targets, last, clock, log }: DrainOptions): Promise<DrainResult> {
   const owned = await child.request('owned', {});
   const deadlineMs = clock.nowMs() + DRAIN_TIMEOUT_MS;
-  const queue = owned.map((volume, index) => ({ ...volume, place: index, refusals: 0 }));
+  const queue = owned.map((volume, index) => ({ ...volume, index, refusals: 0 }));
   let moved = 0;
   const work = async (): Promise<void> => {
     for (let volume = queue.shift(); volume; volume = queue.shift()) {
       if (clock.nowMs() >= deadlineMs - (last ? 0 : HANDOVER_MS)) return;
       const { id, clients } = volume;
-      const target = targets[(volume.place + volume.refusals) % Math.max(1, targets.length)];
+      const target = targets[(volume.index + volume.refusals) % Math.max(1, targets.length)];
       if (clients > 0 && target === undefined && !last) continue;
       const moving =
         clients > 0 && target !== undefined
