@@ -1,7 +1,7 @@
 /**
- * A few nodes in one process, for stories about ownership: real volumes and sessions over the simulated disk, a
- * registry that every node sees at once or when the story says so, and links that are slow, cut and restored. Time
- * moves only when the story moves it.
+ * A small cluster in one process, for scripted ownership tests: production volumes and sessions over the simulated
+ * disk, one registry whose changes a test can delay per node, and links that it can delay, cut and restore. Time
+ * advances only when the test advances it.
  */
 import {
   ArchipelagoError,
@@ -34,20 +34,20 @@ export class Node {
   readonly store: HeldStore;
   lease: Lease;
   readonly registry: RegistryPort;
-  /** What is decided, for everybody: there is one in a story. */
+  /** The committed registry state, shared by all nodes. */
   readonly decided: Registry;
   readonly links = new Map<string, SimLink>();
   readonly volumes: Volumes;
   livenessEpoch = 0 as LivenessEpoch;
   alive = true;
   readonly clock: Clock;
-  /** For a planted bug: its commands are applied under whatever epoch there is. */
+  /** For a planted bug: the node's commands are applied regardless of their epoch. */
   unconditional = false;
-  /** Registry changes that this node has not seen; null: it sees them at once. */
+  /** Registry changes that this node has not applied yet. Null if it applies them immediately. */
   behind: (() => void)[] | null = null;
-  /** Errors of steps that no story expects. */
+  /** Unexpected errors that the node has logged. */
   readonly internalErrors: string[] = [];
-  /** How long answers to proposals take: they come when the story takes them from here. */
+  /** Proposals that commit only when the test runs them. Null if proposals are not delayed. */
   heldProposals: (() => void)[] | null = null;
 
   constructor(cluster: Cluster, name: string, seed: number) {
@@ -86,7 +86,7 @@ export class Node {
     cluster.options.started?.(this);
   }
 
-  /** Lives on under another liveness epoch, with a lease for that one. */
+  /** Starts a new liveness epoch with a new lease. */
   begin(livenessEpoch: LivenessEpoch): void {
     this.livenessEpoch = livenessEpoch;
     this.lease = new Lease(this.clock);
@@ -98,7 +98,7 @@ export interface ClusterOptions {
   readonly seed?: number;
   readonly fence?: Fence;
   readonly mergePace?: MergePace;
-  /** Told of each life of a node's processes, before it knows anything. */
+  /** Called at each start of a node's processes, before they receive any registry state. */
   readonly started?: (node: Node) => void;
 }
 
@@ -133,7 +133,7 @@ export class Cluster {
     return this.nodes.find((node) => node.name === name && node.alive) as Node;
   }
 
-  /** Starts a node's processes, again if they have died. */
+  /** Starts or restarts a node's processes. */
   startNode(name: string): Node {
     const node = new Node(this, name, this.seed++);
     for (const other of this.nodes) if (other.alive && other.name !== name) this.linkUp(node, other);
@@ -166,7 +166,7 @@ export class Cluster {
     return this.node(from).links.get(to) as SimLink;
   }
 
-  /** Both ends notice at once. */
+  /** Cuts a link. Both ends detect it immediately. */
   cut(a: string, b: string): void {
     this.link(a, b).disconnect();
     this.link(b, a).disconnect();
@@ -177,7 +177,7 @@ export class Cluster {
     this.link(b, a).connect();
   }
 
-  /** The node's processes die; the registry does not know yet. */
+  /** Kills the node's processes without updating the registry. */
   kill(name: string): void {
     const node = this.node(name);
     node.alive = false;
@@ -191,7 +191,7 @@ export class Cluster {
     }
   }
 
-  /** What the leader does when a lease has run out, as far as this registry has it. */
+  /** Ends the node's ownerships in the registry, as the expiry of its lease does. */
   voidOwnerships(name: string): void {
     this.apply({
       type: 'startNode',
@@ -203,7 +203,7 @@ export class Cluster {
     });
   }
 
-  /** The lease of a node that lives has run out, and it has taken a new liveness epoch since. */
+  /** Expires the lease of a running node, which then starts a new liveness epoch. */
   expire(name: string): void {
     const node = this.node(name);
     const { livenessEpoch } = node;
@@ -211,7 +211,7 @@ export class Cluster {
     node.begin(this.apply({ type: 'reviveNode', node: name, livenessEpoch }).livenessEpoch);
   }
 
-  /** All that is new may be used from here on. */
+  /** Raises the feature level to the latest. */
   raiseLevel(): void {
     while (this.registry.level < LATEST_LEVEL) this.apply({ type: 'raiseLevel', level: this.registry.level + 1 });
   }
@@ -273,7 +273,7 @@ export class Cluster {
     return this.nodes.flatMap((node) => node.internalErrors);
   }
 
-  /** Everything moves for a while: stores, links, promises; with `ms`, time too. */
+  /** Runs stores, links and promises for some event loop iterations, and advances time by `ms`. */
   async turns(count = 20, ms = 0): Promise<void> {
     for (let turn = 0; turn < count; turn++) {
       for (const { store } of this.nodes) for (let i = 0; i < 4; i++) store.step();
@@ -286,11 +286,11 @@ export class Cluster {
     const { scheduler } = this.host;
     const untilMs = scheduler.nowMs + ms;
     while (scheduler.step(untilMs)) {
-      // All that falls due.
+      // Runs every timer that is due.
     }
   }
 
-  /** Moves everything until `work` has ended. Fails when it does not within `ms` of the cluster's time. */
+  /** Runs the cluster until `work` settles. Fails after `ms` of simulated time. */
   async until<Result>(work: Promise<Result>, ms = 20_000): Promise<Result> {
     let ended = false;
     const end = () => {
@@ -299,7 +299,7 @@ export class Cluster {
     work.then(end, end);
     const deadlineMs = this.host.clock.nowMs() + ms;
     while (!ended) {
-      if (this.host.clock.nowMs() > deadlineMs) throw new Error(`it has not ended after ${ms} ms`);
+      if (this.host.clock.nowMs() > deadlineMs) throw new Error(`the operation did not finish within ${ms} ms`);
       await this.turns(5, 5);
     }
     return work;

@@ -1,12 +1,9 @@
-/**
- * A store whose operations can be kept under way for as long as a story likes: those of a paused process, or of a slow
- * disk.
- */
+/** A store whose operations a test can keep in flight, to simulate a paused process or a slow disk. */
 import type { Operation } from '../volume/operation.ts';
 import { SimStore } from '../volume/store.ts';
 
 export class HeldStore extends SimStore {
-  /** How many of the operations that come next are kept; they do not run with the others. */
+  /** The number of upcoming operations to hold back. */
   holding = 0;
   private readonly held: Operation[] = [];
 
@@ -28,7 +25,7 @@ export class HeldStore extends SimStore {
     return this.held.length;
   }
 
-  /** What was kept reaches the disk, in order, and is answered. What it sets off is not kept. */
+  /** Completes the held operations in order. Operations that they trigger are not held. */
   land(): void {
     this.holding = 0;
     for (const operation of this.held.splice(0)) operation.run();

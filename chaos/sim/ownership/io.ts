@@ -1,4 +1,4 @@
-/** I/O on a device, as promises. */
+/** Promise wrappers for device I/O. */
 import type { ArchipelagoError } from '../../../src/base/index.ts';
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, type IoKind, VolumeIo } from '../../../src/volume/device.ts';
 
@@ -42,6 +42,6 @@ export async function read(device: Device, offset: number, length = 512): Promis
   const data = new Uint8Array(length).fill(0xee);
   await submit(device, IO_READ, offset, data);
   const [value] = data;
-  if (data.some((byte) => byte !== value)) throw new Error('what was read is torn');
+  if (data.some((byte) => byte !== value)) throw new Error('the read returned torn data');
   return value as number;
 }

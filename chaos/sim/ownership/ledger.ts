@@ -1,4 +1,4 @@
-/** What the guests of a world asked and were told, and what owners did for it, passed to the checkers. */
+/** Records the requests and responses of guests, and the I/O of owners, for the checkers. */
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { IO_READ, IO_WRITE, type VolumeIo } from '../../../src/volume/device.ts';
 import type { ServedVolume } from '../../../src/volume/serving/served-volume.ts';
@@ -11,7 +11,7 @@ import { OneOwner } from '../../checkers/one-owner.ts';
 import { type EpochRead, StaleWrites } from '../../checkers/stale-writes.ts';
 import { type Patient, watchServed } from './bugs/bug.ts';
 
-/** What a sector shows: the write that filled it, or 0. */
+/** Returns the id of the write that filled a sector, or 0. */
 export function writeIn(bytes: Uint8Array, sector: number): number {
   return sectorId(new Uint32Array(bytes.buffer, bytes.byteOffset, bytes.byteLength >> 2), 0, sector);
 }
@@ -32,11 +32,11 @@ export class Ledger {
   readonly snapshots = new FixedSnapshots();
   readonly owners = new OneOwner();
   readonly followed = new FollowedWriters();
-  /** The first thing that a checker found where nobody could be told. */
+  /** The first violation found in a callback that could not throw it. */
   failure: unknown = null;
   acknowledgedWrites = 0;
   private time = 0;
-  /** Grows when the power fails. */
+  /** Incremented at each power failure. */
   private era = 0;
   private readonly history: Open[] = [];
 
@@ -59,7 +59,7 @@ export class Ledger {
     operation.return = ++this.time;
   }
 
-  /** A write that is under way may take effect once more, until it is answered. */
+  /** Records that an in-flight write may take effect once more before it is acknowledged. */
   again({ kind, key, value }: Open): Open {
     const operation = {
       id: this.history.length + 1,
@@ -78,7 +78,7 @@ export class Ledger {
     operation.return = ++this.time;
   }
 
-  /** A moment of the history, for what is told of it later. */
+  /** Returns a logical timestamp, for an operation that is recorded later. */
   moment(): number {
     return ++this.time;
   }
@@ -89,15 +89,15 @@ export class Ledger {
   }
 
   /**
-   * After a failure of the power: what was not answered may have been done or not, and what was not durable is there or
-   * not. Or after a return to a snapshot.
+   * Starts a new era after a revert or a power failure. In a power failure, unacknowledged and non-durable writes may
+   * or may not survive.
    */
   beginAnew(): void {
     this.era++;
     this.stale.beginAnew();
   }
 
-  /** With this a place begins anew. */
+  /** Sets the initial value of a sector in the current era. */
   holds(place: string, write: number): void {
     const at = ++this.time;
     this.history.push({
@@ -110,7 +110,7 @@ export class Ledger {
     });
   }
 
-  /** A guest was told of an error, which it must never be while a quorum comes back in time. */
+  /** Reports an I/O error. A guest must never get one if the quorum returns in time. */
   failed(what: string, error: unknown): never {
     // An internal error is a crash, which a broken hook can cause: it must not count as a finding of this checker.
     if (!(error instanceof ArchipelagoError) || error.code === 'internal') throw error;
@@ -119,17 +119,17 @@ export class Ledger {
 
   check(): void {
     if (this.failure !== null) throw this.failure;
-    // A read that nobody was told of says nothing.
+    // A read without a response constrains nothing.
     checkLinearizable(
       this.history.filter(({ kind, return: end }) => kind === 'write' || end !== Number.POSITIVE_INFINITY),
     );
   }
 
   private keyOf(place: string): string {
-    return this.era === 0 ? place : `${place}, begun anew ${this.era} times`;
+    return this.era === 0 ? place : `${place}, era ${this.era}`;
   }
 
-  /** Sees what this node serves as an owner. */
+  /** Observes the I/O that this node serves as an owner. */
   watch(node: Patient): void {
     watchServed(node, (served, volume) => {
       const { id } = volume.record;
@@ -146,7 +146,7 @@ export class Ledger {
     const { epoch } = served;
     const submit = served.submit.bind(served);
     served.submit = (io: VolumeIo & { seen?: EpochRead }) => {
-      // A pooled one, which was given back as it was when its owner moved.
+      // A pooled I/O that was returned without completing when the ownership moved.
       if (io.kind !== IO_READ && io.seen !== undefined) {
         delete (io as { done?: unknown }).done;
         delete io.seen;
@@ -167,7 +167,7 @@ export class Ledger {
     };
   }
 
-  /** The I/O may be submitted again, elsewhere, before it is done. */
+  /** Observes a read, which may be resubmitted to another owner before it completes. */
   private watchRead(io: VolumeIo & { seen?: EpochRead }, id: number, read: EpochRead): void {
     const again = io.seen !== undefined;
     io.seen = read;
@@ -195,7 +195,7 @@ export class Ledger {
   }
 }
 
-/** Zeros are what a place shows that was never written. */
+/** Returns the register value of a write. Zeros are equivalent to a sector that was never written. */
 function valueAfter(write: number): string | undefined {
   return write === 0 ? undefined : String(write);
 }

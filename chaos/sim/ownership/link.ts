@@ -1,4 +1,4 @@
-/** A link between two simulated nodes: slow, cut and restored as it is told. */
+/** A link between two simulated nodes, which a test can delay, cut and restore. */
 import { ArchipelagoError, type Clock } from '../../../src/base/index.ts';
 import type { CallOptions, Completion, Handler, Link, LinkState, Reply, Responder } from '../../../src/net/index.ts';
 
@@ -11,7 +11,7 @@ interface Outstanding {
   readonly bytes: number;
 }
 
-/** One direction's view of a link between two nodes. */
+/** One end of a link. */
 export class SimLink implements Link {
   readonly traffic = 'bulk';
   readonly peerId: string;
@@ -21,10 +21,10 @@ export class SimLink implements Link {
   /** The other end. */
   peer: SimLink | null = null;
   handler: Handler | null = null;
-  /** Frames that have not arrived: each ends up at the peer when `deliver` runs. Null: they arrive at the next turn. */
+  /** Delayed frames, which arrive when `deliver` runs. Null if frames arrive in the next event loop iteration. */
   slow: (() => void)[] | null = null;
   maxRequests = 64;
-  /** Requests by type, for stories that count. */
+  /** Request counts by type. */
   readonly sent = new Map<number, number>();
   protected readonly clock: Clock;
   private outstanding = new Set<Outstanding>();
@@ -64,12 +64,12 @@ export class SimLink implements Link {
 
   flush(): void {}
 
-  /** Lets what was held back arrive. */
+  /** Delivers delayed frames. */
   deliver(count = Number.POSITIVE_INFINITY): void {
     for (let i = 0; i < count && this.slow !== null && this.slow.length > 0; i++) this.slow.shift()?.();
   }
 
-  /** Brings a frame to the other end, behind those before it. */
+  /** Sends a frame to the other end, in order. */
   protected carry(frame: () => void): void {
     const { incarnation } = this;
     const arrive = () => {
@@ -114,7 +114,7 @@ export class SimLink implements Link {
   call(type: number, metadata: Uint8Array, payload: Uint8Array | null, { timeoutMs }: CallOptions): Promise<Reply> {
     return new Promise((resolve, reject) => {
       const timer = this.clock.setTimer(timeoutMs, () =>
-        reject(new ArchipelagoError('timeout', `no answer from ${this.name}`)),
+        reject(new ArchipelagoError('timeout', `no response from ${this.name}`)),
       );
       this.request(type, metadata, payload, {
         replied: (status, replyMetadata, replyPayload) => {
@@ -164,12 +164,12 @@ export class SimLink implements Link {
     for (const listener of [...this.up]) listener(this.incarnation);
   }
 
-  /** This end notices that the connection is gone. */
+  /** Reports the loss of the connection at this end. */
   disconnect(): void {
     if (!this.connected) return;
     this.connected = false;
     this.slow &&= [];
-    const error = new ArchipelagoError('timeout', `the connection to ${this.name} is gone`);
+    const error = new ArchipelagoError('timeout', `lost the connection to ${this.name}`);
     const lost = [...this.outstanding];
     this.outstanding = new Set();
     for (const { completion } of lost) completion.failed(error);

@@ -1,7 +1,4 @@
-/**
- * Nodes that own, hand over and take over a volume: the histories that the rules of the protocol prevent, and random
- * worlds.
- */
+/** The ownership scenario: handovers and takeovers of one volume, in scripted histories and in randomized runs. */
 import type { Report, Scenario } from '../scenario.ts';
 import type { HistoryBug } from './bugs/bug.ts';
 import { tellHistory } from './histories/history.ts';
@@ -16,7 +13,7 @@ export const OWNERSHIP: Scenario = {
   name: 'ownership',
   bugs: [...TOLD.map((bug, position) => ({ ...bug, seed: 2 * position })), ...WORLD_BUGS],
 
-  /** Even seeds tell a history after the other, odd ones are worlds. */
+  /** Even seeds cycle through the scripted histories. Odd seeds are randomized runs. */
   run(seed, bug) {
     return tells(seed) ? history(seed / 2, toldBug(bug)) : world(seed, worldBug(bug));
   },
@@ -38,7 +35,7 @@ function worldBug(bug: string | null): WorldHooks | null {
 
 async function history(number: number, bug: HistoryBug | null): Promise<Report> {
   const told = HISTORIES[number % HISTORIES.length];
-  if (told === undefined) throw new Error('there are histories');
+  if (told === undefined) throw new Error('the list of histories is empty');
   const { cluster, ledger } = await tellHistory(told, bug);
   return {
     totals: { events: cluster.disk.operations, acknowledgedWrites: ledger.acknowledgedWrites },

@@ -1,7 +1,6 @@
 /**
- * Words to tell a history of the ownership protocol in: three nodes and one volume of eight blocks, of which node a is
- * the owner at first. Time stands still unless somebody waits for it, so nothing happens in the background that the
- * story does not say.
+ * The harness for scripted ownership histories: three nodes and one volume of eight blocks, initially owned by node a.
+ * Time advances only while the script waits, so no background work runs unless the script allows it.
  */
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import type { OpenMap } from '../../../src/mapper/index.ts';
@@ -17,7 +16,7 @@ import { submit } from './io.ts';
 import { Ledger, placeOf, sectorOf, writeIn } from './ledger.ts';
 
 export const BLOCKS = 8;
-/** Turns in which everything that is not held comes to rest. */
+/** Event loop iterations after which all work that is not held has finished. */
 const REST_TURNS = 60;
 const PATIENCE_MS = 15_000;
 
@@ -76,14 +75,14 @@ export class Story {
     return this.cluster.record('v');
   }
 
-  /** A guest at a node, which takes part from here on in who becomes the owner. */
+  /** Attaches a guest on a node. From then on, its writes can move the ownership. */
   async attach(name: string): Promise<void> {
     const device = await this.settle(this.node(name).volumes.attach('v'));
     this.devices.set(name, device);
     this.ledger.followed.attached(device, name);
   }
 
-  /** The guest at a node goes, with nothing under way. */
+  /** Detaches the guest on a node. It must have no I/O in flight. */
   async leave(name: string): Promise<void> {
     const device = this.device(name);
     this.devices.delete(name);
@@ -101,7 +100,7 @@ export class Story {
 
   // ---- guests ----
 
-  /** A write that may stay unanswered. */
+  /** Submits a write that may never be acknowledged. */
   submit(at: string, write: number, place: Place = {}): Promise<void> {
     const sector = sectorNumber(place);
     const operation = this.ledger.begin('write', placeOf(this.volume.id, sector), write);
@@ -113,19 +112,19 @@ export class Story {
     return this.remember(at, done);
   }
 
-  /** A write that the store has begun and not done: its first operation stays under way. */
+  /** Submits a write and keeps its first store operation in flight. */
   async submitHeld(at: string, write: number, place: Place = {}): Promise<void> {
     this.hold(at, 1);
     void this.submit(at, write, place);
     await this.rest();
   }
 
-  /** A write and its answer. */
+  /** Writes and waits for the acknowledgement. */
   async write(at: string, write: number, place: Place = {}): Promise<void> {
     await this.settle(this.submit(at, write, place));
   }
 
-  /** A read that may stay unanswered. */
+  /** Submits a read that may never complete. */
   look(at: string, place: Place = {}): Promise<void> {
     const sector = sectorNumber(place);
     const operation = this.ledger.begin('read', placeOf(this.volume.id, sector));
@@ -149,7 +148,7 @@ export class Story {
     );
   }
 
-  /** Zeros over a whole block, answered or not. */
+  /** Submits a trim of a whole block, which may never be acknowledged. */
   trim(at: string, block: number): Promise<void> {
     const sectors = BLOCK_BYTES / SECTOR_BYTES;
     const first = sectorNumber({ block });
@@ -162,7 +161,7 @@ export class Story {
     return this.remember(at, done);
   }
 
-  /** A snapshot's sector, read at node c. */
+  /** Reads a sector of a snapshot on node c. */
   async readSnapshot(name: string, place: Place = {}): Promise<void> {
     const device = await this.settle(this.node('c').volumes.attach(name));
     const sector = sectorNumber(place);
@@ -182,7 +181,7 @@ export class Story {
 
   private remember(at: string, done: Promise<void>): Promise<void> {
     this.pending.set(done, at);
-    // Whoever waits for it hears of an error, at the latest at the end.
+    // The error surfaces where the promise is awaited, at the latest in `end`.
     done.catch(() => undefined);
     return done;
   }
@@ -194,8 +193,8 @@ export class Story {
   }
 
   /**
-   * As an administrator has it done, when all guests have gone. From then on places show what `content` says, and
-   * others nothing.
+   * Reverts the volume after all guests have detached. Afterwards the sectors in `content` must hold those writes, and
+   * all others zeros.
    */
   async revert(name: string, content: readonly (readonly [Place, number])[]): Promise<void> {
     const { registry, host } = this.cluster;
@@ -222,11 +221,11 @@ export class Story {
     return this.node(from).volumes.handOver(this.volume.id, this.node(to));
   }
 
-  // ---- what happens to nodes ----
+  // ---- node faults ----
 
   /**
-   * The node is paused for longer than its lease, or cut off: it hears of nothing any more, and what it has under way
-   * lands when it likes.
+   * Pauses or isolates a node for longer than its lease. It applies no registry changes, and its in-flight I/O can land
+   * at any time.
    */
   pause(name: string): void {
     const node = this.node(name);
@@ -234,7 +233,7 @@ export class Story {
     Object.assign(node.lease, { deadlineMs: 0 });
   }
 
-  /** The node hears what has happened meanwhile. It has no lease before it is revived. */
+  /** Applies the registry changes that the node has missed. It has no lease until it is revived. */
   resume(name: string): void {
     const node = this.node(name);
     const behind = node.behind ?? [];
@@ -242,32 +241,32 @@ export class Story {
     for (const see of behind) see();
   }
 
-  /** The leader has waited until the lease was over. */
+  /** Expires the node, as the leader does after the lease has run out. */
   expire(name: string): void {
     const { livenessEpoch } = this.node(name);
     this.cluster.apply({ type: 'expireNode', node: name, livenessEpoch, term: 1 });
   }
 
-  /** The node gets a new liveness epoch, and a lease for it. */
+  /** Gives the node a new liveness epoch and a lease for it. */
   revive(name: string): void {
     const node = this.node(name);
     const { livenessEpoch } = node;
     node.begin(this.cluster.apply({ type: 'reviveNode', node: name, livenessEpoch }).livenessEpoch);
   }
 
-  /** The owner's lease is over, the registry expires it, and another node becomes the owner. */
+  /** Expires the owner's lease and makes another node the owner. */
   async takeover(from: string, to: string): Promise<void> {
     this.pause(from);
     this.expire(from);
     await this.own(to);
   }
 
-  /** The node's next operations in the store stay under way. */
+  /** Keeps the node's next store operations in flight. */
   hold(name: string, count = Number.POSITIVE_INFINITY): void {
     this.node(name).store.holding = count;
   }
 
-  /** The node's next write into an object stays under way, whatever else it asks for before. */
+  /** Keeps the node's next block object write in flight. Other operations before it complete normally. */
   holdWrites(name: string): void {
     this.writesToHold.add(name);
   }
@@ -283,13 +282,13 @@ export class Story {
     });
   }
 
-  /** Lets each merge that waits walk over its map once. */
+  /** Lets each waiting merge scan its map once. */
   async walkMerges(): Promise<void> {
     for (const walk of this.walks.splice(0)) walk();
     await this.rest();
   }
 
-  /** The node's processes die, and their guests with them. */
+  /** Kills the node's processes and their guests. */
   kill(name: string): void {
     this.cluster.kill(name);
     for (const [done, at] of this.pending) if (at === name) this.pending.delete(done);
@@ -297,25 +296,25 @@ export class Story {
     this.cluster.voidOwnerships(name);
   }
 
-  /** What is held lands, and everything comes to rest. */
+  /** Completes the node's held operations and waits until the cluster is idle. */
   async land(name: string): Promise<void> {
     this.node(name).store.land();
     await this.rest();
   }
 
-  /** Time passes. */
+  /** Advances time. */
   pass(ms: number): Promise<void> {
     return this.cluster.turns(20, ms);
   }
 
-  /** What has to fail. */
+  /** Expects `work` to be rejected. */
   async refused(work: Promise<unknown>): Promise<void> {
-    if (await isDone(work)) throw new Error('what has to be refused was done');
+    if (await isDone(work)) throw new Error('the operation succeeded, but must be rejected');
   }
 
-  /** What may be done or refused, whenever it is; any other failure is heard at the end. */
+  /** Allows `work` to succeed or be rejected at any time. Any other failure surfaces in `end`. */
   attempt(at: string, work: Promise<unknown>): void {
-    // Nobody asks which of the two it was.
+    // Either outcome is acceptable.
     void this.remember(
       at,
       isDone(work).then(() => undefined),
@@ -326,7 +325,7 @@ export class Story {
     await this.cluster.turns(REST_TURNS);
   }
 
-  /** Waits for something: first as long as time stands still, then with time. */
+  /** Waits for `work`, first with the clock stopped and then while time advances. */
   async settle<Result>(work: Promise<Result>): Promise<Result> {
     let ended = false;
     const end = () => {
@@ -342,7 +341,7 @@ export class Story {
         // check.
         const [internal] = this.cluster.internalErrors;
         throw internal === undefined
-          ? new Stuck(`after ${PATIENCE_MS} ms something that was waited for has not come`)
+          ? new Stuck(`an operation did not finish within ${PATIENCE_MS} ms`)
           : new Error(internal);
       }
       await this.cluster.turns(5, 20);
@@ -350,7 +349,7 @@ export class Story {
     return work;
   }
 
-  /** All faults end; what is under way has to be answered, and nothing may be wrong. */
+  /** Ends all faults, waits for the in-flight I/O, and runs the checkers. */
   async end(): Promise<void> {
     for (const node of this.cluster.nodes) {
       if (!node.alive) continue;
@@ -367,7 +366,7 @@ export class Story {
   }
 }
 
-/** False if it is refused. Rejects with what is no refusal. */
+/** Resolves to false if `work` fails with an `ArchipelagoError`. Rethrows other errors. */
 function isDone(work: Promise<unknown>): Promise<boolean> {
   return work.then(
     () => true,

@@ -1,4 +1,4 @@
-/** What a planted bug of the ownership scenario is, and the tools to plant one. */
+/** Types and helpers for the planted bugs of the ownership scenario. */
 import type { Clock, Epoch } from '../../../../src/base/index.ts';
 import type { MapChange, OpenMap } from '../../../../src/mapper/index.ts';
 import type { RegistryPort } from '../../../../src/volume/context.ts';
@@ -9,7 +9,7 @@ import type { PlantedBug } from '../../scenario.ts';
 import type { SimStore } from '../../volume/store.ts';
 import type { Node } from '../cluster.ts';
 
-/** One life of a node's data process. */
+/** One start of a node's data process. */
 export interface Patient {
   readonly name: string;
   readonly store: SimStore;
@@ -18,18 +18,18 @@ export interface Patient {
   readonly clock: Clock;
 }
 
-/** It records no seed: a history has no randomness, and its position in `HISTORIES` gives the seed that runs it. */
+/** A bug of a scripted history. It records no seed: the history's position in `HISTORIES` determines it. */
 export interface Bug extends Omit<PlantedBug, 'seed'> {
-  /** Called for each life of a node's processes. */
+  /** Called at each start of a node's processes. */
   plant(node: Patient): void;
 }
 
-/** One that only histories can have. */
+/** A bug that can be planted only in scripted histories. */
 export interface HistoryBug extends Omit<Bug, 'plant'> {
   plant(node: Node): void;
 }
 
-/** Private parts of a volume. */
+/** Private members of `Volume`. */
 export interface VolumeInside {
   acquired: unknown;
   handedOver: { readonly epoch: Epoch } | null;
@@ -42,7 +42,7 @@ export function insideVolume(volume: Volume): VolumeInside {
   return volume as unknown as VolumeInside;
 }
 
-/** Private parts of an open map. */
+/** Private members of `OpenMap`. */
 export interface MapInside {
   live: { uncleanGenerations: readonly number[]; liveGenerations: readonly number[] };
   readonly options: { readonly naming: object };
@@ -53,7 +53,7 @@ export function insideMap(map: OpenMap): MapInside {
   return map as unknown as MapInside;
 }
 
-/** Replaces a method of one object by what is made of it. */
+/** Replaces a method of one object. `replace` receives the original. */
 export function wrap<Target extends object, Name extends keyof Target>(
   target: Target,
   name: Name,
@@ -63,7 +63,7 @@ export function wrap<Target extends object, Name extends keyof Target>(
   target[name] = replace(method.bind(target) as Target[Name]);
 }
 
-/** Runs something with each volume of a node, once. */
+/** Calls `seen` once for each volume of a node. */
 export function watchVolumes(node: Pick<Patient, 'volumes'>, seen: (volume: Volume) => void): void {
   const known = new WeakSet<Volume>();
   const inside = node.volumes as unknown as { volumeById(id: number): Volume | null };
@@ -77,7 +77,7 @@ export function watchVolumes(node: Pick<Patient, 'volumes'>, seen: (volume: Volu
   });
 }
 
-/** Runs something with each served volume before it admits anything. */
+/** Calls `opened` for each served volume, before it admits I/O. */
 export function watchServed(
   node: Pick<Patient, 'volumes'>,
   opened: (served: ServedVolume, volume: Volume) => void,

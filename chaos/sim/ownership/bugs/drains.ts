@@ -1,4 +1,4 @@
-/** Owners that answer, cut or hand over before everything that belongs to it has reached the store. */
+/** Bugs in which an owner acknowledges, snapshots or hands over before in-flight writes have reached the store. */
 import { ArchipelagoError, type Generation } from '../../../../src/base/index.ts';
 import type { WritableBlockObject } from '../../../../src/blocker/index.ts';
 import { type Bug, insideMap, watchServed, wrap } from './bug.ts';
@@ -6,12 +6,12 @@ import { type Bug, insideMap, watchServed, wrap } from './bug.ts';
 export const DRAIN_BUGS = {
   recordsAfterAnswer: {
     name: 'records-after-answer',
-    mistake: 'a write is answered when its data is in the store, and its map entry is recorded afterwards',
+    mistake: 'the owner acknowledges a write before it journals the map change',
     caughtBy: 'linearizability',
     plant: (node) =>
       watchServed(node, ({ map }) => {
         const unheard = (error: unknown) => {
-          // Who was told already hears of no refusal, as of the lease that is over or the store that failed.
+          // The write is already acknowledged, so errors such as an expired lease or a store failure are lost.
           if (!(error instanceof ArchipelagoError)) throw error;
         };
         wrap(insideMap(map), 'recordChange', (record) => async (change) => void record(change).catch(unheard));
@@ -19,7 +19,7 @@ export const DRAIN_BUGS = {
   },
   doesNotDrain: {
     name: 'does-not-drain',
-    mistake: 'a snapshot or a handover does not wait for what is under way',
+    mistake: 'a snapshot or handover does not wait for in-flight I/O',
     caughtBy: 'linearizability',
     plant: (node) =>
       watchServed(node, (served) => {
@@ -29,7 +29,7 @@ export const DRAIN_BUGS = {
   },
   removesAtOnce: {
     name: 'removes-before-record',
-    mistake: 'a trim removes the object before the record that drops it is durable',
+    mistake: 'a trim deletes the object before its journal record is durable',
     caughtBy: 'guest-errors',
     plant: (node) =>
       watchServed(node, ({ map, blockSizeBytes }) => {
@@ -47,7 +47,7 @@ export const DRAIN_BUGS = {
   },
   removesLate: {
     name: 'reuses-name-before-removal',
-    mistake: 'an object is removed in the background, and its name is used again meanwhile',
+    mistake: 'an object name is reused while its deletion runs in the background',
     caughtBy: 'guest-errors',
     plant: (node) =>
       watchServed(node, ({ map, pages }) => {
@@ -61,7 +61,7 @@ export const DRAIN_BUGS = {
   },
   mergesWithoutDrain: {
     name: 'merge-outlives-handover',
-    mistake: 'a handover waits for what guests have under way, and not for the merge of layered blocks',
+    mistake: 'a handover waits for guest I/O, but not for merges of partial blocks',
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, (served) => {

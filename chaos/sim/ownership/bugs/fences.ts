@@ -1,4 +1,4 @@
-/** Owners that do not fence their predecessors off, or not all, or too late. */
+/** Bugs in which a new owner fences the previous one incompletely, too late or not at all. */
 import { ArchipelagoError, type Generation, type VolumeId } from '../../../../src/base/index.ts';
 import { type StoreWaiter, storeCall, type WritableBlockObject } from '../../../../src/blocker/index.ts';
 import type { OpenMap } from '../../../../src/mapper/index.ts';
@@ -14,7 +14,7 @@ interface ServedInside {
 
 const insideServed = (served: ServedVolume) => served as unknown as ServedInside;
 
-/** Changes the objects that a map's owner writes. */
+/** Calls `by` to patch each block object that the map's owner opens. */
 function objectsBy(map: OpenMap, by: (object: WritableBlockObject) => void): void {
   wrap(map.store, 'object', (object) => (generation, index) => {
     const made = object(generation, index);
@@ -23,7 +23,7 @@ function objectsBy(map: OpenMap, by: (object: WritableBlockObject) => void): voi
   });
 }
 
-/** Private parts of the simulated stores. */
+/** Private members of the simulated stores. */
 interface StoreInside {
   epoch: number;
   log: object;
@@ -33,7 +33,7 @@ interface StoreInside {
 export const FENCE_BUGS = {
   readsDoNotClaim: {
     name: 'reads-do-not-claim',
-    mistake: 'an object is claimed before it is written, and not before it is read',
+    mistake: 'the new owner fences an object before a write, but not before a read',
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, ({ map }) =>
@@ -56,7 +56,7 @@ export const FENCE_BUGS = {
   },
   logIsNotSealed: {
     name: 'log-is-not-sealed',
-    mistake: 'a new owner goes on with the log that the one before may still be writing',
+    mistake: 'the new owner continues a log that the previous owner can still write',
     caughtBy: 'stale-writes',
     plant(node) {
       wrap(node.store, 'takeOver', (takeOver) => async (volume, epoch, clean) => {
@@ -71,7 +71,7 @@ export const FENCE_BUGS = {
   },
   readsBeforeSealing: {
     name: 'reads-before-sealing',
-    mistake: 'a new owner reads the log first, and keeps the one before from writing it afterwards',
+    mistake: 'the new owner reads the log before it seals it',
     caughtBy: 'linearizability',
     plant(node) {
       const { trusted } = node.store as unknown as { trusted(volume: VolumeId): [number, SimLog] | undefined };
@@ -85,7 +85,7 @@ export const FENCE_BUGS = {
   },
   claimIsNotKept: {
     name: 'claim-is-not-kept',
-    mistake: 'an owner answers from its copy of a claimed object before the copy has taken its place',
+    mistake: 'the owner serves I/O from a fencing copy before the copy has replaced the object',
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, ({ map }) =>
@@ -102,7 +102,7 @@ export const FENCE_BUGS = {
   },
   keepsNamingGeneration: {
     name: 'keeps-naming-generation',
-    mistake: 'after a failover new objects are named as the owner before names its own',
+    mistake: "after a failover, new objects use the previous owner's naming generation",
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, ({ map }) => {
@@ -112,7 +112,7 @@ export const FENCE_BUGS = {
   },
   guardIsEqual: {
     name: 'guard-is-equal',
-    mistake: "an owner may change an object only if the object bears that owner's very epoch",
+    mistake: "the guard accepts a write only if the object's epoch equals the owner's",
     caughtBy: 'guest-errors',
     plant(node) {
       watchServed(node, ({ map, epoch }) =>
@@ -130,7 +130,7 @@ export const FENCE_BUGS = {
   },
   handOverIsClean: {
     name: 'handover-forgets-unclean',
-    mistake: 'a handover does not pass on what an owner before may still be writing',
+    mistake: 'a handover does not pass on the unclean generations',
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, (served) => {
@@ -141,7 +141,7 @@ export const FENCE_BUGS = {
   },
   snapshotDoesNotClaim: {
     name: 'snapshot-does-not-claim',
-    mistake: 'a snapshot does not wait until everything of owners before is claimed',
+    mistake: 'a snapshot does not wait until the objects of previous owners are fenced',
     caughtBy: 'fixed-snapshots',
     plant: (node) =>
       watchServed(node, (served) => {
@@ -151,7 +151,7 @@ export const FENCE_BUGS = {
   },
   remembersClaims: {
     name: 'remembers-claims',
-    mistake: 'a process still knows what it had claimed when it is the owner again',
+    mistake: 'a process that regains a volume still treats objects as fenced',
     caughtBy: 'stale-writes',
     plant(node) {
       const known = new Set<string>();
@@ -169,7 +169,7 @@ export const FENCE_BUGS = {
   },
   claimDoesNotBlock: {
     name: 'io-beside-claim',
-    mistake: 'I/O of a block does not wait for the claim of its object',
+    mistake: 'I/O does not wait until its block is fenced',
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchServed(node, (served) => {
@@ -182,5 +182,5 @@ export const FENCE_BUGS = {
 } satisfies Record<string, Bug>;
 
 function staleError() {
-  return new ArchipelagoError('stale-epoch', 'the object bears another epoch');
+  return new ArchipelagoError('stale-epoch', 'the object has a different epoch');
 }

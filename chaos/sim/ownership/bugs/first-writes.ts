@@ -1,21 +1,21 @@
-/** Volumes that go where nobody wants them. */
+/** Bugs that move ownership when it must stay. */
 import type { Epoch } from '../../../../src/base/index.ts';
 import type { Device } from '../../../../src/volume/device.ts';
 import type { Volume } from '../../../../src/volume/volume.ts';
 import { type Bug, type Patient, watchVolumes, wrap } from './bug.ts';
 
-/** Private parts of a client's device. */
+/** Private members of a client's device. */
 interface DeviceInside {
   readonly volume: Volume;
   readonly attachedEpoch: Epoch;
   writes: boolean;
 }
 
-/** Does something with each client's device before its I/O. */
+/** Calls `by` with a client's device before each of its I/Os. */
 function beforeIo(node: Patient, by: (device: DeviceInside) => void): void {
   wrap(node.volumes, 'attach', (attach) => async (name) => {
     const device: Device = await attach(name);
-    // A snapshot has no owner that could move.
+    // A snapshot has no owner.
     if (!('volume' in device)) return device;
     const inside = device as unknown as DeviceInside;
     wrap(device, 'submit', (submit) => (io) => {
@@ -36,7 +36,7 @@ const insideFollow = (volume: Volume) => volume.followWriter as unknown as Follo
 export const FIRST_WRITE_BUGS = {
   readsMove: {
     name: 'reads-move-ownership',
-    mistake: 'a volume moves to a client that only reads',
+    mistake: 'ownership moves to a client that only reads',
     caughtBy: 'followed-writers',
     plant: (node) =>
       beforeIo(node, (device) => {
@@ -45,7 +45,7 @@ export const FIRST_WRITE_BUGS = {
   },
   everyWriteMoves: {
     name: 'every-write-moves-ownership',
-    mistake: 'each write of a client counts as its first',
+    mistake: 'every write of a client counts as its first',
     caughtBy: 'followed-writers',
     plant: (node) =>
       beforeIo(node, (device) => {
@@ -55,13 +55,13 @@ export const FIRST_WRITE_BUGS = {
   },
   leavesWriter: {
     name: 'leaves-writer-at-owner',
-    mistake: 'an owner gives a volume away that its own client writes to',
+    mistake: 'an owner hands over a volume that a local client is writing',
     caughtBy: 'followed-writers',
     plant: (node) => watchVolumes(node, ({ writers }) => Object.defineProperty(writers, 'any', { get: () => false })),
   },
   movesAtOnce: {
     name: 'moves-without-a-stay',
-    mistake: 'a volume moves to its writer however short it has been where it is',
+    mistake: 'ownership follows a writer without the minimum delay between moves',
     caughtBy: 'followed-writers',
     plant: (node) =>
       watchVolumes(node, (volume) => {
@@ -70,7 +70,7 @@ export const FIRST_WRITE_BUGS = {
   },
   undoesMigration: {
     name: 'undoes-migration',
-    mistake: 'the first write of a client counts however long ago it has attached',
+    mistake: 'a first write moves ownership even if the client attached before the last migration',
     caughtBy: 'followed-writers',
     plant: (node) =>
       watchVolumes(node, (volume) => {

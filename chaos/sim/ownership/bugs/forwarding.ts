@@ -1,14 +1,14 @@
-/** Owners that take what another node sends them again for something new. */
+/** Bugs in which an owner treats a resent request as a new one. */
 import type { AnsweredWindow, AnsweredWindows } from '../../../../src/volume/forwarding/sequences.ts';
 import { type Bug, type Patient, watchServed, wrap } from './bug.ts';
 
-/** Private parts of the server of sessions. */
+/** Private members of the session server. */
 interface ServerInside {
   readonly ending: Set<unknown>;
   end(session: object): void;
 }
 
-/** Runs something with what each ownership remembers of forwarded changes. */
+/** Calls `opened` with each ownership's record of completed forwarded writes. */
 function watchAnswered(node: Patient, opened: (answered: AnsweredWindows) => void): void {
   watchServed(node, (_, { ownership }) => {
     if (ownership !== null) opened(ownership.answered);
@@ -18,7 +18,7 @@ function watchAnswered(node: Patient, opened: (answered: AnsweredWindows) => voi
 export const FORWARDING_BUGS = {
   resendsWithoutSequence: {
     name: 'resend-without-sequence',
-    mistake: 'a change that is sent again, because its answer was lost, is carried out again',
+    mistake: 'a write that is resent after a lost response is executed again',
     caughtBy: 'linearizability',
     plant: (node) =>
       watchAnswered(node, (answered) => {
@@ -32,7 +32,7 @@ export const FORWARDING_BUGS = {
   },
   handOverForgetsAnswers: {
     name: 'handover-forgets-answers',
-    mistake: 'a handover does not pass on which forwarded changes were done',
+    mistake: 'a handover does not pass on which forwarded writes have completed',
     caughtBy: 'linearizability',
     plant: (node) =>
       watchAnswered(node, (answered) => {
@@ -41,7 +41,7 @@ export const FORWARDING_BUGS = {
   },
   sessionDoesNotWait: {
     name: 'session-does-not-wait',
-    mistake: 'a new session is opened beside what the one before has under way in the store',
+    mistake: 'a new session opens while the previous one has I/O in flight',
     caughtBy: 'linearizability',
     plant(node) {
       const inside = node.volumes.sessions as unknown as ServerInside;
@@ -49,7 +49,7 @@ export const FORWARDING_BUGS = {
         end(session);
         inside.ending.clear();
       });
-      // Nobody remembers the first attempt either, or it would be noticed.
+      // Also drops the record of the first attempt, which would otherwise detect the duplicate.
       watchAnswered(node, (answered) => {
         wrap(answered, 'of', (of) => (name, origin) => {
           answered.forget(name);

@@ -1,4 +1,4 @@
-/** Owners that answer without being sure that they still are. */
+/** Bugs in which a node acknowledges I/O although it may no longer be the owner. */
 import { ArchipelagoError } from '../../../../src/base/index.ts';
 import type { Command } from '../../../../src/registry/index.ts';
 import type { State } from '../../../../src/registry/state.ts';
@@ -17,7 +17,7 @@ interface RegistryInside {
 
 const insideServed = (served: ServedVolume) => (served as unknown as { readonly answers: ServedInside }).answers;
 
-/** Answers as if the lease held. */
+/** Completes the selected I/Os as if the lease were valid. */
 function withoutLease(served: ServedVolume, kinds: (io: VolumeIo) => boolean): void {
   const lease = served.owned?.lease as object;
   wrap(insideServed(served), 'answer', (answer) => (io, error) => {
@@ -33,24 +33,24 @@ function withoutLease(served: ServedVolume, kinds: (io: VolumeIo) => boolean): v
 export const LEASE_BUGS = {
   answersWithoutLease: {
     name: 'answers-without-lease',
-    mistake: 'an owner does not look at its lease again after the store has answered',
+    mistake: 'the owner does not recheck its lease after the store completes an I/O',
     caughtBy: 'linearizability',
     plant: (node) => watchServed(node, (served) => withoutLease(served, () => true)),
   },
   readsWithoutLease: {
     name: 'reads-without-lease',
-    mistake: 'reads change nothing, so they are answered without a lease',
+    mistake: 'the owner serves reads without a lease',
     caughtBy: 'linearizability',
     plant: (node) => watchServed(node, (served) => withoutLease(served, (io) => io.kind === IO_READ)),
   },
   answersUnderAnotherEpoch: {
     name: 'answers-under-another-epoch',
-    mistake: 'what was submitted under an ownership that has ended is answered when the node is the owner again',
+    mistake: 'a node that regains a volume acknowledges I/O from its previous ownership',
     caughtBy: 'linearizability',
     plant: (node) =>
       watchServed(node, (served, volume) => {
         served.revoke = async () => {
-          // The lease of the new ownership counts. Under the expired one the I/O would only stall.
+          // Uses the lease of the new ownership. With the expired lease, the I/O would only stall.
           withoutLease(served, () => volume.record.owner?.node === node.name);
           void served.stopAdmitting();
           served.forgetBlocks = () => undefined;
@@ -60,7 +60,7 @@ export const LEASE_BUGS = {
   },
   resumesAfterTimeout: {
     name: 'resumes-after-timeout',
-    mistake: 'an owner whose handover had no answer in time goes on as before',
+    mistake: 'an owner resumes I/O after its handover proposal times out',
     caughtBy: 'linearizability',
     plant(node) {
       wrap(node.registry, 'propose', (propose) => (command) => {
@@ -75,7 +75,7 @@ export const LEASE_BUGS = {
   },
   revokedGoesOn: {
     name: 'revoked-goes-on',
-    mistake: 'an owner that is to give a volume up goes on answering for it under leases that are granted later',
+    mistake: 'an owner keeps serving a revoked volume under leases granted later',
     caughtBy: 'linearizability',
     plant: (node) =>
       watchServed(node, ({ owned }) => {
@@ -84,7 +84,7 @@ export const LEASE_BUGS = {
   },
   forgetsHandOver: {
     name: 'forgets-handover-state',
-    mistake: 'whoever tries to acquire a volume forgets what it was told for a later handover',
+    mistake: 'acquiring a volume discards the state received for a later handover',
     caughtBy: 'liveness',
     plant: (node) =>
       watchVolumes(node, (volume) => {
@@ -99,7 +99,7 @@ export const LEASE_BUGS = {
   },
   reusesHandOver: {
     name: 'reuses-handover-state',
-    mistake: 'what an owner told for a handover that was refused is used at the failover after it',
+    mistake: 'the state of a rejected handover is used at the next failover',
     caughtBy: 'stale-writes',
     plant: (node) =>
       watchVolumes(node, (volume) => {
@@ -115,11 +115,11 @@ export const LEASE_BUGS = {
   },
 } satisfies Record<string, Bug>;
 
-/** Those that need the story's registry, or its leases. */
+/** Lease bugs that need the registry or the leases of a scripted history. */
 export const TOLD_LEASE_BUGS = {
   leaseOutlivesExpiry: {
     name: 'lease-outlives-expiry',
-    mistake: 'a lease for a new liveness epoch also counts for what was owned under the one before',
+    mistake: 'a lease for a new liveness epoch also covers volumes owned in the previous one',
     caughtBy: 'linearizability',
     plant(node) {
       const { lease } = node;
@@ -132,7 +132,7 @@ export const TOLD_LEASE_BUGS = {
   },
   forgetsRevocation: {
     name: 'forgets-revocation',
-    mistake: 'whether an owner is to give a volume up is decided anew when another lock is broken',
+    mistake: 'breaking another lock clears a pending revocation',
     caughtBy: 'liveness',
     plant({ decided }) {
       const inside = decided as unknown as RegistryInside;
@@ -150,7 +150,7 @@ export const TOLD_LEASE_BUGS = {
   },
   unconditionalCommands: {
     name: 'unconditional-commands',
-    mistake: 'a command about an ownership is applied whatever the epoch is by then',
+    mistake: 'the registry applies an ownership command regardless of the epoch',
     caughtBy: 'liveness',
     plant(node) {
       node.unconditional = true;

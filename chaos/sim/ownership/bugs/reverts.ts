@@ -1,11 +1,11 @@
-/** Returns to a snapshot that leave something of what was before. */
+/** Bugs in which a revert keeps state from before it. */
 import type { VolumeRecord } from '../../../../src/registry/index.ts';
 import { type Bug, wrap } from './bug.ts';
 
 export const REVERT_BUGS = {
   revertsInOldLog: {
     name: 'reverts-in-old-log',
-    mistake: 'a volume that has reverted to a snapshot goes on with the log that it had',
+    mistake: 'a reverted volume keeps its old log',
     caughtBy: 'linearizability',
     plant({ volumes }) {
       const before = ({ reverted: _, ...record }: VolumeRecord): VolumeRecord => record;

@@ -1,4 +1,4 @@
-/** Histories of handovers and snapshots while something is under way. */
+/** Histories of handovers and snapshots with I/O in flight. */
 import { decodeCommand, encodeCommand } from '../../../../src/registry/codec.ts';
 import { type HistoryBug, wrap } from '../bugs/bug.ts';
 import { DRAIN_BUGS } from '../bugs/drains.ts';
@@ -6,12 +6,12 @@ import { FENCE_BUGS } from '../bugs/fences.ts';
 import { REVERT_BUGS } from '../bugs/reverts.ts';
 import type { History } from './history.ts';
 
-/** Sectors of a sub-block. */
+/** Sectors per sub-block. */
 const SUB_BLOCK = 2;
 
 const REVERTS_UNDER_OWNER: HistoryBug = {
   name: 'reverts-under-owner',
-  mistake: 'a volume reverts to a snapshot although it has an owner',
+  mistake: 'the registry reverts a volume that still has an owner',
   caughtBy: 'linearizability',
   plant({ decided }) {
     wrap(decided, 'apply', (apply) => (command, index, term) => {
@@ -26,14 +26,14 @@ const REVERTS_UNDER_OWNER: HistoryBug = {
 
 export const CUT_HISTORIES: readonly History[] = [
   {
-    rule: 'a handover waits for what is under way',
+    rule: 'a handover waits for in-flight I/O',
     bug: DRAIN_BUGS.doesNotDrain,
     async tell(story) {
       await story.submitHeld('a', 1);
       const moved = story.handOver('a', 'b');
-      // Its outcome is waited for at the end.
+      // Awaited at the end.
       moved.catch(() => undefined);
-      // The entry commits, and A hears of it late.
+      // The entry commits, and A applies it late.
       const a = story.node('a');
       a.behind = [];
       await story.rest();
@@ -45,7 +45,7 @@ export const CUT_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a snapshot waits for what is under way',
+    rule: 'a snapshot waits for in-flight I/O',
     bug: { ...DRAIN_BUGS.doesNotDrain, name: 'snapshot-does-not-drain', caughtBy: 'fixed-snapshots' },
     async tell(story) {
       await story.write('a', 1);
@@ -59,7 +59,7 @@ export const CUT_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a volume that reverts to a snapshot gets a log of its own',
+    rule: 'a volume gets a new log when it reverts to a snapshot',
     bug: REVERT_BUGS.revertsInOldLog,
     async tell(story) {
       await story.write('a', 1);
@@ -77,20 +77,20 @@ export const CUT_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a volume reverts only when its owner has given it up',
+    rule: 'a volume reverts only after its owner has released it',
     bug: REVERTS_UNDER_OWNER,
     async tell(story) {
       await story.write('a', 1);
       await story.settle(story.snapshot('a', 's'));
       await story.write('a', 2);
       await story.leave('b');
-      // A hears late of all that is decided.
+      // A applies all registry changes late.
       story.node('a').behind = [];
       story.cluster.raiseLevel();
       const { id, epoch } = story.volume;
       const { id: snapshotId } = story.cluster.record('s');
       const revert = async () => story.cluster.apply({ type: 'revert', id, epoch, snapshotId });
-      // Refused, as it has to be; with the bug it is done.
+      // Must be rejected. With the bug, it succeeds.
       story.attempt('b', revert());
       await story.write('a', 3);
       await story.attach('b');
@@ -98,7 +98,7 @@ export const CUT_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: "the guard means 'at least'",
+    rule: 'the epoch guard accepts an equal or higher epoch',
     bug: FENCE_BUGS.guardIsEqual,
     async tell(story) {
       await story.write('a', 1);
@@ -107,7 +107,7 @@ export const CUT_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a drain includes merges',
+    rule: 'a handover waits for in-flight merges',
     bug: DRAIN_BUGS.mergesWithoutDrain,
     merges: true,
     async tell(story) {
@@ -117,9 +117,9 @@ export const CUT_HISTORIES: readonly History[] = [
       story.holdWrites('a');
       for (let walk = 0; walk < 3; walk++) await story.walkMerges();
       const moved = story.handOver('a', 'b');
-      // Its outcome is waited for at the end.
+      // Awaited at the end.
       moved.catch(() => undefined);
-      // A hears of the entry late.
+      // A applies the entry late.
       story.node('a').behind = [];
       await story.rest();
       if (story.volume.owner?.node === 'b') {

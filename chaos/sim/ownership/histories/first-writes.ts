@@ -1,16 +1,13 @@
-/**
- * Histories of clients that begin to write, and of what that does and does not move. A owns at first, and guests are at
- * A and B.
- */
+/** Histories of when ownership follows a client's first write. A is the initial owner, with guests on A and B. */
 import { FIRST_WRITE_BUGS } from '../bugs/first-writes.ts';
 import type { History } from './history.ts';
 
-/** Longer than anything stays because it has just moved. */
+/** Longer than the minimum time between two automatic handovers. */
 const LONG_MS = 3000;
 
 export const FIRST_WRITE_HISTORIES: readonly History[] = [
   {
-    rule: 'reads move nothing',
+    rule: 'reads do not move ownership',
     bug: FIRST_WRITE_BUGS.readsMove,
     async tell(story) {
       await story.pass(LONG_MS);
@@ -19,7 +16,7 @@ export const FIRST_WRITE_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: "a client's later writes move nothing",
+    rule: "only a client's first write moves ownership",
     bug: FIRST_WRITE_BUGS.everyWriteMoves,
     async tell(story) {
       await story.pass(LONG_MS);
@@ -31,7 +28,7 @@ export const FIRST_WRITE_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a volume stays where a client writes at the owner',
+    rule: 'ownership stays while a client on the owner writes',
     bug: FIRST_WRITE_BUGS.leavesWriter,
     async tell(story) {
       await story.write('a', 1);
@@ -44,7 +41,7 @@ export const FIRST_WRITE_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a volume moves by itself once a second at most',
+    rule: 'ownership moves automatically at most once per second',
     bug: FIRST_WRITE_BUGS.movesAtOnce,
     async tell(story) {
       await story.pass(LONG_MS);
@@ -53,14 +50,14 @@ export const FIRST_WRITE_HISTORIES: readonly History[] = [
         await story.attach(node);
         await story.write(node, write);
         await story.pass(300);
-        // A move that has begun ends: whoever called it is there.
+        // Lets a started handover finish while the client that triggered it is still attached.
         await story.rest();
         await story.leave(node);
       }
     },
   },
   {
-    rule: 'where an administrator has put it, it stays until a client attaches anew',
+    rule: 'a manual migration holds until a client attaches again',
     bug: FIRST_WRITE_BUGS.undoesMigration,
     async tell(story) {
       await story.attach('c');

@@ -1,12 +1,11 @@
 /**
- * Histories of changes that are forwarded, and sent again when their answers are lost. A owns at first, and node b's
- * guest is at B.
+ * Histories of forwarded writes that are resent after a lost response. A is the initial owner, and a guest runs on B.
  */
 import { FORWARDING_BUGS } from '../bugs/forwarding.ts';
 import type { Story } from '../story.ts';
 import type { History } from './history.ts';
 
-/** A has carried out what B forwards from here on, and its answers do not arrive. */
+/** Lets A execute the requests that B forwards, and drops the responses. */
 async function answersAreLost(story: Story, submit: () => void): Promise<void> {
   story.cluster.link('a', 'b').slow = [];
   submit();
@@ -17,7 +16,7 @@ async function answersAreLost(story: Story, submit: () => void): Promise<void> {
 
 export const FORWARDING_HISTORIES: readonly History[] = [
   {
-    rule: 'a change that was done is answered when it is sent again',
+    rule: 'a resent write that has completed is only acknowledged',
     bug: FORWARDING_BUGS.resendsWithoutSequence,
     async tell(story) {
       await answersAreLost(story, () => void story.submit('b', 1));
@@ -29,12 +28,12 @@ export const FORWARDING_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a handover tells which forwarded changes were done',
+    rule: 'a handover passes on which forwarded writes have completed',
     bug: FORWARDING_BUGS.handOverForgetsAnswers,
     async tell(story) {
       await answersAreLost(story, () => void story.submit('b', 1));
       await story.read('a');
-      // B hears of it late.
+      // B applies the handover late.
       story.node('b').behind = [];
       await story.settle(story.handOver('a', 'c'));
       await story.attach('c');
@@ -45,10 +44,10 @@ export const FORWARDING_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'who becomes the owner knows which of its own forwarded changes were done',
+    rule: 'a new owner deduplicates the writes that it forwarded itself',
     bug: { ...FORWARDING_BUGS.handOverForgetsAnswers, name: 'new-owner-forgets-answers' },
     async tell(story) {
-      // B, which is told of the handover, does not notice yet that the answer will never come.
+      // B receives the handover state before it detects that the response is lost.
       const toB = story.cluster.link('a', 'b');
       toB.slow = [];
       void story.submit('b', 1);
@@ -68,13 +67,13 @@ export const FORWARDING_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a new session waits for what the one before has under way',
+    rule: 'a new session waits for the in-flight I/O of the previous one',
     bug: FORWARDING_BUGS.sessionDoesNotWait,
     async tell(story) {
       story.hold('a', 1);
       void story.submit('b', 1);
       await story.rest();
-      // Both wait for it, in this order; what is sent again comes last.
+      // Both requests queue behind it, in this order. The resent write comes last.
       void story.look('a');
       void story.submit('a', 2);
       story.cluster.cut('a', 'b');

@@ -1,19 +1,21 @@
-/** A short history that a rule of the ownership protocol prevents, and the bug that leaves the rule out. */
+/**
+ * A short scripted failure that one rule of the ownership protocol prevents, and the planted bug that omits the rule.
+ */
 import type { Fence } from '../../volume/disk.ts';
 import type { HistoryBug } from '../bugs/bug.ts';
 import { Story } from '../story.ts';
 
 export interface History {
-  /** The rule that it needs. */
+  /** The rule that prevents the failure. */
   readonly rule: string;
   readonly bug: HistoryBug;
   readonly fence?: Fence;
-  /** Layered blocks are merged, when the story says so. */
+  /** Enables merges of partial blocks. The script decides when they run. */
   readonly merges?: boolean;
   tell(story: Story): Promise<void>;
 }
 
-/** Tells a history, with the production code or with a bug. Throws what a checker finds. */
+/** Runs a history, with or without a planted bug. Throws the first violation that a checker finds. */
 export async function tellHistory(
   { fence = 'guard', merges = false, tell }: History,
   bug: HistoryBug | null,

@@ -1,23 +1,23 @@
-/** Histories about who may answer, and what an ownership's end means for what is under way. A owns at first. */
+/** Histories of leases, and of in-flight I/O when an ownership ends. A is the initial owner. */
 import { LEASE_BUGS, TOLD_LEASE_BUGS } from '../bugs/leases.ts';
 import type { History } from './history.ts';
 
 export const LEASE_HISTORIES: readonly History[] = [
   {
-    rule: 'the lease is looked at again after the store has answered',
+    rule: 'the owner rechecks its lease after the store completes an I/O',
     bug: LEASE_BUGS.answersWithoutLease,
     async tell(story) {
       story.hold('a');
       void story.submit('a', 1);
       await story.rest();
       await story.takeover('a', 'b');
-      // With no entry in the journal that B has read; then the answer to A.
+      // The write lands, with no record in the journal that B has read. A then gets the completion.
       await story.land('a');
       await story.read('b');
     },
   },
   {
-    rule: 'reads need the lease too',
+    rule: 'reads also require the lease',
     bug: LEASE_BUGS.readsWithoutLease,
     async tell(story) {
       await story.takeover('a', 'b');
@@ -27,37 +27,37 @@ export const LEASE_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'an answer counts only under the epoch of the submission',
+    rule: 'a completion is valid only in the epoch of its submission',
     bug: LEASE_BUGS.answersUnderAnotherEpoch,
     fence: 'copy',
     async tell(story) {
       await story.write('a', 1);
       await story.submitHeld('a', 2);
       await story.takeover('a', 'b');
-      // B's claim puts a copy in the object's place.
+      // B fences the object by replacing it with a copy.
       await story.read('b');
       story.resume('a');
       story.revive('a');
-      // A opens it once more, which has to wait for what it has under way.
+      // A reopens the volume, which must wait for its in-flight I/O.
       await story.settle(story.handOver('b', 'a'));
       await story.land('a');
       await story.read('b');
     },
   },
   {
-    rule: 'a lease counts for what was acquired under its liveness epoch',
+    rule: 'a lease covers only volumes acquired in its liveness epoch',
     bug: TOLD_LEASE_BUGS.leaseOutlivesExpiry,
     async tell(story) {
       await story.takeover('a', 'b');
       await story.write('b', 1);
-      // A's heartbeats are answered again, and it has not applied its expiry.
+      // The leader renews A's lease again, but A has not applied its own expiry.
       story.revive('a');
       void story.look('a');
       await story.rest();
     },
   },
   {
-    rule: 'what is told for a handover is kept until that handover is known',
+    rule: 'the target keeps the handover state until it has applied that handover',
     bug: LEASE_BUGS.forgetsHandOver,
     async tell(story) {
       await story.write('a', 1);
@@ -65,7 +65,7 @@ export const LEASE_HISTORIES: readonly History[] = [
       story.revive('a');
       const a = story.node('a');
       const behind = a.behind ?? [];
-      // A hears of its own end alone, while it is told for a handover that comes after it.
+      // A applies only its own expiry while it receives the state for a later handover.
       const late: (() => void)[] = [];
       a.heldProposals = late;
       behind.shift()?.();
@@ -80,13 +80,13 @@ export const LEASE_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'registry commands name the epoch that they are about',
+    rule: 'registry commands are conditional on the epoch',
     bug: TOLD_LEASE_BUGS.unconditionalCommands,
     async tell(story) {
       await story.write('a', 1);
       const late: (() => void)[] = [];
       story.node('a').heldProposals = late;
-      // Refused, as it has to be; with the bug it is done.
+      // Must be rejected. With the bug, it succeeds.
       story.attempt('a', story.handOver('a', 'c'));
       await story.rest();
       await story.takeover('a', 'b');
@@ -96,18 +96,18 @@ export const LEASE_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'who has proposed a handover stays stopped until the outcome is applied',
+    rule: 'an owner that has proposed a handover stays stopped until it applies the result',
     bug: LEASE_BUGS.resumesAfterTimeout,
     async tell(story) {
       await story.write('a', 1);
       const late: (() => void)[] = [];
       const a = story.node('a');
       a.heldProposals = late;
-      // With the bug it times out.
+      // With the bug, this times out.
       story.attempt('a', story.handOver('a', 'b'));
       await story.rest();
       await story.pass(2000);
-      // The entry commits, and A does not hear of it yet.
+      // The entry commits, but A does not apply it yet.
       a.behind = [];
       for (const commit of late) commit();
       a.heldProposals = null;
@@ -118,7 +118,7 @@ export const LEASE_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'no lease counts for a revoked volume that was granted afterwards',
+    rule: 'a lease granted after a revocation does not cover the revoked volume',
     bug: LEASE_BUGS.revokedGoesOn,
     fence: 'copy',
     async tell(story) {
@@ -128,12 +128,12 @@ export const LEASE_HISTORIES: readonly History[] = [
       const { id, epoch } = volume;
       cluster.apply({ type: 'lock', id, node: 'a', livenessEpoch: a.livenessEpoch });
       Object.assign(a.lease, { deadlineMs: a.clock.nowMs() + 500 });
-      // A gives the volume up, for which its store takes very long.
+      // A starts to release the volume, and its store stalls.
       story.hold('a', 1);
       cluster.apply({ type: 'revoke', id, holder: 'a' });
       await story.rest();
       await story.pass(1000);
-      // Its heartbeats are answered all the while, and it hears late that the leader has waited long enough.
+      // The leader keeps renewing A's lease. A applies the grant, which ends the leader's wait, late.
       a.lease.extend(Number.POSITIVE_INFINITY);
       a.behind = [];
       cluster.apply({ type: 'grant', id, epoch, term: 1 });
@@ -145,7 +145,7 @@ export const LEASE_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'an owner that is to give a volume up still is when another lock is broken',
+    rule: 'a pending revocation survives when another lock is broken',
     bug: TOLD_LEASE_BUGS.forgetsRevocation,
     async tell(story) {
       await story.write('a', 1);
@@ -154,7 +154,7 @@ export const LEASE_HISTORIES: readonly History[] = [
       const [a, b] = [story.node('a'), story.node('b')];
       cluster.apply({ type: 'lock', id, node: 'a', livenessEpoch: a.livenessEpoch });
       Object.assign(a.lease, { deadlineMs: a.clock.nowMs() + 500 });
-      // A cannot give it up.
+      // A cannot release the volume.
       a.store.faults.noSpace = 1;
       cluster.apply({ type: 'revoke', id, holder: 'a' });
       await story.rest();
@@ -163,13 +163,13 @@ export const LEASE_HISTORIES: readonly History[] = [
       cluster.apply({ type: 'revoke', id, holder: 'b' });
       await story.pass(1000);
       a.lease.extend(Number.POSITIVE_INFINITY);
-      // The leader has waited for every lease that was granted before, if there is somebody to wait for.
+      // If a revocation is pending, the leader has now waited for all earlier leases to expire.
       if (story.volume.revoked) cluster.apply({ type: 'grant', id, epoch, term: 1 });
       await story.read('b');
     },
   },
   {
-    rule: 'what is told for a handover counts for that one only',
+    rule: 'handover state is valid for one handover only',
     bug: LEASE_BUGS.reusesHandOver,
     async tell(story) {
       await story.write('a', 1);

@@ -1,4 +1,4 @@
-/** Histories of an owner that is taken over while it has something under way. */
+/** Histories of a takeover while the previous owner has I/O in flight. */
 import { DRAIN_BUGS } from '../bugs/drains.ts';
 import { FENCE_BUGS } from '../bugs/fences.ts';
 import type { Story } from '../story.ts';
@@ -6,17 +6,14 @@ import type { History } from './history.ts';
 
 const LAST = { block: 7 } as const;
 
-/**
- * Objects in all blocks, so that the walk that claims in the background does not come to the last one while time stands
- * still.
- */
+/** Writes all blocks, so that background fencing does not reach the last one while the clock is stopped. */
 async function fill(story: Story): Promise<void> {
   for (let block = 0; block < 8; block++) await story.write('a', 1 + block, { block });
 }
 
 export const TAKEOVER_HISTORIES: readonly History[] = [
   {
-    rule: 'an object is claimed before it is read',
+    rule: 'the new owner fences an object before it reads it',
     bug: FENCE_BUGS.readsDoNotClaim,
     async tell(story) {
       await fill(story);
@@ -28,12 +25,12 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'the log is sealed',
+    rule: 'the new owner seals the log',
     bug: FENCE_BUGS.logIsNotSealed,
     async tell(story) {
       await story.write('a', 1);
       await story.settle(story.node('a').volumes.root(story.volume.id));
-      // The data lands, and the record does not: it would be the first of a segment.
+      // The data lands, but not the journal record, which would be the first of its segment.
       await story.submitHeld('a', 2, LAST);
       story.node('a').store.land();
       story.hold('a', 1);
@@ -51,17 +48,17 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'the log is sealed before it is read',
+    rule: 'the new owner seals the log before it reads it',
     bug: FENCE_BUGS.readsBeforeSealing,
     async tell(story) {
       await story.write('a', 1);
-      // Its lease is over, and its process goes on.
+      // A's lease expires, and its process keeps running.
       story.pause('a');
       story.expire('a');
       story.hold('b', 1);
       const owned = story.node('b').volumes.own(story.volume.id);
       await story.rest();
-      // B has read with the bug, and not sealed: A's log goes on, and its header with it.
+      // With the bug, B has read the log but not sealed it. A appends to the log and advances its header.
       for (const block of [5, 6]) {
         void story.submit('a', 2 + block, { block });
         await story.rest();
@@ -78,7 +75,7 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a copy takes the place of what is claimed before anything is answered from it',
+    rule: 'a fencing copy replaces the object before it serves any I/O',
     bug: FENCE_BUGS.claimIsNotKept,
     fence: 'copy',
     async tell(story) {
@@ -100,7 +97,7 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     async tell(story) {
       await story.write('a', 1, LAST);
       await story.settle(story.trim('a', 7));
-      // The name exists: the second change of its object is the write.
+      // The object already exists, so the write is the second store operation on it.
       story.holdWrites('a');
       void story.submit('a', 2, LAST);
       await story.rest();
@@ -112,7 +109,7 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a handover inherits what is unclean',
+    rule: 'a handover passes on the unclean generations',
     bug: FENCE_BUGS.handOverIsClean,
     async tell(story) {
       await fill(story);
@@ -127,7 +124,7 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a snapshot waits until everything is claimed',
+    rule: 'a snapshot waits until all objects are fenced',
     bug: FENCE_BUGS.snapshotDoesNotClaim,
     async tell(story) {
       await fill(story);
@@ -140,12 +137,12 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'everything mutable is dropped at every change of owner',
+    rule: 'a node drops all mutable state at every ownership change',
     bug: FENCE_BUGS.remembersClaims,
     async tell(story) {
       await fill(story);
       await story.takeover('a', 'b');
-      // Claimed by B, which loses the volume and will be its owner once more.
+      // B fences the object, then loses the volume and later owns it again.
       await story.read('b', LAST);
       story.resume('a');
       story.revive('a');
@@ -162,7 +159,7 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'I/O waits for the claim of its block',
+    rule: 'I/O waits until its block is fenced',
     bug: FENCE_BUGS.claimDoesNotBlock,
     async tell(story) {
       await fill(story);
@@ -177,10 +174,10 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a changed entry is recorded before its write is answered',
+    rule: 'a map change is journaled before its write is acknowledged',
     bug: DRAIN_BUGS.recordsAfterAnswer,
     async tell(story) {
-      // The data lands, and the record does not before A is dead.
+      // The data lands, but A crashes before the journal record does.
       story.hold('a', 1);
       void story.submit('b', 1);
       await story.rest();
@@ -194,7 +191,7 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'an object is removed only after a durable record',
+    rule: 'an object is deleted only after its journal record is durable',
     bug: DRAIN_BUGS.removesAtOnce,
     async tell(story) {
       await story.write('a', 1);
@@ -210,7 +207,7 @@ export const TAKEOVER_HISTORIES: readonly History[] = [
     },
   },
   {
-    rule: 'a name is used again only when its removal has ended',
+    rule: 'an object name is reused only after its deletion has completed',
     bug: DRAIN_BUGS.removesLate,
     async tell(story) {
       await story.write('a', 1);

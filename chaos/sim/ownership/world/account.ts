@@ -1,7 +1,6 @@
 /**
- * What guests asked and were told, for the checkers: each sector is a register, a request over several sectors one
- * operation on each. A failure of the power begins a new era, in which a sector begins with what is found of the era
- * before.
+ * The guests' I/O history, for the checkers. Each sector is a register, and a multi-sector request is one operation per
+ * sector. A power failure starts a new era, in which each sector starts with the value that survived.
  */
 import { sectorId } from '../../../checkers/never-torn-nor-foreign.ts';
 import { type PendingChange, type PendingRead, Twin } from '../../volume/twin.ts';
@@ -14,7 +13,7 @@ export interface Change {
   readonly write: number;
   readonly operations: readonly Operation[];
   readonly change: PendingChange;
-  /** What it may have done once more. */
+  /** Possible repeated executions of the write. */
   readonly repeated: { readonly operations: readonly Operation[]; readonly change: PendingChange }[];
 }
 
@@ -28,7 +27,7 @@ export class Account {
   readonly ledger = new Ledger();
   twin = new Twin();
   private writes = 0;
-  /** Changes that were not answered; also those that never will be. */
+  /** Unacknowledged writes, including those that will never be acknowledged. */
   private readonly open = new Set<Change>();
   private readonly volume: number;
 
@@ -57,12 +56,12 @@ export class Account {
     this.twin.endChange(ended.change, true, durable);
   }
 
-  /** Whoever would send it again is gone: it was done or not, or will be. */
+  /** Marks a write whose sender is gone. It is not resent, but may have taken effect or still do so. */
   abandon(change: Change): void {
     this.open.delete(change);
   }
 
-  /** A new owner does not know what the one before had done of what has no answer, and is sent it again. */
+  /** Records a takeover. Unacknowledged writes are resent, and the new owner cannot deduplicate them. */
   takenOver(): void {
     for (const { first, write, operations, repeated } of this.open) {
       const again = operations.map((operation) => this.ledger.again(operation));
@@ -77,17 +76,17 @@ export class Account {
   endRead({ first, read, operations }: Look, bytes: Uint8Array): void {
     const words = new Uint32Array(bytes.buffer);
     operations.forEach((operation, at) => void this.ledger.end(operation, sectorId(words, at, first + at)));
-    // What is plainly wrong need not wait for the end.
+    // Reports obvious violations immediately instead of at the end.
     this.twin.checkRead(first, words, read.start);
     this.twin.endRead(read);
   }
 
-  /** It failed, or whoever asked is gone. */
+  /** Ends a read that failed or whose guest is gone. */
   abandonRead({ read }: Look): void {
     this.twin.endRead(read);
   }
 
-  /** What was found later is what there was by the moment `returned`. */
+  /** Ends a read retroactively: the value found later was current by the time `returned`. */
   endReadAt({ operations }: Look, write: number, returned: number): void {
     for (const operation of operations) this.ledger.endReadAt(operation, write, returned);
   }
@@ -98,7 +97,7 @@ export class Account {
     this.twin.processDied();
   }
 
-  /** The volume is another one from here on, with these writes in its sectors. */
+  /** Records a revert, after which the sectors hold these writes. */
   reverted(writes: ReadonlyMap<number, number>): void {
     this.open.clear();
     this.ledger.beginAnew();
@@ -106,7 +105,7 @@ export class Account {
     for (const [sector, write] of writes) this.ledger.holds(placeOf(this.volume, sector), write);
   }
 
-  /** What a sector shows before anyone uses it again after the power has failed. */
+  /** Records a sector's value after a power failure, before any guest uses it again. */
   settle(sector: number, words: Uint32Array, write: number): void {
     this.twin.settle(sector, words, true);
     this.ledger.holds(placeOf(this.volume, sector), write);

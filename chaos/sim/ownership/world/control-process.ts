@@ -1,4 +1,4 @@
-/** The control process of a simulated node, put together as `src/node/control/main.ts` does it. */
+/** The control process of a simulated node, assembled as in `src/node/control/main.ts`. */
 import { ArchipelagoError, type ErrorBody, type Prng, silentLog } from '../../../../src/base/index.ts';
 import { ClusterAccess, type ClusterAccessOptions } from '../../../../src/node/control/admin/cluster-access.ts';
 import { lockHandlers } from '../../../../src/node/control/admin/locks.ts';
@@ -42,7 +42,7 @@ const RAFT_FRAME = 0;
 const CALL_FRAME = 1;
 const ANSWER_FRAME = 2;
 
-/** Of the real ones those that are asked here. */
+/** The production RPC methods that this simulation uses. */
 type Methods = Pick<NodeMethods, 'heartbeat' | 'settle' | 'release' | 'own' | 'handOver' | 'snapshot' | 'stats'>;
 
 interface CallFrame {
@@ -65,7 +65,7 @@ export interface ControlProcessOptions {
   readonly random: Prng;
   readonly openStorage: () => Promise<RaftStorage>;
   readonly send: (to: string, frame: Uint8Array, kind: string) => void;
-  /** Starts a data process, which replaces the one before, and returns the way to it. */
+  /** Starts a data process in place of the previous one, and returns its port. */
   readonly startData: () => MessagePort;
   readonly endData: () => void;
   readonly isDataStopped: () => boolean;
@@ -73,7 +73,7 @@ export interface ControlProcessOptions {
   readonly applied: (control: ControlProcess) => void;
 }
 
-/** What a planted bug may look into. */
+/** The components that a planted bug can patch. */
 export interface ControlPatient {
   readonly name: string;
   readonly raft: RaftNode;
@@ -171,7 +171,7 @@ export class ControlProcess implements ControlPatient {
     });
   }
 
-  /** As `activate` of the real one. Rejects when that data process dies first. */
+  /** Mirrors the production `activate`. Rejects if the data process dies first. */
   async startData(): Promise<void> {
     const { name } = this.options;
     const port = this.options.startData();
@@ -206,7 +206,7 @@ export class ControlProcess implements ControlPatient {
     return this.raft.status().role === 'leader';
   }
 
-  // ---- what an administrator asks of this node ----
+  // ---- admin requests ----
 
   async find(name = VOLUME): Promise<VolumeRecord> {
     await this.raft.readBarrier({ timeoutMs: BARRIER_MS });
@@ -226,7 +226,7 @@ export class ControlProcess implements ControlPatient {
     return this.atNode(owner?.node ?? this.name, 'snapshot', { id, name, volumeName: VOLUME });
   }
 
-  /** Needs a level that the world is not at before. */
+  /** Raises the feature level as a revert requires, then reverts. */
   async revert(snapshot: string): Promise<VolumeRecord> {
     while (this.registry.level < LATEST_LEVEL)
       await this.propose<'raiseLevel'>({ type: 'raiseLevel', level: this.registry.level + 1 });
@@ -330,7 +330,7 @@ export class ControlProcess implements ControlPatient {
     return new Promise((resolve, reject) => {
       const timer = this.host.clock.setTimer(timeoutMs, () => {
         this.calls.delete(id);
-        reject(new ArchipelagoError('timeout', `node ${to} did not answer '${method}'`));
+        reject(new ArchipelagoError('timeout', `node ${to} did not respond to '${method}'`));
       });
       this.calls.set(id, ({ value, error }) => {
         timer.cancel();

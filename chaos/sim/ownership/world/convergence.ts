@@ -1,6 +1,6 @@
 /**
- * What is done when faults are over: everybody is answered, and the volume can be written from every node. And a look
- * after a power failure.
+ * The liveness check after the faults end: all I/O completes, and every node can write the volume. Also reads the
+ * volume back after a power failure.
  */
 import { type Device, IO_FLUSH, IO_READ, IO_WRITE, type IoKind } from '../../../../src/volume/device.ts';
 import { SECTOR_BYTES, sectorId } from '../../../checkers/never-torn-nor-foreign.ts';
@@ -14,7 +14,7 @@ const CONVERGENCE_MS = 30_000;
 const RETRY_MS = 100;
 const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
 
-/** Throws `Stuck`, or what goes wrong on the way. */
+/** Throws `Stuck`, or any violation found in the meantime. */
 export async function converge(world: World): Promise<void> {
   world.guestsStopped = true;
   const done = finish(world).then(
@@ -28,14 +28,14 @@ export async function converge(world: World): Promise<void> {
   const endMs = world.scheduler.nowMs + CONVERGENCE_MS;
   while (outcome === undefined) {
     if (world.scheduler.nowMs >= endMs)
-      throw new Stuck(`${CONVERGENCE_MS} ms after the last fault not everybody is served: ${describe(world)}`);
+      throw new Stuck(`I/O is still stalled ${CONVERGENCE_MS} ms after the last fault: ${describe(world)}`);
     await world.pass(50);
   }
   if (outcome !== null) throw outcome.error;
 }
 
 async function finish(world: World): Promise<void> {
-  // Nobody but its holder takes a locked volume over, so others wait for as long as it is locked.
+  // Only the lock holder can take over a locked volume, so other nodes would wait until it is unlocked.
   await openAgain(world);
   while (world.isSettling || world.guests.some(({ inFlight }) => inFlight > 0)) await after(world, RETRY_MS);
   const { account } = world;
@@ -55,7 +55,7 @@ async function finish(world: World): Promise<void> {
   await world.snapshots.readAll();
 }
 
-/** Whatever is held is given up, and who was fenced opens it anew. */
+/** Releases all locks and exclusive opens, and reopens the volume on every node. */
 async function openAgain(world: World): Promise<void> {
   if (!world.holdsUsed) return;
   for (const { name } of world.nodes) {
@@ -76,7 +76,7 @@ async function openAgain(world: World): Promise<void> {
   }
 }
 
-/** What each sector holds before guests come back. Ends when it is known, or when the power fails once more. */
+/** Reads each sector before the guests return. Stops early if the power fails again. */
 export async function settle(world: World, powerFailed: boolean): Promise<void> {
   const { account, disk } = world;
   const { boot } = disk;
@@ -95,7 +95,7 @@ export async function settle(world: World, powerFailed: boolean): Promise<void> 
     found.set(sector, new Uint32Array(bytes.buffer));
   }
   const writes = new Map(Array.from(found, ([sector, words]) => [sector, sectorId(words, 0, sector)]));
-  // Whoever has read it was its owner, so no request of before can change it any more.
+  // The reads went through the current owner, so no earlier request can change these sectors any more.
   if (!world.reverts.noticed(writes) && powerFailed) {
     for (const [sector, words] of found) account.settle(sector, words, writes.get(sector) as number);
   }
@@ -107,7 +107,7 @@ export function usedSectors({ setting }: World): number[] {
   return Array.from({ length: blocks * sectors }, (_, at) => Math.floor(at / sectors) * BLOCK_SECTORS + (at % sectors));
 }
 
-/** Asks at a node until there is an answer, whatever becomes of its processes. */
+/** Retries an I/O on a node until it completes, across process restarts. */
 async function atNode(
   world: World,
   name: string,
@@ -124,7 +124,7 @@ async function atNode(
         await device.close();
         return true;
       });
-      // Dead processes answer nobody.
+      // A dead process never responds.
       const died = (async () => {
         while (world.node(name).data === process) await after(world, RETRY_MS);
         return false;
@@ -145,11 +145,17 @@ function describe(world: World): string {
     if (control?.raft === undefined) return `${name} down`;
     const { role, term, leader, appliedIndex } = control.raft.status();
     const record = control.registry.node(name);
-    return `${name} ${role} t${term} →${leader} a${appliedIndex} life ${record?.livenessEpoch}${record?.alive ? '' : ' expired'}${data?.serving ? '' : ' not serving'}`;
+    return (
+      `${name} ${role} t${term} →${leader} a${appliedIndex} liveness ` +
+      `${record?.livenessEpoch}${record?.alive ? '' : ' expired'}${data?.serving ? '' : ' not serving'}`
+    );
   });
   const record = world.nodes.find(({ control }) => control !== null)?.control?.registry.byName('v');
   const guests = world.guests.map(
     ({ name, inFlight, isAttached }) => `${name} ${isAttached ? '' : 'not attached '}${inFlight}`,
   );
-  return `${nodes.join('; ')}; volume ${JSON.stringify(record)}; ${guests.join(', ')}${world.isSettling ? '; settling' : ''}`;
+  return (
+    `${nodes.join('; ')}; volume ${JSON.stringify(record)}; ` +
+    `${guests.join(', ')}${world.isSettling ? '; settling' : ''}`
+  );
 }

@@ -1,19 +1,18 @@
 /**
- * Links between data processes: connections that carry frames in order and break. What was sent before a connection
- * broke still arrives at an end that has not noticed; each end notices by itself, when its side of the network and its
- * process let it.
+ * Links between data processes: ordered connections that can break. Frames sent before a break still arrive at an end
+ * that has not detected it. Each end detects a break independently, depending on its network and process state.
  */
 import type { Prng } from '../../../../src/base/index.ts';
 import type { Host } from '../../host.ts';
 import type { Scheduler } from '../../scheduler.ts';
 import { SimLink } from '../link.ts';
 
-/** An end whose peer does not answer gives the connection up after this long, at most. */
+/** The maximum time before an end closes a connection to an unresponsive peer. */
 const NOTICE_MS = 2_000;
 const REDIAL_MS = 100;
 
 export class WorldLink extends SimLink {
-  /** Of the connection; both ends of one have the same. */
+  /** The connection number, which is the same at both ends. */
   connection = 0;
   readonly host: Host;
   private readonly pair: LinkPair;
@@ -46,16 +45,16 @@ export class WorldLink extends SimLink {
   }
 }
 
-/** One direction of the way between two nodes. */
+/** One direction of the path between two nodes. */
 interface Direction {
   cut: boolean;
   slowMs: number;
-  /** When the last frame that was sent arrives. */
+  /** The arrival time of the last frame sent. */
   lastMs: number;
   held: (() => void)[];
 }
 
-/** The way between the data processes of two nodes, whichever lives they are in. */
+/** The network path between the data processes of two nodes. It outlives their restarts. */
 export class LinkPair {
   broken = 0;
   private readonly names: readonly [string, string];
@@ -74,7 +73,7 @@ export class LinkPair {
     this.dialLater();
   }
 
-  /** A data process begins; the result is its end, for as long as it lives. */
+  /** Returns the link end for a newly started data process. It is valid until the process dies. */
   begin(name: string, host: Host): WorldLink {
     const at = this.sideOf(name);
     const link = new WorldLink(this.names[1 - at] as string, host, this);
@@ -82,14 +81,14 @@ export class LinkPair {
     return link;
   }
 
-  /** A data process has died: its kernel says so to the other end, if it can. */
+  /** Handles the death of a data process: its kernel resets the connection, if the path allows. */
   died(name: string): void {
     const at = this.sideOf(name);
     this.ends[at] = null;
     const other = this.ends[1 - at];
     if (!other?.connected) return;
     const { connection } = other;
-    // Behind what it had sent.
+    // The reset arrives after the frames already sent.
     if (!this.isCut) this.push(at, () => this.noticeAt(other, connection, 0));
     else this.noticeAt(other, connection, this.random.unit() * NOTICE_MS);
   }
@@ -98,7 +97,7 @@ export class LinkPair {
     const direction = this.directions[this.sideOf(from)] as Direction;
     if (direction.cut) return;
     direction.cut = true;
-    // Pings go both ways, so both ends notice, each in its own time.
+    // Pings go both ways, so both ends detect the cut, at different times.
     for (const end of this.ends) if (end?.connected) this.noticeIfStillCut(end, end.connection);
   }
 
@@ -114,7 +113,7 @@ export class LinkPair {
     });
   }
 
-  /** The connection is lost, though the network is whole. */
+  /** Breaks the connection without a network partition. */
   break(): void {
     this.broken++;
     for (const end of this.ends)
@@ -174,7 +173,7 @@ export class LinkPair {
     [one.peer, other.peer] = [other, one];
     for (const direction of this.directions) direction.held = [];
     for (const end of [one, other]) {
-      // An end that thought its connection alive is told that another has taken its place.
+      // An end that has not detected the break learns of it from the new connection.
       end.disconnect();
       end.connection = connection;
       end.host.touched();

@@ -1,4 +1,4 @@
-/** The data process of a simulated node, put together as `src/node/data/main.ts` does it. */
+/** The data process of a simulated node, assembled as in `src/node/data/main.ts`. */
 import { ArchipelagoError, type LivenessEpoch, type Log, pause, silentLog, Turns } from '../../../../src/base/index.ts';
 import { PageCache } from '../../../../src/mapper/index.ts';
 import { ControlNotices } from '../../../../src/node/data/control-notices.ts';
@@ -15,14 +15,14 @@ import type { DataPatient } from './bugs/bug.ts';
 import type { WorldLink } from './data-links.ts';
 import type { TimedStore } from './store.ts';
 
-/** Longer than any world: guests never see an error for want of an owner. */
+/** Longer than any run, so guests never get an error because the volume has no owner. */
 const IO_TIMEOUT_MS = 600_000;
-/** So that what has arrived while the process was busy comes first. */
+/** A small delay, so that messages that arrived while the process was busy run first. */
 const TURN_MS = 0.01;
 const MERGE_STEP_MS = 1;
 const MERGE_WALK_MS = 300;
 
-/** Of the real ones those that are asked here. */
+/** The production RPC methods that this simulation uses. */
 type Methods = Pick<
   DataMethods,
   | 'activate'
@@ -48,9 +48,9 @@ export interface DataProcessOptions {
   readonly links: ReadonlyMap<string, WorldLink>;
   readonly bootId: string;
   readonly merges: boolean;
-  /** Something that should never happen was logged. */
+  /** Called when the process logs an internal error or corruption. */
   readonly onInternalError: (message: string) => void;
-  /** Called before it knows anything. */
+  /** Called before the process receives any registry state. */
   readonly started: (patient: DataPatient) => void;
 }
 
@@ -58,7 +58,7 @@ export class DataProcess {
   readonly volumes: Volumes;
   readonly store: TimedStore;
   readonly lease: NodeLease;
-  /** Guests can attach. */
+  /** True once guests can attach. */
   serving = false;
   private readonly channel: Channel<Methods, ControlMethods>;
   private readonly peers = new Map<string, NodeRecord>();
@@ -113,7 +113,7 @@ export class DataProcess {
     options.started({ name, store, volumes: this.volumes, registry, clock, lease: this.lease, takeovers });
   }
 
-  /** Whether it would answer now for what it owns under that liveness epoch. */
+  /** Returns true if the process has a valid lease for this liveness epoch. */
   leaseHolds(livenessEpoch: LivenessEpoch): boolean {
     return this.notices.livenessEpoch === livenessEpoch && this.lease.current.valid;
   }

@@ -1,7 +1,6 @@
 /**
- * Guests that use one volume at once, each at some node, and believe that it is theirs. A guest outlives the data
- * process that serves it: what that had not answered may have been done or not, and the guest attaches again, there or
- * elsewhere.
+ * Guests that use one volume concurrently, each from some node. A guest outlives the data process that serves it: its
+ * unacknowledged writes may or may not have taken effect, and it reattaches on the same or another node.
  */
 import type { ArchipelagoError, Prng } from '../../../../src/base/index.ts';
 import {
@@ -23,7 +22,7 @@ import type { World } from './world.ts';
 
 const BLOCK_SECTORS = BLOCK_BYTES / SECTOR_BYTES;
 const RETRY_MS = 100;
-/** Over the guest's socket. */
+/** The latency of the guest's socket. */
 const SOCKET_MS = 0.05;
 
 class GuestIo extends VolumeIo {
@@ -51,7 +50,7 @@ export class Guest {
   private moving = false;
   private readonly changes = new Set<Change>();
   private readonly looks = new Set<Look>();
-  /** Counts its lives; what an earlier one waits for is of no interest. */
+  /** Incremented whenever an attachment ends, so that its pending callbacks are ignored. */
   private life = 0;
 
   constructor(world: World, name: string, node: SimNode, random: Prng) {
@@ -73,18 +72,18 @@ export class Guest {
     this.next();
   }
 
-  /** Attaches elsewhere once all its requests are answered. */
+  /** Reattaches on another node once all requests have completed. */
   move(to: SimNode): void {
     this.moving = true;
     this.node = to;
   }
 
-  /** Moves unless it is there, or on its way. */
+  /** Moves to a node, unless the guest is already on it or moving to it. */
   sit(at: SimNode): void {
     if (at !== this.node) this.move(at);
   }
 
-  /** Its data process is gone. With the power it is gone itself, and what it knew. */
+  /** Handles the death of a data process. In a power failure, the guest also loses its own state. */
   died(process: DataProcess): void {
     if (this.process !== process) return;
     this.device = null;
@@ -134,7 +133,7 @@ export class Guest {
           this.device = device;
         },
         () => {
-          // Nobody could serve it in time, or it is not known there yet.
+          // The volume had no owner in time, or this node has not applied its creation yet.
           if (life !== this.life) return;
           this.world.scheduler.in(RETRY_MS, () => {
             if (life === this.life) this.attaching = false;
@@ -176,7 +175,7 @@ export class Guest {
     const fua = this.random.chance(0.1);
     const words = new Uint32Array((sectors * SECTOR_BYTES) / 4);
     for (let at = 0; at < sectors; at++) fillSector(words, at, write, start + at);
-    // Of a whole block only the sectors that anyone looks at are noted.
+    // For a whole block, only the sectors that guests read are recorded.
     const noted = whole ? this.world.setting.guests.sectors : count;
     const change = account.beginChange(start, noted, write);
     this.changes.add(change);

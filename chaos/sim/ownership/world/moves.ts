@@ -1,6 +1,4 @@
-/**
- * What a nemesis can do, and how a world's share of it is drawn: a little of everything, or one theme thick and fast.
- */
+/** The faults that the nemesis can inject. Each run draws either a broad mix of them, or one theme at a high rate. */
 import type { Prng } from '../../../../src/base/index.ts';
 import type { Nemesis } from './nemesis.ts';
 import type { SimNode } from './node.ts';
@@ -13,7 +11,7 @@ export interface WeightedMove {
   readonly weight: number;
 }
 
-/** Kinds of frames between control processes that decide about leases and owners. */
+/** The kinds of control frames that affect leases and ownership. */
 const FRAME_KINDS = [
   'heartbeat',
   'heartbeat',
@@ -38,7 +36,7 @@ const crashLeader: Move = (nemesis) => {
   if (leader !== null) nemesis.crash(leader);
 };
 
-/** The daemon that serves guests dies, and they live on. */
+/** Kills the data process. Its guests survive. */
 const killData: Move = (nemesis) => {
   nemesis.counts.dataDeaths++;
   nemesis.target().killData();
@@ -60,7 +58,7 @@ const pauseNode: Move = (nemesis) => {
   pause(nemesis.target(), nemesis.pauseMs());
 };
 
-/** It answers nobody, and its control process notices late or not at all. */
+/** Pauses only the data process. The control process detects it late or not at all. */
 const pauseData: Move = (nemesis) => {
   nemesis.counts.dataPauses++;
   nemesis.target().dataHost.pause(nemesis.pauseMs());
@@ -85,7 +83,7 @@ const isolate: Move = (nemesis) => {
   nemesis.cutBetween([node], nemesis.others(node));
 };
 
-/** Hears nobody, or is heard by nobody. */
+/** Cuts a node's inbound or outbound traffic. */
 const oneWay: Move = (nemesis) => {
   nemesis.counts.oneWayPartitions++;
   const node = nemesis.target();
@@ -95,7 +93,7 @@ const oneWay: Move = (nemesis) => {
     if (nemesis.random.chance(0.8)) nemesis.cut(isDeaf ? other : node, isDeaf ? node : other, layers);
 };
 
-/** Two halves that only one node sees both of. */
+/** Splits the cluster into two halves that only one node connects. */
 const bridge: Move = (nemesis) => {
   nemesis.counts.bridgePartitions++;
   nemesis.heal();
@@ -104,7 +102,7 @@ const bridge: Move = (nemesis) => {
   nemesis.cutBetween(others.slice(0, at), others.slice(at));
 };
 
-/** One node knows late, or is heard late. */
+/** Delays a node's inbound or outbound traffic. */
 const lag: Move = (nemesis) => {
   const { random, world } = nemesis;
   nemesis.counts.lags++;
@@ -142,7 +140,7 @@ const badNetwork: Move = (nemesis) => {
   };
 };
 
-/** Messages of one kind come late, or not, or come again much later. */
+/** Delays, drops or replays the messages of one kind. */
 const troubleMessages: Move = (nemesis) => {
   const { random, world } = nemesis;
   nemesis.counts.troubledMessages++;
@@ -183,7 +181,7 @@ const storeErrors: Move = (nemesis) => {
   });
 };
 
-/** The node's log takes long to write for a while: it knows late what was decided. */
+/** Slows a node's Raft log writes for a while, so it applies committed entries late. */
 const slowLog: Move = (nemesis) => {
   nemesis.counts.slowLogs++;
   const { disk } = nemesis.target();
@@ -223,10 +221,10 @@ const snapshot: Move = (nemesis) => {
   const { snapshots } = nemesis.world;
   nemesis.counts.snapshots++;
   nemesis.ask(nemesis.pick(), (control) => snapshots.take(control));
-  // Soon, while something may still be under way to it.
+  // Reads the snapshot soon, while a stale write may still be in flight.
   for (const laterMs of [100, 800]) {
     nemesis.later(laterMs * nemesis.random.unit() * 2, () => {
-      // The process may die before it answers, or not know of the snapshot yet.
+      // The process may die first, or may not have applied the snapshot's creation yet.
       snapshots.look(nemesis.pick()).catch(() => undefined);
     });
   }
@@ -250,7 +248,7 @@ const lock: Move = (nemesis) => {
   nemesis.world.holdsUsed = true;
   const node = nemesis.target();
   nemesis.ask(node, (control) => control.lock());
-  // An administrator elsewhere wants it, or this one is done with it.
+  // Later, an administrator breaks the lock from any node, or the holder unlocks.
   nemesis.later(200 + nemesis.random.unit() * 3_000, () => {
     const isForced = nemesis.random.chance(0.7);
     if (isForced) nemesis.counts.brokenLocks++;
@@ -263,7 +261,7 @@ const moveGuest: Move = (nemesis) => {
   nemesis.oneOf(nemesis.world.guests).move(nemesis.pick());
 };
 
-/** In worlds of many sorts of trouble, each may be there or not. */
+/** The faults of a mixed run. Each is enabled at random. */
 const ANYTHING: readonly Move[] = [
   crash,
   crashLeader,
@@ -292,14 +290,14 @@ const ANYTHING: readonly Move[] = [
 ];
 
 const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
-  // Owners that are paused, and others that take over.
+  // Paused owners and takeovers.
   [
     [pauseNode, 4],
     [pauseData, 2],
     [slowStore, 3],
     [snapshot, 1],
   ],
-  // Leases that are cut off.
+  // Interrupted lease renewals.
   [
     [isolate, 3],
     [oneWay, 2],
@@ -307,7 +305,7 @@ const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
     [troubleMessages, 2],
     [heal, 4],
   ],
-  // Leaders that come and go.
+  // Leader changes.
   [
     [crashLeader, 2],
     [changeLeader, 3],
@@ -315,7 +313,7 @@ const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
     [pauseControl, 2],
     [heal, 2],
   ],
-  // Handovers, of what is slow.
+  // Handovers with slow storage.
   [
     [migrate, 6],
     [drain, 1],
@@ -324,7 +322,7 @@ const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
     [breakConnections, 1],
     [pauseNode, 1],
   ],
-  // The power.
+  // Power failures.
   [
     [losePower, 2],
     [migrate, 3],
@@ -332,14 +330,14 @@ const THEMES: readonly (readonly (readonly [Move, number])[])[] = [
     [pauseNode, 1],
     [snapshot, 1],
   ],
-  // Daemons that die under living guests.
+  // Data process crashes under running guests.
   [
     [killData, 4],
     [crash, 1],
     [slowStore, 2],
     [moveGuest, 2],
   ],
-  // Locks that are broken.
+  // Broken locks.
   [
     [lock, 4],
     [openOrClose, 2],

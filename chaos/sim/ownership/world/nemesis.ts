@@ -1,4 +1,4 @@
-/** Breaks things at seeded moments, and mends everything at the end. What it can do is in `moves.ts`. */
+/** Injects faults at seeded times, and heals all of them at the end. `moves.ts` lists the faults. */
 import type { Prng } from '../../../../src/base/index.ts';
 import { CALM } from '../../network.ts';
 import type { ControlProcess } from './control-process.ts';
@@ -7,7 +7,7 @@ import type { SimNode } from './node.ts';
 import { castOf, type Plot } from './plots.ts';
 import type { World } from './world.ts';
 
-/** Before it is looked again for somebody to play a plot. */
+/** The delay before the next attempt to assign the roles of a fault pattern. */
 const RECAST_MS = 300;
 
 const NO_COUNTS = {
@@ -73,7 +73,7 @@ export class Nemesis {
     }
   }
 
-  /** Whatever lasts until it is ended. */
+  /** Ends all faults that do not end by themselves. */
   private mend(): void {
     const { world } = this;
     this.heal();
@@ -92,7 +92,7 @@ export class Nemesis {
     for (const pair of world.everyPair) pair.heal();
   }
 
-  /** Does something after a while, unless everything is being mended by then. */
+  /** Runs an action after a delay, unless the nemesis has stopped by then. */
   later(delayMs: number, action: () => void): void {
     this.world.scheduler.in(delayMs, () => {
       if (!this.stopped) action();
@@ -103,7 +103,7 @@ export class Nemesis {
     return this.oneOf(this.world.nodes);
   }
 
-  /** The owner, more often than not. */
+  /** Picks a node, usually the owner. */
   target(): SimNode {
     return (
       (this.random.chance(0.6) ? this.world.owner : this.random.chance(0.3) ? this.world.leader : null) ?? this.pick()
@@ -138,12 +138,12 @@ export class Nemesis {
     return this.random.unit() * (this.random.chance(0.5) ? 300 : 3_000);
   }
 
-  /** Longer than a lease more often than not. */
+  /** Draws a pause, usually longer than a lease. */
   pauseMs(): number {
     return this.random.unit() * (this.random.chance(0.2) ? 300 : 4_000);
   }
 
-  /** Between which networks: that of the control processes, that of the data processes, or both. */
+  /** Draws the affected networks: control, data or both. */
   layers(): { readonly control: boolean; readonly data: boolean } {
     const lot = this.random.below(6);
     return { control: lot !== 0, data: lot !== 1 };
@@ -164,15 +164,15 @@ export class Nemesis {
     }
   }
 
-  /** Asks a node as an administrator would; what comes of it is not waited for. */
+  /** Sends an admin request to a node without waiting for the result. */
   ask(node: SimNode, what: (control: ControlProcess) => Promise<unknown>, then: () => void = () => undefined): void {
     const { control } = node;
     if (control?.raft === undefined) return;
-    // Refused, or not possible now: both are answers. What must not happen the checkers see.
+    // A rejection is a valid outcome. The checkers detect the invalid ones.
     what(control).then(then, () => undefined);
   }
 
-  /** A guest at each node, a plot, and a while to recover. */
+  /** Repeats a fault pattern with one guest per node, and leaves time to recover in between. */
   private playOn(plot: Plot): void {
     const { world } = this;
     for (const [at, guest] of world.guests.entries()) guest.sit(world.nodes[at % world.nodes.length] as SimNode);

@@ -1,4 +1,6 @@
-/** A simulated node: two processes on one machine, with one clock, a disk for the log and a way to the shared store. */
+/**
+ * A simulated node: two processes on one host, with one clock, a disk for the Raft log and access to the shared store.
+ */
 import { AssertionFailure, type Prng } from '../../../../src/base/index.ts';
 import { configurationOf } from '../../../../src/raft/index.ts';
 import { Host } from '../../host.ts';
@@ -31,7 +33,7 @@ export class SimNode {
     this.random = random;
     const { setting, scheduler } = world;
     const { driftPart, clocksAtEnds } = setting;
-    // At the ends of what is allowed more often than in between.
+    // Favours the extremes of the allowed clock drift.
     const rate =
       1 + driftPart * (random.chance(clocksAtEnds ? 1 : 0.6) ? (random.chance(0.5) ? 1 : -1) : 2 * random.unit() - 1);
     this.controlHost = new Host(`${name} control`, scheduler, rate, () => undefined);
@@ -86,9 +88,9 @@ export class SimNode {
     );
   }
 
-  /** Until it is in use; if it dies before, its death brings the next one. */
+  /** Starts and activates a data process. */
   private bringData(control: ControlProcess): void {
-    // It died before it was in use, and its death brings the next one.
+    // It died before activation, and its death starts the next one.
     control.startData().catch(() => undefined);
   }
 
@@ -116,7 +118,7 @@ export class SimNode {
     return pipe.control;
   }
 
-  /** The data process dies alone; its guests live on, and its control process starts another. */
+  /** Kills only the data process. Its guests survive, and the control process starts a new one. */
   killData(): void {
     const { control } = this;
     if (this.data === null) return;
@@ -128,7 +130,7 @@ export class SimNode {
     });
   }
 
-  /** Both processes die, and unless the data process is paused it hears of it as late as never. */
+  /** Kills both processes. */
   crash(): void {
     if (this.control === null) return;
     this.controlHost.crash();
@@ -152,7 +154,7 @@ export class SimNode {
     if (this.data !== null) Object.assign(this.data.store.faults, this.world.storeFaults);
   }
 
-  /** A log's disk that failed ends the process, as it should; anything else is ours. */
+  /** An injected Raft disk error crashes the process, as designed. Any other error fails the run. */
   private fatal(error: unknown): void {
     if (!isInjected(error)) {
       this.world.fail(error);

@@ -1,6 +1,6 @@
 /**
- * The IPC channel between a control process and its data process: messages of one direction arrive in order, at a
- * process that runs.
+ * The IPC channel between a control process and its data process. Messages arrive in order, and only while the receiver
+ * runs.
  */
 import type { Prng } from '../../../../src/base/index.ts';
 import type { MessagePort } from '../../../../src/rpc/index.ts';
@@ -10,7 +10,7 @@ const USUAL_MS = 0.1;
 const SLOW_MS = 30;
 
 class Port implements MessagePort {
-  /** Null: its process has ended. */
+  /** Null after the other process has exited. */
   peer: Port | null = null;
   private readonly host: Host;
   private readonly alive: () => boolean;
@@ -38,7 +38,7 @@ class Port implements MessagePort {
     return true;
   }
 
-  /** The other process has ended: this one hears of it behind everything that was sent before. */
+  /** Reports the exit of the other process, after all messages that it had sent. */
   end(): void {
     this.arrive(() => {
       this.peer = null;

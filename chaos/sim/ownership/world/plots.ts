@@ -1,18 +1,17 @@
 /**
- * Moves of several steps, each a situation in which nodes must not believe what they would like to: that a lease is
- * longer than it is, that they still lead, that who owned before them is dead, that what was written is safe. A world
- * that plays a plot plays it over and over.
+ * Multi-step fault patterns. Each tests one unsafe assumption: that a lease is still valid, that a node is still the
+ * leader, that the previous owner is dead, or that a write is durable. A run repeats one pattern.
  */
 import type { Nemesis } from './nemesis.ts';
 import type { SimNode } from './node.ts';
 import type { GuestSetting } from './setting.ts';
 
-/** Who plays in a plot. */
+/** The nodes that a fault pattern acts on. */
 export interface Cast {
   readonly leader: SimNode;
-  /** It may be the leader. */
+  /** May be the same node as the leader. */
   readonly owner: SimNode;
-  /** One that is neither. */
+  /** Neither the leader nor the owner. */
   readonly third: SimNode;
 }
 
@@ -20,15 +19,15 @@ type Play = (nemesis: Nemesis, cast: Cast) => void;
 
 export interface Plot {
   readonly play: Play;
-  /** After this long all is mended, before it is played again. */
+  /** The time after which all faults are healed, before the pattern repeats. */
   readonly lastsMs: number;
-  /** Leader and owner have to be two nodes. */
+  /** The leader and the owner must be different nodes. */
   readonly apart?: boolean;
-  /** What guests have to be like. */
+  /** Guest settings that the pattern requires. */
   readonly guests?: Partial<GuestSetting>;
 }
 
-/** Null while there is nobody to play it; that is seen to. */
+/** Assigns the roles. Returns null if that is not possible yet, and migrates the volume if necessary. */
 export function castOf(nemesis: Nemesis, { apart = false }: Plot): Cast | null {
   const { leader, owner } = nemesis.world;
   if (leader === null || owner === null) return null;
@@ -40,12 +39,12 @@ export function castOf(nemesis: Nemesis, { apart = false }: Plot): Cast | null {
   return { leader, owner, third: nemesis.oneOf(nemesis.others(leader).filter((node) => node !== owner)) };
 }
 
-/** Cuts what the control process of one says to that of another. */
+/** Cuts the control traffic from one node to another. */
 function silence(nemesis: Nemesis, from: SimNode, to: SimNode): void {
   nemesis.cut(from, to, { control: true, data: false });
 }
 
-/** Answers to heartbeats take nearly as long as a lease, and then no heartbeat comes any more. */
+/** Delays heartbeat responses by almost a lease period, then drops all heartbeats. */
 const lateAnswers: Play = (nemesis, cast) => {
   const { random, world } = nemesis;
   const { leader } = cast;
@@ -54,7 +53,7 @@ const lateAnswers: Play = (nemesis, cast) => {
   nemesis.later(100 + 400 * random.unit(), () => silence(nemesis, node, leader));
 };
 
-/** No heartbeat comes until about when the lease is over, and the logs may be slow to say that it is. */
+/** Drops heartbeats until about the end of the lease. Slow Raft logs may delay the expiry. */
 const lastBeat: Play = (nemesis, cast) => {
   const { random, world } = nemesis;
   const { leader } = cast;
@@ -64,7 +63,7 @@ const lastBeat: Play = (nemesis, cast) => {
   nemesis.later(1_100 + 500 * random.unit(), () => world.network.heal());
 };
 
-/** A leader is cut off and sleeps while another one is elected, and is the leader again in its dreams. */
+/** Isolates and pauses the leader during an election. It resumes while still in the leader role. */
 const wakingLeader: Play = (nemesis, cast) => {
   const { leader } = cast;
   for (const other of nemesis.others(leader)) {
@@ -76,8 +75,8 @@ const wakingLeader: Play = (nemesis, cast) => {
 };
 
 /**
- * The end of a lease is proposed while the leader hands over to another, which has renewed it by the time it hears of
- * that.
+ * The leader proposes an expiry during a leadership transfer. Its successor renews the lease before it receives the
+ * proposal.
  */
 const endOfTheTerm: Play = (nemesis, cast) => {
   const { random, world } = nemesis;
@@ -91,7 +90,7 @@ const endOfTheTerm: Play = (nemesis, cast) => {
   });
 };
 
-/** An owner whose lock is broken knows late what is decided, but has its heartbeats answered. */
+/** An owner whose lock is broken receives log entries late, while its lease is still renewed. */
 const lateToKnow: Play = (nemesis, cast) => {
   const { random, world } = nemesis;
   const { leader, owner, third } = cast;
@@ -106,7 +105,7 @@ const lateToKnow: Play = (nemesis, cast) => {
   });
 };
 
-/** Writes lie in the store of an owner that is cut off, or paused, and land long after others have taken over. */
+/** An isolated or paused owner has writes in flight, which land long after the takeover. */
 const lateWrites: Play = (nemesis, cast) => {
   const { random } = nemesis;
   const { owner } = cast;
@@ -124,10 +123,7 @@ const lateWrites: Play = (nemesis, cast) => {
   });
 };
 
-/**
- * An owner gives the volume away and gets it back before it hears that it was gone; what there is has changed
- * meanwhile.
- */
+/** An owner loses the volume and regains it before it has applied the loss. The content changes in between. */
 const thereAndBack: Play = (nemesis, cast) => {
   const { random, world } = nemesis;
   const { leader, owner, third } = cast;
@@ -145,12 +141,12 @@ const thereAndBack: Play = (nemesis, cast) => {
   });
 };
 
-/** Once, when `teller` knows that `owner` owns the volume. */
+/** Calls `then` once the given node's registry shows `owner` as the owner. */
 function whenOwner(nemesis: Nemesis, teller: SimNode, owner: SimNode, then: () => void): void {
   when(nemesis, () => teller.control?.registry.byName('v')?.owner?.node === owner.name, then);
 }
 
-/** Once, when it is so, and before anybody else hears of it; unless that takes very long. */
+/** Polls until the condition holds, and calls `then` before other nodes can react. Gives up after a limit. */
 function when(nemesis: Nemesis, isSo: () => boolean, then: () => void): void {
   let tries = 20_000;
   const look = () => {
@@ -160,7 +156,7 @@ function when(nemesis: Nemesis, isSo: () => boolean, then: () => void): void {
   look();
 }
 
-/** The power fails as soon as guests have been told that what they wrote is safe. */
+/** Fails the power right after a forwarded flush is acknowledged. */
 const flushedByOthers: Play = (nemesis, cast) => {
   const { owner } = cast;
   const others = nemesis.others(owner);
@@ -168,7 +164,7 @@ const flushedByOthers: Play = (nemesis, cast) => {
   nemesis.later(300 + 500 * nemesis.random.unit(), () => failAfterFlush(nemesis, () => true));
 };
 
-/** The same, where what was written was written by way of the owner before. */
+/** Fails the power right after a flush of writes that went through the previous owner. */
 const flushedByTheNext: Play = (nemesis, cast) => {
   const { world } = nemesis;
   const { handovers } = world;
@@ -185,7 +181,7 @@ const flushedByTheNext: Play = (nemesis, cast) => {
   nemesis.later(nemesis.random.unit() * 20, () => failAfterFlush(nemesis, () => world.handovers > handovers));
 };
 
-/** Guests only flush from here on; the power fails after the first flush that began when `from` says so. */
+/** Restricts guests to flushes, and fails the power after the first flush that started once `from` returned true. */
 function failAfterFlush(nemesis: Nemesis, from: () => boolean): void {
   const { world } = nemesis;
   world.guestsOnly = 'flush';
@@ -193,7 +189,7 @@ function failAfterFlush(nemesis: Nemesis, from: () => boolean): void {
   let tries = 400;
   const look = () => {
     if (first === Number.POSITIVE_INFINITY && from()) first = world.flushes;
-    // Those that were under way when it was first looked, and one more.
+    // The flushes that were in flight at the start, plus one.
     const failed = world.flushes > first + world.guests.length;
     if (!failed && --tries > 0) {
       nemesis.later(2, look);
@@ -208,8 +204,8 @@ function failAfterFlush(nemesis: Nemesis, from: () => boolean): void {
 }
 
 /**
- * An owner has writes in its store when its lease ends, hears of that and gives them back, to a node that hears of
- * nothing: for that one it is still the owner, and whatever it says of them counts.
+ * An owner has writes in flight when its lease expires, and returns them to the forwarding node. That node receives no
+ * log entries, so it still accepts the previous owner's responses.
  */
 const toldByTheFormer: Play = (nemesis, cast) => {
   const { random, world } = nemesis;
@@ -228,8 +224,8 @@ const toldByTheFormer: Play = (nemesis, cast) => {
 };
 
 /**
- * An owner whose store has failed cannot say so before its lease ends; it has a new one by the time it can, and writes
- * are still under way.
+ * An owner cannot report a store failure before its lease expires. By the time it can, it has a new lease, and writes
+ * are still in flight.
  */
 const failedOwner: Play = (nemesis, cast) => {
   const { world } = nemesis;
@@ -243,7 +239,7 @@ const failedOwner: Play = (nemesis, cast) => {
   Object.assign(storeConditions, { slowChance: 0.7, slowMs: 2_500, slowKind: 'write' });
   const { store } = data;
   const { slow } = store;
-  // A few that take long; if all did, nothing else would be asked of the store, and it would not fail.
+  // Only a few writes are slow. If all were, no further operation would reach the store and fail.
   when(
     nemesis,
     () => store.slow > slow + 2,
@@ -256,7 +252,7 @@ const failedOwner: Play = (nemesis, cast) => {
     },
   );
   whenExpired(nemesis, owner, leader, () => {
-    // Its first word is about its new lease; what it could not say before it says again later.
+    // The owner's first proposal is for its new lease. It retries the earlier proposals later.
     world.network.troubles.clear();
     const isAlive = () => leader.control?.registry.node(owner.name)?.alive === true;
     when(nemesis, isAlive, () => world.network.troubles.set(proposals, { does: 'lose', chance: 1, delayMs: 0 }));
@@ -264,8 +260,8 @@ const failedOwner: Play = (nemesis, cast) => {
 };
 
 /**
- * Once the leader has voided what a node owned. From then on guests only read: who writes hides what has become of the
- * writes under way.
+ * Calls `then` once the leader has expired the node. From then on guests only read, because new writes would hide the
+ * outcome of those in flight.
  */
 function whenExpired(nemesis: Nemesis, node: SimNode, leader: SimNode, then: () => void): void {
   const isExpired = () => leader.control?.registry.node(node.name)?.alive === false;
@@ -275,12 +271,12 @@ function whenExpired(nemesis: Nemesis, node: SimNode, leader: SimNode, then: () 
   });
 }
 
-/** A node's lease is not renewed any more, while it hears all that is decided. */
+/** Drops a node's heartbeats. The node still receives log entries. */
 function loseHeartbeats({ world }: Nemesis, of: SimNode, leader: SimNode): void {
   world.network.troubles.set(`heartbeat ${of.name} ${leader.name}`, { does: 'lose', chance: 1, delayMs: 0 });
 }
 
-/** What a world plays, by its seed; null: faults of any kind, as they come. */
+/** The fault patterns, selected by seed. Null means random faults of any kind. */
 export const PLOTS: readonly (Plot | null)[] = [
   { play: lateAnswers, lastsMs: 2_600 },
   { play: toldByTheFormer, lastsMs: 4_000, apart: true, guests: { depth: 2, blocks: 6 } },

@@ -1,6 +1,6 @@
 /**
- * An administrator takes the volume of a world back to one of its snapshots. The guests leave before, and come back to
- * what the snapshot shows, whatever became of the request and of those who carried it out.
+ * Reverts the volume to one of its snapshots. The guests detach first, and must then read the snapshot's content,
+ * whatever happens to the request and to the nodes that execute it.
  */
 import { placeOf } from '../ledger.ts';
 import type { ControlProcess } from './control-process.ts';
@@ -8,15 +8,15 @@ import { settle } from './convergence.ts';
 import type { World } from './world.ts';
 
 const STEP_MS = 50;
-/** Guests may wait for answers that do not come soon. */
+/** The time limit for guests to detach. Their I/O may be stalled. */
 const LEAVING_MS = 5_000;
 
 export class Reverts {
-  /** Those that were asked for. A snapshot that was taken meanwhile may show either state. */
+  /** The number of reverts requested. A concurrent snapshot may show either state. */
   asked = 0;
-  /** Guests finish what they have under way, and go. */
+  /** True while guests must finish their in-flight I/O and detach. */
   guestsLeave = false;
-  /** The epoch of the last one that the account knows of. */
+  /** The epoch of the last revert recorded in the I/O history. */
   private known = 0;
   private readonly world: World;
 
@@ -33,11 +33,11 @@ export class Reverts {
     while (!world.isSettling && world.guests.some(({ isGone }) => !isGone) && world.scheduler.nowMs < endMs)
       await this.step();
     this.guestsLeave = false;
-    // The power has failed, or some guest has not gone.
+    // The power has failed, or a guest is still attached.
     if (world.isSettling || world.guests.some(({ isGone }) => !isGone)) return;
     world.isSettling = true;
     this.asked++;
-    // What was hidden by later writes may show again.
+    // Writes that later writes had overwritten may become visible again.
     world.account.ledger.stale.beginAnew();
     const { boot } = world.disk;
     let ended = false;
@@ -49,7 +49,10 @@ export class Reverts {
     if (world.disk.boot === boot) await settle(world, false);
   }
 
-  /** Looks whether the volume is another one than the account knows. `found` is what its sectors show. */
+  /**
+   * Records a revert that the I/O history lacks, and returns true if there was one. `found` is the content of the
+   * sectors.
+   */
   noticed(found: ReadonlyMap<number, number>): boolean {
     const { world } = this;
     const records = world.nodes.flatMap(({ control }) => control?.registry.byName('v') ?? []);

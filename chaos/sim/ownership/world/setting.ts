@@ -1,6 +1,6 @@
 /**
- * What a world is like, drawn from its seed: worlds differ much from one another, since a mistake that hides in one may
- * show at once in another.
+ * The parameters of a run, drawn from its seed. They vary widely, because a bug that stays hidden with some parameters
+ * may show immediately with others.
  */
 import type { Prng } from '../../../../src/base/index.ts';
 import type { LeaseTiming } from '../../../../src/registry/index.ts';
@@ -9,14 +9,14 @@ import type { Fence } from '../../volume/disk.ts';
 export interface GuestSetting {
   readonly count: number;
   readonly thinkMs: number;
-  /** Requests of one guest that are under way at a time. */
+  /** The queue depth of each guest. */
   readonly depth: number;
-  /** Blocks in use, and sectors of each. */
+  /** The number of blocks in use, and of sectors in each. */
   readonly blocks: number;
   readonly sectors: number;
-  /** Part of the requests that write. */
+  /** The fraction of requests that are writes. */
   readonly writes: number;
-  /** Part of those that empty a whole block. */
+  /** The fraction of writes that zero a whole block. */
   readonly empties: number;
 }
 
@@ -26,7 +26,7 @@ export interface Setting {
   readonly networkMs: number;
   readonly logDiskMs: number;
   readonly storeMs: number;
-  /** What a takeover computes. */
+  /** The CPU time of a takeover. */
   readonly takeoverMs: number;
   readonly fence: Fence;
   readonly timing: LeaseTiming;
@@ -35,23 +35,22 @@ export interface Setting {
   readonly electionTicks: number;
   readonly keepEntries: number;
   readonly guests: GuestSetting;
-  /** Layered blocks are merged. */
+  /** Enables merges of partial blocks. */
   readonly merges: boolean;
-  /** The store fails now and then, beside being slow. */
+  /** Injects store errors in addition to delays. */
   readonly storeErrors: boolean;
   /**
-   * How far clocks run fast or slow: two of them differ by twice that, and by less than the allowance over one lease.
+   * The maximum clock drift, as a fraction. Two clocks differ by up to twice that, which is less than the drift
+   * allowance over one lease.
    */
   readonly driftPart: number;
-  /** Administrators take the volume back to its snapshots. */
+  /** Enables reverts to snapshots. */
   readonly reverts: boolean;
-  /** All clocks run as fast or as slow as they may. */
+  /** Every clock runs at the fastest or slowest allowed rate. */
   readonly clocksAtEnds: boolean;
 }
 
-/**
- * Small, for a plot to be played often in little time: a guest at each node, and clocks as far apart as they may be.
- */
+/** Returns small settings, so that a fault pattern repeats often: one guest per node, and maximum clock drift. */
 export function forPlot(setting: Setting, wanted: Partial<GuestSetting> = {}): Setting {
   const { guests, networkMs, logDiskMs } = setting;
   return {

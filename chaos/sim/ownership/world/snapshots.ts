@@ -1,6 +1,6 @@
 /**
- * Snapshots that were taken in a world: what they show never changes, and is what the volume showed at a moment of the
- * command.
+ * The snapshots of a run. Their content must never change, and must match the volume at some point during the snapshot
+ * request.
  */
 import { IO_READ } from '../../../../src/volume/device.ts';
 import { SECTOR_BYTES } from '../../../checkers/never-torn-nor-foreign.ts';
@@ -17,9 +17,9 @@ const MAX = 6;
 
 interface Taken {
   readonly name: string;
-  /** Reads of its sectors, at one moment of the command: what it shows is their answer. */
+  /** One read per sector that spans the request. The snapshot's content is its result. */
   readonly looks: ReadonlyMap<number, Look>;
-  /** When the command was answered. */
+  /** The logical time at which the request completed. */
   readonly returned: number;
 }
 
@@ -43,19 +43,19 @@ export class Snapshots {
     const { asked } = reverts;
     const name = `s${++this.asked}`;
     const looks = new Map(usedSectors(this.world).map((sector) => [sector, account.beginRead(sector, 1)]));
-    // Only the ledger is asked of them.
+    // Only the ledger checks these reads.
     for (const look of looks.values()) account.abandonRead(look);
     await control.snapshot(name);
     if (boot === disk.boot && asked === reverts.asked)
       this.all.push({ name, looks, returned: account.ledger.moment() });
   }
 
-  /** The name of one; null when there is none. */
+  /** Returns the name of a random snapshot, or null if there is none. */
   pick(): string | null {
     return this.all[this.world.random.below(Math.max(1, this.all.length))]?.name ?? null;
   }
 
-  /** At one node, which may die on the way. */
+  /** Reads a random snapshot on one node, which may crash meanwhile. */
   async look({ data }: SimNode): Promise<void> {
     const snapshot = this.all[this.world.random.below(Math.max(1, this.all.length))];
     if (snapshot !== undefined && data?.serving) await this.read(snapshot, data);

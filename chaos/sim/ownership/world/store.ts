@@ -1,6 +1,6 @@
 /**
- * The store of a data process in simulated time. What is under way when the process is paused reaches the disk when it
- * goes on, however late that is; what is under way when it dies lands wholly, in part or not at all.
+ * The store of a data process, in simulated time. In-flight operations of a paused process land when it resumes,
+ * however late. Those of a crashed process land completely, partly or not at all.
  */
 import type { Epoch, VolumeId } from '../../../../src/base/index.ts';
 import type { Takeover } from '../../../../src/blocker/store.ts';
@@ -13,14 +13,14 @@ export interface StoreConditions {
   usualMs: number;
   slowChance: number;
   slowMs: number;
-  /** What may be slow; null: anything. */
+  /** The kind of operation that may be slow, or null for all kinds. */
   slowKind: OperationKind | null;
-  /** What a takeover computes. */
+  /** The CPU time of a takeover. */
   takeoverMs: number;
 }
 
 export class TimedStore extends SimStore {
-  /** Operations that took long. */
+  /** The number of slow operations so far. */
   slow = 0;
   private readonly host: Host;
   private readonly conditions: StoreConditions;

@@ -47,10 +47,10 @@ export abstract class Surroundings {
     this.nodes = names.map((name) => new SimNode(this, name, random.fork(), this.diskCounts));
   }
 
-  /** A data process begins: before it knows anything. */
+  /** Called when a data process starts, before it receives any registry state. */
   abstract plantData(patient: DataPatient): void;
   abstract plantControl(control: ControlProcess): void;
-  /** A node has applied more of the log. */
+  /** Called when a node has applied more log entries. */
   abstract applied(control: ControlProcess): void;
   abstract dataDied(data: DataProcess): void;
 
@@ -71,7 +71,7 @@ export abstract class Surroundings {
     return leaders[this.random.below(Math.max(1, leaders.length))] ?? null;
   }
 
-  /** What a checker has found since it was asked last, or null. */
+  /** Returns a violation that a checker has recorded, or null. */
   protected noticed(): unknown {
     return null;
   }
@@ -81,7 +81,7 @@ export abstract class Surroundings {
     else this.problem ??= error;
   }
 
-  /** Lets time pass. Throws what went wrong. */
+  /** Advances simulated time. Throws the first failure. */
   pass(durationMs: number): Promise<void> {
     const endMs = this.scheduler.nowMs + durationMs;
     return eachTurn(() => {

@@ -1,4 +1,4 @@
-/** One seeded world of ownership: nodes, guests that share a volume, and every checker watching. */
+/** One randomized run of the ownership scenario: nodes, guests that share a volume, and all checkers. */
 import { type ArchipelagoError, Prng } from '../../../../src/base/index.ts';
 import { IO_FLUSH, IO_READ, IO_WRITE, type IoKind } from '../../../../src/volume/device.ts';
 import { Violation } from '../../../checkers/checker.ts';
@@ -43,19 +43,19 @@ export interface WorldReport {
 }
 
 export class World extends Surroundings {
-  /** What is played; null: faults as they come. */
+  /** The fault pattern, or null for random faults. */
   readonly plot: Plot | null;
   readonly account: Account;
   readonly snapshots: Snapshots;
   readonly reverts: Reverts;
   guestsStopped = false;
-  /** What the power left, or a revert, is being looked at, and no guest is there. */
+  /** True while the volume is read back after a power failure or revert. No guest is attached. */
   isSettling = false;
-  /** What alone guests do; null: anything. */
+  /** Restricts guests to one kind of I/O, unless null. */
   guestsOnly: 'flush' | 'read' | null = null;
-  /** Some nodes' guests may be refused changes. */
+  /** True once locks or open modes may cause writes to be rejected. */
   holdsUsed = false;
-  /** Errors of the store may reach guests. */
+  /** True once store errors may reach guests. */
   storeFailed = false;
   flushes = 0;
   guestErrors = 0;
@@ -110,13 +110,13 @@ export class World extends Surroundings {
     };
   }
 
-  // ---- for its parts ----
+  // ---- for the components of the run ----
 
   pickNode(): SimNode {
     return this.nodes[this.random.below(this.nodes.length)] as SimNode;
   }
 
-  /** As most nodes that run have it; null while none knows of the volume. */
+  /** The owner according to the newest record on any running node, or null. */
   get owner(): SimNode | null {
     let newest = { epoch: -1, owner: null as string | null };
     for (const { control } of this.nodes) {
@@ -154,7 +154,7 @@ export class World extends Surroundings {
     for (const guest of this.guests) guest.died(data);
   }
 
-  /** Everything is off at once: what was not synced is there or not. */
+  /** Cuts the power of all nodes at once. Unsynced data may or may not survive. */
   losePower(downMs: () => number): void {
     for (const node of this.nodes) node.crash();
     this.disk.losePower(this.random);
@@ -164,7 +164,7 @@ export class World extends Surroundings {
     settle(this, true).catch((error: unknown) => this.fail(error));
   }
 
-  /** Runs a check; what it throws ends the world. */
+  /** Runs a check. An exception fails the run. */
   judge(check: () => void): void {
     try {
       check();
@@ -175,7 +175,7 @@ export class World extends Surroundings {
 
   guestError(guest: string, kind: IoKind, error: ArchipelagoError): void {
     this.guestErrors++;
-    // What was asked may have been done all the same.
+    // The request may have taken effect despite the error.
     if (error.code === 'read-only' && this.holdsUsed) return;
     if ((error.code === 'io-error' || error.code === 'no-space') && this.storeFailed) return;
     // A crash, which a broken hook can cause: it must not count as a finding of this checker.
@@ -188,12 +188,12 @@ export class World extends Surroundings {
     return this.account.ledger.failure;
   }
 
-  /** The first leader makes the volume. */
+  /** Waits for the first leader and creates the volume. */
   private async found(): Promise<void> {
     const endMs = this.scheduler.nowMs + FOUNDING_MS;
     let asked = false;
     while (this.nodes.some(({ control }) => control?.registry.byName('v') == null)) {
-      if (this.scheduler.nowMs >= endMs) throw new Error('the nodes do not come up');
+      if (this.scheduler.nowMs >= endMs) throw new Error('the nodes did not start');
       await this.pass(100);
       const control = this.leader?.control;
       if (asked || control == null) continue;

@@ -1,4 +1,4 @@
-/** What a bug of the random worlds is: it wraps methods of one node's processes, in each of their lives. */
+/** A planted bug of the randomized runs. It wraps methods of a node's processes at each start. */
 import type { Turns } from '../../../../../src/base/index.ts';
 import type { NodeLease } from '../../../../../src/volume/lease.ts';
 import type { PlantedBug } from '../../../scenario.ts';

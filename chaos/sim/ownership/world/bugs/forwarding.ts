@@ -1,4 +1,4 @@
-/** Forwarded I/O, and what an owner tells its successor. */
+/** Bugs in I/O forwarding and in the handover state. */
 import { changes, IO_FLUSH, type VolumeIo } from '../../../../../src/volume/device.ts';
 import { watchServed, watchVolumes, wrap } from '../../bugs/bug.ts';
 import type { WorldBug } from './bug.ts';
@@ -16,7 +16,7 @@ interface ServerInside {
 export const FORWARDING_WORLD_BUGS: readonly WorldBug[] = [
   {
     name: 'flush-is-not-forwarded',
-    mistake: 'a node that is not the owner answers flushes itself: it has nothing to flush',
+    mistake: 'a non-owner acknowledges flushes locally instead of forwarding them',
     seed: 9,
     caughtBy: 'flushed-survives-power-loss',
     data: (patient) =>
@@ -32,7 +32,7 @@ export const FORWARDING_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'handover-tells-no-unsynced',
-    mistake: 'a handover does not tell what was written and not synced, so that no flush of the new owner covers it',
+    mistake: 'a handover omits the unsynced objects, so no flush on the new owner covers them',
     seed: 17,
     caughtBy: 'flushed-survives-power-loss',
     data(patient) {
@@ -43,7 +43,7 @@ export const FORWARDING_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'moved-is-answered',
-    mistake: 'a change that was under way at the end of an ownership is answered as done',
+    mistake: 'a write that was in flight when the ownership ended is acknowledged as complete',
     seed: 27,
     caughtBy: 'reads-are-current',
     data(patient) {

@@ -8,10 +8,10 @@ import { FORWARDING_WORLD_BUGS } from './forwarding.ts';
 import { LEASE_WORLD_BUGS } from './leases.ts';
 import { OWNER_WORLD_BUGS } from './owners.ts';
 
-/** Those that only random worlds have. */
+/** Bugs that are planted only in randomized runs. */
 export const WORLD_BUGS: readonly WorldBug[] = [...LEASE_WORLD_BUGS, ...OWNER_WORLD_BUGS, ...FORWARDING_WORLD_BUGS];
 
-/** Those of the histories that random worlds can have as well. */
+/** Bugs of scripted histories that can also be planted in randomized runs. */
 export const TOLD_IN_WORLDS: readonly WorldHooks[] = [
   LEASE_BUGS,
   FENCE_BUGS,

@@ -1,4 +1,4 @@
-/** Leases that last too long, or end too soon for those who wait for their end. */
+/** Bugs in which a holder uses its lease for too long, or the leader expires it too early. */
 import type { LivenessEpoch } from '../../../../../src/base/index.ts';
 import type { HeartbeatAnswer } from '../../../../../src/registry/index.ts';
 import { wrap } from '../../bugs/bug.ts';
@@ -30,7 +30,7 @@ interface LeasesInside {
 
 const insideLeases = ({ leases }: ControlPatient) => leases as unknown as LeasesInside;
 
-/** Runs something with each table of a leader, once. */
+/** Calls back once for each lease table that a leader creates. */
 function onTables(patient: ControlPatient, made: (table: TableInside) => void): void {
   const known = new WeakSet<object>();
   wrap(insideLeases(patient), 'currentTable', (currentTable) => () => {
@@ -46,7 +46,7 @@ function onTables(patient: ControlPatient, made: (table: TableInside) => void): 
 export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
   {
     name: 'lease-from-answer',
-    mistake: 'a node counts its lease from when the answer came, not from when it asked',
+    mistake: 'a node measures its lease from the heartbeat response instead of the request',
     seed: 13,
     caughtBy: 'leases-end-first',
     control(patient) {
@@ -60,7 +60,7 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'new-leader-expires-at-once',
-    mistake: 'a new leader does not wait a lease before it expires those that it has not heard of',
+    mistake: 'a new leader expires nodes without first waiting one lease period',
     seed: 3,
     caughtBy: 'leases-end-first',
     control: (patient) =>
@@ -75,7 +75,7 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'expires-without-drift',
-    mistake: 'a leader waits for the length of a lease only, as if all clocks ran alike',
+    mistake: 'the leader waits one lease period, with no allowance for clock drift',
     seed: 5,
     caughtBy: 'leases-end-first',
     control: (patient) =>
@@ -85,7 +85,7 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'renews-while-expiring',
-    mistake: 'a leader that has proposed the end of a lease answers its next heartbeat all the same',
+    mistake: 'the leader renews a lease after it has proposed its expiry',
     seed: 103,
     caughtBy: 'leases-end-first',
     control: (patient) =>
@@ -99,7 +99,7 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'renews-without-quorum',
-    mistake: 'a leader renews leases without asking a quorum whether it still leads',
+    mistake: 'the leader renews leases without confirming its leadership with a quorum',
     seed: 3,
     caughtBy: 'reads-are-current',
     control({ raft }) {
@@ -112,7 +112,7 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'lease-before-applied',
-    mistake: 'a lease counts before the node has applied what was decided before it was granted',
+    mistake: 'a node uses a lease before it has applied the entries committed before the grant',
     seed: 11,
     caughtBy: 'guest-errors',
     control: (patient) =>
@@ -124,7 +124,7 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'expires-in-another-term',
-    mistake: 'an expiry that a deposed leader proposed counts under its successor, which has renewed the lease',
+    mistake: 'an expiry proposed by a deposed leader takes effect after its successor has renewed the lease',
     seed: 33,
     caughtBy: 'leases-end-first',
     control({ registry }) {
@@ -139,7 +139,7 @@ export const LEASE_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'expired-lease-counts-on',
-    mistake: 'a lease for a new liveness epoch also counts for what was owned under the one before',
+    mistake: 'a lease for a new liveness epoch also covers volumes owned in the previous one',
     seed: 99,
     caughtBy: 'guest-errors',
     data({ lease }) {

@@ -1,4 +1,4 @@
-/** Owners that begin too early, end too late, or do not fence their predecessors off. */
+/** Bugs in which an owner starts too early, stops too late, or does not fence the previous owner. */
 import type { Epoch } from '../../../../../src/base/index.ts';
 import type { ServedVolume } from '../../../../../src/volume/serving/served-volume.ts';
 import { insideVolume, watchServed, watchVolumes, wrap } from '../../bugs/bug.ts';
@@ -13,19 +13,19 @@ interface StoppingVolume {
 export const OWNER_WORLD_BUGS: readonly WorldBug[] = [
   {
     name: 'takeover-without-claims',
-    mistake: 'a new owner uses objects that the one before may still be writing',
+    mistake: 'the new owner uses objects that the previous owner can still write',
     seed: 15,
     caughtBy: 'reads-are-current',
     data: (patient) =>
       watchServed(patient, (served) => {
         Object.assign(served, { claims: null });
-        // Or a snapshot would wait for ever for claims that nobody makes.
+        // Otherwise a snapshot would wait forever for the fencing.
         Object.defineProperty(served.map, 'hasUnclean', { get: () => false });
       }),
   },
   {
     name: 'resumes-before-takeover',
-    mistake: 'an owner that has lost a volume and got it back goes on with what it had in memory, before it takes over',
+    mistake: 'a node that regains a volume resumes from its in-memory state, without a takeover',
     seed: 19,
     caughtBy: 'liveness',
     data: (patient) =>
@@ -41,7 +41,7 @@ export const OWNER_WORLD_BUGS: readonly WorldBug[] = [
   },
   {
     name: 'takes-quiet-for-granted',
-    mistake: 'whoever takes over believes that the owner before is dead, though it may be paused',
+    mistake: 'the new owner assumes that the previous owner is dead, although it may only be paused',
     seed: 15,
     caughtBy: 'reads-are-current',
     data(patient) {
