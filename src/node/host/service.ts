@@ -170,6 +170,7 @@ async function waitUntilServing(
 async function notReadyReason(client: AdminClient): Promise<string | null> {
   // A failed request only means that the node is not ready.
   if ((await client.checkReady().catch(() => null)) !== null) return null;
+  // A failure is reported as an unresponsive node.
   const view = await client.request('clusterStatus').catch(() => null);
   if (view === null) return 'does not respond';
   return view.quorum ? 'has no lease' : 'has no connection to a leader';
