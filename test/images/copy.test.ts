@@ -223,11 +223,11 @@ describe('bounds and failures', () => {
   });
 
   it('reports missing files and directories clearly', async () => {
-    const folder = scratchDirectory();
-    await expect(fileSource(join(folder, 'none'))).rejects.toMatchObject({ code: 'not-found' });
-    await expect(fileSource(folder)).rejects.toMatchObject({ code: 'invalid-argument' });
-    await expect(fileSink(join(folder, 'no', 'file'))).rejects.toMatchObject({ code: 'not-found' });
-    await expect(fileSink(folder)).rejects.toMatchObject({ code: 'io-error' });
+    const directory = scratchDirectory();
+    await expect(fileSource(join(directory, 'none'))).rejects.toMatchObject({ code: 'not-found' });
+    await expect(fileSource(directory)).rejects.toMatchObject({ code: 'invalid-argument' });
+    await expect(fileSink(join(directory, 'no', 'file'))).rejects.toMatchObject({ code: 'not-found' });
+    await expect(fileSink(directory)).rejects.toMatchObject({ code: 'io-error' });
   });
 
   it('an image that is larger than the export fails', async () => {

@@ -234,14 +234,14 @@ describe('a command', () => {
   });
 
   it('cluster backup writes a file that only its owner can read, or to standard output', async () => {
-    const folder = mkdtempSync(join(tmpdir(), 'archipelago-'));
-    const file = join(folder, 'backup');
+    const directory = mkdtempSync(join(tmpdir(), 'archipelago-'));
+    const file = join(directory, 'backup');
     try {
       writeFileSync(file, 'of yesterday', { mode: 0o644 });
       const done = await cli(['cluster', 'backup', file, '--json'], { socket: node.socketPath });
       expect(done.json).toMatchObject({ file, volumes: 2, snapshots: 1, index: 9 });
       expect(done.json).not.toHaveProperty('content');
-      expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777, readdirSync(folder)]).toEqual([
+      expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777, readdirSync(directory)]).toEqual([
         'all',
         0o600,
         ['backup'],
@@ -250,9 +250,9 @@ describe('a command', () => {
       expect((await run(`cluster backup ${file}`)).stdout).toContain(
         '2 volumes and 1 snapshots as of 2026-01-31T12:00:00.000Z',
       );
-      expect((await run(`cluster backup ${folder}/none/backup`)).status).toBe(3);
+      expect((await run(`cluster backup ${directory}/none/backup`)).status).toBe(3);
     } finally {
-      rmSync(folder, { recursive: true });
+      rmSync(directory, { recursive: true });
     }
   });
 

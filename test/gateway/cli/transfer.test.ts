@@ -267,8 +267,8 @@ describe('volume export', () => {
     await node.admin.request('createVolume', { body: { name: 'small', size: 512 } });
     const short = await run(['volume', 'export', 'd', node.admin.uriOf('small', null)]);
     expect(short.status).not.toBe(0);
-    const nowhere = await run(['volume', 'export', 'd', 'no/such/folder']);
-    expect([nowhere.status, nowhere.stderr]).toEqual([3, expect.stringContaining('no/such/folder')]);
+    const nowhere = await run(['volume', 'export', 'd', 'no/such/directory']);
+    expect([nowhere.status, nowhere.stderr]).toEqual([3, expect.stringContaining('no/such/directory')]);
     await truncate(await writeImage('full', Buffer.alloc(0)), 0);
     const full = await run(['volume', 'export', 'd', '/dev/full']);
     expect(full.status).toBe(1);

@@ -17,10 +17,10 @@ requireTools(['python3'])('the provider', () => {
   });
   afterEach(() => rmSync(home, { recursive: true }));
 
-  const call = (folder: string, action: string, environment: Record<string, string> = {}) =>
-    runToEnd(join(folder, action), [], { environment: { VOL_NAME: 'd', VOL_SIZE: '1', ...environment } });
-  const set = (folder: string, name: string, value: string) => {
-    const settings = join(folder, 'settings');
+  const call = (directory: string, action: string, environment: Record<string, string> = {}) =>
+    runToEnd(join(directory, action), [], { environment: { VOL_NAME: 'd', VOL_SIZE: '1', ...environment } });
+  const set = (directory: string, name: string, value: string) => {
+    const settings = join(directory, 'settings');
     writeFileSync(
       settings,
       readFileSync(settings, 'utf8').replace(new RegExp(`^${name} .*$`, 'm'), `${name} ${value}`),
@@ -28,20 +28,20 @@ requireTools(['python3'])('the provider', () => {
   };
 
   it('is complete, and can be reinstalled', () => {
-    const folder = installProvider(home, '/a socket/é%');
-    const written = readdirSync(folder);
-    expect(installProvider(home, '/other')).toBe(folder);
-    expect(readdirSync(folder)).toEqual(written);
-    expect(readFileSync(join(folder, 'settings'), 'utf8')).toMatch(/^socket %2Fother$/m);
-    for (const line of readFileSync(join(folder, 'parameters.list'), 'utf8').trim().split('\n'))
+    const directory = installProvider(home, '/a socket/é%');
+    const written = readdirSync(directory);
+    expect(installProvider(home, '/other')).toBe(directory);
+    expect(readdirSync(directory)).toEqual(written);
+    expect(readFileSync(join(directory, 'settings'), 'utf8')).toMatch(/^socket %2Fother$/m);
+    for (const line of readFileSync(join(directory, 'parameters.list'), 'utf8').trim().split('\n'))
       expect(line).toMatch(/^\w+ \S/);
     for (const script of ['create', 'attach', 'detach', 'remove', 'grow', 'setinfo', 'verify'])
-      expect(statSync(join(folder, script)).mode & 0o111).toBe(0o111);
+      expect(statSync(join(directory, script)).mode & 0o111).toBe(0o111);
   });
 
   it('names the socket when no node responds', async () => {
-    const folder = installProvider(home, join(home, 'é % b.sock'));
-    const ended = await call(folder, 'attach');
+    const directory = installProvider(home, join(home, 'é % b.sock'));
+    const ended = await call(directory, 'attach');
     expect([ended.status, ended.stdout]).toEqual([1, '']);
     expect(ended.stderr).toContain(`the node at ${join(home, 'é % b.sock')} does not answer`);
     expect(ended.stderr).toContain('archipelago ganeti install');
@@ -51,16 +51,16 @@ requireTools(['python3'])('the provider', () => {
     const { admin, socketPath, stop } = await serve();
     try {
       admin.uriOf = (name) => `nbd+unix:///${name}?socket=/run/nbd.sock`;
-      const folder = installProvider(home, socketPath);
-      set(folder, 'node', '/bin/false');
+      const directory = installProvider(home, socketPath);
+      set(directory, 'node', '/bin/false');
       await admin.request('createVolume', { body: { name: 'd', size: 2 ** 20 } });
-      const refused = await call(folder, 'attach');
+      const refused = await call(directory, 'attach');
       expect([refused.status, refused.stdout, refused.stderr]).toEqual([
         1,
         '',
         expect.stringContaining('volume map id:'),
       ]);
-      const { status, stdout } = await call(folder, 'attach', { EXTP_ACCESS: 'userspace' });
+      const { status, stdout } = await call(directory, 'attach', { EXTP_ACCESS: 'userspace' });
       expect([status, stdout]).toEqual([
         0,
         expect.stringMatching(/^\nkvm:json:\{"driver":"raw",,"file":\{"driver":"nbd",,.*\}\}\n$/),
@@ -73,17 +73,17 @@ requireTools(['python3'])('the provider', () => {
   it('passes on the account of a clone, or reports the inherited one', async () => {
     const { admin, socketPath, stop } = await serve();
     try {
-      const folder = installProvider(home, socketPath);
+      const directory = installProvider(home, socketPath);
       await admin.request('createVolume', {
         body: { name: 'base', size: 2 ** 20, labels: { 'archipelago/account': 'demo' } },
       });
       const cloned = vi.spyOn(admin, 'cloneSnapshot');
       // The in-memory admin service cannot find volumes by id, so `create` fails after the clone.
-      expect((await call(folder, 'create', { EXTP_ORIGIN: 'base' })).stderr).toContain(
+      expect((await call(directory, 'create', { EXTP_ORIGIN: 'base' })).stderr).toContain(
         'disk d belongs to account demo, as its origin does',
       );
       expect(
-        (await call(folder, 'create', { VOL_NAME: 'e', EXTP_ORIGIN: 'base', EXTP_ACCOUNT: 'other' })).stderr,
+        (await call(directory, 'create', { VOL_NAME: 'e', EXTP_ORIGIN: 'base', EXTP_ACCOUNT: 'other' })).stderr,
       ).not.toContain('belongs');
       expect(cloned.mock.calls.map(([{ body }]) => body.account)).toEqual([undefined, 'other']);
     } finally {
@@ -92,10 +92,11 @@ requireTools(['python3'])('the provider', () => {
   });
 
   it('refuses an adopted or cloned disk that Ganeti would wipe', async () => {
-    const folder = installProvider(home, join(home, 'no-node.sock'));
+    const directory = installProvider(home, join(home, 'no-node.sock'));
     const config = join(home, 'config.data');
-    set(folder, 'ganetiConfig', encodeURIComponent(config));
-    const complaint = async (environment: Record<string, string>) => (await call(folder, 'create', environment)).stderr;
+    set(directory, 'ganetiConfig', encodeURIComponent(config));
+    const complaint = async (environment: Record<string, string>) =>
+      (await call(directory, 'create', environment)).stderr;
     writeFileSync(config, JSON.stringify({ cluster: { prealloc_wipe_disks: true } }));
     expect(await complaint({ EXTP_REUSE_DATA: 'true' })).toContain('prealloc_wipe_disks is on');
     expect(await complaint({ EXTP_ORIGIN: 'base' })).toContain('prealloc_wipe_disks is on');
@@ -111,9 +112,9 @@ requireTools(['python3'])('the provider', () => {
     try {
       admin.uriOf = (name) => `nbd+unix:///${name}?socket=/run/nbd.sock`;
       await admin.request('createVolume', { body: { name: 'd', size: 2 ** 20 } });
-      const folder = installProvider(home, socketPath);
+      const directory = installProvider(home, socketPath);
       // A file in place of the directory fails for root too.
-      const ended = await call(folder, 'attach', { ARCHIPELAGO_MAPPED: join(folder, 'settings') });
+      const ended = await call(directory, 'attach', { ARCHIPELAGO_MAPPED: join(directory, 'settings') });
       expect([ended.status, ended.stdout]).toEqual([1, '']);
       expect(ended.stderr).toMatch(
         /^archipelago: attach: cannot read the record of the device: .*Not a directory.* \(io-error\)\n/,
@@ -126,10 +127,10 @@ requireTools(['python3'])('the provider', () => {
   it('times out on an unresponsive node', async () => {
     const socket = join(home, 'silent.sock');
     const server = createServer((connection) => connection.on('error', () => undefined).resume()).listen(socket);
-    const folder = installProvider(home, socket);
-    set(folder, 'seconds', '1');
+    const directory = installProvider(home, socket);
+    set(directory, 'seconds', '1');
     for (const action of ['attach', 'create', 'detach']) {
-      const ended = await call(folder, action);
+      const ended = await call(directory, action);
       expect([ended.status, ended.stderr]).toEqual([
         1,
         expect.stringMatching(/not done within 1 seconds \(timeout\)\narchipelago: see `archipelago cluster status`/),
