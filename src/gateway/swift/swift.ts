@@ -12,7 +12,10 @@ import { errorResponse, notAllowed, unauthorized } from './responses.ts';
 import { signatureTest, temporaryUrlResponse } from './temporary-urls.ts';
 import { refuseUnsupported } from './unsupported.ts';
 
-/** Set only after authentication has succeeded, so that the access log never has a name that a client has merely claimed. */
+/**
+ * Set only after authentication has succeeded, so that the access log never has a name that a client has merely
+ * claimed.
+ */
 interface Client {
   user: string | null;
 }

@@ -70,7 +70,8 @@ async function copy(
     (isInPlace && evaluateConditions(conditions, source) !== 'met')
   )
     return { refused: 'unmet' };
-  // A copy onto its own source must not undo a concurrent change. Below feature level 4 only the conditions ensure that.
+  // A copy onto its own source must not undo a concurrent change. Below feature level 4 only the conditions ensure
+  // that.
   const guard = isInPlace && {
     inPlace: { ...change, etag, fromConditions },
     conditions: { match: [etag], unmodifiedSinceMs: exactTime(modifiedAtMs) },
