@@ -128,7 +128,7 @@ describe('an upload', () => {
       await expect(written, String(said)).rejects.toMatchObject({ code: 'invalid-argument' });
     }
     expect(commits).toBe(0);
-    expect((await put(bytes(10))).size, 'and the memory is there again').toBe(10);
+    expect((await put(bytes(10))).size, 'the memory was released').toBe(10);
   });
 
   it('fails if the store fails, and releases its resources', async () => {
@@ -145,14 +145,14 @@ describe('an upload', () => {
 describe('concurrent uploads', () => {
   it('wait for memory in order, and all complete', async () => {
     data = dataOf(3 * BLOCK_BYTES);
-    let [underWay, most] = [0, 0];
+    let [inFlight, most] = [0, 0];
     const writeBlock = store.writeBlock.bind(store);
     store.writeBlock = async (generation, index, block) => {
-      underWay += block.byteLength;
-      most = Math.max(most, underWay);
+      inFlight += block.byteLength;
+      most = Math.max(most, inFlight);
       await new Promise(setImmediate);
       await writeBlock(generation, index, block);
-      underWay -= block.byteLength;
+      inFlight -= block.byteLength;
     };
     const contents = [1, 2, 3, 4, 5, 6].map((seed) => bytes(2 * BLOCK_BYTES + seed, seed));
     const written = await Promise.all(contents.map((content) => put(content)));

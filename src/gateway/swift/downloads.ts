@@ -10,7 +10,7 @@ const MAX_RANGES = 50;
 
 const NO_SEGMENTS = Buffer.from('[]');
 
-export function downloadResponse(stored: StoredObject, asked: HttpRequest['headers'], query: URLSearchParams) {
+export function downloadResponse(stored: StoredObject, request: HttpRequest['headers'], query: URLSearchParams) {
   const object = !stored.hasMd5 && query.get('multipart-manifest') === 'get' ? manifestOf(stored) : stored;
   const { bytes, contentType, etag, hasMd5, modifiedAtMs, metadata } = object;
   const headers = {
@@ -23,10 +23,10 @@ export function downloadResponse(stored: StoredObject, asked: HttpRequest['heade
     'last-modified': new Date(modifiedAtMs).toUTCString(),
     ...(!stored.hasMd5 && { 'x-static-large-object': 'True' }),
   };
-  const verdict = evaluateConditions(conditionsOf(asked), object);
+  const verdict = evaluateConditions(conditionsOf(request), object);
   if (verdict !== 'met') return { status: verdict === 'unmet' ? 412 : 304, headers };
-  const ranges = isUnchanged(object, firstHeader(asked, 'if-range'))
-    ? rangesOf(bytes, firstHeader(asked, 'range'))
+  const ranges = isUnchanged(object, firstHeader(request, 'if-range'))
+    ? rangesOf(bytes, firstHeader(request, 'range'))
     : null;
   if (ranges === null)
     return { status: 200, headers: { ...headers, 'content-length': bytes }, body: object.read(0, bytes) };
@@ -84,11 +84,11 @@ interface ByteRange {
 /** Returns null for the whole object, and an empty list if no range is satisfiable. */
 export function rangesOf(bytes: number, header: string | undefined): ByteRange[] | null {
   if (header === undefined) return null;
-  const asked = header.replace(/\s/g, '').toLowerCase();
+  const normalized = header.replace(/\s/g, '').toLowerCase();
   // A suffix range longer than the object means the whole object, which the parser does not handle.
   const found = parseRanges(
     bytes,
-    asked.replace(/([=,])-(\d+)/g, (suffix, before, count) =>
+    normalized.replace(/([=,])-(\d+)/g, (suffix, before, count) =>
       Number(count) >= bytes && bytes > 0 ? `${before}0-` : suffix,
     ),
   );

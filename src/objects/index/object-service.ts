@@ -341,23 +341,23 @@ export class ObjectService implements ObjectCalls {
   }
 
   async removeAll(
-    { account, doomed }: Request<'removeAll'>,
+    { account, doomed: targets }: Request<'removeAll'>,
     attempt: Attempt | null = null,
   ): Promise<(Refused | null)[]> {
-    assert(doomed.length <= REMOVED_AT_ONCE, 'a bulk delete is within its limit');
+    assert(targets.length <= REMOVED_AT_ONCE, 'a bulk delete is within its limit');
     // Each target has a step of its own, and therefore a receipt of its own.
-    const partOf = (place: number) => attempt && { ...attempt, id: `${attempt.id}.${place}` };
-    const objects = doomed.map(({ container, name }, place) => {
+    const partOf = (index: number) => attempt && { ...attempt, id: `${attempt.id}.${index}` };
+    const objects = targets.map(({ container, name }, index) => {
       return name === null
         ? null
-        : this.step<Refused | null>({ account, container, name }, partOf(place), [], ({ object }) =>
+        : this.step<Refused | null>({ account, container, name }, partOf(index), [], ({ object }) =>
             decideRemoval(object, {}),
           );
     });
     const results = await Promise.all(objects);
     // Containers come last, so one request can remove a container together with its objects.
-    for (const [place, { container, name }] of doomed.entries())
-      if (name === null) results[place] = await this.removeContainer({ account, container }, partOf(place));
+    for (const [index, { container, name }] of targets.entries())
+      if (name === null) results[index] = await this.removeContainer({ account, container }, partOf(index));
     return results;
   }
 

@@ -84,9 +84,9 @@ export async function deleteContainer(context: ContainerContext): Promise<void> 
 }
 
 /** Deletes up to `REMOVED_AT_ONCE` objects and containers of the account. Returns a result for each, in order. */
-export function deleteMany(context: RequestContext, doomed: readonly DeleteTarget[]): Promise<(Refused | null)[]> {
+export function deleteMany(context: RequestContext, targets: readonly DeleteTarget[]): Promise<(Refused | null)[]> {
   enforce(context, 'administer');
-  return context.core.index.removeAll({ account: context.resource.account, doomed });
+  return context.core.index.removeAll({ account: context.resource.account, doomed: targets });
 }
 
 const nameOf = (row: { readonly name: string } | Subdirectory) => ('subdir' in row ? row.subdir : row.name);

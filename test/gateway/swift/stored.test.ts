@@ -201,7 +201,7 @@ describe('a container', () => {
     await put('box/x', 'abc');
     const bob = { user: 'bob' };
     expect(await status(ask('GET', 'box/x', bob))).toBe(403);
-    expect(await status(ask('GET', 'none/x', bob)), 'alike for what is not there').toBe(403);
+    expect(await status(ask('GET', 'none/x', bob)), 'also if it does not exist').toBe(403);
     expect(await status(ask('POST', 'box', { headers: { 'x-container-read': '.r:' } }))).toBe(400);
     await ask('POST', 'box', {
       headers: {

@@ -15,7 +15,7 @@ const CONTENT = Buffer.from('0123456789abcdefghij');
 const MODIFIED = Date.UTC(2026, 0, 2, 3, 4, 5, 678);
 
 const users: UserRecord[] = [];
-let nobodyCanTell = false;
+let isQuorumLost = false;
 let swift: Swift;
 
 beforeAll(async () => {
@@ -45,7 +45,7 @@ beforeAll(async () => {
   const reader = {
     has: () => true,
     containers: async () => {
-      if (nobodyCanTell) throw new ArchipelagoError('unavailable', 'there is no quorum');
+      if (isQuorumLost) throw new ArchipelagoError('unavailable', 'there is no quorum');
       return [{ name: 'box', objects: 2, bytes: 40, modifiedAtMs: MODIFIED }];
     },
     objects: async (_account: string, container: string) => (container === 'box' ? files : null),
@@ -213,7 +213,7 @@ describe('reading', () => {
     const first = await part('bytes=5-9');
     expect(first).toMatchObject({ status: 206, headers: { 'content-range': 'bytes 5-9/20', 'content-length': 5 } });
     expect(await textOf(first)).toBe('56789');
-    expect(first.headers['x-static-large-object'], 'so that nobody takes the ETag for a sum').toBe('True');
+    expect(first.headers['x-static-large-object'], 'so that clients do not take the ETag for an MD5').toBe('True');
     expect(await textOf(await part('bytes=-3'))).toBe('hij');
     expect(await part('bytes=20-')).toMatchObject({ status: 416, headers: { 'content-range': 'bytes */20' } });
     expect(await part('lines=1-2')).toMatchObject({ status: 200, headers: { 'content-length': 20 } });
@@ -252,13 +252,13 @@ describe('reading', () => {
 
   it('reports an unavailable cluster, a read-only container and an unknown path', async () => {
     const anna = await signedIn('demo:anna');
-    nobodyCanTell = true;
+    isQuorumLost = true;
     expect(await ask('GET', '/v1/AUTH_demo', anna)).toMatchObject({
       status: 503,
       headers: { 'retry-after': 1 },
       body: 'The cluster is unavailable. Send the request again.\n',
     });
-    nobodyCanTell = false;
+    isQuorumLost = false;
     expect(await ask('PUT', '/v1/AUTH_demo/box/x', anna)).toMatchObject({
       status: 405,
       headers: { allow: 'GET, HEAD' },

@@ -70,7 +70,7 @@ async function remove(name = 'x', container = 'box') {
     ? { refused: 'no-object' }
     : service.remove({ account, container, name, upload: object.upload, conditions: {} });
 }
-const graves = () => table.entries.filter(({ key }) => key[0] === TOMBSTONES[0]);
+const tombstones = () => table.entries.filter(({ key }) => key[0] === TOMBSTONES[0]);
 
 describe('uploads', () => {
   it('need a container, and update its counters in the same step', async () => {
@@ -129,8 +129,8 @@ describe('an overwritten or deleted object', () => {
     clock.advance(HOUR_MS);
     await remove();
     const blocks = () =>
-      graves()
-        .flatMap((grave) => grave.blocks)
+      tombstones()
+        .flatMap((tombstone) => tombstone.blocks)
         .map(({ generation }) => generation);
     expect(blocks()).toEqual([first.generation, second.generation]);
     clock.advance(HOUR_MS);
@@ -187,7 +187,7 @@ describe('the copy of a snapshot', () => {
   it('has its own snapshot, which is dropped with its tombstone', async () => {
     const monday = snapshots.add(9000);
     expect(await service.copySnapshot(copy(monday))).toEqual({ refused: 'no-container' });
-    expect(snapshots.present.size, 'what is refused keeps nothing').toBe(1);
+    expect(snapshots.present.size, 'a refused copy keeps no snapshot').toBe(1);
     await makeBox();
     const first = copy(monday);
     const answer = await service.copySnapshot(first);
@@ -201,7 +201,7 @@ describe('the copy of a snapshot', () => {
     expect((await look()).container).toMatchObject({ objects: 1, bytes: 9000 });
     expect(await service.copySnapshot(first), 'asked again').toEqual(answer);
     snapshots.present.delete(monday);
-    expect(await service.copySnapshot(first), 'asked again when the snapshot is gone').toEqual(answer);
+    expect(await service.copySnapshot(first), 'a retry after the snapshot was removed').toEqual(answer);
     expect(await service.copySnapshot(copy(monday))).toEqual({ refused: 'no-object' });
     expect([...snapshots.present.keys()]).toEqual([3]);
     expect(await findDisk(service, { ...place, reading: 'auto' })).toEqual({
@@ -242,11 +242,11 @@ describe('tombstones whose data is released', () => {
     const beganMs = clock.nowMs();
     await remove();
     await service.tombstones.releaseData(beganMs);
-    expect(graves().flatMap(({ blocks }) => blocks)).toEqual(second.blocks);
+    expect(tombstones().flatMap(({ blocks }) => blocks)).toEqual(second.blocks);
     expect(await service.commit(first)).toMatchObject({ etag: first.etag });
     clock.advance(1);
     await service.tombstones.releaseData(clock.nowMs());
-    expect(graves().map(({ blocks }) => blocks)).toEqual([[], []]);
+    expect(tombstones().map(({ blocks }) => blocks)).toEqual([[], []]);
   });
 });
 
@@ -271,13 +271,13 @@ describe('the disk in an object', () => {
     expect(await storeDisk(service, { ...query, upload: first.upload, disk: written(3) })).toBeNull();
     expect(
       await storeDisk(service, { ...query, upload: first.upload, disk: written(5) }),
-      'of another who did the same work',
+      'a second layout of the same object',
     ).toBeNull();
     expect(await findDisk(service, query)).toEqual({ size: 9, blockBytes: 4 << 20, blocks: written(3).blocks });
     expect(await findDisk(service, { ...query, reading: 'raw' })).toBeNull();
 
     await service.commit(upload());
-    expect(await findDisk(service, query), 'of what is there now').toBeNull();
+    expect(await findDisk(service, query), 'the new object has no layout').toBeNull();
     expect(await storeDisk(service, { ...query, upload: first.upload, disk: written(5) })).toEqual({
       refused: 'no-object',
     });

@@ -34,7 +34,7 @@ test('each generation is issued once, and stays open while a gateway reports it'
   expect([kept, left].map((each) => generations.isOpen(each))).toEqual([true, false]);
   expect(asked.at(-1)).toBe(`close ${left}`);
   generations.keep([left], []);
-  expect(generations.isOpen(left), 'what is closed stays so').toBe(false);
+  expect(generations.isOpen(left), 'a closed generation stays closed').toBe(false);
 });
 
 test('a generation is closed only after all of its commits are in the log', async () => {
@@ -53,7 +53,7 @@ test('released generations are closed by the next run, and those of maps on requ
   expect(generations.isOpen(used)).toBe(false);
   await generations.closeUnneeded();
   expect(asked.at(-1)).toBe(`close ${used}`);
-  await expect(generations.closeMaps(), 'the owner before may have made maps').rejects.toMatchObject({
+  await expect(generations.closeMaps(), 'the previous owner may have created maps').rejects.toMatchObject({
     code: 'unavailable',
   });
   expect(generations.isOpen(map)).toBe(true);
