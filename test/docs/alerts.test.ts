@@ -1,6 +1,4 @@
-/**
- * Each rule of docs/alerts.yml, by `promtool`: it fires in the state that it is for, and not in the one beside that.
- */
+/** Tests each rule of docs/alerts.yml with `promtool`: it must fire in its target state, and not in a similar one. */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -21,11 +19,11 @@ type Series = Readonly<Record<string, string>>;
 interface Case {
   readonly fires: Series;
   readonly quiet: Series;
-  /** When both are looked at; after half an hour by default. */
+  /** The evaluation time of both series. Defaults to 30 minutes. */
   readonly at?: string;
-  /** With the series that fire, the alert is not yet there at this time. */
+  /** A time at which the `fires` series must not have raised the alert yet. */
   readonly notYetAt?: string;
-  /** Between two values, and between two looks of Prometheus at its rules. */
+  /** The interval between samples, and between rule evaluations. */
   readonly every?: string;
 }
 
@@ -42,7 +40,7 @@ const links = (control: number, data: number): Series => ({
   'link_up{instance="n2",peer="n3",process="control"}': `${control}x60`,
   'link_up{instance="n2",peer="n3",process="data"}': `${data}x60`,
 });
-/** Ten a minute, all of them longer than half a second, or none. */
+/** Ten syncs a minute, of which `slow` take longer than half a second. */
 const syncs = (slow: number): Series => ({
   'raft_log_sync_seconds_bucket{le="0.5"}': `0+${10 - slow}x60`,
   'raft_log_sync_seconds_bucket{le="1"}': '0+10x60',
@@ -109,7 +107,7 @@ const CASES: Readonly<Record<string, Case>> = {
   },
 };
 
-/** Of the series that are there, when it is looked at, and how many of the alert there are then. */
+/** Returns a promtool test that checks whether the alert is firing at the given time. */
 function look(alert: string, series: Series, at: string, isThere: boolean, interval: string) {
   const firing = `ALERTS{alertname="${alert}",alertstate="firing"}`;
   return {
@@ -122,16 +120,16 @@ function look(alert: string, series: Series, at: string, isThere: boolean, inter
 }
 
 requireTools(['promtool'])('alerts', () => {
-  it('are rules that Prometheus takes', () => run('promtool', ['check', 'rules', '--lint-fatal', FILE]));
+  it('pass the rule check of promtool', () => run('promtool', ['check', 'rules', '--lint-fatal', FILE]));
 
-  it('have a case here each', () => expect(Object.keys(CASES)).toEqual(ALERTS));
+  it('each have a test case', () => expect(Object.keys(CASES)).toEqual(ALERTS));
 
   it.each(Object.entries(CASES))('%s', async (alert, { fires, quiet, at = '30m', notYetAt, every = '1m' }) => {
     const tests = [look(alert, fires, at, true, every), look(alert, quiet, at, false, every)];
     if (notYetAt !== undefined) tests.push(look(alert, fires, notYetAt, false, every));
     const directory = mkdtempSync(join(tmpdir(), 'alerts-'));
     try {
-      // What is JSON is YAML too.
+      // JSON is valid YAML.
       const file = join(directory, 'test.json');
       writeFileSync(file, JSON.stringify({ rule_files: [FILE], evaluation_interval: every, tests }));
       await run('promtool', ['test', 'rules', file]);
@@ -152,7 +150,7 @@ it('the monitoring guide lists every alert with its severity and runbook', () =>
   expect(rows.map(([, name]) => name)).toEqual(ALERTS);
 });
 
-it('alerts speak of metrics that there are, and say what it is and how bad', () => {
+it('alerts use documented metrics, and have a severity, a summary and a description', () => {
   const metrics = new Map(
     [...readFileSync('docs/reference/metrics.md', 'utf8').matchAll(/^\| `(archipelago_\w+)` \| (\w+) \|/gm)].map(
       ([, name, type]) => [name, type],

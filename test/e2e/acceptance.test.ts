@@ -11,22 +11,22 @@ const GIB = 1024 ** 3;
 
 const suite = requireTools(['qemu-io', 'nbdcopy', 'nbdinfo', 'nbdsh', 'python3-libnbd']);
 
-suite('as in the original', () => {
+suite('acceptance tests of the original Archipelago', () => {
   const cluster = shareCluster();
   const cli = (...args: string[]) => cluster().cli(args);
   const uri = (volume: string, node = 'n1') => cluster().uri(volume, node);
-  /** Exit status and code of a command that has to fail. */
+  /** Returns the exit status and error code of a command that must fail. */
   const failure = async (...args: string[]) => {
     const { status, error } = await cli(...args);
     return [status, error?.code];
   };
   /**
-   * The names of all objects. Those of removed volumes may go at any time, with their directories; no name comes back.
+   * Returns the names of all block objects. GC may delete those of removed volumes at any time. Names are never reused.
    */
   const objects = () => new Set(filesBelow(join(cluster().directory, 'store', 'blocks')));
   const objectsSince = (before: ReadonlySet<string>) => [...objects()].filter((name) => !before.has(name)).length;
 
-  it('1: a missing volume is not found, whatever is asked of it', async () => {
+  it('1: every operation on a missing volume fails with not-found', async () => {
     const commands = [
       ['info', 'missing'],
       ['rename', 'missing', 'other'],
@@ -74,7 +74,7 @@ suite('as in the original', () => {
     expect(names.filter((name) => name.startsWith('second'))).toEqual(['second', 'second-then']);
   });
 
-  it('3: a removed volume takes neither writes nor another removal, and its name comes back without its blocks', async () => {
+  it('3: a removed volume rejects writes and removal, and a new volume of that name is empty', async () => {
     await cluster().createVolume('third', '8M', 'n1');
     await qemuIo(uri('third', 'n2'), 'write -P 3 0 8M', 'flush');
     const { id } = await cluster().json<VolumeInfo>('volume', 'rm', 'third');
@@ -88,7 +88,7 @@ suite('as in the original', () => {
     await qemuIo(uri('third', 'n3'), 'write -P 5 1M 4k', 'read -P 0 0 1M', 'read -P 5 1M 4k', 'read -P 0 1028k 7164k');
   });
 
-  it('4: a new volume of 100 GiB reads zeros everywhere and takes no room', async () => {
+  it('4: a new volume of 100 GiB reads as zeros and uses no space', async () => {
     const before = objects();
     await cluster().createVolume('fourth', '100G', 'n1');
     const samples = [0, 1, 4 * MIB - 1, 50 * GIB + 12_345, 100 * GIB - 3];
@@ -119,10 +119,10 @@ print(h.get_size())`;
     expect((await cluster().info('fourth')).allocatedBytes).toBe(4 * MIB);
   });
 
-  it('5: infos and reads at the same time agree, on all nodes', async () => {
+  it('5: concurrent info requests and reads agree on all nodes', async () => {
     await cluster().createVolume('fifth', '16M', 'n2');
     await qemuIo(uri('fifth'), 'write -P 9 3M 6M');
-    // It may have followed its writer.
+    // Ownership may have moved to the writer's node.
     await cluster().migrate('fifth', 'n2');
     const infos = await Promise.all(
       [...cluster().names, ...cluster().names].map((node) => cluster().info('fifth', node)),
@@ -136,12 +136,12 @@ print(h.get_size())`;
     expect(maps).toEqual(Array(3).fill(maps[0]));
   });
 
-  it('6: a volume of another node is read and written here, and not past its end', async () => {
+  it('6: a remote volume can be read and written, but not past its end', async () => {
     await cluster().createVolume('sixth', '5M', 'n3');
     await qemuIo(uri('sixth', 'n3'), 'write -P 6 0 5M');
     await qemuIo(uri('sixth', 'n1'), 'read -P 6 0 5M');
     for (const node of ['n1', 'n3']) {
-      // Past the strict checks of the client's own.
+      // Disable the client's own bounds checks.
       const program = `h.set_strict_mode(0)
 def refused(what, *args):
   try:
@@ -159,7 +159,7 @@ print(h.pread(512, size - 512) == b'\\x06' * 512)`;
     expect((await cluster().info('sixth')).size).toBe(5 * MIB);
   });
 
-  it('7: seven first writes to one block at the same time make one object', async () => {
+  it('7: seven concurrent first writes to one block create one object', async () => {
     await cluster().createVolume('seventh', '16M');
     const before = objects();
     const writes = Array.from({ length: 7 }, (_, place) =>
@@ -173,7 +173,7 @@ print(h.pread(512, size - 512) == b'\\x06' * 512)`;
       'read -P 0 0 4k',
     );
 
-    // The same of one client, that has all seven in flight.
+    // The same with one client that has all seven writes in flight.
     const program = `size = 4096
 done = [h.aio_pwrite(bytes([place + 1]) * size, 8 * 1024 * 1024 + place * size) for place in range(7)]
 while h.aio_in_flight() > 0:
@@ -184,7 +184,7 @@ print(b''.join(bytes([place + 1]) * size for place in range(7)) == h.pread(7 * s
     expect((await cluster().info('seventh')).allocatedBytes).toBe(8 * MIB);
   });
 
-  it('9: a snapshot stays as it was, keeps its name to itself, and takes no writes', async () => {
+  it('9: a snapshot is immutable, reserves its name, and rejects writes', async () => {
     await cluster().createVolume('ninth', '12M', 'n1');
     await qemuIo(uri('ninth'), 'write -P 1 0 6M');
     const before = await checksum(uri('ninth'));
@@ -210,7 +210,7 @@ for what in [lambda: h.pwrite(b'x' * 512, 0), lambda: h.zero(512, 0), lambda: h.
     expect(await checksum(uri('ninth-then'))).toBe(before);
   });
 
-  it('10: a clone has a tail of zeros, and what is written to it is seen by neither parent nor sibling', async () => {
+  it('10: a larger clone is zero-padded, and its writes affect neither parent nor sibling', async () => {
     await cluster().createVolume('tenth', '6M', 'n1');
     await qemuIo(uri('tenth'), 'write -P 10 0 6M');
     await cluster().json('volume', 'snapshot', 'tenth', 'tenth-then');
@@ -264,16 +264,16 @@ for what in [lambda: h.pwrite(b'x' * 512, 0), lambda: h.zero(512, 0), lambda: h.
     expect(await checksum(uri('eleven'))).toBe(before);
   });
 
-  it('8: after a restart the maps are what they were', async () => {
+  it('8: block maps are unchanged after a restart', async () => {
     const shown = async () => {
       const volumes = await cluster().json<VolumeInfo[]>('volume', 'ls');
       const maps: [string, string, string][] = [];
       for (const { name, size } of volumes) {
         const sum = size > GIB ? '' : await checksum(uri(name));
-        // Other nodes than the owner have no map to tell of.
+        // Only the owner reports the allocation map.
         maps.push([name, sum, await run('nbdinfo', ['--map', uri(name, (await cluster().owner(name)) ?? 'n1')])]);
       }
-      // Ownership begins anew.
+      // Ownership does not survive a restart.
       return {
         volumes: (await cluster().json<VolumeInfo[]>('volume', 'ls')).map(({ owner: _, clients: __, ...rest }) => rest),
         maps,

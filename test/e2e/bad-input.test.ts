@@ -1,6 +1,4 @@
-/**
- * What users, scripts and clients get wrong: each gets an error that names it, and nothing is lost or changed by it.
- */
+/** Invalid input from users, scripts and clients must produce a specific error, and must not change or lose data. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -16,7 +14,7 @@ const MIB = 1024 ** 2;
 
 const suite = requireTools(['fio', 'qemu-io', 'nbdcopy', 'nbdinfo', 'nbdsh', 'python3-libnbd']);
 
-/** Exit status, code and text of a failure with `--json`, which has the form that scripts rely on. */
+/** Returns the exit status, code and message of a `--json` failure, and checks the format that scripts rely on. */
 function failureOf({ status, stdout, stderr }: CliResult): [number | null, string, string] {
   expect(stdout).toBe('');
   const { error } = JSON.parse(stderr) as { error: { code: string; message: string; hint: string | null } };
@@ -25,7 +23,7 @@ function failureOf({ status, stdout, stderr }: CliResult): [number | null, strin
   return [status, error.code, error.message];
 }
 
-it('a token that is not there yet is waited for', async () => {
+it('cluster join waits for a token that arrives late on standard input', async () => {
   const join = `(sleep 2; echo cut) | "$0" "$1" cluster join - --name n9 --json`;
   const { stderr } = await runToEnd('bash', ['-c', join, process.execPath, LAUNCHER]);
   expect(JSON.parse(stderr)).toMatchObject({
@@ -33,7 +31,7 @@ it('a token that is not there yet is waited for', async () => {
   });
 });
 
-suite('commands that cannot be done', () => {
+suite('invalid commands', () => {
   const cluster = shareCluster();
   const failing = async (...args: string[]) => failureOf(await cluster().cli(args));
   beforeAll(async () => {
@@ -100,7 +98,7 @@ suite('commands that cannot be done', () => {
     await qemuIo(cluster().uri('then', 'n3'), 'read -P 1 0 8M');
   });
 
-  it('say to people what is wrong and what to do', async () => {
+  it('print the error and a hint in human-readable output', async () => {
     const { status, stderr, stdout } = await runToEnd(process.execPath, [LAUNCHER, 'volume', 'info', 'nothing'], {
       environment: { ARCHIPELAGO_SOCKET: cluster().node('n1').adminSocket },
     });
@@ -110,7 +108,7 @@ suite('commands that cannot be done', () => {
     );
   });
 
-  it('are told apart from names that only look bad', async () => {
+  it('do not include unusual but valid names', async () => {
     const odd = [
       'with blanks',
       'ünïcödé ✓ 卷',
@@ -140,7 +138,7 @@ suite('commands that cannot be done', () => {
     });
   });
 
-  it('remove a volume or snapshot with a client attached, on whatever node', async () => {
+  it('include removing a volume or snapshot that has a client attached at any node', async () => {
     for (const volume of ['disk', 'then']) {
       for (const node of ['n1', 'n2']) {
         const { leave } = await attached(cluster(), volume, node);
@@ -156,7 +154,7 @@ suite('commands that cannot be done', () => {
   });
 });
 
-suite('clients that send nonsense', () => {
+suite('misbehaving NBD clients', () => {
   const cluster = shareCluster({ nodes: 3 });
 
   it('do not disturb fio on the same volume', async () => {
@@ -198,23 +196,23 @@ suite('clients that send nonsense', () => {
         await once(socket, 'connect');
         await misbehave(socket);
         const closed = new Promise((resolve) => socket.once('close', resolve));
-        // It may be cut off at once, or left alone; a while later it is gone.
+        // The server may or may not close the connection, so wait only briefly.
         await Promise.race([
           closed,
-          eventually('it was heard', () => socket.bytesRead > 18, 300).catch(() => undefined),
+          eventually('the server has responded', () => socket.bytesRead > 18, 300).catch(() => undefined),
         ]);
         socket.resume().destroy();
       }
     }
     for (const each of await Promise.all(fio)) expect([each.status, each.stderr]).toEqual([0, '']);
     expect((await Promise.all(fio))[0]!.writes).toBeGreaterThan(0);
-    // Where only nonsense was sent there is nothing, and nobody had to be started anew.
+    // The range that only invalid requests addressed is still zero, and no data process has restarted.
     for (const node of cluster().names) await qemuIo(cluster().uri('disk', node), 'read -P 0 32M 32M');
     expect((await cluster().status()).nodes.flatMap((node) => node.pids.data)).toEqual(pids);
-    await eventually('all have been let go', async () => (await cluster().info('disk')).clients === 0);
+    await eventually('all clients are disconnected', async () => (await cluster().info('disk')).clients === 0);
   });
 
-  it('in great numbers, and silent, leave room for others', async () => {
+  it('do not block other clients when many of them are idle', async () => {
     const sockets = Array.from({ length: 200 }, () =>
       connect(cluster().node('n1').nbdSocket).on('error', () => undefined),
     );
@@ -243,12 +241,12 @@ async function attached(cluster: Cluster, volume: string, node: string): Promise
   };
 }
 
-/** Goes through the handshake with EXPORT_NAME, then sends what is no good, and maybe ends its half. */
+/** Completes the handshake with EXPORT_NAME, sends `bytes`, and half-closes the socket if `isLast` is set. */
 async function enter(socket: Socket, volume: string, bytes: Buffer, isLast = false): Promise<void> {
   socket.resume();
   socket.write(Buffer.concat([u32(3), option(1, Buffer.byteLength(volume)), Buffer.from(volume)]));
-  await eventually('the export is entered', () => socket.bytesRead >= 18 || socket.destroyed);
-  await eventually('the export is entered', () => socket.bytesRead >= 28 || socket.destroyed);
+  await eventually('the greeting has arrived', () => socket.bytesRead >= 18 || socket.destroyed);
+  await eventually('the handshake is complete', () => socket.bytesRead >= 28 || socket.destroyed);
   if (isLast) socket.end(bytes);
   else socket.write(bytes);
 }
@@ -273,7 +271,7 @@ function u32(value: number): Buffer {
   return bytes;
 }
 
-/** Bytes without a pattern, the same in each run. */
+/** Returns deterministic pseudo-random bytes. */
 function noise(length: number): Buffer {
   const bytes = Buffer.alloc(length);
   let state = 1;

@@ -1,4 +1,4 @@
-/** Starting what cannot be started: each refusal says why, and what is there goes on, or goes on later. */
+/** Failed starts: each must report its cause, and leave the existing cluster and its data intact. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ import { type Ended, LAUNCHER, runToEnd } from './support/processes.ts';
 
 const suite = requireTools(['qemu-io']);
 
-/** Runs the CLI where there is no cluster around. */
+/** Runs the CLI in a directory without a cluster. */
 async function alone(args: readonly string[], directory: string): Promise<[number | null, string, string]> {
   const ended = await runToEnd(process.execPath, [LAUNCHER, ...args, '--json'], {
     directory,
@@ -70,7 +70,7 @@ suite('up', () => {
     await qemuIo(cluster().uri('disk', 'n1'), 'write -P 1 0 1M', 'flush');
   });
 
-  /** Makes a change while the node is down, hands over what `up` says, undoes it, and finds all as it was. */
+  /** Applies a change while the node is down and returns the failure of `up`. Then undoes it and verifies the data. */
   const refusedWith = async (change: () => Promise<() => unknown> | (() => unknown)) => {
     await cluster().down();
     const undo = await change();
@@ -88,7 +88,7 @@ suite('up', () => {
     return () => writeFileSync(file(path), before);
   };
 
-  it('on a directory that runs, and with another shape, leaves it alone', async () => {
+  it('leaves a running cluster alone, also when the options differ', async () => {
     const before = cluster().nodes;
     expect(failureOf(await up())).toEqual([4, 'already-running', expect.stringContaining(cluster().directory)]);
     expect(failureOf(await up('--nodes', '3'))).toEqual([
@@ -105,7 +105,7 @@ suite('up', () => {
     await isThere();
   });
 
-  it('twice at once starts one cluster', async () => {
+  it('starts one cluster when run concurrently', async () => {
     await cluster().down();
     const ends = await Promise.all([up(), up(), up()]);
     expect(ends.map(({ status }) => status).sort()).toEqual([0, 4, 4]);
@@ -174,7 +174,7 @@ suite('up', () => {
       'io-error',
       /belongs to cluster f{32}/,
     ],
-    ['a superblock that is none', 'store/superblock', () => 'garbage', 1, 'io-error', /superblock is not a superblock/],
+    ['an invalid superblock', 'store/superblock', () => 'garbage', 1, 'io-error', /superblock is not a superblock/],
     [
       'a directory of a newer format',
       'archipelago.json',
@@ -188,27 +188,31 @@ suite('up', () => {
   });
 
   it.each<[string, string, RegExp]>([
-    ['a log that has vanished: it would vote again', 'n1/raft', /n1\/raft is gone, though node n1 has run before/],
-    ['a store that has vanished: all blocks would be missing', 'store', /there is no store in/],
+    [
+      'a missing Raft log, with which the node could vote twice',
+      'n1/raft',
+      /n1\/raft is gone, though node n1 has run before/,
+    ],
+    ['a missing store', 'store', /there is no store in/],
   ])('refuses %s', async (_what, path, message) => {
     const refused = await refusedWith(() => {
       renameSync(file(path), file('elsewhere'));
       return () => {
-        expect(existsSync(file(path)), 'nothing was made in its place').toBe(false);
+        expect(existsSync(file(path)), 'no replacement was created').toBe(false);
         renameSync(file('elsewhere'), file(path));
       };
     });
     expect(refused).toEqual([1, 'io-error', expect.stringMatching(message)]);
   });
 
-  it("refuses a log of Raft's of a newer format", async () => {
+  it('refuses a Raft log of a newer format', async () => {
     const raft = file('n1/raft/log');
     const withMeta = async (change: (meta: Buffer) => Buffer): Promise<void> => {
       const database = new Level<string, Uint8Array>(raft, { keyEncoding: 'utf8', valueEncoding: 'view' });
       await database.put('m', change(Buffer.from((await database.get('m'))!)));
       await database.close();
     };
-    // Behind the checksum, of everything that follows it.
+    // The version follows the checksum, which covers the rest of the record.
     const withVersion = (version: number) => (meta: Buffer) => {
       meta.writeUInt8(version, 4);
       meta.writeUInt32BE(crc32(meta.subarray(4)));
@@ -226,7 +230,7 @@ suite('up', () => {
     await qemuIo(cluster().uri('newer', 'n1'), 'write -P 2 0 1M', 'flush');
     await cluster().down();
     const volume = file(`store/volumes/${Number(id).toString(16).padStart(16, '0')}`);
-    // Under the epoch of the owner, which a takeover leaves behind for its own.
+    // Headers are stored per owner epoch, and a takeover creates a new epoch directory.
     const headers = () =>
       readdirSync(volume)
         .map((epoch) => join(volume, epoch, 'header'))
@@ -277,7 +281,7 @@ suite('up', () => {
     await isThere();
   });
 
-  it('over stale sockets and pids of a node that was killed', async () => {
+  it('starts despite the stale sockets and pid files of a killed node', async () => {
     await cluster().killAll();
     expect(existsSync(file('n1/admin.sock'))).toBe(true);
     expect(failureOf(await cluster().cli(['volume', 'ls']))).toEqual([

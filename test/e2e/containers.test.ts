@@ -1,6 +1,6 @@
 /**
- * The image and docker-compose.yml of a clean clone. No image can be pulled here, so it stands on one of this host's
- * own files.
+ * Tests the container image and docker-compose.yml of a clean clone. Images cannot be pulled here, so the base image is
+ * built from this host's files.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -36,7 +36,7 @@ suite('a clean clone', () => {
     await run('docker', ['image', 'rm', 'archipelago', BASE]);
   });
 
-  it('makes an image that is no root inside, and has no development packages', async () => {
+  it('builds an image that runs without root and has no development packages', async () => {
     const inside = (expression: string) =>
       run('docker', ['run', '--rm', '--entrypoint=node', 'archipelago', '--print', expression]);
     expect(await inside('process.getuid()')).toBe('1000\n');
@@ -45,7 +45,7 @@ suite('a clean clone', () => {
     expect(packages.split(',')).not.toContain('vitest');
   });
 
-  it('serves a volume from its containers, which end well when they are told to', async () => {
+  it('serves a volume from its containers, which stop cleanly', async () => {
     const inClone = { directory: clone, environment: { BASE, PWD: clone, ARCHIPELAGO_SOCKET: '' } };
     const compose = (...args: string[]) => run('docker-compose', args, inClone);
     const archipelago = (...args: string[]) => run(process.execPath, [LAUNCHER, ...args], inClone);
@@ -65,8 +65,8 @@ suite('a clean clone', () => {
     expect(ends.trim().split('\n')).toEqual(Array(5).fill('exited 0'));
   });
 
-  // Its image takes minutes to build, so here one has this host's programs.
-  it('serves a volume out of a Ceph of its own', async () => {
+  // The Ceph image takes minutes to build, so this test substitutes one with this host's programs.
+  it('serves a volume from the Ceph cluster of the compose file', async () => {
     await makeHostImage(atTestEnd, 'archipelago-ceph');
     const mounts = [
       '/usr:/usr:ro',
@@ -75,7 +75,7 @@ suite('a clean clone', () => {
       `${clone}/ceph-data:${clone}/ceph-data`,
     ];
     const service = { volumes: mounts, environment: { PATH: '/opt/archipelago/node_modules/.bin:/usr/bin' } };
-    // As the image has it.
+    // The same entry point as in the real image.
     const node = { ...service, entrypoint: ['node', '/opt/archipelago/bin/archipelago.js'] };
     const services = { 'ceph-directory': service, ceph: service, 'ceph-setup': service, c1: node, c2: node, c3: node };
     writeFileSync(join(clone, 'host.json'), JSON.stringify({ version: '3.9', services }));

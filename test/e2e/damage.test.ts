@@ -1,4 +1,4 @@
-/** What `volume check` and clients say when somebody has been at the files of the store. */
+/** Results of `volume check` and of client reads after files in the store have been damaged. */
 import { readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
@@ -17,10 +17,10 @@ interface Check {
 
 const suite = requireTools(['qemu-io', 'nbdsh', 'python3-libnbd']);
 
-suite('a store that was tampered with', () => {
+suite('a damaged store', () => {
   const cluster = shareCluster({ nodes: 1 });
   const filesIn = (folder: string) => filesBelow(join(cluster().directory, 'store', folder));
-  /** The files of a folder of the store that are new after `work`. */
+  /** Returns the files that `work` creates in a directory of the store. */
   const madeBy = async (folder: string, work: () => Promise<unknown>) => {
     const before = new Set(filesIn(folder));
     await work();
@@ -48,7 +48,7 @@ suite('a store that was tampered with', () => {
     pages = await madeBy('pages', () => cluster().json('volume', 'snapshot', 'disk', 'then'));
   });
 
-  it('is sound before that', async () => {
+  it('passes the check before it is damaged', async () => {
     expect(objects).toHaveLength(4);
     expect(pages.length).toBeGreaterThan(0);
     for (const name of ['disk', 'then']) {
@@ -58,7 +58,7 @@ suite('a store that was tampered with', () => {
     }
   });
 
-  it('has an object less: the check says which, and a read of it fails instead of giving zeros', async () => {
+  it('with a missing block object: the check names it, and reads fail instead of returning zeros', async () => {
     const [, , gone] = objects;
     const bytes = readFileSync(gone!);
     await whileDown(() => rmSync(gone!));
@@ -93,7 +93,7 @@ print(*[got(at * 1024 * 1024) for at in (0, 8, 11, 12)])`;
     ['half its bytes', (bytes) => bytes.subarray(0, bytes.length >> 1)],
     ['no bytes', () => Buffer.alloc(0)],
     ['no file', () => null],
-  ])('has a page with %s: the check says so, and reads fail', async (_what, damage) => {
+  ])('with a page that has %s: the check reports it, and reads fail', async (_what, damage) => {
     const before = pages.map((path) => [path, readFileSync(path)] as const);
     await whileDown(() => {
       for (const [path, bytes] of before) {
@@ -110,7 +110,7 @@ print(*[got(at * 1024 * 1024) for at in (0, 8, 11, 12)])`;
 except nbd.Error as ex:
   print(ex.errno)`;
     const read = await runToEnd('nbdsh', ['--uri', cluster().uri('then', 'n1'), '-c', program]);
-    // Refused at the door, or at the read.
+    // Either the attach or the read must fail.
     if (read.status === 0) expect(read.stdout.trim()).toBe('EIO');
     expect(await check('other')).toMatchObject([0, { ok: true }]);
     await whileDown(() => {

@@ -1,4 +1,4 @@
-/** `volume diff` against the bytes: everything that differs is in an extent, and extents stay near what was written. */
+/** Checks `volume diff` against the data: extents must cover every difference, and stay close to the written ranges. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -30,7 +30,7 @@ suite('volume diff', () => {
     return readFileSync(file);
   };
 
-  /** Applying the extents to `from` gives `to`; outside of them, and of `near`, nothing is listed. */
+  /** Checks that applying the extents to `from` gives `to`, and that every extent lies within a range of `near`. */
   const expectExact = async (from: string, to: string, near: readonly (readonly [start: number, end: number])[]) => {
     const extents = await diff(from, to);
     const [older, newer] = await Promise.all([content(from), content(to)]);
@@ -47,12 +47,12 @@ suite('volume diff', () => {
     }
     for (let at = 0; at < newer.byteLength; at += PIECE) {
       if (Buffer.compare(patched.subarray(at, at + PIECE), newer.subarray(at, at + PIECE)) !== 0)
-        throw new Error(`it differs at ${at}, and no extent says so`);
+        throw new Error(`no extent covers the difference at ${at}`);
     }
     return extents;
   };
 
-  it('tells what changed between snapshots, and up to now', async () => {
+  it('lists the changes between two snapshots, and between a snapshot and its volume', async () => {
     await cluster().createVolume('disk', String(SIZE), 'n1');
     await qemuIo(uri('disk'), 'write -P 1 0 30M', 'flush');
     await snapshot('disk', 'one');
@@ -67,14 +67,14 @@ suite('volume diff', () => {
       [40 * MIB, 44 * MIB],
     ] as const;
     expect(await expectExact('one', 'two', first)).toContainEqual({ offset: 20 * MIB, length: 4 * MIB, zero: true });
-    // And back.
+    // The reverse direction.
     expect(await expectExact('two', 'one', first)).toContainEqual({ offset: 40 * MIB, length: 4 * MIB, zero: true });
     await qemuIo(uri('disk', 'n3'), 'write -P 5 36M 1M', 'flush');
     expect(await diff('two', 'disk')).toEqual([{ offset: 36 * MIB, length: 4 * MIB, zero: false }]);
     await expectExact('one', 'disk', [...first, [36 * MIB, 44 * MIB]]);
   });
 
-  it('compares what has nothing to do with one another, and sizes that differ', async () => {
+  it('compares unrelated snapshots of different sizes', async () => {
     await cluster().createVolume('other', String(60 * MIB), 'n2');
     await qemuIo(uri('other', 'n2'), 'write -P 9 26M 10M', 'write -P 9 58M 1M', 'flush');
     await snapshot('other', 'other@1');
@@ -85,7 +85,7 @@ suite('volume diff', () => {
     expect(cut.every(({ offset, length }) => offset + length <= SIZE)).toBe(true);
   });
 
-  it('says what cannot be compared', async () => {
+  it('rejects arguments that cannot be compared', async () => {
     await cluster().json('volume', 'create', 'fine', '--size', '1M', '--block-size', '64K');
     const refused = async (from: string, to: string) => {
       const { status, stderr } = await cluster().cli(['volume', 'diff', from, to]);

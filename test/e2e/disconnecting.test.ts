@@ -1,4 +1,4 @@
-/** Clients that are sent away: nothing that came through them lands over what their successors have written. */
+/** `volume disconnect`: no write of a disconnected client may overwrite the data of a later client. */
 import { appendFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
@@ -15,7 +15,7 @@ interface Client {
   readonly address: string;
 }
 
-/** Restarts a node that serves NBD on TCP as well; resolves to its port. */
+/** Restarts a node with an additional NBD listener on TCP, and returns the port. */
 async function serveTcp(cluster: Cluster, node: string): Promise<number> {
   const server = createServer();
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
@@ -44,12 +44,12 @@ async function valuesAt(uri: string): Promise<Set<number>> {
   return content;
 }
 
-stories('what a client had sent through a paused node does not land once it was sent away', async () => {
+stories('writes queued at a paused node are dropped once their client is disconnected', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '16M', 'n1');
   const port = await serveTcp(cluster, 'n3');
   const keeper = await NbdClient.connect(cluster.uri('disk', 'n1'));
-  // First another node owns the volume than the one that is paused, then that one does.
+  // The first two rounds pause a node that forwards, and the last two pause the owner.
   await writeAll(keeper, 1);
   for (const owner of ['n1', 'n1', 'n3', 'n3']) {
     if (owner === 'n3') await keeper.close();
@@ -64,7 +64,7 @@ stories('what a client had sent through a paused node does not land once it was 
     const early = writeAll(lost, 3).catch(() => 'cut off');
     cluster.signal('n3', 'SIGSTOP');
     const late = writeAll(lost, 4).catch(() => 'cut off');
-    // Which clients a paused node has it does not say.
+    // A paused node cannot report its clients.
     const sent = await cluster.jsonVia('n2', 'volume', 'disconnect', 'disk', '--client', '127.0.0.1');
     expect(sent).toEqual({ name: 'disk', disconnected: 0, clients: [] });
     const successor = await NbdClient.connect(cluster.uri('disk', 'n2'));
@@ -75,7 +75,7 @@ stories('what a client had sent through a paused node does not land once it was 
     await cluster.ready('n3');
     for (const node of cluster.names) expect(await valuesAt(cluster.uri('disk', node))).toEqual(new Set([5]));
     await successor.close();
-    // It was not meant, and has noticed nothing.
+    // The disconnect did not match this client, so it is unaffected.
     if (owner === 'n1') await writeAll(keeper, 1);
   }
   const last = await NbdClient.connect(cluster.uri('disk', 'n2'));

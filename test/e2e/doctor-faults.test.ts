@@ -33,7 +33,7 @@ async function restart(cluster: Cluster, node: string): Promise<void> {
 }
 
 requireTools(['root', 'faketime', 'strace', 'setfacl'])('doctor', () => {
-  it('names the node whose clock is skewed, also when that node is asked, and reports an unresponsive node and a lost quorum', async () => {
+  it('reports clock skew from either node, an unresponsive node and a lost quorum', async () => {
     const cluster = await startCluster({ store: 'file' });
     const library = (await run('faketime', ['-m', '-f', '+0', 'printenv', 'LD_PRELOAD'])).trim();
     cluster.surroundings.set('n2', [

@@ -1,6 +1,6 @@
 /**
- * The owner of a volume dies, pauses, or is cut off from the others: its clients elsewhere go on, and it does no harm
- * when it is back. How soon is for `bench`.
+ * The owner of a volume is killed, paused or partitioned. Clients at other nodes must continue, and the previous owner
+ * must not corrupt data when it returns. `bench` measures the failover time.
  */
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
@@ -25,7 +25,7 @@ async function makeLeader(cluster: Cluster, wanted: string): Promise<void> {
   await eventually(`${wanted} leads`, async () => (await cluster.status()).leader === wanted);
 }
 
-/** Every node has a lease again. */
+/** Waits until every node has a lease again. */
 const allBack = (cluster: Cluster) =>
   eventually('all nodes have a lease', async () => (await cluster.status('n2')).nodes.every(({ lease }) => lease));
 
@@ -54,7 +54,7 @@ stories('a killed owner is replaced, whether or not it led the cluster, and noth
   await writer.stop();
 });
 
-stories('a node whose control process stands still is replaced, and so is one whose data process does', async () => {
+stories('an owner is replaced when its control process or its data process stalls', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 2);
   for (const part of ['control', 'data'] as const) {
@@ -77,57 +77,50 @@ stories('a node whose control process stands still is replaced, and so is one wh
   await writer.stop();
 });
 
-stories(
-  'a paused owner answers nothing under what it has lost, and its own clients go on when it is back',
-  async () => {
-    const cluster = await startCluster();
-    const writer = await writerElsewhere(cluster, 3);
-    await writer.pause();
-    const half = 8 << 20;
-    const content = writer.content;
-    const [here, elsewhere] = await Promise.all([
-      Writer.start({
-        uri: cluster.uri('disk', 'n1'),
-        seed: 4,
-        content,
-        region: { start: 0, end: half },
-        sequence: { next: 1_000_000 },
-      }),
-      Writer.start({
-        uri: cluster.uri('disk', 'n2'),
-        seed: 5,
-        content,
-        region: { start: half, end: 2 * half },
-        sequence: { next: 2_000_000 },
-      }),
-    ]);
-    await Promise.all([here.progress(50), elsewhere.progress(50)]);
-    await cluster.migrate('disk', 'n1');
-    await Promise.all([here.progress(50), elsewhere.progress(50)]);
-    cluster.signal('n1', 'SIGSTOP');
-    try {
-      await eventually(
-        'another node is the owner',
-        async () => (await cluster.info('disk', 'n2')).owner?.node === 'n2',
-      );
-      await elsewhere.progress(50);
-    } finally {
-      cluster.signal('n1', 'SIGCONT');
-    }
-    await Promise.all([here.progress(100), elsewhere.progress(50)]);
-    expect((await cluster.info('disk', 'n2')).owner?.node, 'the node that was paused forwards').toBe('n2');
-    for (const each of [here, elsewhere]) {
-      await each.pause();
-      expect(each.errors).toEqual([]);
-      expect(each.disconnects).toBe(0);
-    }
-    for (const node of cluster.names)
-      for (const each of [here, elsewhere]) await each.verify(cluster.uri('disk', node));
-    await Promise.all([here.stop(), elsewhere.stop(), writer.stop()]);
-  },
-);
+stories('a paused owner serves nothing under its stale epoch, and its clients continue when it resumes', async () => {
+  const cluster = await startCluster();
+  const writer = await writerElsewhere(cluster, 3);
+  await writer.pause();
+  const half = 8 << 20;
+  const content = writer.content;
+  const [here, elsewhere] = await Promise.all([
+    Writer.start({
+      uri: cluster.uri('disk', 'n1'),
+      seed: 4,
+      content,
+      region: { start: 0, end: half },
+      sequence: { next: 1_000_000 },
+    }),
+    Writer.start({
+      uri: cluster.uri('disk', 'n2'),
+      seed: 5,
+      content,
+      region: { start: half, end: 2 * half },
+      sequence: { next: 2_000_000 },
+    }),
+  ]);
+  await Promise.all([here.progress(50), elsewhere.progress(50)]);
+  await cluster.migrate('disk', 'n1');
+  await Promise.all([here.progress(50), elsewhere.progress(50)]);
+  cluster.signal('n1', 'SIGSTOP');
+  try {
+    await eventually('another node is the owner', async () => (await cluster.info('disk', 'n2')).owner?.node === 'n2');
+    await elsewhere.progress(50);
+  } finally {
+    cluster.signal('n1', 'SIGCONT');
+  }
+  await Promise.all([here.progress(100), elsewhere.progress(50)]);
+  expect((await cluster.info('disk', 'n2')).owner?.node, 'the node that was paused forwards').toBe('n2');
+  for (const each of [here, elsewhere]) {
+    await each.pause();
+    expect(each.errors).toEqual([]);
+    expect(each.disconnects).toBe(0);
+  }
+  for (const node of cluster.names) for (const each of [here, elsewhere]) await each.verify(cluster.uri('disk', node));
+  await Promise.all([here.stop(), elsewhere.stop(), writer.stop()]);
+});
 
-stories('without a quorum I/O waits, and goes on with it', async () => {
+stories('I/O waits without a quorum, and continues when the quorum is restored', async () => {
   const cluster = await startCluster();
   const writer = await writerElsewhere(cluster, 6);
   await cluster.kill('n1', 'n3');
@@ -147,7 +140,7 @@ stories('without a quorum I/O waits, and goes on with it', async () => {
 });
 
 requireTools(['qemu-io'])('open modes and locks', () => {
-  stories('open, close, lock and unlock keep nodes apart', async () => {
+  stories('open, close, lock and unlock restrict which nodes may write', async () => {
     const cluster = await startCluster();
     await cluster.createVolume('disk', '16M', 'n1');
     const at = async (node: string, ...args: string[]) => {
@@ -159,7 +152,7 @@ requireTools(['qemu-io'])('open modes and locks', () => {
     const reads = async (node: string) =>
       !/failed|error/i.test(Object.values(await tryQemuIo(cluster.uri('disk', node), 'read 0 4k')).join(' '));
 
-    // Ganeti's live migration from n1 to n2, without a moment at which the guest's node may not write.
+    // Ganeti's live migration from n1 to n2. The guest's node must be able to write throughout.
     expect(await at('n1', 'open', 'disk')).toBe('exclusive');
     expect(await at('n1', 'open', 'disk')).toBe('exclusive');
     expect([await writes('n1'), await writes('n2'), await reads('n2')]).toEqual([true, false, true]);
@@ -173,7 +166,7 @@ requireTools(['qemu-io'])('open modes and locks', () => {
     expect(await at('n2', 'close', 'disk')).toBe(null);
     expect(await at('n2', 'close', 'disk')).toBe('4 conflict');
 
-    // A lock, and how it is broken.
+    // Take a lock, then break it by force.
     await cluster.migrate('disk', 'n1');
     expect(await at('n1', 'lock', 'disk')).toBe('locked');
     expect(await at('n2', 'lock', 'disk')).toBe('4 in-use');
@@ -189,10 +182,10 @@ requireTools(['qemu-io'])('open modes and locks', () => {
     expect(await at('n1', 'open', 'disk', '--shared')).toBe('shared');
     expect(await writes('n1')).toBe(true);
 
-    // A holder that dies does not keep the others from going on.
+    // A dead holder does not block the other nodes.
     expect(await at('n1', 'open', 'disk')).toBe('exclusive');
     await cluster.kill('n1');
-    await eventually('another node may have it', async () => (await at('n2', 'open', 'disk')) === 'exclusive');
+    await eventually('another node can open the volume', async () => (await at('n2', 'open', 'disk')) === 'exclusive');
     expect(await writes('n2')).toBe(true);
   });
 });

@@ -1,4 +1,4 @@
-/** Commands while the leader dies, and what a clean stop keeps. */
+/** Commands during process crashes, and the state that survives a clean stop. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
@@ -11,12 +11,12 @@ import { Writer } from './support/writer.ts';
 const DONE = 0;
 const UNAVAILABLE = 5;
 
-/** What the volumes have to be the same in, wherever and whenever they are listed. */
+/** Returns the fields of a volume that must be equal on every node and across restarts. */
 function lasting({ name, id, kind, size, blockSize, origin, createdAt, labels }: VolumeInfo) {
   return { name, id, kind, size, blockSize, origin, createdAt, labels };
 }
 
-stories('the leader dies during commands: each is done, or fails as unavailable, and what was done stays', async () => {
+stories('commands during a leader crash either succeed durably or fail as unavailable', async () => {
   const cluster = await startCluster();
   for (let round = 0; round < 2; round++) {
     const leader = (await cluster.status()).leader as string;
@@ -38,8 +38,8 @@ stories('the leader dies during commands: each is done, or fails as unavailable,
         ? ['volume', 'clone', `base-${round}`, name]
         : ['volume', 'snapshot', `disk-${round}`, name];
     });
-    // Those of the first half are under way when the leader dies, the others come while there is none.
-    // Some of them wait for the leader's own answer, which never comes.
+    // The first half of the commands is in flight when the leader dies. The rest start while there is no leader. Some
+    // are sent to the leader itself, and never get a response.
     const first = commands.slice(0, 5).map((command, place) => cluster.cli(command, { via: place < 3 ? via : leader }));
     await Promise.any(first);
     await cluster.kill(leader);
@@ -58,7 +58,7 @@ stories('the leader dies during commands: each is done, or fails as unavailable,
       for (const [place, { status }] of results.entries())
         if (status === DONE) expect(found, `${node} after ${commands[place]?.join(' ')}`).toContain(names[place]);
     }
-    // What failed may have been done or not; it can be asked for again, and is then there once.
+    // A failed command may or may not have been applied. After a retry, its volume exists exactly once.
     for (const [place, { status }] of results.entries()) {
       if (status === DONE) continue;
       const again = await cluster.cli(commands[place] as string[]);
@@ -74,40 +74,37 @@ stories('the leader dies during commands: each is done, or fails as unavailable,
   }
 });
 
-stories(
-  'the data process dies during commands: each is done, or fails as unavailable, and what was done stays',
-  async () => {
-    const cluster = await startCluster();
-    await cluster.createVolume('disk', '16M', 'n1');
-    const writer = await Writer.start({
-      uri: cluster.uri('disk', 'n2'),
-      seed: 31,
-      maxBytes: 64 << 10,
-      requestsPerSecond: 100,
-    });
-    for (let round = 0; round < 3; round++) {
-      await writer.progress(30);
-      // The writer's node has taken the volume over; the commands are for an owner that dies.
-      await cluster.migrate('disk', 'n1');
-      const names = Array.from({ length: 4 }, (_, place) => `snapshot-${round}-${place}`);
-      const commands = names.map((name, place) =>
-        cluster.cli(['volume', 'snapshot', 'disk', name], { via: place % 2 === 0 ? 'n1' : 'n3' }),
-      );
-      await Promise.any(commands);
-      await cluster.killData('n1');
-      const results = await Promise.all(commands);
-      for (const { status, stderr } of results) expect([DONE, UNAVAILABLE], stderr).toContain(status);
-      const found = (await cluster.json<VolumeInfo[]>('volume', 'ls')).map(({ name }) => name);
-      for (const [place, { status }] of results.entries()) if (status === DONE) expect(found).toContain(names[place]);
-    }
-    await writer.pause();
-    expect(writer.errors).toEqual([]);
-    expect(writer.disconnects).toBe(0);
-    await writer.verify();
-    expect(await cluster.json('volume', 'check', 'disk')).toMatchObject({ ok: true });
-    await writer.stop();
-  },
-);
+stories('commands during a data process crash either succeed durably or fail as unavailable', async () => {
+  const cluster = await startCluster();
+  await cluster.createVolume('disk', '16M', 'n1');
+  const writer = await Writer.start({
+    uri: cluster.uri('disk', 'n2'),
+    seed: 31,
+    maxBytes: 64 << 10,
+    requestsPerSecond: 100,
+  });
+  for (let round = 0; round < 3; round++) {
+    await writer.progress(30);
+    // The writer's node has taken the volume over. Move it back to the node whose data process is killed.
+    await cluster.migrate('disk', 'n1');
+    const names = Array.from({ length: 4 }, (_, place) => `snapshot-${round}-${place}`);
+    const commands = names.map((name, place) =>
+      cluster.cli(['volume', 'snapshot', 'disk', name], { via: place % 2 === 0 ? 'n1' : 'n3' }),
+    );
+    await Promise.any(commands);
+    await cluster.killData('n1');
+    const results = await Promise.all(commands);
+    for (const { status, stderr } of results) expect([DONE, UNAVAILABLE], stderr).toContain(status);
+    const found = (await cluster.json<VolumeInfo[]>('volume', 'ls')).map(({ name }) => name);
+    for (const [place, { status }] of results.entries()) if (status === DONE) expect(found).toContain(names[place]);
+  }
+  await writer.pause();
+  expect(writer.errors).toEqual([]);
+  expect(writer.disconnects).toBe(0);
+  await writer.verify();
+  expect(await cluster.json('volume', 'check', 'disk')).toMatchObject({ ok: true });
+  await writer.stop();
+});
 
 stories('down and up keep data, snapshots, clones, labels and names', async () => {
   const cluster = await startCluster();
@@ -129,7 +126,7 @@ stories('down and up keep data, snapshots, clones, labels and names', async () =
   for (let round = 0; round < 2; round++) {
     const logs = cluster.names.map((name) => join(cluster.directory, name, 'node.log'));
     await cluster.down();
-    // No step of the stop took so long that it was given up, nor was a volume left for recovery.
+    // No shutdown step timed out, and no volume was left to crash recovery.
     for (const log of logs)
       expect(readFileSync(log, 'utf8')).not.toMatch(/could not hand over|disconnected abruptly|did not close cleanly/);
     await cluster.up();
@@ -148,7 +145,7 @@ stories('down and up keep data, snapshots, clones, labels and names', async () =
       expect(firstDifference(disk.subarray(0, writer.content.length), writer.content)).toBeNull();
       expect(
         disk.subarray(writer.content.length).every((sequence) => sequence === 0),
-        'what resize added reads as zeros',
+        'the range added by the resize reads as zeros',
       ).toBe(true);
       const copy = await contentAt(cluster.uri('copy of monday', node));
       expect(firstDifference(copy.subarray(0, atSnapshot.length), atSnapshot)).toBeNull();

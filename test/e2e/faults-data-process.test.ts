@@ -1,4 +1,4 @@
-/** A data process that dies under load: its control process replaces it, and nobody loses anything. */
+/** A data process is killed under load. Its control process must replace it, and no acknowledged write may be lost. */
 import { expect } from 'vitest';
 import { startCluster } from './support/cluster.ts';
 import { stories } from './support/stories.ts';
@@ -7,13 +7,13 @@ import { Writer } from './support/writer.ts';
 
 const KILLS = 3;
 
-stories('a writer at another node sees the death of the owner as a pause, and other volumes see nothing', async () => {
+stories('an owner crash only pauses a writer at another node, and does not affect other volumes', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('struck', '32M', 'n1');
   await cluster.createVolume('spared', '32M', 'n2');
   const struck = await Writer.start({ uri: cluster.uri('struck', 'n3'), seed: 1, zeroes: true });
   const spared = await Writer.start({ uri: cluster.uri('spared', 'n2'), seed: 2, requestsPerSecond: 100 });
-  // It follows its writer's first write.
+  // The first write moves ownership to the writer's node.
   await struck.progress(20);
   await cluster.migrate('struck', 'n1');
   const { owner: spareOwner } = await cluster.info('spared');
@@ -21,7 +21,7 @@ stories('a writer at another node sees the death of the owner as a pause, and ot
     await Promise.all([struck.progress(150), spared.progress(50)]);
     const owner = (await cluster.owner('struck')) as string;
     if (owner === 'n3') {
-      // It moved to its writer when its owner died. Back to where the writer is not.
+      // The failover moved the volume to the writer's node. Move it away again.
       await cluster.migrate('struck', 'n1');
       continue;
     }
@@ -31,7 +31,7 @@ stories('a writer at another node sees the death of the owner as a pause, and ot
       const now = cluster.dataPid(owner);
       return now !== null && now !== pid;
     });
-    // Its owner has not even lost its lease for a moment.
+    // The owner of the other volume has kept its lease throughout.
     expect((await cluster.info('spared')).owner).toEqual(spareOwner);
   }
   for (const writer of [struck, spared]) {
@@ -39,7 +39,7 @@ stories('a writer at another node sees the death of the owner as a pause, and ot
     expect(writer.errors).toEqual([]);
     expect(writer.disconnects).toBe(0);
   }
-  // The volume goes on before the new process takes clients of its own.
+  // The volume fails over before the new process accepts clients.
   await eventually('every node serves', async () => (await cluster.status()).nodes.every(({ lease }) => lease));
   for (const node of cluster.names) {
     await struck.verify(cluster.uri('struck', node));
@@ -48,7 +48,7 @@ stories('a writer at another node sees the death of the owner as a pause, and ot
   await Promise.all([struck.stop(), spared.stop()]);
 });
 
-stories('a writer at the process that dies reconnects and finds all that was acknowledged', async () => {
+stories('a writer at the killed process reconnects and finds all acknowledged writes', async () => {
   const cluster = await startCluster();
   await cluster.json('volume', 'create', 'disk', '--size', '32M', '--block-size', '256K');
   await cluster.migrate('disk', 'n1');
@@ -66,11 +66,11 @@ stories('a writer at the process that dies reconnects and finds all that was ack
   await writer.stop();
 });
 
-stories('a writer whose own data process only forwards reconnects, and no late write lands', async () => {
+stories('a writer at a killed forwarding process reconnects, and no stale write is applied', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '32M', 'n2');
   const [half, sequence] = [16 << 20, { next: 1 }];
-  // A client that writes at the owner keeps the volume there, however often the other attaches anew.
+  // A client that writes at the owner keeps the volume there, however often the other client reconnects.
   const keeper = await Writer.start({
     uri: cluster.uri('disk', 'n2'),
     seed: 5,
@@ -94,7 +94,7 @@ stories('a writer whose own data process only forwards reconnects, and no late w
     await eventually('the writer has noticed', () => writer.disconnects >= kill);
     await writer.progress(20);
   }
-  // What was on its way to the owner when its sender died would land by now.
+  // Give requests that were in flight to the owner at the time of the kill a chance to arrive.
   await sleep(500);
   await Promise.all([writer.pause(), keeper.pause()]);
   for (const each of [writer, keeper]) expect(each.errors).toEqual([]);

@@ -1,4 +1,4 @@
-/** A store without room: writes fail, nothing is damaged, and work goes on when there is room again. */
+/** A full store: writes must fail without damaging data, and succeed again when space is freed. */
 import { spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,18 +13,18 @@ import { Writer } from './support/writer.ts';
 const STORE_BYTES = 48 << 20;
 const FILLER_BYTES = 16 << 20;
 
-// Only root may mount; for others the suite says so.
+// Mounting requires root. For other users the suite reports a missing requirement.
 const suite = requireTools(process.getuid?.() === 0 ? ['mount', 'umount'] : ['the right to mount']);
 
 suite('a full disk', () => {
-  stories('writes fail, reads go on, and there is work again when there is room', async () => {
+  stories('fails writes, serves reads, and accepts writes again when space is freed', async () => {
     let store = '';
     const cluster = await startCluster({
       async prepare(directory, atEnd) {
         store = join(directory, 'store');
         mkdirSync(store);
         await run('mount', ['-t', 'tmpfs', '-o', `size=${STORE_BYTES}`, 'tmpfs', store]);
-        // Lazily: the kernel may still be busy with what the daemons had open.
+        // Unmount lazily: the kernel may still be releasing files that the daemons had open.
         atEnd(() => spawnSync('umount', ['--lazy', store]));
       },
     });
@@ -32,14 +32,14 @@ suite('a full disk', () => {
     fill(filler, FILLER_BYTES);
     await cluster.json('volume', 'create', 'disk', '--size', '256M', '--block-size', '256K');
     await cluster.migrate('disk', 'n1');
-    // Small requests, so that there is room for some when there is none for others.
+    // Use small requests, so that some still fit when others do not.
     const writer = await Writer.start({
       uri: cluster.uri('disk', 'n2'),
       seed: 11,
       maxBytes: 128 << 10,
       requestsPerSecond: 400,
     });
-    // Away from its writer, whose first write it follows.
+    // The first write moves ownership to the writer's node. Move it away again.
     await writer.progress(20);
     await cluster.migrate('disk', 'n1');
 
@@ -55,9 +55,9 @@ suite('a full disk', () => {
     const failed = writer.errors.length;
     writer.resume();
     await writer.progress(100);
-    expect(writer.errors.length, 'there is room again').toBe(failed);
+    expect(writer.errors.length, 'writes succeed after space is freed').toBe(failed);
 
-    // Full once more, to the last byte, and killed while it is. An owner needs a little room before it can begin.
+    // Fill the store completely and kill the cluster. A new owner needs some free space to open the volume.
     fill(filler, STORE_BYTES);
     await eventually('the store is full again', () => writer.errors.length >= failed + 20, 120_000);
     writer.expectTheEnd();
@@ -69,7 +69,7 @@ suite('a full disk', () => {
     writer.resume();
     await writer.progress(100);
     await writer.pause();
-    expect(writer.errors.length, 'there is room again').toBe(failedTwice);
+    expect(writer.errors.length, 'writes succeed after space is freed').toBe(failedTwice);
     await writer.verify(cluster.uri('disk', 'n1'));
     expect(await cluster.json('volume', 'check', 'disk')).toMatchObject({ ok: true });
     expect(new Set(writer.errors.map(({ code }) => code))).toEqual(new Set(['no-space']));
@@ -77,7 +77,7 @@ suite('a full disk', () => {
   });
 });
 
-/** Takes room away, up to `bytes` or whatever there is. */
+/** Consumes up to `bytes` of free space. */
 function fill(path: string, bytes: number): void {
   const piece = Buffer.alloc(64 << 10, 1);
   const file = openSync(path, 'a');

@@ -1,6 +1,6 @@
 /**
- * All daemons killed at once, ten times, while clients write: what was acknowledged is there, and snapshots stay what
- * they were.
+ * Kills all daemons at once, ten times, while clients write. Acknowledged writes must survive, and snapshots must not
+ * change.
  */
 import { expect } from 'vitest';
 import { type Cluster, startCluster } from './support/cluster.ts';
@@ -17,7 +17,8 @@ function nodeOfRound(cluster: Cluster, round: number): string {
 stories('everything that was acknowledged survives ten kills of the whole cluster', async () => {
   const cluster = await startCluster();
   const sequence = { next: 1 };
-  // Many blocks, so that kills meet first writes and new layers, and sub-blocks that are smaller than most writes.
+  // Small blocks make kills coincide with first writes and new partial blocks, and make sub-blocks smaller than most
+  // writes.
   await cluster.json('volume', 'create', 'disk', '--size', '16M', '--block-size', '256K');
   const writer = await Writer.attach({ uri: cluster.uri('disk', 'n1'), seed: 7, sequence, zeroes: true });
   const clones: Writer[] = [];
@@ -49,7 +50,7 @@ stories('everything that was acknowledged survives ten kills of the whole cluste
     for (const each of [writer, ...clones]) each.expectTheEnd();
     await cluster.killAll();
     await cluster.up();
-    // Each round reads through another node than the one that was written through.
+    // Each round reads through a different node than it wrote through.
     await writer.verifyAndReattach(cluster.uri('disk', nodeOfRound(cluster, round + 1)));
     for (const [place, clone] of clones.entries()) {
       await clone.verifyAndReattach(cluster.uri(`clone-${3 * place + 1}`, nodeOfRound(cluster, round + place)));

@@ -7,13 +7,13 @@ import { stories } from './support/stories.ts';
 import { eventually } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
-/** Moves a volume along `nodes`, to each at least once, for as long as fio writes; resolves to what fio says. */
+/** Migrates a volume through `nodes`, to each at least once, until fio finishes. Returns fio's result. */
 async function migrateUnderFio(cluster: Cluster, attachedTo: string, nodes: readonly string[]): Promise<FioResult> {
   let writing = true;
   const fio = fioVerify({ uri: cluster.uri('disk', attachedTo), seconds: 15, rate: 150 }).finally(() => {
     writing = false;
   });
-  await eventually('fio writes, and has the volume', async () => {
+  await eventually('fio writes, and its node owns the volume', async () => {
     const { allocatedBytes, owner } = await cluster.info('disk');
     return allocatedBytes > 0 && owner?.node === attachedTo;
   });
@@ -49,7 +49,7 @@ requireTools(['fio'])('migration under fio', () => {
   });
 });
 
-stories('a new volume moves to a node that has not heard of it yet', async () => {
+stories('a new volume migrates to a node that has not applied its creation yet', async () => {
   const cluster = await startCluster();
   for (let round = 0; round < 5; round++) {
     let moves = 0;
@@ -62,7 +62,7 @@ stories('a new volume moves to a node that has not heard of it yet', async () =>
     const moved = move();
     await cluster.jsonVia(via, 'volume', 'create', `next${round}`, '--size', '1M');
     cluster.signalControl(behind, 'SIGCONT');
-    // On a busy machine the others had given it up.
+    // On a busy machine the paused node's lease may have expired.
     const { value } = await eventually(`disk${round} is at ${behind}`, async () => {
       const ended = await (moves++ === 0 ? moved : move());
       expect(ended.error?.code ?? 'unavailable', ended.stderr).toBe('unavailable');

@@ -1,4 +1,4 @@
-/** One node of three dies, pauses, or is stopped: the others go on, with its volumes, and nobody sees an error. */
+/** One node of three is killed, paused or stopped. The others must take over its volumes without a client error. */
 import { expect } from 'vitest';
 import { startCluster } from './support/cluster.ts';
 import { stories } from './support/stories.ts';
@@ -7,19 +7,19 @@ import { Writer } from './support/writer.ts';
 
 const PAUSE_MS = 3_000;
 
-stories('one node killed: the others go on, with its volumes as well, and it catches up', async () => {
+stories('the other nodes take over the volumes of a killed node, which later catches up', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('dead', '32M', 'n1');
   await cluster.createVolume('alive', '32M', 'n2');
   const dead = await Writer.start({ uri: cluster.uri('dead', 'n2'), seed: 1, zeroes: true });
   const alive = await Writer.start({ uri: cluster.uri('alive', 'n3'), seed: 2, requestsPerSecond: 100 });
   await Promise.all([dead.progress(50), alive.progress(20)]);
-  // Away from their writers, whose first writes they follow.
+  // The first writes moved ownership to the writers' nodes. Move it away again.
   await Promise.all([cluster.migrate('dead', 'n1'), cluster.migrate('alive', 'n2')]);
   await Promise.all([dead.progress(100), alive.progress(80)]);
 
   await cluster.kill('n1');
-  // If it led, the others elect a leader first. Commands work without it, and so do volumes of the others.
+  // If n1 was the leader, the others elect a new one first. Commands and I/O must work without n1.
   await eventually(
     'a volume can be created',
     async () => (await cluster.cli(['volume', 'create', 'new', '--size', '1M'], { via: 'n2' })).status === 0,
@@ -30,7 +30,7 @@ stories('one node killed: the others go on, with its volumes as well, and it cat
     { name: 'n3', up: true },
   ]);
   await Promise.all([alive.progress(100), dead.progress(100)]);
-  expect((await cluster.info('dead', 'n2')).owner?.node, 'the writer is there').toBe('n2');
+  expect((await cluster.info('dead', 'n2')).owner?.node, "the volume moved to the writer's node").toBe('n2');
 
   await cluster.up();
   await dead.progress(100);
@@ -49,7 +49,7 @@ stories('one node killed: the others go on, with its volumes as well, and it cat
   await Promise.all([dead.stop(), alive.stop()]);
 });
 
-stories('a node stopped by SIGTERM gives its volumes away, and a writer at another node sees no error', async () => {
+stories('a node stopped by SIGTERM hands over its volumes, and a remote writer sees no error', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '32M', 'n1');
   await cluster.createVolume('idle', '1M', 'n1');
@@ -62,7 +62,7 @@ stories('a node stopped by SIGTERM gives its volumes away, and a writer at anoth
   expect(writer.errors).toEqual([]);
   expect(writer.disconnects).toBe(0);
   expect((await cluster.info('disk', 'n2')).owner?.node, 'the volume moved').toMatch(/^n[23]$/);
-  expect((await cluster.info('idle', 'n2')).owner, 'a volume without clients belongs to nobody').toBeNull();
+  expect((await cluster.info('idle', 'n2')).owner, 'a volume without clients has no owner').toBeNull();
   expect(await cluster.migrate('idle', 'n3')).toMatchObject({ to: 'n3' });
 
   await cluster.up();
@@ -73,25 +73,22 @@ stories('a node stopped by SIGTERM gives its volumes away, and a writer at anoth
   await writer.stop();
 });
 
-stories(
-  'a node stopped by SIGTERM with a writer of its own leaves a volume that another node serves at once',
-  async () => {
-    const cluster = await startCluster();
-    await cluster.createVolume('disk', '32M', 'n1');
-    const writer = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 4, zeroes: true });
-    await writer.progress(150);
-    writer.expectTheEnd();
-    await cluster.terminate('n1');
-    await writer.verifyAndReattach(cluster.uri('disk', 'n2'));
-    expect((await cluster.info('disk', 'n2')).owner?.node).toBe('n2');
-    writer.resume();
-    await writer.progress(50);
-    await writer.stop();
-    expect(writer.errors).toEqual([]);
-  },
-);
+stories('another node serves a volume at once after SIGTERM stops an owner with a local writer', async () => {
+  const cluster = await startCluster();
+  await cluster.createVolume('disk', '32M', 'n1');
+  const writer = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 4, zeroes: true });
+  await writer.progress(150);
+  writer.expectTheEnd();
+  await cluster.terminate('n1');
+  await writer.verifyAndReattach(cluster.uri('disk', 'n2'));
+  expect((await cluster.info('disk', 'n2')).owner?.node).toBe('n2');
+  writer.resume();
+  await writer.progress(50);
+  await writer.stop();
+  expect(writer.errors).toEqual([]);
+});
 
-stories('a node that is paused for longer than its lease makes I/O slow, and nothing else', async () => {
+stories('pausing a node for longer than its lease only delays I/O', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '32M', 'n1');
   await cluster.createVolume('other', '32M', 'n2');
@@ -109,13 +106,13 @@ stories('a node that is paused for longer than its lease makes I/O slow, and not
     }
     await Promise.all([writer.progress(100), other.progress(50)]);
   }
-  // Now one of those who forward, and one that a volume is about to move to.
+  // Now pause a node that forwards I/O and is the target of a migration.
   cluster.signal('n3', 'SIGSTOP');
   const migration = cluster.cli(['volume', 'migrate', 'disk', '--to', 'n3'], { via: 'n2' });
   await sleep(PAUSE_MS);
   cluster.signal('n3', 'SIGCONT');
   await writer.progress(50);
-  // The node that it was to go to, or to come from, may have expired meanwhile.
+  // The lease of the source or the target may have expired in the meantime.
   expect([0, 4, 5]).toContain((await migration).status);
   await Promise.all([writer.progress(100), other.progress(50)]);
   for (const each of [writer, other]) {

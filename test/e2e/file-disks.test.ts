@@ -1,4 +1,4 @@
-/** Disks out of stored files, and files out of disks, at three nodes. */
+/** Cloning volumes from stored objects, and copying snapshots to objects, on three nodes. */
 import { createHash, randomBytes } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { eventually } from './support/wait.ts';
 
 const MIB = 1024 ** 2;
 
-requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', () => {
+requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored object', () => {
   const cluster = shareCluster();
   let home: string;
   let path: string;
@@ -26,21 +26,21 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
   beforeAll(async () => {
     home = mkdtempSync(join(tmpdir(), 'e2e-'));
     path = join(home, 'disk.raw');
-    // The last block is not whole, and one is zeros.
+    // The last block is incomplete, and one block is all zeros.
     writeFileSync(
       path,
       Buffer.concat([randomBytes(9 * MIB), Buffer.alloc(8 * MIB), randomBytes(5 * MIB), randomBytes(1536)]),
     );
     sum = createHash('sha256').update(readFileSync(path)).digest('hex');
     const { key, authUrl } = await cluster().json<{ key: string; authUrl: string }>('account', 'create', 'demo');
-    await eventually('files are served', () => answers(authUrl));
+    await eventually('the object gateway is up', () => answers(authUrl));
     files = signIn(authUrl, 'demo:admin', key);
     expect(files.status('images', '-X', 'PUT')).toBe('201');
     expect(files.status('images/disk.raw', '-T', path)).toBe('201');
   });
   afterAll(() => rmSync(home, { recursive: true, force: true }));
 
-  it('is a disk at each node, with nothing copied, and outlives the file', async () => {
+  it('is cloned at each node without copying data, and the clones outlive it', async () => {
     const before = storeBytes();
     for (const [place, node] of cluster().names.entries()) {
       const made = await cluster().jsonVia<VolumeInfo>(
@@ -66,7 +66,7 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
     changed.fill(7, 4 * MIB, 4 * MIB + 64 * 1024);
     expect(files.get('snapshots/monday').equals(changed)).toBe(true);
 
-    // A copy is a file like any other, and needs neither room nor the snapshot.
+    // A copy is an ordinary object. It uses no extra space and does not depend on the snapshot.
     const used = storeBytes();
     expect(files.status('snapshots/monday', '-X', 'COPY', '-H', 'Destination: images/monday.raw')).toBe('201');
     expect(files.status('images/monday.raw', '-X', 'COPY', '-H', 'Destination: images/again.raw')).toBe('201');
@@ -85,21 +85,21 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
     });
   });
 
-  it('gives all of its room back, with the last disk that was made of it', async () => {
+  it('releases all its space when its last clone is removed', async () => {
     for (const name of ['monday', 'vm0', 'vm1', 'vm2']) await cluster().json('volume', 'rm', name);
     for (const name of ['monday.raw', 'again.raw']) expect(files.status(`images/${name}`, '-X', 'DELETE')).toBe('204');
-    await eventually('the files are gone from the store', async () => {
+    await eventually('the objects are gone from the store', async () => {
       await cluster().json('gc', 'run', '--now');
       return storeBytes() < MIB;
     });
   });
 
-  it('may be small, or in another format, and is unpacked once', async () => {
+  it('can be cloned when it is small or in another format, and is unpacked only once', async () => {
     const small = join(home, 'small');
     writeFileSync(small, randomBytes(3 * MIB + 100));
     await run('qemu-img', ['convert', '-c', '-O', 'qcow2', path, join(home, 'disk.qcow2')]);
     await run('xz', ['-k0', join(home, 'disk.qcow2')]);
-    // Others share a generation with it.
+    // The small object shares its generation with other objects.
     for (const name of ['first', 'small']) expect(files.status(`images/${name}`, '-T', small)).toBe('201');
     for (const name of ['disk.qcow2', 'disk.qcow2.xz'])
       expect(files.status(`images/${name}`, '-T', join(home, name))).toBe('201');
@@ -133,12 +133,12 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
     expect(await compare(join(home, 'disk.qcow2'), cluster().uri(raw.name, 'n1'))).toEqual(['Images are identical.']);
   });
 
-  it('is a disk as soon as the process that reads files has started again', async () => {
+  it('can be cloned as soon as the object gateway has restarted', async () => {
     process.kill(cluster().filesPid('n1')!, 'SIGKILL');
     const problems = new Set<string>();
-    await eventually('there is a disk', async () => {
+    await eventually('the clone exists', async () => {
       try {
-        // Nobody has laid it out that way yet.
+        // This object has not been unpacked with this format yet.
         return await cluster()
           .admin('n1')
           .call('POST', '/v1/files/clone', { name: 'patient', file: '/demo/images/small', format: 'raw' });
@@ -147,11 +147,11 @@ requireTools(['curl', 'qemu-img', 'qemu-io', 'nbdcopy', 'xz'])('a stored file', 
         return null;
       }
     });
-    // Its death is noticed by whoever is quick enough.
+    // An early attempt may fail because the gateway is down.
     expect(['timeout', 'unavailable']).toEqual(expect.arrayContaining([...problems]));
   });
 
-  it('that is no disk, or does not exist, is told as such', async () => {
+  it('fails to clone with a specific error when it is not a disk image or the arguments are invalid', async () => {
     writeFileSync(join(home, 'empty'), '');
     await run('bash', ['-c', 'printf "PK\\3\\4" > "$0"; head -c 600 /dev/zero >> "$0"', join(home, 'zip')]);
     for (const name of ['empty', 'zip']) expect(files.status(`images/${name}`, '-T', join(home, name))).toBe('201');

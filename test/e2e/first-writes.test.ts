@@ -1,4 +1,4 @@
-/** Volumes follow the first write of a client, and stay where an administrator puts them. */
+/** Ownership follows the first write of a client, except after a manual migration. */
 import { expect } from 'vitest';
 import { requireTools } from '../support/tools.ts';
 import { qemuIo } from './support/clients.ts';
@@ -7,9 +7,9 @@ import { stories } from './support/stories.ts';
 import { eventually, sleep } from './support/wait.ts';
 import { Writer } from './support/writer.ts';
 
-/** For this long after a change of owner nothing moves by itself. */
+/** The time after a change of owner during which a volume does not move automatically. */
 const STAY_MS = 1000;
-/** By now it would have moved. */
+/** Waits long enough for any automatic move to have happened. */
 const settled = () => sleep(2 * STAY_MS);
 const half = 8 << 20;
 
@@ -20,7 +20,7 @@ async function start(): Promise<Cluster> {
 }
 
 requireTools(['qemu-io'])('the first write of a client', () => {
-  stories('a volume follows its first writer, no reader, and nobody else while that one writes', async () => {
+  stories('moves the volume to its node, but reads and a second concurrent writer do not', async () => {
     const cluster = await start();
     const sequence = { next: 1 };
     await settled();
@@ -35,7 +35,7 @@ requireTools(['qemu-io'])('the first write of a client', () => {
       region: { start: 0, end: half },
       requestsPerSecond: 100,
     });
-    await eventually('it is where it is written', async () => (await cluster.owner('disk')) === 'n2');
+    await eventually("the volume is at the writer's node", async () => (await cluster.owner('disk')) === 'n2');
     const { owner } = await cluster.info('disk');
     await settled();
     const second = await Writer.start({
@@ -48,7 +48,7 @@ requireTools(['qemu-io'])('the first write of a client', () => {
     await settled();
     expect((await cluster.info('disk')).owner, 'two writers move it once').toEqual(owner);
 
-    // By hand, and for good as far as these two are concerned.
+    // After a manual migration, these two writers no longer move the volume.
     const { epoch } = await cluster.migrate('disk', 'n1');
     await Promise.all([first.progress(50), second.progress(50)]);
     await settled();
@@ -73,11 +73,11 @@ requireTools(['qemu-io'])('the first write of a client', () => {
       sequence,
       region: { start: 0, end: half },
     });
-    await eventually('it follows who attached since', async () => (await cluster.owner('disk')) === 'n3');
+    await eventually('the volume follows a newly attached writer', async () => (await cluster.owner('disk')) === 'n3');
     await anew.stop();
   });
 
-  stories('clients that come and go at two nodes move a volume once a second at most', async () => {
+  stories('moves a volume at most once a second when clients alternate between two nodes', async () => {
     const cluster = await start();
     const before = await cluster.info('disk');
     const startedMs = performance.now();
@@ -95,35 +95,32 @@ requireTools(['qemu-io'])('the first write of a client', () => {
       await qemuIo(cluster.uri('disk', node), ...writes.map((place) => `read ${place}`));
   });
 
-  stories(
-    'the node that has a volume open goes over to sharing it while it writes, and nothing fails or moves',
-    async () => {
-      const cluster = await start();
-      const at = (node: string, ...args: string[]) => cluster.cli(['volume', ...args], { via: node });
-      expect((await at('n1', 'open', 'disk')).status).toBe(0);
-      const source = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 1, queueDepth: 1 });
+  stories('neither fails nor moves the volume when the open mode changes between exclusive and shared', async () => {
+    const cluster = await start();
+    const at = (node: string, ...args: string[]) => cluster.cli(['volume', ...args], { via: node });
+    expect((await at('n1', 'open', 'disk')).status).toBe(0);
+    const source = await Writer.start({ uri: cluster.uri('disk', 'n1'), seed: 1, queueDepth: 1 });
+    await source.progress(20);
+    const { owner } = await cluster.info('disk');
+    for (let round = 0; round < 3; round++) {
+      expect((await at('n1', 'open', 'disk', '--shared')).value).toMatchObject({ mode: 'shared' });
       await source.progress(20);
-      const { owner } = await cluster.info('disk');
-      for (let round = 0; round < 3; round++) {
-        expect((await at('n1', 'open', 'disk', '--shared')).value).toMatchObject({ mode: 'shared' });
-        await source.progress(20);
-        // As the target of a live migration does, which attaches and reads before the guest is there.
-        expect((await at('n2', 'open', 'disk', '--shared')).value).toMatchObject({
-          mode: 'shared',
-          nodes: ['n1', 'n2'],
-        });
-        await qemuIo(cluster.uri('disk', 'n2'), 'read 0 64k');
-        await source.progress(20);
-        expect((await at('n2', 'close', 'disk')).status).toBe(0);
-        expect((await at('n1', 'open', 'disk')).value).toMatchObject({ mode: 'exclusive', holder: 'n1' });
-        await source.progress(20);
-      }
-      expect((await cluster.info('disk')).owner).toEqual(owner);
-      await source.pause();
-      expect(source.errors).toEqual([]);
-      expect(source.disconnects).toBe(0);
-      await source.verify(cluster.uri('disk', 'n3'));
-      await source.stop();
-    },
-  );
+      // Act like the target of a live migration, which attaches and reads before the guest arrives.
+      expect((await at('n2', 'open', 'disk', '--shared')).value).toMatchObject({
+        mode: 'shared',
+        nodes: ['n1', 'n2'],
+      });
+      await qemuIo(cluster.uri('disk', 'n2'), 'read 0 64k');
+      await source.progress(20);
+      expect((await at('n2', 'close', 'disk')).status).toBe(0);
+      expect((await at('n1', 'open', 'disk')).value).toMatchObject({ mode: 'exclusive', holder: 'n1' });
+      await source.progress(20);
+    }
+    expect((await cluster.info('disk')).owner).toEqual(owner);
+    await source.pause();
+    expect(source.errors).toEqual([]);
+    expect(source.disconnects).toBe(0);
+    await source.verify(cluster.uri('disk', 'n3'));
+    await source.stop();
+  });
 });

@@ -1,6 +1,6 @@
 /**
- * The ExtStorage provider under the classes of Ganeti that run it. Each node of the cluster is a host, with a node
- * daemon of Ganeti.
+ * Runs the ExtStorage provider through Ganeti's own classes. Each cluster node acts as a host with a Ganeti node
+ * daemon.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
@@ -16,12 +16,12 @@ import { shareCluster } from './support/cluster.ts';
 import { atTestEnd, run } from './support/processes.ts';
 
 const MIB = 1024 ** 2;
-/** Numbers that a guest writes at each host. */
+/** The number of writes that the guest completes on each host. */
 const STAY = 50;
 
 interface Disk {
   readonly volume: string;
-  /** Those of Ganeti's object; sizes in MiB. */
+  /** The fields of Ganeti's disk object. Sizes are in MiB. */
   readonly fields: { readonly size: number; readonly name: string | null; readonly uuid: string };
   readonly params: Readonly<Record<string, string>>;
 }
@@ -38,7 +38,7 @@ function newDisk(name: string | null, size: number, params: Disk['params'] = {})
   return { volume: `${uuid}.ext.disk0`, fields: { size, name, uuid }, params };
 }
 
-/** Ganeti's node daemon, as far as it has to do with disks. */
+/** The disk operations of Ganeti's node daemon. */
 class Host {
   private readonly program: ChildProcessWithoutNullStreams;
   private readonly answers: AsyncIterator<string>;
@@ -50,7 +50,7 @@ class Host {
     const environment = { ...process.env, ARCHIPELAGO_MAPPED: join(directory, 'mapped') };
     const program = join(import.meta.dirname, 'support/ganeti.py');
     this.program = spawn('python3', [program, classes, join(directory, 'providers'), logs], { env: environment });
-    // Ganeti logs what is told in its answers.
+    // Ganeti's log only repeats the errors in the responses.
     this.program.stderr.resume();
     this.answers = createInterface(this.program.stdout)[Symbol.asyncIterator]();
   }
@@ -102,16 +102,16 @@ suite("Ganeti's disks", () => {
     }
   });
 
-  /** As QEMU is given it by Ganeti 3.0, which writes it behind `file=`. */
+  /** Opens the disk as Ganeti 3.0 does, which passes the URI to QEMU after `file=`. */
   const qemu = ({ address }: Device, ...commands: string[]) =>
     run('qemu-io', [...commands.flatMap((command) => ['-c', command]), address.replaceAll(',,', ',')]);
-  /** As 3.1 does, which knows no NBD, and opens the device past the host's cache. */
+  /** Opens the disk as Ganeti 3.1 does, which does not support NBD and uses the device with direct I/O. */
   const throughDevice = ({ device }: Device, ...commands: string[]) =>
     run('qemu-io', ['-f', 'raw', '-t', 'none', ...commands.flatMap((command) => ['-c', command]), device]);
   const fails = async (device: Device, command: string) =>
     /failed|error/i.test(await qemu(device, command).catch((error) => `error ${error}`));
 
-  it('are made, used, grown and removed in the order of an instance', async () => {
+  it('are created, used, grown and removed over the lifecycle of an instance', async () => {
     const disk = newDisk('web-root', 32);
     const made = await host('n1').do('Create', disk);
     expect(statSync(made.device).isBlockDevice()).toBe(true);
@@ -154,7 +154,7 @@ suite("Ganeti's disks", () => {
     await run('qemu-io', ['-r', '-f', 'raw', '-c', 'read -P 7 0 1M', at1.device]);
     await host('n1').do('Remove', saved);
 
-    // Both sides may rename it.
+    // The provider must still find a renamed volume.
     await cluster().json('volume', 'rename', 'web-root', 'renamed');
     expect(await host('n1').do('Find', disk)).toEqual(made);
     for (const [node, gone] of [
@@ -189,7 +189,7 @@ suite("Ganeti's disks", () => {
     expect((await n1.try('Snapshot', disk)).error, 'a volume with that name is not replaced').toMatch(/is taken/);
   });
 
-  it('give an adopted volume back with its data and labels, and adopt no disk of a stopped instance', async () => {
+  it("release an adopted volume with its data and labels, and never adopt a stopped instance's disk", async () => {
     const n1 = host('n1');
     await cluster().json('volume', 'create', 'precious', '--size', '16M');
     await cluster().json('volume', 'label', 'precious', 'archipelago/account=first', 'tier=gold');
@@ -219,7 +219,7 @@ suite("Ganeti's disks", () => {
     await run('qemu-io', ['-f', 'raw', '-c', 'read -P 7 0 1M', cluster().uri('precious', 'n1')]);
   });
 
-  it('can be removed after `gnt-instance migrate --cleanup`, which closes them on the other host and does not detach them', async () => {
+  it('can be removed after `gnt-instance migrate --cleanup` closes them without a detach', async () => {
     const disk = newDisk('cleaned-up', 16);
     await host('n1').do('Create', disk);
     await host('n2').do('Close', disk);
@@ -228,7 +228,7 @@ suite("Ganeti's disks", () => {
     expect((await cluster().cli(['volume', 'info', 'cleaned-up'])).error?.code).toBe('not-found');
   });
 
-  it('can be removed while another host has a device that was never closed, but not under a guest or another client', async () => {
+  it('can be removed despite a stale device on another host, but not while a client uses them', async () => {
     const disk = newDisk('forgotten', 16);
     const [n1, n2] = [host('n1'), host('n2')];
     await n1.do('Create', disk);
@@ -249,7 +249,7 @@ suite("Ganeti's disks", () => {
     expect((await cluster().cli(['volume', 'info', 'forgotten'])).error?.code).toBe('not-found');
   });
 
-  it('keep the data of an adopted volume in a snapshot on a node that cannot see whether Ganeti wipes disks', async () => {
+  it('are snapshotted before adoption on a node that cannot check whether Ganeti wipes disks', async () => {
     const settings = join(folder('n2'), 'providers/archipelago/settings');
     const original = readFileSync(settings, 'utf8');
     atTestEnd(async () => writeFileSync(settings, original));
@@ -275,7 +275,7 @@ suite("Ganeti's disks", () => {
     expect((await cluster().cli(['volume', 'info', await snapshotOf(onCandidate)])).error?.code).toBe('not-found');
   });
 
-  it('boot a guest by the rules of Ganeti 3.1, and take it along to a host with those of 3.0', async () => {
+  it('boot a guest as Ganeti 3.1 does, and migrate it to a host that behaves like 3.0', async () => {
     const disk = newDisk(null, 64);
     const [n1, n2] = [host('n1'), host('n2')];
     const at1 = await n1.do('Create', disk);

@@ -1,7 +1,4 @@
-/**
- * Collection with real daemons: what it gives back, that it goes on when its node dies, and that writers notice
- * nothing.
- */
+/** Garbage collection with real daemons: the space that it frees, failover of the collector, and concurrent writers. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -20,7 +17,7 @@ interface Status {
 
 const suite = requireTools(['fio', 'qemu-io']);
 
-/** Objects and pages in the store, and what they take up. */
+/** Returns the number and the allocated size of the block objects and pages in the store. */
 function stored(cluster: Cluster): { files: number; bytes: number } {
   const folders = ['blocks', 'pages'].map((folder) => join(cluster.directory, 'store', folder));
   return {
@@ -29,12 +26,12 @@ function stored(cluster: Cluster): { files: number; bytes: number } {
   };
 }
 
-suite('collection', () => {
+suite('garbage collection', () => {
   const cluster = shareCluster();
   const run = () => cluster().json<{ freedBytes: number; freedObjects: number }>('gc', 'run');
   const status = () => cluster().json<Status>('gc', 'status');
 
-  it('gives back exactly what removed volumes, snapshots and clones had, and keeps the rest', async () => {
+  it('frees exactly the space of removed volumes, snapshots and clones', async () => {
     await cluster().createVolume('kept', '32M', 'n1');
     await qemuIo(cluster().uri('kept', 'n1'), 'write -P 7 0 32M', 'flush');
     await cluster().json('volume', 'snapshot', 'kept', 'kept@1');
@@ -48,7 +45,7 @@ suite('collection', () => {
     await qemuIo(cluster().uri('clone', 'n3'), 'write -P 2 4M 9M', 'discard 20M 4M', 'flush');
     await cluster().json('volume', 'clone', 'kept@1', 'sibling');
     await qemuIo(cluster().uri('sibling', 'n2'), 'write -P 3 1M 1M', 'flush');
-    // Bases live as long as a clone needs them.
+    // The blocks of a parent stay as long as a clone refers to them.
     for (const name of ['gone', 'gone@1']) await cluster().json('volume', 'rm', name);
     await run();
     await qemuIo(
@@ -61,7 +58,7 @@ suite('collection', () => {
     for (const name of ['clone', 'sibling']) await cluster().json('volume', 'rm', name);
     await run();
     expect(stored(cluster())).toEqual(before);
-    // A cycle that follows a removal by itself may have been quicker than those that were asked for.
+    // The automatic cycle after a removal may have run before the requested ones, so compare the totals.
     const freed = await status();
     expect(freed.freedBytes - freedBefore.freedBytes).toBeGreaterThanOrEqual(64 * 1024 ** 2);
     expect(freed.freedObjects - freedBefore.freedObjects).toBeGreaterThan(10);
@@ -70,17 +67,17 @@ suite('collection', () => {
       expect(await cluster().json('volume', 'check', name)).toMatchObject({ ok: true });
   });
 
-  it('follows a removal by itself', async () => {
+  it('runs automatically after a removal', async () => {
     await run();
     const before = stored(cluster());
     await cluster().createVolume('brief', '16M', 'n1');
     await qemuIo(cluster().uri('brief', 'n1'), 'write -P 1 0 16M', 'flush');
     await cluster().json('volume', 'rm', 'brief');
-    await eventually('its space is back', () => stored(cluster()).files === before.files, 30_000);
+    await eventually('the space is freed', () => stored(cluster()).files === before.files, 30_000);
     expect(stored(cluster())).toEqual(before);
   });
 
-  it('goes on beside writers, whose snapshots come and go', async () => {
+  it('runs concurrently with writes and with the creation and removal of snapshots', async () => {
     await cluster().createVolume('busy', '64M', 'n1');
     const fio = fioVerify({ uri: cluster().uri('busy', 'n1'), seconds: 20, size: '48m' });
     await eventually('fio writes', async () => (await cluster().info('busy')).allocatedBytes > 8 * 1024 ** 2);
@@ -100,8 +97,8 @@ suite('collection', () => {
   });
 });
 
-suite('a node that dies while it collects', () => {
-  it('is followed by another one, which frees the rest', async () => {
+suite('a node that dies during garbage collection', () => {
+  it('is replaced by another node, which frees the rest', async () => {
     const cluster = await startCluster();
     const before = stored(cluster);
     await cluster.json('volume', 'create', 'disk', '--size', '16M', '--block-size', '64K');

@@ -9,7 +9,7 @@ import { requireTools } from '../support/tools.ts';
 import { atTestEnd } from './support/processes.ts';
 import { CONTAINER_HOST_TOOLS, expectCleanSoak } from './support/soak.ts';
 
-requireTools(CONTAINER_HOST_TOOLS)('nodes on hosts of their own', () => {
+requireTools(CONTAINER_HOST_TOOLS)('nodes on separate hosts', () => {
   it('stay linearizable when the owner is partitioned and its host is killed', async () => {
     const kinds = ['isolated-owner', 'killed-host'] as const;
     const counts = await expectCleanSoak(
@@ -19,7 +19,7 @@ requireTools(CONTAINER_HOST_TOOLS)('nodes on hosts of their own', () => {
     expect(counts).toMatchObject({ 'isolated-owner': 1, 'killed-host': 1 });
   });
 
-  it('are as far away as the proxy makes them', async () => {
+  it('see the configured network latency', async () => {
     await makeHostImage(atTestEnd);
     const host = await HostContainer.start(atTestEnd, {
       tools: await buildTools(atTestEnd),

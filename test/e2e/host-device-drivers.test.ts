@@ -1,6 +1,5 @@
 /**
- * The drivers of host devices: FUSE with a loop device on this host, and the kernel's own client in a guest that has
- * one.
+ * The host device drivers: FUSE with a loop device on this host, and the kernel's NBD client in a guest that has it.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type DeviceHost, hostHere, hostInGuest, keep, release, signal } from '../../chaos/process/devices.ts';
@@ -14,7 +13,7 @@ interface Shared {
   readonly host: () => DeviceHost;
 }
 
-/** A host with devices, from before the tests until after them. */
+/** Starts a cluster and a device host that all tests of a suite share. */
 function shareHost(start: (atEnd: AtEnd, cluster: Cluster) => DeviceHost | Promise<DeviceHost>): Shared {
   const cluster = shareCluster();
   let host: DeviceHost | null = null;
@@ -35,7 +34,7 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
   const { cluster, host } = shareHost(hostInGuest);
   describeHostDevice(cluster, host);
 
-  it('takes no device that somebody else has, and finds its own ones without a record', {
+  it('skips devices that other programs use, and finds its own without a record', {
     timeout: DEVICE_TIMEOUT_MS,
   }, async () => {
     const { run, directory, server } = host();
@@ -45,22 +44,23 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
     const devices = [await keep(host(), '3', 'one'), await keep(host(), '4', 'two')];
     expect(devices).toEqual(['/dev/nbd1', '/dev/nbd2']);
     const score = await run(`cat /proc/$(sed -n 's/^keeper //p' ${directory}/3)/oom_score_adj`);
-    expect(score, 'the keeper is not ended when memory runs out').toBe('-1000');
+    expect(score, 'the device helper is exempt from the OOM killer').toBe('-1000');
     await run(`echo one > ${devices[0]} && head -c 6 /dev/nbd0 | grep theirs`);
-    // As if it had died right after the kernel had made the device.
+    // Simulate a crash of the device helper right after the kernel created the device.
     await signal('KILL', host(), '3');
     await run(`rm ${directory}/3`);
     expect(await keep(host(), '3', 'one')).toBe(devices[0]);
     await run(`head -c 3 ${devices[0]} | grep one`);
-    // Somebody else takes the device away, and another volume gets it.
+    // Another program disconnects the device and reuses it for another volume.
     await run(
-      `nbd-client -d ${devices[0]}; while [ -e ${directory}/3 ]; do sleep 0.1; done; nbd-client -N theirs ${address} ${port} ${devices[0]}`,
+      `nbd-client -d ${devices[0]}; while [ -e ${directory}/3 ]; do sleep 0.1; done; ` +
+        `nbd-client -N theirs ${address} ${port} ${devices[0]}`,
     );
     await release(host(), '4');
     await run(`head -c 6 ${devices[0]} | grep theirs && nbd-client -d ${devices[0]} && nbd-client -d /dev/nbd0`);
   });
 
-  it('fails a request that was in flight when its node died, once the wait is over', {
+  it('fails a request that was in flight when its node died, after the timeout', {
     timeout: DEVICE_TIMEOUT_MS,
   }, async () => {
     const { run, directory } = host();
@@ -68,7 +68,8 @@ requireTools(['qemu-system-x86_64', 'guest-packages', 'perl'])('nbd', () => {
     const device = await keep(host(), '5', 'lost', 'no', '2');
     cluster().signal('n1', 'SIGSTOP');
     await run(
-      `(dd if=${device} of=/dev/null bs=4096 count=1 iflag=direct; echo $? > ${directory}/status) > /dev/null 2>&1 & true`,
+      `(dd if=${device} of=/dev/null bs=4096 count=1 iflag=direct; ` +
+        `echo $? > ${directory}/status) > /dev/null 2>&1 & true`,
     );
     await run(`until grep -q '[1-9]' /sys/block/${device.slice(5)}/inflight; do sleep 0.1; done`);
     await cluster().kill('n1');

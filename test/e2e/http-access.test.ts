@@ -1,6 +1,6 @@
 /**
- * A daemon whose admin API cannot be served on TCP: its start ends, with the reason, and its service manager can start
- * another.
+ * A daemon that cannot serve the admin API on TCP must exit with the reason, so that its service manager can restart
+ * it.
  */
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -9,7 +9,7 @@ import { expect } from 'vitest';
 import { startCluster } from './support/cluster.ts';
 import { stories } from './support/stories.ts';
 
-stories('a start that fails ends, whatever was open by then', async () => {
+stories('a daemon exits after a failed start, whatever it has opened by then', async () => {
   const cluster = await startCluster({ nodes: 1 });
   await cluster.down();
   const config = join(cluster.directory, 'n1', 'node.toml');

@@ -1,7 +1,4 @@
-/**
- * Images as people have them: in the formats of other programs, compressed, in archives, incomplete, and naming files
- * that are not theirs.
- */
+/** Real-world images: in foreign formats, compressed, in archives, truncated, and with references to other files. */
 import { spawn } from 'node:child_process';
 import {
   copyFileSync,
@@ -58,7 +55,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
   };
 
   beforeAll(async () => {
-    // It boots, and has data up to its last byte.
+    // The disk is bootable, and has data up to its last byte.
     const file = openSync(disk, 'w');
     writeSync(file, bootSector());
     writeSync(file, Buffer.alloc(3 * MIB, 'data '), 0, 3 * MIB, MIB);
@@ -99,12 +96,12 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     'disk.raw.zst',
     'disk.raw.bz2',
     'machine.ova',
-  ])('whose name and content say what it is becomes the disk that is in it: %s', async (name) => {
+  ])('is imported when its extension matches its content: %s', async (name) => {
     expect(await importing(name)).toMatchObject({ status: 0 });
     await expectTheDisk();
   });
 
-  it('comes out as it went in, for other programs too', async () => {
+  it('is exported unchanged, in formats that qemu-img reads', async () => {
     await cluster().json('volume', 'import', at('disk.vmdk'), 'volume');
     for (const [name, ...options] of [['out.raw'], ['out.qcow2', '--format', 'qcow2']] as const) {
       await cluster().json('volume', 'export', 'volume', at(name), ...options);
@@ -118,7 +115,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     await expectTheDisk();
   });
 
-  it('of which only the content looks like something else is taken for what the user says it is', async () => {
+  it('needs --format when only its content suggests another format', async () => {
     await expectRefusal(
       await importing('cloud.img'),
       2,
@@ -156,7 +153,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     await cluster().json('volume', 'rm', 'volume');
   });
 
-  it('that is not what its name or its user says is refused', async () => {
+  it('is refused when its content does not match its extension or --format', async () => {
     copyFileSync(disk, at('raw.vmdk'));
     await expectRefusal(
       await importing('raw.vmdk'),
@@ -182,7 +179,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     'disk.raw.zst',
     'disk.raw.bz2',
     'machine.ova',
-  ])('that is incomplete is refused: %s', async (name) => {
+  ])('is refused when it is truncated: %s', async (name) => {
     const half = at(`half-${name}`);
     copyFileSync(at(name), half);
     truncateSync(half, Math.floor(statSync(half).size / 2));
@@ -193,7 +190,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     ]);
   });
 
-  it('that lacks less than a cluster is refused', async () => {
+  it('is refused when less than one qcow2 cluster is missing', async () => {
     const whole = statSync(at('disk.qcow2')).size;
     copyFileSync(at('disk.qcow2'), at('almost.qcow2'));
     truncateSync(at('almost.qcow2'), whole - 512);
@@ -204,7 +201,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     );
   });
 
-  it('that names other files gets them only from the folder that was allowed', async () => {
+  it('may refer to other files only in the allowed directory', async () => {
     const create = (name: string, ...options: string[]) =>
       run('qemu-img', ['create', '-q', '-f', 'qcow2', ...options, at(name)]);
     await create('overlay.qcow2', '-F', 'raw', '-b', disk);
@@ -227,7 +224,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     }
   });
 
-  it('that keeps its data in another file is not followed there', async () => {
+  it('with an external data file needs --allow-backing', async () => {
     writeFileSync(at('data.raw'), Buffer.alloc(MIB, 'x'));
     await run('qemu-img', [
       'create',
@@ -246,7 +243,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     await cluster().json('volume', 'rm', 'volume');
   });
 
-  it('that names an address has nobody called there', async () => {
+  it('whose backing file is a URL causes no network connection', async () => {
     let calls = 0;
     const server = createServer((socket) => {
       calls++;
@@ -274,7 +271,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     expect(calls).toBe(0);
   });
 
-  it('of VMware boots', async () => {
+  it('in VMDK format boots', async () => {
     await cluster().json('volume', 'import', at('stream.vmdk'), 'machine');
     const guest = spawn('qemu-system-x86_64', [
       ...[
@@ -304,7 +301,7 @@ requireTools(['qemu-img', 'qemu-nbd', 'qemu-system-x86_64', 'nbdkit', 'xz', 'zst
     expect(said).toMatch(/^00000001\n00000002\n/);
   });
 
-  it('leaves nothing in the folder for temporary files', async () => {
+  it('leaves no temporary files', async () => {
     const temporary = temporaryDirectory();
     for (const name of ['disk.qcow2.xz', 'overlay.qcow2', 'half-disk.qcow2']) {
       await pipeline(cluster(), 'TMPDIR="$1" archipelago volume import "$2" volume', temporary, at(name));

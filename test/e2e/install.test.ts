@@ -1,6 +1,5 @@
 /**
- * The package as users get it: what npm installs of an archive and of a git address does the main job, outside any
- * checkout.
+ * Installs the package with npm, from an archive and from a git URL, and runs the basic workflow outside any checkout.
  */
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
@@ -14,7 +13,7 @@ const ROOT = join(import.meta.dirname, '../..');
 
 const suite = requireTools(['git', 'npm', 'qemu-io']);
 
-/** The PATH of a user: without the programs that `npm` has put there for this checkout. */
+/** A user's PATH, without the directories that `npm` adds for this checkout. */
 const PATH = (process.env['PATH'] ?? '').split(delimiter).filter((folder) => !folder.endsWith('node_modules/.bin'));
 const NODES = { "the system's Node": PATH, 'Node 24': [dirname(process.execPath), ...PATH] };
 

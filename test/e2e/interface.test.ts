@@ -1,4 +1,4 @@
-/** What scripts rely on: the JSON of every command, key by key, and its exit status. */
+/** The interface that scripts rely on: the JSON keys and the exit status of every command. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -29,7 +29,7 @@ const INFO = {
 };
 const OWNED = { ...VOLUME, owner: { node: 'string', epoch: 'string' } };
 
-/** The types of all keys; of lists, that of their first element. */
+/** Returns the type of every key. For an array, it describes the first element. */
 function shapeOf(value: unknown): unknown {
   if (value === null) return 'null';
   if (Array.isArray(value)) return value.length === 0 ? [] : [shapeOf(value[0])];
@@ -45,7 +45,7 @@ suite('with --json', () => {
   const cluster = shareCluster();
   const cli = (...args: string[]): Promise<CliResult> => cluster().cli(args);
 
-  // In this order: later ones work on what earlier ones made.
+  // The order matters: later commands use the volumes that earlier ones create.
   it.each<[string[], unknown, object]>([
     [
       ['volume', 'create', 'disk', '--size', '8M'],
@@ -124,7 +124,7 @@ suite('with --json', () => {
     const done = (await cli('volume', 'export', 'imported', destination)).value;
     expect(shapeOf(done)).toEqual({ ...OWNED, destination: 'string' });
     expect(done).toMatchObject({ name: 'imported', destination, size: MIB });
-    // Standard output is the image, and nothing but the image.
+    // Standard output must contain only the image.
     const piped = await pipeline(cluster(), 'archipelago volume export imported - --json | sha256sum');
     expect([piped.status, piped.stderr]).toEqual([0, '']);
     expect(piped.stdout.slice(0, 64)).toBe(await checksum(cluster().uri('imported', 'n1')));
@@ -169,7 +169,7 @@ suite('with --json', () => {
     }
   });
 
-  it('volume uri is one that clients open, whatever the name', async () => {
+  it('volume uri escapes special characters in the name', async () => {
     await cluster().createVolume('a b?c#d%e', '1M');
     const { uri } = await cluster().json<{ uri: string }>('volume', 'uri', 'a b?c#d%e', '--node', 'n3');
     expect(uri).toBe(`nbd+unix:///a%20b%3Fc%23d%25e?socket=${cluster().node('n3').nbdSocket}`);

@@ -1,6 +1,5 @@
 /**
- * The driver for Kubernetes, asked as Kubernetes asks it, over real daemons, devices and file systems. Each driver
- * stands for a host.
+ * Calls the CSI driver as Kubernetes does, with real daemons, devices and file systems. Each driver represents a host.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,7 +16,7 @@ import { run } from './support/processes.ts';
 import { stories } from './support/stories.ts';
 
 const MIB = 2 ** 20;
-/** Written between two steps. */
+/** The number of files written between two steps. */
 const FILES = 20;
 
 const used = (mode: number, fsType = 'ext4'): VolumeCapability => ({
@@ -39,7 +38,7 @@ const refused = (code: status, details = '') =>
 const ofSnapshot = (snapshotId: string): ContentSource => ({ snapshot: { snapshotId }, volume: null });
 const ofVolume = (volumeId: string): ContentSource => ({ snapshot: null, volume: { volumeId } });
 
-/** What Kubernetes does with the volume of a pod on one host. */
+/** The CSI calls that Kubernetes makes for the volume of a pod on one host. */
 class Pod {
   readonly directory: string;
   private readonly driver: Driver;
@@ -123,7 +122,7 @@ const tools = [
 requireTools(tools)('volumes for Kubernetes', () => {
   const shared = shareCluster({ nodes: 3 });
 
-  /** Two hosts, of which the first answers for all as well. */
+  /** Starts two hosts. The first also runs the controller service. */
   async function hosts(): Promise<[Driver, Driver]> {
     const directory = temporaryDirectory();
     return Promise.all([
@@ -187,37 +186,34 @@ requireTools(tools)('volumes for Kubernetes', () => {
     await expect(pod.publish()).rejects.toEqual(refused(status.NOT_FOUND));
   });
 
-  stories(
-    'go on at another host when theirs has died and was given up, which then changes them no longer',
-    async () => {
-      const [n1, n2] = await hosts();
-      const volumeId = await create(n1, 'pvc-2', 64 * MIB);
-      const pod = new Pod(n1, n2, 'n2', volumeId);
-      await pod.start();
-      const writer = new FileWriter(pod.directory);
-      await writer.progress(FILES);
-      await shared().kill('n2');
-      const next = new Pod(n1, n1, 'n1', volumeId);
-      await expect(next.publish()).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'exclusively at node "n2"'));
-      await pod.unpublish();
-      await next.start();
-      expect(writer.lossesIn(next.directory)).toEqual([]);
-      writeFileSync(join(next.directory, 'later'), 'there');
-      await next.stop();
-      // The host was only cut off, and still has the old file system, which must not write over what is newer.
-      await shared().start('n2');
-      await shared().ready('n2');
-      await pod.publish();
-      await expect(pod.stage()).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'is in use'));
-      await writer.stop();
-      await pod.end();
-      await pod.stage();
-      await pod.mount();
-      expect(readFileSync(join(pod.directory, 'later'), 'utf8')).toBe('there');
-      expect(writer.lossesIn(pod.directory)).toEqual([]);
-      await pod.stop();
-    },
-  );
+  stories('move to another host after theirs has died and was unpublished, which fences the old host', async () => {
+    const [n1, n2] = await hosts();
+    const volumeId = await create(n1, 'pvc-2', 64 * MIB);
+    const pod = new Pod(n1, n2, 'n2', volumeId);
+    await pod.start();
+    const writer = new FileWriter(pod.directory);
+    await writer.progress(FILES);
+    await shared().kill('n2');
+    const next = new Pod(n1, n1, 'n1', volumeId);
+    await expect(next.publish()).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'exclusively at node "n2"'));
+    await pod.unpublish();
+    await next.start();
+    expect(writer.lossesIn(next.directory)).toEqual([]);
+    writeFileSync(join(next.directory, 'later'), 'there');
+    await next.stop();
+    // The host was only partitioned, and still has the old file system mounted. It must not overwrite newer data.
+    await shared().start('n2');
+    await shared().ready('n2');
+    await pod.publish();
+    await expect(pod.stage()).rejects.toEqual(refused(status.FAILED_PRECONDITION, 'is in use'));
+    await writer.stop();
+    await pod.end();
+    await pod.stage();
+    await pod.mount();
+    expect(readFileSync(join(pod.directory, 'later'), 'utf8')).toBe('there');
+    expect(writer.lossesIn(pod.directory)).toEqual([]);
+    await pod.stop();
+  });
 
   stories('grow, and are copied by snapshots and clones, also for many readers', async () => {
     const [n1, n2] = await hosts();
@@ -240,7 +236,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     );
     await writer.stop();
 
-    // A running pod's journal is not replayed, and readers cannot do so.
+    // The snapshot of a running pod needs a journal replay, which read-only mounts cannot do.
     const many = await create(n1, 'pvc-4', 500 * MIB, ofSnapshot(snapshotId), READERS);
     expect(existsSync(join(PREPARING, many))).toBe(false);
     const readers = [new Pod(n1, n1, 'n1', many, READERS), new Pod(n1, n2, 'n2', many, READERS)];
@@ -263,7 +259,7 @@ requireTools(tools)('volumes for Kubernetes', () => {
     expect((await n1.controller.ListSnapshots({ snapshotId })).entries).toEqual([]);
   });
 
-  stories('are devices that several hosts write to', async () => {
+  stories('can be block devices that several hosts write to', async () => {
     const [n1, n2] = await hosts();
     const volumeId = await create(n1, 'pvc-6', 16 * MIB, null, SHARED_DEVICE);
     const pods = [

@@ -1,6 +1,6 @@
 /**
- * A hypervisor's group has the disks, and not the cluster: libvirt runs a guest as a user of that group, and migrates
- * it to another node. Two daemons of libvirt stand for two hosts.
+ * The hypervisor's group has access to the disks but not to the cluster. libvirt runs a guest as a user of that group,
+ * and migrates it to another node. Two libvirt daemons represent two hosts.
  */
 import { chmodSync, chownSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,13 +15,13 @@ import { type Cluster, startCluster } from './support/cluster.ts';
 import { run, runBeside, runToEnd } from './support/processes.ts';
 import { eventually } from './support/wait.ts';
 
-/** Debian's ids of `nobody` and its group, and a group that has no members either. */
+/** Debian's id of the user `nobody` and its group. The two groups below have no members. */
 const NOBODY = 65_534;
 const [HYPERVISORS, OTHERS] = ['nogroup', 'games'];
-/** Numbers that the guest writes at each place. */
+/** The number of writes that the guest completes on each host. */
 const STAY = 50;
 
-/** The program is run by another user, who is in that group alone. */
+/** Returns setpriv arguments that run a command as an unprivileged user who is only in `group`. */
 function as(group: string, ...command: string[]): string[] {
   return ['--reuid', `${NOBODY}`, '--regid', group, '--clear-groups', ...command];
 }
@@ -34,34 +34,34 @@ async function sizeSeenBy(group: string, socket: string): Promise<string> {
   return status === 0 ? stdout.trim() : stderr;
 }
 
-/** Adds to what `up` has written for a node; what an earlier call has added goes. */
+/** Returns a function that appends lines to the node's original configuration, replacing those of earlier calls. */
 function configurer(cluster: Cluster, node: string): { file: string; configure: (lines: string) => void } {
   const file = join(cluster.directory, node, 'node.toml');
   const before = readFileSync(file, 'utf8');
   return { file, configure: (lines) => writeFileSync(file, `${before}\n${lines}\n`) };
 }
 
-/** A host's libvirt, without root; its guests end with it. Resolves to a function that runs virsh there. */
+/** Starts an unprivileged libvirt daemon, whose guests end with it. Returns its URI and a function that runs virsh. */
 async function startLibvirt(directory: string, place: number) {
   const home = join(directory, `host-${place}`);
   mkdirSync(join(home, 'libvirt'), { recursive: true });
-  // Else the two know each other for the same host.
+  // Without distinct UUIDs, the two daemons would detect that they run on the same host.
   writeFileSync(join(home, 'libvirt', 'libvirtd.conf'), `host_uuid = "6d0e9d5a-4f0c-4b7e-9a53-00000000000${place}"\n`);
   for (const each of [home, join(home, 'libvirt')]) chownSync(each, NOBODY, NOBODY);
   const environment = { HOME: home, XDG_RUNTIME_DIR: home, XDG_CONFIG_HOME: home, XDG_CACHE_HOME: home };
-  // The shell stays root: who becomes another user is no longer killed with its parent.
+  // The shell stays root, because a process that changes its user is no longer killed with its parent.
   const daemon = ['sh', '-c', `${LEAVE_DEVICES}; setpriv "$@" & wait`, 'sh', ...as(HYPERVISORS, 'libvirtd')];
   void runBeside('unshare', ['--pid', '--mount-proc', '--kill-child', '--fork', ...daemon], { environment });
   const uri = `qemu:///session?socket=${join(home, 'libvirt', 'libvirt-sock')}`;
   const virsh = (...command: string[]) => run('virsh', ['--connect', uri, ...command]);
   await eventually(
-    `libvirt answers at host ${place}`,
+    `libvirt responds on host ${place}`,
     async () => (await runToEnd('virsh', ['--connect', uri, 'list'])).status === 0,
   );
   return { uri, virsh };
 }
 
-/** With the disk as `volume uri` prints it for that node. */
+/** Writes a domain definition with the disk element that `volume uri` prints for the node. */
 async function domain(cluster: Cluster, node: string, directory: string): Promise<{ file: string; serial: string }> {
   const [file, serial] = [join(directory, `${node}.xml`), join(directory, `${node}.serial`)];
   const { uri: disk } = await cluster.jsonVia<{ uri: string }>(
@@ -101,14 +101,14 @@ const numbersIn = (...files: string[]) =>
 requireTools(['root', 'setpriv', 'nbdinfo', 'libvirtd', 'virsh', 'qemu-system-x86_64'])(
   'a hypervisor on a node',
   () => {
-    it('has the disks by its group, and takes a guest to another node', async () => {
+    it('accesses disks through its group, and migrates a guest to another node', async () => {
       const cluster = await startCluster({ nodes: 3 });
       await cluster.json('volume', 'create', 'disk', '--size', '64M', '--block-size', '64K');
       const client = await NbdClient.connect(cluster.uri('disk', 'n1'));
       await client.write(0, bootSector(), { fua: true });
       await client.close();
       const directory = temporaryDirectory();
-      // For everybody's files.
+      // Several users create files here.
       chmodSync(directory, 0o777);
       const socket = join(directory, 'run', 'nbd.sock');
       const n1 = configurer(cluster, 'n1');
@@ -119,7 +119,7 @@ requireTools(['root', 'setpriv', 'nbdinfo', 'libvirtd', 'virsh', 'qemu-system-x8
         error: { code: 'not-found', message: "there is no group 'no-such-group' on this host" },
       });
 
-      // The front lives on, and takes another group all the same.
+      // The front keeps running, and must still apply a change of the group.
       await cluster.startFront('n1');
       n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "${OTHERS}"`);
       await cluster.up();
@@ -129,11 +129,11 @@ requireTools(['root', 'setpriv', 'nbdinfo', 'libvirtd', 'virsh', 'qemu-system-x8
       n1.configure(`[nbd]\nsocket = "${socket}"\ngroup = "${HYPERVISORS}"\n[http]\ngroup = "${HYPERVISORS}"`);
       await cluster.up();
       expect(await sizeSeenBy(OTHERS, socket)).toContain('Permission denied');
-      // The node's own directory is closed to the group, which is told.
+      // The group cannot enter the node's directory, and the node logs that.
       const log = readFileSync(join(cluster.directory, 'n1', 'node.log'), 'utf8').split('\n');
       expect(log.filter((line) => line.includes('cannot get to it'))).toEqual([expect.stringContaining('admin.sock')]);
 
-      // The other node has its socket where it was, and lets everybody in.
+      // The other node keeps its default socket path, which is opened to all users.
       const { nbdSocket } = cluster.node('n2');
       for (let each = nbdSocket; each !== tmpdir(); each = dirname(each)) chmodSync(each, 0o777);
       const [source, target] = await Promise.all([startLibvirt(directory, 1), startLibvirt(directory, 2)]);
@@ -145,7 +145,7 @@ requireTools(['root', 'setpriv', 'nbdinfo', 'libvirtd', 'virsh', 'qemu-system-x8
       await source.virsh('migrate', '--live', '--xml', there.file, '--migrateuri', stream, 'guest', target.uri);
       const before = numbersIn(here.serial).length;
       await eventually(
-        'it goes on at the other host',
+        'the guest continues on the other host',
         () => numbersIn(here.serial, there.serial).length > before + STAY,
       );
       await cluster.migrate('disk', 'n2');

@@ -1,4 +1,4 @@
-/** Two of three hosts are gone with all that they had; the store is there. */
+/** Two of three hosts are lost with all their local state. The store is intact. */
 import { existsSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -10,7 +10,7 @@ import { eventually } from './support/wait.ts';
 const suite = requireTools(['qemu-io']);
 
 suite('the last node', () => {
-  it('goes on with every flushed write, lets others join, and keeps the lost ones out when they come back', async () => {
+  it('recovers every flushed write, admits new nodes, and rejects the lost ones when they return', async () => {
     const cluster = await startCluster();
     const file = (name: string) => join(cluster.directory, name);
     const recover = (...flags: string[]) =>
@@ -57,13 +57,13 @@ suite('the last node', () => {
       message: expect.stringContaining('nothing is collected'),
     });
 
-    // The lost hosts boot again while nobody is there to tell them, and are two of three in their own eyes.
+    // The lost hosts boot again while n1 is down. By their stale membership, they form a majority.
     await cluster.kill('n1');
     for (const lost of ['n2', 'n3']) renameSync(file(`elsewhere/${lost}`), file(lost));
     for (const lost of ['n2', 'n3']) await cluster.start(lost);
     for (const lost of ['n2', 'n3']) await eventually(`${lost} has ended`, () => existsSync(file(`${lost}/removed`)));
     const told = 'the cluster was recovered without node n2';
-    await eventually('n2 has told why', () => readFileSync(file('n2/node.log'), 'utf8').includes(told));
+    await eventually('n2 has logged the reason', () => readFileSync(file('n2/node.log'), 'utf8').includes(told));
     await cluster.up();
 
     for (const name of ['n4', 'n5']) {

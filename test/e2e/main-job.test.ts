@@ -53,7 +53,7 @@ async function expectModelAt(...nodes: readonly string[]): Promise<void> {
   }
 }
 
-/** Runs a command that makes `name` out of `source`. */
+/** Runs a command that creates `name` from `source`. */
 async function derive(command: 'snapshot' | 'clone', source: string, name: string): Promise<void> {
   await cluster().json('volume', command, source, name);
   model.set(name, Buffer.from(model.get(source)!));

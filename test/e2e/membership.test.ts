@@ -1,4 +1,4 @@
-/** Nodes join and leave a cluster that is at work; strangers, used tokens and removed nodes get nowhere. */
+/** Nodes join and leave a cluster under load. Non-members, used tokens and removed nodes are rejected. */
 import { spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -29,7 +29,7 @@ async function invite(cluster: Cluster, ...options: readonly string[]): Promise<
   return (await cluster.json<{ token: string }>('cluster', 'invite', ...options)).token;
 }
 
-/** Joins, and starts what does not run. */
+/** Joins a node, and starts all nodes that are not running. */
 async function joinAndUp(cluster: Cluster, name: string): Promise<void> {
   await cluster.json('cluster', 'join', await invite(cluster), '--name', name);
   await cluster.up();
@@ -49,7 +49,7 @@ function createVolumes(cluster: Cluster): { stop(): Promise<number> } {
     for (; !stopped; made++) await cluster.json('volume', 'create', `load${made}`, '--size', '1M');
     return made;
   })();
-  // Whoever stops it hears of its failure.
+  // `stop` reports a failure to its caller.
   work.catch(() => undefined);
   return {
     stop() {
@@ -59,7 +59,7 @@ function createVolumes(cluster: Cluster): { stop(): Promise<number> } {
   };
 }
 
-stories('three become four and five while volumes are made, and the leader leaves', async () => {
+stories('a cluster grows from three to five nodes while volumes are created, and the leader leaves', async () => {
   const cluster = await startCluster();
   const load = createVolumes(cluster);
   await joinAndUp(cluster, 'n4');
@@ -72,11 +72,11 @@ stories('three become four and five while volumes are made, and the leader leave
 
   expect(await cluster.json('cluster', 'transfer-leader', 'n4')).toMatchObject({ to: 'n4' });
   expect((await cluster.status('n2')).leader).toBe('n4');
-  // At the node itself, which leads and owns a volume.
+  // Run the removal at the node itself, which is the leader and owns a volume.
   const left = await cluster.jsonVia<Members>('n4', 'cluster', 'remove', 'n4');
   expect(left).toMatchObject({ node: 'n4' });
   await eventually(
-    'another leads three voters',
+    'another node leads three voters',
     async () =>
       (await cluster.status('n1')).leader !== 'n4' &&
       (await members(cluster, 'n1')).split(' + ')[0]!.split(' ').length === 3,
@@ -93,7 +93,7 @@ stories('three become four and five while volumes are made, and the leader leave
   });
 });
 
-stories('a dead node is replaced, and cannot disturb when it is started again', async () => {
+stories('a dead node is replaced, and does not disrupt the cluster when it restarts', async () => {
   const cluster = await startCluster();
   await cluster.createVolume('disk', '1M', 'n1');
   await cluster.kill('n1');
@@ -109,13 +109,13 @@ stories('a dead node is replaced, and cannot disturb when it is started again', 
     async () => (await cluster.status(via)).nodes.find(({ name }) => name === 'n4')?.lease === true,
   );
 
-  // Its lease is over by now, and with it all that it owned.
+  // Its lease has expired by now, so it owns no volumes.
   await cluster.jsonVia(via, 'cluster', 'remove', 'n1');
   await reach(cluster, 'n2 n3 n4', via);
   expect((await cluster.info('disk', via)).owner).toBeNull();
   await cluster.jsonVia(via, 'volume', 'migrate', 'disk', '--to', other);
 
-  // It believes to be a voter still, with the log of then.
+  // According to its stale Raft log, n1 is still a voter.
   const { term } = await cluster.status(via);
   const removed = startByHand(cluster, 'n1');
   expect(await removed.ended).toBe(1);
@@ -128,12 +128,12 @@ stories('a dead node is replaced, and cannot disturb when it is started again', 
     1,
     expect.stringContaining('join as a new node under another name'),
   ]);
-  // `up` goes on with those that are left.
+  // `up` starts the remaining nodes.
   daemon.kill();
   await daemon.ended;
   await cluster.up();
   expect(cluster.names).toEqual(['n2', 'n3', 'n4']);
-  // Neither its name nor its identity is taken again.
+  // Neither its name nor its identity can be reused.
   rmSync(join(cluster.directory, 'n1'), { recursive: true });
   const elsewhere = mkdtempSync(join(tmpdir(), 'e2e-join-'));
   onTestFinished(() => rmSync(elsewhere, { recursive: true, force: true }));
@@ -144,83 +144,74 @@ stories('a dead node is replaced, and cannot disturb when it is started again', 
   });
 });
 
-stories(
-  'a token is good once, in time, until it is taken back, whole, and for its own cluster; without one a stranger is denied',
-  async () => {
-    const cluster = await startCluster({ nodes: 1 });
-    const [node] = cluster.nodes;
-    // Nobody has invited anyone: the connection ends before a word.
-    const stranger = await ephemeralIdentity();
-    const question = Buffer.from(JSON.stringify({ ask: 'standing', cluster: 'any' }));
-    const asked = { peerId: node!.peerId, addresses: [node!.listen], question, timeoutMs: 10_000 };
-    await expect(askAsGuest(stranger, 'control', asked, systemClock)).rejects.toMatchObject({
-      code: 'forbidden',
-      hint: null,
-    });
+stories('a join needs an intact, unused, unexpired and unrevoked token of the same cluster', async () => {
+  const cluster = await startCluster({ nodes: 1 });
+  const [node] = cluster.nodes;
+  // Without an open invitation, the node closes a non-member's connection before it reads a request.
+  const stranger = await ephemeralIdentity();
+  const question = Buffer.from(JSON.stringify({ ask: 'standing', cluster: 'any' }));
+  const asked = { peerId: node!.peerId, addresses: [node!.listen], question, timeoutMs: 10_000 };
+  await expect(askAsGuest(stranger, 'control', asked, systemClock)).rejects.toMatchObject({
+    code: 'forbidden',
+    hint: null,
+  });
 
-    const short = await invite(cluster, '--expires', '1s');
-    await sleep(1_100);
-    await refused(cluster, short, 'n2', 'forbidden', /was used, or has expired/);
+  const short = await invite(cluster, '--expires', '1s');
+  await sleep(1_100);
+  await refused(cluster, short, 'n2', 'forbidden', /was used, or has expired/);
 
-    const taken = await cluster.json<{ id: string; token: string }>('cluster', 'invite');
-    await cluster.json('cluster', 'revoke', taken.id);
-    await refused(cluster, taken.token, 'n2', 'forbidden', /was used, or has expired/);
-    expect(await cluster.json('cluster', 'invitations')).toEqual([]);
+  const taken = await cluster.json<{ id: string; token: string }>('cluster', 'invite');
+  await cluster.json('cluster', 'revoke', taken.id);
+  await refused(cluster, taken.token, 'n2', 'forbidden', /was used, or has expired/);
+  expect(await cluster.json('cluster', 'invitations')).toEqual([]);
 
-    const token = await invite(cluster);
-    await refused(cluster, token.slice(0, -3), 'n2', 'invalid-argument', /damaged/);
-    expect((await cluster.cli(['cluster', 'join', token, '--name', 'n1'])).error).toMatchObject({ code: 'exists' });
-    const content = decodeToken(token);
-    await refused(
-      cluster,
-      encodeToken({ ...content, secret: 'guessed' }),
-      'n2',
-      'forbidden',
-      /was used, or has expired/,
-    );
-    const foreign = { ...content, cluster: 'f'.repeat(32) };
-    await refused(cluster, encodeToken(foreign), 'n2', 'conflict', /belongs to cluster/);
-    const elsewhere = mkdtempSync(join(tmpdir(), 'e2e-join-'));
-    onTestFinished(() => rmSync(elsewhere, { recursive: true, force: true }));
-    const stray = encodeToken({
-      ...foreign,
-      store: { kind: 'rados', cephConf: '/x', client: 'x', mapsPool: 'x', blocksPool: 'x', cacheBytes: 0 },
-    });
-    const lost = await cluster.cli(['cluster', 'join', stray, '--name', 'n2', '--data', elsewhere]);
-    expect(lost.error).toMatchObject({
-      code: 'forbidden',
-      message: expect.stringContaining('node of another cluster'),
-    });
-    const impostor = { ...content, members: [{ ...content.members[0]!, peerId: stranger.peerId }] };
-    const nowhere = await cluster.cli(['cluster', 'join', encodeToken(impostor), '--name', 'n2'], {
-      signal: AbortSignal.timeout(5_000),
-    });
-    // It tries again for a while, and has told nobody the secret.
-    expect(nowhere.status).not.toBe(0);
+  const token = await invite(cluster);
+  await refused(cluster, token.slice(0, -3), 'n2', 'invalid-argument', /damaged/);
+  expect((await cluster.cli(['cluster', 'join', token, '--name', 'n1'])).error).toMatchObject({ code: 'exists' });
+  const content = decodeToken(token);
+  await refused(cluster, encodeToken({ ...content, secret: 'guessed' }), 'n2', 'forbidden', /was used, or has expired/);
+  const foreign = { ...content, cluster: 'f'.repeat(32) };
+  await refused(cluster, encodeToken(foreign), 'n2', 'conflict', /belongs to cluster/);
+  const elsewhere = mkdtempSync(join(tmpdir(), 'e2e-join-'));
+  onTestFinished(() => rmSync(elsewhere, { recursive: true, force: true }));
+  const stray = encodeToken({
+    ...foreign,
+    store: { kind: 'rados', cephConf: '/x', client: 'x', mapsPool: 'x', blocksPool: 'x', cacheBytes: 0 },
+  });
+  const lost = await cluster.cli(['cluster', 'join', stray, '--name', 'n2', '--data', elsewhere]);
+  expect(lost.error).toMatchObject({
+    code: 'forbidden',
+    message: expect.stringContaining('node of another cluster'),
+  });
+  const impostor = { ...content, members: [{ ...content.members[0]!, peerId: stranger.peerId }] };
+  const nowhere = await cluster.cli(['cluster', 'join', encodeToken(impostor), '--name', 'n2'], {
+    signal: AbortSignal.timeout(5_000),
+  });
+  // The command retries for a while, and never sends the secret to a peer with another identity.
+  expect(nowhere.status).not.toBe(0);
 
-    const joined = await cluster.json<{ peerId: string; config: string }>('cluster', 'join', token, '--name', 'n2');
-    // As if it had died before it could write down that it was let in. The door is closed by now, and the token used.
-    const archipelago = join(cluster.directory, 'archipelago.json');
-    writeFileSync(archipelago, readFileSync(archipelago, 'utf8').replace('"n2"', ''));
-    rmSync(joined.config);
-    expect(await cluster.json('cluster', 'join', token, '--name', 'n2')).toMatchObject({
-      peerId: joined.peerId,
-      members: ['n1', 'n2'],
-    });
-    expect((await cluster.cli(['cluster', 'join', token, '--name', 'n2'])).error).toMatchObject({ code: 'exists' });
-    await refused(cluster, token, 'n3', 'forbidden', /was used, or has expired/);
-    expect(await members(cluster), 'a member that was never started').toBe('n1 + n2');
-    expect((await cluster.status()).nodes.map(({ up }) => up)).toEqual([true, false]);
-    expect((await cluster.cli(['cluster', 'transfer-leader', 'n2'])).error).toMatchObject({ code: 'conflict' });
-    expect((await cluster.cli(['cluster', 'transfer-leader', 'n7'])).error).toMatchObject({ code: 'not-found' });
-    await cluster.json('cluster', 'remove', 'n2');
-    expect(await members(cluster)).toBe('n1');
-    expect((await cluster.cli(['cluster', 'remove', 'n1'])).error).toMatchObject({
-      code: 'conflict',
-      message: expect.stringContaining('the last one'),
-    });
-  },
-);
+  const joined = await cluster.json<{ peerId: string; config: string }>('cluster', 'join', token, '--name', 'n2');
+  // Simulate a crash before the node recorded its admission. The token is used by now, and no invitation is open.
+  const archipelago = join(cluster.directory, 'archipelago.json');
+  writeFileSync(archipelago, readFileSync(archipelago, 'utf8').replace('"n2"', ''));
+  rmSync(joined.config);
+  expect(await cluster.json('cluster', 'join', token, '--name', 'n2')).toMatchObject({
+    peerId: joined.peerId,
+    members: ['n1', 'n2'],
+  });
+  expect((await cluster.cli(['cluster', 'join', token, '--name', 'n2'])).error).toMatchObject({ code: 'exists' });
+  await refused(cluster, token, 'n3', 'forbidden', /was used, or has expired/);
+  expect(await members(cluster), 'a member that was never started').toBe('n1 + n2');
+  expect((await cluster.status()).nodes.map(({ up }) => up)).toEqual([true, false]);
+  expect((await cluster.cli(['cluster', 'transfer-leader', 'n2'])).error).toMatchObject({ code: 'conflict' });
+  expect((await cluster.cli(['cluster', 'transfer-leader', 'n7'])).error).toMatchObject({ code: 'not-found' });
+  await cluster.json('cluster', 'remove', 'n2');
+  expect(await members(cluster)).toBe('n1');
+  expect((await cluster.cli(['cluster', 'remove', 'n1'])).error).toMatchObject({
+    code: 'conflict',
+    message: expect.stringContaining('the last one'),
+  });
+});
 
 interface ByHand {
   readonly ended: Promise<number | null>;
@@ -228,7 +219,7 @@ interface ByHand {
   kill(): void;
 }
 
-/** `node start`, as a service manager does it. Ends with the test. */
+/** Runs `node start` as a service manager does. The process ends with the test. */
 function startByHand(cluster: Cluster, name: string): ByHand {
   const launcher = join(import.meta.dirname, '../../bin/archipelago.js');
   const child = spawn(

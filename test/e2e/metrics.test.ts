@@ -1,6 +1,6 @@
 /**
- * `/metrics` of real nodes: every one is in docs/reference/metrics.md, Prometheus can read them, they tell of I/O, and come
- * although the data process stands still.
+ * `/metrics` of real nodes: every metric is in docs/reference/metrics.md, passes promtool, reflects I/O, and is served
+ * while the data process is stalled.
  */
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
@@ -17,7 +17,7 @@ const DOCUMENTED = [
 const scrape = (cluster: Cluster, node: string) =>
   run('curl', ['--silent', '--fail', '--unix-socket', cluster.node(node).adminSocket, 'http://node/metrics']);
 
-/** The value of the only sample that begins so. */
+/** Returns the value of the only sample with this prefix. */
 function sample(text: string, start: string): number {
   const [line, ...others] = text.split('\n').filter((each) => each.startsWith(`archipelago_${start}`));
   expect(others).toEqual([]);
@@ -27,14 +27,14 @@ function sample(text: string, start: string): number {
 requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
   const cluster = shareCluster();
 
-  it('are all documented, in the order of the page, and Prometheus finds nothing wrong with them', async () => {
+  it('are all documented, in the order of the page, and pass promtool', async () => {
     const text = await scrape(cluster(), 'n1');
     expect([...text.matchAll(/^# TYPE (archipelago_\w+ \w+)$/gm)].map(([, told]) => told)).toEqual(DOCUMENTED);
     const own = text.split('\n').filter((line) => line.includes('archipelago_'));
     await run('promtool', ['check', 'metrics'], { input: `${own.join('\n')}\n` });
   });
 
-  it('tell of the I/O of a node, where it came in', async () => {
+  it('count I/O at the node that received it', async () => {
     await cluster().json('volume', 'create', 'disk', '--size', '64M');
     await qemuIo(await cluster().uri('disk', 'n1'), 'write -P 7 0 64k', 'flush', 'read -P 7 0 64k');
     const text = await scrape(cluster(), 'n1');
@@ -46,7 +46,7 @@ requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
     expect(sample(text, 'cluster_voters_up')).toBe(3);
   });
 
-  it('come while the data process stands still, and say so', async () => {
+  it('are served while the data process is stalled, and report the stall', async () => {
     const [data] = (await cluster().status()).nodes.find(({ name }) => name === 'n1')!.pids.data;
     process.kill(data!, 'SIGSTOP');
     try {
@@ -63,10 +63,10 @@ requireTools(['promtool', 'curl', 'qemu-io'])('metrics of a cluster', () => {
     await eventually('it serves again', async () => sample(await scrape(cluster(), 'n1'), 'lease_valid') === 1);
   });
 
-  it('say at each node that is left which one is gone, and that the next failure is one too many', async () => {
+  it('show on each remaining node which node is down, and how many voters are up', async () => {
     await cluster().kill('n3');
     for (const node of ['n1', 'n2']) {
-      await eventually(`${node} misses n3`, async () => {
+      await eventually(`${node} reports its links to n3 as down`, async () => {
         const text = await scrape(cluster(), node);
         return (
           sample(text, 'link_up{peer="n3",process="control"}') === 0 &&

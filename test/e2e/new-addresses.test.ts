@@ -8,7 +8,7 @@ import { qemuIo } from './support/clients.ts';
 import { startCluster } from './support/cluster.ts';
 
 requireTools(['qemu-io'])('a cluster that has moved', () => {
-  it('comes up on the addresses that each node.toml has now', async () => {
+  it('starts on the new addresses in each node.toml', async () => {
     const cluster = await startCluster();
     await cluster.createVolume('disk', '1M');
     await qemuIo(cluster.uri('disk', 'n1'), 'write -P 1 0 1M', 'flush');
@@ -21,7 +21,7 @@ requireTools(['qemu-io'])('a cluster that has moved', () => {
     await qemuIo(cluster.uri('disk', 'n2'), 'read -P 1 0 1M');
     expect(cluster.nodes.map(({ listen }) => listen)).toEqual(Array(3).fill(expect.stringContaining('/127.0.0.2/')));
 
-    // One that listens on all addresses of its host is reached by the one that the list of members has for it.
+    // A node that listens on a wildcard address is reached at its address in the member list.
     await cluster.terminate('n1');
     const file = join(cluster.directory, 'n1', 'node.toml');
     writeFileSync(

@@ -18,7 +18,7 @@ beforeAll(async () => {
   released = join(await earlierVersion(1), 'bin/archipelago.js');
 }, 300_000);
 
-stories('nodes of 0.1.0 work beside this one, and going back is possible until the upgrade is finished', async () => {
+stories('nodes of 0.1.0 interoperate with this version, and can roll back until the upgrade is finished', async () => {
   const cluster = await startCluster({ launcher: released });
   await cluster.createVolume('disk', '32M', 'n1');
   const writer = await Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 21, zeroes: true });
@@ -33,7 +33,7 @@ stories('nodes of 0.1.0 work beside this one, and going back is possible until t
       code: 'conflict',
       message: expect.stringMatching(replaced === 'n3' ? /older version/ : /"n1" \(0\.1\.0\)/),
     });
-    // Here the command is newer than the daemon that it asks.
+    // Here the CLI is newer than the daemon.
     if (replaced === 'n1')
       await cluster.jsonVia('n1', 'volume', 'export', 'first', join(cluster.directory, 'first.raw'));
     cluster.launcher = released;
@@ -59,12 +59,12 @@ stories('nodes of 0.1.0 work beside this one, and going back is possible until t
   await cluster.terminate('n1');
   cluster.launcher = released;
   await cluster.start('n1');
-  await eventually('the older version says why it ends', () =>
+  await eventually('the older version logs why it exits', () =>
     cluster.logTails().includes(`has format version ${LATEST_LEVEL}; this program knows up to 1`),
   );
 });
 
-stories('nodes of 0.2.0 work beside this one', async () => {
+stories('nodes of 0.2.0 interoperate with this version', async () => {
   const before = join(await earlierVersion(2), 'bin/archipelago.js');
   const cluster = await startCluster({ launcher: before });
   await cluster.createVolume('disk', '32M', 'n1');

@@ -1,4 +1,4 @@
-/** More clients than the daemon has descriptors for. */
+/** More NBD clients than the daemon's file descriptor limit allows. */
 import { expect } from 'vitest';
 import { prepareCluster } from '../../chaos/process/cluster.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
@@ -9,7 +9,7 @@ import { eventually } from './support/wait.ts';
 const BLOCK_BYTES = 65_536;
 const BLOCKS = 300;
 
-stories('clients that no descriptors are left for are refused, and those that are attached go on', async () => {
+stories('clients beyond the file descriptor limit are refused, and attached clients keep working', async () => {
   const cluster = await prepareCluster(atTestEnd);
   const up = [process.execPath, LAUNCHER, 'up', '--data', cluster.directory, '--nodes', '1', '--detach', '--json'];
   await run('bash', ['-c', 'ulimit -n 256 && exec "$@"', 'bash', ...up]);
@@ -25,14 +25,14 @@ stories('clients that no descriptors are left for are refused, and those that ar
     );
   }
   expect(refusals).toBe(3);
-  // Each makes an object, and the store keeps as many open as it may.
+  // Each write creates a block object, so the store opens as many files as it is allowed to.
   for (let block = 0; block < BLOCKS; block++)
     await first.write(block * BLOCK_BYTES, Buffer.alloc(BLOCK_BYTES, 1 + (block % 255)));
   await first.flush();
   expect(cluster.logTails()).toContain('too many are connected');
   expect((await cluster.info('disk')).clients).toBe(1 + others.length);
   for (const client of others) await client.close();
-  await eventually('they have left', async () => (await cluster.info('disk')).clients === 1);
+  await eventually('the other clients have disconnected', async () => (await cluster.info('disk')).clients === 1);
   await (await NbdClient.connect(uri)).close();
   await first.close();
 });

@@ -115,7 +115,8 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       });
       await on(
         1,
-        'for pool in maps blocks; do ceph osd pool rm $pool $pool --yes-i-really-really-mean-it; done; ceph auth rm client.archipelago',
+        'for pool in maps blocks; do ceph osd pool rm $pool $pool --yes-i-really-really-mean-it; done; ' +
+          'ceph auth rm client.archipelago',
       );
     }, SETUP_MS);
     afterAll(() => ending.run(), SETUP_MS);
@@ -145,7 +146,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     });
 
     it('passes `doctor`, mounts a volume and opens one with QEMU', async () => {
-      // On a loaded machine the log disk is slow, and `doctor` is right to say so.
+      // On a loaded machine the log disk is slow, and `doctor` correctly reports it.
       for (const host of hosts) {
         const { status, stdout } = await host.try('archipelago doctor --json');
         const problems = (JSON.parse(stdout) as { findings: { check: string; severity: string }[] }).findings.filter(
@@ -233,12 +234,14 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
       await follow(hosts, 'Prometheus');
       await untilUp(2, 'n1', 'n2', 'n3');
       const scrape =
-        'curl --silent --fail --header "authorization: Bearer $(ssh 10.0.0.1 cat /srv/archipelago-data/token)" http://10.0.0.1:7003/metrics';
+        'curl --silent --fail --header "authorization: ' +
+        'Bearer $(ssh 10.0.0.1 cat /srv/archipelago-data/token)" http://10.0.0.1:7003/metrics';
       expect(await on(2, scrape)).toContain('archipelago_cluster_voters_up 3');
       const [, config = ''] = /^```yaml\n([\s\S]*?)^```$/m.exec(SECTIONS.get('Prometheus')!)!;
       await on(
         1,
-        `install -D /srv/archipelago-data/token /etc/prometheus/archipelago-token; cat > prometheus.yml <<'YAML'\n${config}YAML`,
+        'install -D /srv/archipelago-data/token /etc/prometheus/archipelago-token; ' +
+          `cat > prometheus.yml <<'YAML'\n${config}YAML`,
       );
       expect(await on(1, 'promtool check config prometheus.yml')).toMatch(/SUCCESS: \d+ rules found/);
     });
@@ -264,7 +267,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
 
     it('replaces a dead node', async () => {
       await cut(3);
-      await eventually('the status says what is wrong', async () =>
+      await eventually('the status reports the failed node', async () =>
         /^n3 IS DOWN, AND THE NEXT FAILURE[\s\S]*archipelago cluster remove n3/.test(
           await on(1, 'archipelago cluster status'),
         ),
@@ -277,7 +280,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     it('recovers from a lost majority', async () => {
       await cut(2);
       await cut(5);
-      await eventually('the status says what is wrong', async () =>
+      await eventually('the status reports the lost quorum', async () =>
         /^NO QUORUM: 1 of 3 voters are up[\s\S]*archipelago node recover/.test(
           await on(1, 'archipelago cluster status'),
         ),
@@ -309,7 +312,8 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     if (!npm) for (const host of [first, second]) await download(host, deb);
     await follow([first, second], title);
     await first.run(
-      `archipelago volume create disk --size 64M; qemu-io -f raw -c 'write -P 1 0 64k' -c flush "$(archipelago volume uri disk)"`,
+      'archipelago volume create disk --size 64M; ' +
+        'qemu-io -f raw -c \'write -P 1 0 64k\' -c flush "$(archipelago volume uri disk)"',
     );
     await second.run(`qemu-io -r -f raw -c 'read -P 1 0 64k' "$(archipelago volume uri disk)"`);
     expect(
@@ -333,7 +337,7 @@ requireTools([...HOST_TOOLS, ...PACKAGE_TOOLS, ...CEPH_TOOLS, 'promtool'])('the 
     expect(await second.run('qemu-img info "$(archipelago volume uri first)"')).toContain('virtual size: 10 GiB');
   });
 
-  it('has no command that was not typed', () => {
+  it('has no command that these tests did not run', () => {
     expect([...SECTIONS.keys()].filter((title) => stepsOf(title).length > 0).sort()).toEqual([...followed].sort());
   });
 });

@@ -1,4 +1,4 @@
-/** A guest whose disk moves along while it is migrated live, at about a tenth of the soak. */
+/** Live migration of a guest together with its disk, at about a tenth of the soak's length. */
 import { expect, it } from 'vitest';
 import { soak } from '../../chaos/process/soaks/qemu.ts';
 import { requireTools } from '../support/tools.ts';

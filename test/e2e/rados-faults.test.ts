@@ -1,6 +1,6 @@
 /**
- * Ceph fails in the ways in which it does: I/O waits or fails with an error that says why, the node stays alive, and
- * nothing acknowledged is lost.
+ * Typical Ceph failures: I/O must wait or fail with a specific error, the node must stay up, and no acknowledged write
+ * may be lost.
  */
 import { randomUUID } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -32,8 +32,8 @@ import { Writer } from './support/writer.ts';
 const suite = requireTools([...CEPH_TOOLS, 'nbdsh', 'python3-libnbd']);
 
 /**
- * Many times a lease, and longer than Ceph itself takes to give an OSD up by default; everywhere, since what it looks
- * for needs the time.
+ * Many lease periods, and longer than Ceph's default time to mark an OSD down. The faults under test need this long in
+ * every tier.
  */
 const STALL_MS = 30_000;
 const generation = generationOf(7);
@@ -59,126 +59,120 @@ suite('Ceph', () => {
     return store;
   }
 
-  stories(
-    'stands still, is full, and is whole again: guests wait or are told, and no lease is lost for it',
-    async () => {
-      const cluster = await startCluster();
-      await cluster.createVolume('disk', '256M');
-      const region = { start: 0, end: 128 << 20 };
-      const load = { maxBytes: 256 << 10, requestsPerSecond: 100, zeroes: true };
-      const writer = await Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 1, region, ...load });
-      await writer.progress(50);
-      const before = await ownership(cluster);
-      expect(before.nodes.map(({ lease }) => lease)).toEqual([true, true, true]);
-      const holder = before.holder?.node ?? '';
+  stories('stalls, fills up and recovers: guest I/O waits or fails, and no lease is lost', async () => {
+    const cluster = await startCluster();
+    await cluster.createVolume('disk', '256M');
+    const region = { start: 0, end: 128 << 20 };
+    const load = { maxBytes: 256 << 10, requestsPerSecond: 100, zeroes: true };
+    const writer = await Writer.start({ uri: cluster.uri('disk', 'n2'), seed: 1, region, ...load });
+    await writer.progress(50);
+    const before = await ownership(cluster);
+    expect(before.nodes.map(({ lease }) => lease)).toEqual([true, true, true]);
+    const holder = before.holder?.node ?? '';
 
-      await whileStopped(shared.osdPids, async () => {
-        const until = performance.now() + STALL_MS;
-        const half = performance.now() + STALL_MS / 2;
-        let acknowledged: number | null = null;
-        let asked = 0;
-        while (performance.now() < until) {
-          expect(await ownership(cluster)).toEqual(before);
-          // What needs no more than the map in memory is served by the owner, which looks at its lease for each answer.
-          await nbdsh(cluster.uri('disk', holder), 'assert h.pread(4096, 200 * 1024 * 1024) == bytes(4096)');
-          // The rest waits. By then whatever the writer may have under way at a time does.
-          if (performance.now() > half) acknowledged ??= writer.acknowledged;
-          asked++;
-        }
-        expect(asked).toBeGreaterThan(1);
-        expect(writer.acknowledged).toBe(acknowledged);
-      });
-      await writer.progress(50);
-      expect(await ownership(cluster)).toEqual(before);
-      expect(writer.errors).toEqual([]);
-
-      // Without the monitor whoever is connected goes on, and a node that starts waits for it.
-      await whileStopped([shared.monitorPid], async () => {
-        await writer.progress(100);
-        await cluster.kill('n3');
-        await cluster.start('n3');
-        await sleep(STALL_MS / 10);
-        expect((await ownership(cluster)).nodes.find(({ name }) => name === 'n3')?.lease).toBe(false);
-        await writer.progress(50);
-      });
-      await cluster.ready('n3');
-      expect(writer.errors).toEqual([]);
-
-      await setFull(shared, true);
-      await eventually('guests are told that there is no room', () => writer.errors.length >= 5, 120_000);
-      await cluster.json('volume', 'rm', 'first');
-      await setFull(shared, false);
-      const told = await eventually('there is room again', async () => {
-        const count = writer.errors.length;
-        await writer.progress(100);
-        return writer.errors.length === count ? count : null;
-      });
-      expect(told).toBeGreaterThan(0);
-      expect(new Set(writer.errors.map(({ code }) => code))).toEqual(new Set(['no-space']));
-      expect(writer.disconnects).toBe(0);
-      await writer.pause();
-      for (const node of cluster.names) await writer.verify(cluster.uri('disk', node));
-      expect((await ownership(cluster)).holder).toEqual(before.holder);
-      expect(await cluster.json('volume', 'check', 'disk')).toMatchObject({ ok: true });
-      await writer.stop();
-    },
-  );
-
-  stories(
-    'has lost an object, or has one of other content: reads fail, the check says where, and other volumes are served',
-    async () => {
-      const cluster = await startCluster();
-      const namespace = /namespace = "(.+)"/.exec(readFileSync(`${cluster.directory}/n1/node.toml`, 'utf8'))?.[1] ?? '';
-      const rados = (pool: string, ...args: string[]) =>
-        run('rados', ['--conf', shared.confFile, '-p', pool, '-N', namespace, ...args]);
-      for (const name of ['whole', 'disk']) {
-        await cluster.createVolume(name, '16M', 'n1');
-        await nbdsh(
-          cluster.uri(name, 'n1'),
-          'for at in range(4): h.pwrite(bytes([at + 1]) * 65536, at * 4 * 1024 * 1024)\nh.flush()',
-        );
+    await whileStopped(shared.osdPids, async () => {
+      const until = performance.now() + STALL_MS;
+      const half = performance.now() + STALL_MS / 2;
+      let acknowledged: number | null = null;
+      let asked = 0;
+      while (performance.now() < until) {
+        expect(await ownership(cluster)).toEqual(before);
+        // The owner serves reads that need only the in-memory map, and checks its lease for each response.
+        await nbdsh(cluster.uri('disk', holder), 'assert h.pread(4096, 200 * 1024 * 1024) == bytes(4096)');
+        // All other I/O waits. By half time, the writer's whole queue is blocked.
+        if (performance.now() > half) acknowledged ??= writer.acknowledged;
+        asked++;
       }
-      const names = (await rados('blocks', 'ls'))
-        .split('\n')
-        .filter((name) => name.startsWith('block.'))
-        .sort();
-      const [, , gone] = names.filter((name) => name.split('.')[1] === names.at(-1)?.split('.')[1]) as [
-        string,
-        string,
-        string,
-      ];
-      await rados('blocks', 'rm', gone);
-      const program = `def got(at):
+      expect(asked).toBeGreaterThan(1);
+      expect(writer.acknowledged).toBe(acknowledged);
+    });
+    await writer.progress(50);
+    expect(await ownership(cluster)).toEqual(before);
+    expect(writer.errors).toEqual([]);
+
+    // Without the monitor, connected nodes continue and a starting node waits.
+    await whileStopped([shared.monitorPid], async () => {
+      await writer.progress(100);
+      await cluster.kill('n3');
+      await cluster.start('n3');
+      await sleep(STALL_MS / 10);
+      expect((await ownership(cluster)).nodes.find(({ name }) => name === 'n3')?.lease).toBe(false);
+      await writer.progress(50);
+    });
+    await cluster.ready('n3');
+    expect(writer.errors).toEqual([]);
+
+    await setFull(shared, true);
+    await eventually('guests get no-space errors', () => writer.errors.length >= 5, 120_000);
+    await cluster.json('volume', 'rm', 'first');
+    await setFull(shared, false);
+    const told = await eventually('writes succeed again', async () => {
+      const count = writer.errors.length;
+      await writer.progress(100);
+      return writer.errors.length === count ? count : null;
+    });
+    expect(told).toBeGreaterThan(0);
+    expect(new Set(writer.errors.map(({ code }) => code))).toEqual(new Set(['no-space']));
+    expect(writer.disconnects).toBe(0);
+    await writer.pause();
+    for (const node of cluster.names) await writer.verify(cluster.uri('disk', node));
+    expect((await ownership(cluster)).holder).toEqual(before.holder);
+    expect(await cluster.json('volume', 'check', 'disk')).toMatchObject({ ok: true });
+    await writer.stop();
+  });
+
+  stories('loses or corrupts an object: reads and the check fail, and other volumes are served', async () => {
+    const cluster = await startCluster();
+    const namespace = /namespace = "(.+)"/.exec(readFileSync(`${cluster.directory}/n1/node.toml`, 'utf8'))?.[1] ?? '';
+    const rados = (pool: string, ...args: string[]) =>
+      run('rados', ['--conf', shared.confFile, '-p', pool, '-N', namespace, ...args]);
+    for (const name of ['whole', 'disk']) {
+      await cluster.createVolume(name, '16M', 'n1');
+      await nbdsh(
+        cluster.uri(name, 'n1'),
+        'for at in range(4): h.pwrite(bytes([at + 1]) * 65536, at * 4 * 1024 * 1024)\nh.flush()',
+      );
+    }
+    const names = (await rados('blocks', 'ls'))
+      .split('\n')
+      .filter((name) => name.startsWith('block.'))
+      .sort();
+    const [, , gone] = names.filter((name) => name.split('.')[1] === names.at(-1)?.split('.')[1]) as [
+      string,
+      string,
+      string,
+    ];
+    await rados('blocks', 'rm', gone);
+    const program = `def got(at):
   try:
     return h.pread(512, at)[:1].hex()
   except nbd.Error as ex:
     return ex.errno
 print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
-      expect((await nbdsh(cluster.uri('disk', 'n2'), program)).trim()).toBe('01 02 EIO 04');
-      expect(await cluster.cli(['volume', 'check', 'disk'])).toMatchObject({ status: 1 });
-      expect((await nbdsh(cluster.uri('whole', 'n2'), program)).trim()).toBe('01 02 03 04');
+    expect((await nbdsh(cluster.uri('disk', 'n2'), program)).trim()).toBe('01 02 EIO 04');
+    expect(await cluster.cli(['volume', 'check', 'disk'])).toMatchObject({ status: 1 });
+    expect((await nbdsh(cluster.uri('whole', 'n2'), program)).trim()).toBe('01 02 03 04');
 
-      // The map of the volume, folded by a change of owner, as its next owner reads it.
-      const file = `${temporaryDirectory()}/page`;
-      const mine = async () => (await rados('maps', 'ls')).split('\n').filter((name) => name.startsWith('page.'));
-      await cluster.terminate('n1');
-      const pages = await eventually('the map was folded', async () =>
-        (await mine()).length >= 2 ? await mine() : null,
-      );
-      for (const page of pages) {
-        await rados('maps', 'get', page, file);
-        const bytes = readFileSync(file);
-        bytes[bytes.length >> 1] = (bytes[bytes.length >> 1] as number) ^ 4;
-        writeFileSync(file, bytes);
-        await rados('maps', 'put', page, file);
-      }
-      await cluster.kill('n2', 'n3');
-      await cluster.up();
-      expect(await cluster.cli(['volume', 'check', 'whole'])).toMatchObject({ status: 1 });
-    },
-  );
+    // The change of owner checkpoints the volume's map, so the next owner reads these pages.
+    const file = `${temporaryDirectory()}/page`;
+    const mine = async () => (await rados('maps', 'ls')).split('\n').filter((name) => name.startsWith('page.'));
+    await cluster.terminate('n1');
+    const pages = await eventually('the map is checkpointed', async () =>
+      (await mine()).length >= 2 ? await mine() : null,
+    );
+    for (const page of pages) {
+      await rados('maps', 'get', page, file);
+      const bytes = readFileSync(file);
+      bytes[bytes.length >> 1] = (bytes[bytes.length >> 1] as number) ^ 4;
+      writeFileSync(file, bytes);
+      await rados('maps', 'put', page, file);
+    }
+    await cluster.kill('n2', 'n3');
+    await cluster.up();
+    expect(await cluster.cli(['volume', 'check', 'whole'])).toMatchObject({ status: 1 });
+  });
 
-  it('loses a pool: whoever asks is told so, and nothing is taken for empty', async () => {
+  it('loses a pool: every operation fails, and none treats the store as empty', async () => {
     const [mapsPool, blocksPool] = [`maps-${randomUUID()}`, `blocks-${randomUUID()}`];
     for (const pool of [mapsPool, blocksPool]) await createPool(shared.confFile, pool);
     const place = { ...newPlace(shared), user: 'admin', mapsPool, blocksPool };
@@ -206,15 +200,16 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
     ]) {
       await expectCode(ask(), 'io-error');
     }
-    // A pool of the same name is not the one that held the data.
+    // A new pool of the same name must not be mistaken for the original.
     for (const pool of [mapsPool, blocksPool]) await createPool(shared.confFile, pool);
     await expectCode(openAt({ ...place, mustExist: true }), 'not-found');
   });
 
-  it('lets in who has a key and may do what is needed, and nobody else', async () => {
+  it('admits only users with a valid key and sufficient capabilities', async () => {
     const place = newPlace(shared);
     const at = ({ namespace } = place) =>
-      `allow rw pool=${place.mapsPool} namespace=${namespace}, allow rw pool=${place.blocksPool} namespace=${namespace}`;
+      `allow rw pool=${place.mapsPool} namespace=${namespace}, allow rw pool=${place.blocksPool} ` +
+      `namespace=${namespace}`;
     const directory = temporaryDirectory();
     const withUser = async (user: string, osd: string, change = (keyring: string) => keyring) => {
       const keyring = await ceph(
@@ -235,7 +230,7 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
       );
       return { ...place, user, confFile };
     };
-    // All that the least capabilities of docs/guides/rados.md have to allow.
+    // The operations that the minimal capabilities of docs/guides/rados.md must allow.
     const store = await open(await withUser('least', at()));
     const volume = await owner(store, 1, 1);
     await done((waiter) => volume.object(generation, 1).create(0, pattern(1, 4096), waiter));
@@ -270,14 +265,14 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
     expect(await refused(openAt({ ...place, clusterId: randomUUID() }))).toMatch(/^conflict: .*belongs to cluster/);
   });
 
-  it('shuts a client out: its process is told before anyone hears of an error', async () => {
+  it('blocklists a client: the process is notified before any operation fails', async () => {
     const order: string[] = [];
     const store = await openAt(newPlace(shared), () => order.push('shut out'));
     atTestEnd(() => store.close());
     const volume = await owner(store);
     const object = volume.object(generation, 1);
     await done((waiter) => object.create(0, pattern(1, 512), waiter));
-    // Whoever is at this address.
+    // This matches every client at the address.
     const address = '127.0.0.1:0/0';
     await ceph(shared.confFile, 'osd', 'blocklist', 'add', address, '60');
     try {
@@ -295,7 +290,7 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
     await next.status();
   });
 
-  it('stands still under more operations than it takes at a time: nothing blocks, and all are done in the end', async () => {
+  it('stalls with more operations than its in-flight limit: no call blocks, and all complete', async () => {
     const volume = await owner(await open());
     const [large, small] = [pattern(1, 4 << 20), pattern(2, 512)];
     const operations = await whileStopped(shared.osdPids, async () => {
@@ -307,7 +302,7 @@ print(*[got(at * 4 * 1024 * 1024) for at in range(4)])`;
           done((waiter) => volume.object(generation, 1000 + index).create(0, small, waiter)),
         ),
       ];
-      // A call that blocked would block for ever, since nobody would let the OSD go on.
+      // A blocking call would deadlock, because this thread must resume the OSD.
       await sleep(100);
       return { started };
     });

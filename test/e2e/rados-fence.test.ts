@@ -1,6 +1,6 @@
 /**
- * What an owner that was stopped has under way in Ceph, in its own memory, in sockets and in a stopped OSD, does no
- * harm after a takeover.
+ * The in-flight writes of a stopped owner, whether in its memory, in sockets or in a stopped OSD, must not corrupt data
+ * after a takeover.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ import { Writer } from './support/writer.ts';
 
 const suite = requireTools(CEPH_TOOLS);
 
-/** Long enough for what a process has submitted to reach as far as it gets. */
+/** Long enough for submitted operations to get as far as they can. */
 const SETTLE_MS = 500;
 
 async function told(child: ChildProcess): Promise<Told> {
@@ -33,66 +33,63 @@ function startOwner(place: Place): ChildProcess {
 }
 
 suite('a stopped owner', () => {
-  stories(
-    'has writes in a stopped OSD, in sockets and in its own memory: none of them changes what its successor has seen',
-    async () => {
-      const ceph = await sharedCeph();
-      const place = newPlace(ceph);
-      const stale = startOwner(place);
-      expect(await told(stale)).toBe('made');
-      const store = await openAt({ ...place, mustExist: true });
-      atTestEnd(() => store.close());
+  stories('cannot change data that its successor has read, wherever its writes are queued', async () => {
+    const ceph = await sharedCeph();
+    const place = newPlace(ceph);
+    const stale = startOwner(place);
+    expect(await told(stale)).toBe('made');
+    const store = await openAt({ ...place, mustExist: true });
+    atTestEnd(() => store.close());
 
-      const takingOver = await whileStopped(ceph.osdPids, async () => {
-        stale.send('go');
-        expect(await told(stale)).toBe('submitted');
-        await sleep(SETTLE_MS);
-        stale.kill('SIGSTOP');
-        const taking = store.takeOver(volumeId(1), epochOf(2), false);
-        await sleep(SETTLE_MS);
-        return { taking };
-      });
-      const { store: now, header, segments, from, quiet } = await takingOver.taking;
-      expect([from, quiet]).toEqual([1, false]);
+    const takingOver = await whileStopped(ceph.osdPids, async () => {
+      stale.send('go');
+      expect(await told(stale)).toBe('submitted');
+      await sleep(SETTLE_MS);
+      stale.kill('SIGSTOP');
+      const taking = store.takeOver(volumeId(1), epochOf(2), false);
+      await sleep(SETTLE_MS);
+      return { taking };
+    });
+    const { store: now, header, segments, from, quiet } = await takingOver.taking;
+    expect([from, quiet]).toEqual([1, false]);
 
-      // The successor looks at some objects, writes to others, and keeps its own log.
-      const object = (index: number) => now.object(GENERATION, index);
-      const seen = new Map<number, Uint8Array>();
-      for (let index = OBJECTS - 1; index >= 0; index--) {
-        const isGone = await done((waiter) => object(index).claim(waiter)).then(
-          () => false,
-          (error: { code: string }) => error.code === 'not-found',
-        );
-        expect(isGone && index !== 2, `object ${index} is there`).toBe(false);
-        if (isGone) continue;
-        if (index % 3 === 0) await done((waiter) => object(index).write(0, pattern(3, OBJECT_BYTES), waiter));
-        const bytes = await readOf(object(index), 0, OBJECT_BYTES);
-        if (index % 3 === 0) expectBytes(bytes, pattern(3, OBJECT_BYTES));
-        else if (index > 2) expect([FIRST, SECOND].some((each) => Buffer.compare(each, bytes) === 0)).toBe(true);
-        seen.set(index, bytes);
-      }
-      await now.writeHeader(pattern(3, RECORD_BYTES));
-      await done((waiter) => now.appendJournal(9, 0, pattern(3, RECORD_BYTES), waiter));
+    // The successor reads some objects, writes others, and appends to its own log.
+    const object = (index: number) => now.object(GENERATION, index);
+    const seen = new Map<number, Uint8Array>();
+    for (let index = OBJECTS - 1; index >= 0; index--) {
+      const isGone = await done((waiter) => object(index).claim(waiter)).then(
+        () => false,
+        (error: { code: string }) => error.code === 'not-found',
+      );
+      expect(isGone && index !== 2, `object ${index} is there`).toBe(false);
+      if (isGone) continue;
+      if (index % 3 === 0) await done((waiter) => object(index).write(0, pattern(3, OBJECT_BYTES), waiter));
+      const bytes = await readOf(object(index), 0, OBJECT_BYTES);
+      if (index % 3 === 0) expectBytes(bytes, pattern(3, OBJECT_BYTES));
+      else if (index > 2) expect([FIRST, SECOND].some((each) => Buffer.compare(each, bytes) === 0)).toBe(true);
+      seen.set(index, bytes);
+    }
+    await now.writeHeader(pattern(3, RECORD_BYTES));
+    await done((waiter) => now.appendJournal(9, 0, pattern(3, RECORD_BYTES), waiter));
 
-      stale.kill('SIGCONT');
-      const { ends } = (await told(stale)) as Exclude<Told, string>;
-      expect(
-        ends.filter((code) => code === 'stale-epoch').length,
-        `what became of its changes: ${ends.join()}`,
-      ).toBeGreaterThan(4);
-      expect(ends.every((code) => code === null || code === 'stale-epoch')).toBe(true);
+    stale.kill('SIGCONT');
+    const { ends } = (await told(stale)) as Exclude<Told, string>;
+    expect(
+      ends.filter((code) => code === 'stale-epoch').length,
+      `results of the stale owner's operations: ${ends.join()}`,
+    ).toBeGreaterThan(4);
+    expect(ends.every((code) => code === null || code === 'stale-epoch')).toBe(true);
 
-      for (const [index, bytes] of seen) expectBytes(await readOf(object(index), 0, OBJECT_BYTES), bytes);
-      const next = await owner(store, 1, 3);
-      const after = await store.takeOver(volumeId(1), epochOf(4), true);
-      expect(next.epoch).toBe(3);
-      expectBytes(after.header as Uint8Array, pattern(3, RECORD_BYTES));
-      expect(after.segments).toEqual([...segments, { number: 9, bytes: pattern(3, RECORD_BYTES) }]);
-      expect(header).not.toBeNull();
-    },
-  );
+    for (const [index, bytes] of seen) expectBytes(await readOf(object(index), 0, OBJECT_BYTES), bytes);
+    const next = await owner(store, 1, 3);
+    const after = await store.takeOver(volumeId(1), epochOf(4), true);
+    expect(next.epoch).toBe(3);
+    expectBytes(after.header as Uint8Array, pattern(3, RECORD_BYTES));
+    expect(after.segments).toEqual([...segments, { number: 9, bytes: pattern(3, RECORD_BYTES) }]);
+    expect(header).not.toBeNull();
+  });
 
-  stories('is replaced while an OSD stands still, and when both go on no write of its guests is undone', async () => {
+  stories('is replaced while an OSD is stalled, and no guest write is undone when both resume', async () => {
     const ceph = await sharedCeph();
     const cluster = await startCluster();
     await cluster.createVolume('disk', '64M');
@@ -109,7 +106,7 @@ suite('a stopped owner', () => {
     await whileStopped(ceph.osdPids, async () => {
       await sleep(SETTLE_MS);
       cluster.signal('n1', 'SIGSTOP');
-      // Not `volume info`, which asks the store.
+      // Avoid `volume info`, which queries the store.
       const owned = async () => (await cluster.status('n2')).nodes.find(({ name }) => name === 'n2')?.volumes;
       await eventually('another node is the owner', async () => (await owned()) === 1);
     });

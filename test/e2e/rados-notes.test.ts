@@ -1,4 +1,4 @@
-/** Notes of nodes in a Ceph that is full. */
+/** Node status records on a full Ceph cluster. */
 import { it } from 'vitest';
 import { setFull } from '../../chaos/ceph/full.ts';
 import { NOTE_BYTES } from '../../src/blocker/index.ts';
@@ -8,8 +8,8 @@ import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
 import { atTestEnd } from './support/processes.ts';
 import { newPlace, openAt } from './support/rados.ts';
 
-requireTools(CEPH_TOOLS)('a Ceph that is full', () => {
-  it('takes the notes of nodes, the first as well', async () => {
+requireTools(CEPH_TOOLS)('a full Ceph cluster', () => {
+  it("accepts node status records, including a node's first", async () => {
     const ceph = await sharedCeph();
     const store = await openAt(newPlace(ceph));
     atTestEnd(() => store.close());

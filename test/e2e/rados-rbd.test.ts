@@ -1,4 +1,4 @@
-/** Images of RBD, as the clients of Ceph make and read them, come in and go out. */
+/** Import and export of RBD images, checked with Ceph's own clients. */
 import { join } from 'node:path';
 import { beforeAll, expect, it } from 'vitest';
 import type { CephCluster } from '../../chaos/ceph/cluster.ts';
@@ -11,7 +11,7 @@ import { eventually } from './support/wait.ts';
 
 const MIB = 1024 ** 2;
 
-requireTools([...CEPH_TOOLS, 'rbd', 'qemu-img', 'qemu-nbd', 'qemu-io', 'nbdcopy'])('images of RBD', () => {
+requireTools([...CEPH_TOOLS, 'rbd', 'qemu-img', 'qemu-nbd', 'qemu-io', 'nbdcopy'])('RBD images', () => {
   const cluster = shareCluster();
   let ceph: CephCluster;
 
@@ -28,7 +28,7 @@ requireTools([...CEPH_TOOLS, 'rbd', 'qemu-img', 'qemu-nbd', 'qemu-io', 'nbdcopy'
     return images.reduce((sum, { used_size }) => sum + used_size, 0);
   };
 
-  it('a snapshot becomes a volume as it was, thin, and a volume an image', async () => {
+  it('an RBD snapshot is imported as a thin volume, and a volume is exported as an RBD image', async () => {
     await run('qemu-img', ['create', '-q', '-f', 'raw', image('guest'), '1G']);
     await qemuIo(image('guest'), 'write -P 0x11 0 1M', 'write -P 0x22 700M 64k', 'write -P 0x33 1023M 1M');
     await rbd('snap', 'create', `${ceph.blocksPool}/guest@monday`);
@@ -52,7 +52,7 @@ requireTools([...CEPH_TOOLS, 'rbd', 'qemu-img', 'qemu-nbd', 'qemu-io', 'nbdcopy'
     expect(await allocatedBytes('copy')).toBeLessThan(32 * MIB);
   });
 
-  it('what is there already is not overwritten', async () => {
+  it('an existing image is not overwritten', async () => {
     await cluster().createVolume('other', '8M');
     await run('qemu-img', ['create', '-q', '-f', 'raw', image('taken'), '8M']);
     const refused = await cluster().cli(['volume', 'export', 'other', image('taken')]);
@@ -60,11 +60,11 @@ requireTools([...CEPH_TOOLS, 'rbd', 'qemu-img', 'qemu-nbd', 'qemu-io', 'nbdcopy'
   });
 
   it.each<[string, () => string[], number, string]>([
-    ['an image that is not there', () => ['import', image('nothing'), 'a'], 3, 'not-found'],
-    ['no image at all', () => ['import', 'rbd:pool', 'a'], 2, 'invalid-argument'],
-    ['a pool that is not there', () => ['export', 'some', `rbd:nowhere/image:conf=${ceph.confFile}`], 3, 'not-found'],
+    ['a missing image', () => ['import', image('nothing'), 'a'], 3, 'not-found'],
+    ['a URI without an image name', () => ['import', 'rbd:pool', 'a'], 2, 'invalid-argument'],
+    ['a missing pool', () => ['export', 'some', `rbd:nowhere/image:conf=${ceph.confFile}`], 3, 'not-found'],
     ['a snapshot as destination', () => ['export', 'some', image('guest@tuesday')], 4, 'read-only'],
-  ])('%s is told as such', async (_, args, status, code) => {
+  ])('%s fails with the matching error code', async (_, args, status, code) => {
     if (args()[0] === 'export') await cluster().cli(['volume', 'create', 'some', '--size', '8M']);
     const refused = await cluster().cli(['volume', ...args()]);
     expect([refused.status, refused.error?.code]).toEqual([status, code]);
@@ -76,7 +76,7 @@ requireTools([...CEPH_TOOLS, 'rbd', 'qemu-img', 'qemu-nbd', 'qemu-io', 'nbdcopy'
     await qemuIo(cluster().uri('large', 'n1'), 'write -P 0x66 0 256M', 'flush');
     const { child, ended } = startCli(cluster(), 'volume', 'export', 'large', image('half'));
     const images = () => rbd('ls', ceph.blocksPool);
-    await eventually('the image is made', async () => (await images()).includes('half'));
+    await eventually('the image exists', async () => (await images()).includes('half'));
     child.kill('SIGINT');
     expect((await ended).status).not.toBe(0);
     expect(await images()).not.toContain('half');

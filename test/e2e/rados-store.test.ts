@@ -9,7 +9,7 @@ import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
 import { atTestEnd, run } from './support/processes.ts';
 import { newPlace, openAt } from './support/rados.ts';
 
-requireTools(CEPH_TOOLS)('the store rados', () => {
+requireTools(CEPH_TOOLS)('the rados store', () => {
   let ceph: CephCluster;
 
   beforeAll(async () => {

@@ -1,4 +1,4 @@
-/** Clients that come back while their node is away: they wait, and their guests notice nothing but that. */
+/** Clients that reconnect while their node is down must wait, and their guests must see only a pause. */
 import { connect, type Socket } from 'node:net';
 import { expect } from 'vitest';
 import { bootSector, problemsOfDisk, problemsOfReports, SECTOR_BYTES } from '../../chaos/process/qemu/guest.ts';
@@ -14,7 +14,7 @@ import { eventually } from './support/wait.ts';
 const KILLS = 3;
 const NUMBERS = 30;
 
-/** Resolves to what the server says first, or to why it does not. */
+/** Returns the first bytes of the server's greeting, or the reason why there is none. */
 function greeting(path: string): Promise<string> {
   return new Promise((resolve) => {
     const socket: Socket = connect(path);
@@ -23,16 +23,16 @@ function greeting(path: string): Promise<string> {
       resolve(data.toString('latin1', 0, 8));
     });
     socket.once('error', ({ message }) => resolve(message));
-    socket.once('end', () => resolve('closed without a word'));
+    socket.once('end', () => resolve('closed without a greeting'));
   });
 }
 
-stories('who connects while a data process is replaced waits for the next one', async () => {
+stories('a client that connects during a data process restart waits for the new process', async () => {
   const cluster = await startCluster({ nodes: 1 });
   const { nbdSocket } = cluster.node('n1');
   for (let kill = 0; kill < KILLS; kill++) {
     const before = await cluster.killData('n1');
-    await eventually('it is gone', () => cluster.dataPid('n1') !== before);
+    await eventually('the old data process is gone', () => cluster.dataPid('n1') !== before);
     const answers: string[] = [];
     while (cluster.dataPid('n1') === null) answers.push(await greeting(nbdSocket));
     answers.push(await greeting(nbdSocket));
@@ -41,7 +41,7 @@ stories('who connects while a data process is replaced waits for the next one', 
 });
 
 requireTools(['qemu-system-x86_64'])('a guest with a reconnect delay', () => {
-  stories('goes on while its node and the owner are killed, restarted and stopped', async () => {
+  stories('continues while its node and the owner are killed, restarted and stopped', async () => {
     const cluster = await startCluster();
     await cluster.json('volume', 'create', 'disk', '--size', '256M', '--block-size', '64K');
     const client = await NbdClient.connect(cluster.uri('disk', 'n1'));

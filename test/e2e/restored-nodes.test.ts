@@ -1,4 +1,4 @@
-/** Nodes whose own directories come back from a backup, while the store and the other nodes are as new as they were. */
+/** Nodes whose directories are restored from a backup, while the store and the other nodes are current. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cpSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
@@ -15,8 +15,8 @@ const suite = requireTools(['qemu-io']);
 suite('an earlier copy', () => {
   it.each([
     ['of a whole node', 'n1'],
-    ['of its log of Raft alone', 'n1/raft'],
-  ])('%s is refused, and the newest goes on', async (_what, part) => {
+    ['of only the Raft log', 'n1/raft'],
+  ])('%s is refused, and the current one still starts', async (_what, part) => {
     const cluster = await startCluster({ nodes: 1 });
     const file = (name: string) => join(cluster.directory, name);
     await cluster.createVolume('disk', '1M');
@@ -43,7 +43,7 @@ suite('an earlier copy', () => {
 });
 
 suite('of three nodes', () => {
-  it('one that was put back ends, one that runs keeps copies out, and the cluster goes on', async () => {
+  it('a restored node and a copy of a running node both exit, and the cluster continues', async () => {
     const cluster = await startCluster();
     const file = (name: string) => join(cluster.directory, name);
     await cluster.createVolume('disk', '1M');
@@ -66,8 +66,8 @@ suite('of three nodes', () => {
       said += text;
     });
     expect(await once(copy, 'exit')).toEqual([1, null]);
-    // The copy ends the data process that it takes for its own, and the node goes on from there: it may be ahead by
-    // then.
+    // The copy kills the data process that it mistakes for its own. The original node recovers, and may be ahead of the
+    // copy by then.
     expect(said).toMatch(/node n3 (is also running from another copy of its directory|is an earlier copy)/);
 
     await cluster.kill('n2');
@@ -87,16 +87,16 @@ suite('of three nodes', () => {
     await qemuIo(cluster.uri('disk', 'n2'), 'read -P 3 0 1M');
   });
 
-  it('all go on voting without their store, and a start waits for it', async () => {
+  it('all keep voting without their store, and a starting node waits for it', async () => {
     const cluster = await startCluster({ store: 'file' });
     await cluster.createVolume('disk', '1M');
     const { names } = cluster;
     const store = join(cluster.directory, 'store');
     renameSync(store, `${store}.away`);
-    // As a mount whose server is away: it is there, and every call fails.
+    // Simulate a mount whose server is down: the path exists, and every call fails.
     symlinkSync('store', store);
     await eventually(
-      'the status says that the store is silent',
+      'the status reports the store as unresponsive',
       async () => (await cluster.status()).store.silent === true,
     );
     expect(await cluster.status()).toMatchObject({ quorum: true, nodes: names.map((name) => ({ name, up: true })) });
@@ -104,7 +104,7 @@ suite('of three nodes', () => {
     for (const name of names) await cluster.start(name);
     for (const name of names) {
       const log = join(cluster.directory, name, 'node.log');
-      await eventually(`${name} says that it goes on trying`, () => /ELOOP/.test(readFileSync(log, 'utf8')));
+      await eventually(`${name} logs that it is retrying`, () => /ELOOP/.test(readFileSync(log, 'utf8')));
     }
     expect(await cluster.leader('n1')).toBeNull();
     rmSync(store);

@@ -1,4 +1,4 @@
-/** A volume goes back to its snapshot while the node that owns it, and has a client for it, is paused. */
+/** A volume is reverted to its snapshot while its owner, which has a client attached, is paused. */
 import { expect } from 'vitest';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
@@ -8,8 +8,8 @@ import { stories } from './support/stories.ts';
 
 const BLOCK = Buffer.alloc(64 * 1024, 9);
 
-requireTools(['qemu-io'])('a volume that reverts', () => {
-  stories('has nothing of what a paused owner still holds', async () => {
+requireTools(['qemu-io'])('a reverted volume', () => {
+  stories('contains none of the writes that a paused owner still holds', async () => {
     const cluster = await startCluster({ nodes: 3 });
     await cluster.createVolume('disk', '16M', 'n2');
     await qemuIo(cluster.uri('disk', 'n2'), 'write -P 1 0 1M', 'flush');
@@ -18,7 +18,7 @@ requireTools(['qemu-io'])('a volume that reverts', () => {
     await client.write(0, BLOCK);
 
     cluster.signal('n2', 'SIGSTOP');
-    // Its node has not even read it yet.
+    // The paused node has not read this request yet.
     const late = client.write(BLOCK.length, BLOCK).then(
       () => 'done',
       () => 'refused',

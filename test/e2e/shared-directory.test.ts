@@ -1,4 +1,4 @@
-/** Hosts of their own over one directory: each node has a mount of a GlusterFS volume, and a boot id. */
+/** Separate hosts that share one directory: each node has its own GlusterFS mount and boot id. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { it } from 'vitest';
@@ -11,14 +11,14 @@ import { eventually } from './support/wait.ts';
 
 const suite = requireTools(['root', 'glusterfsd', 'glusterfs']);
 
-suite('several hosts over one directory', () => {
-  it('a node that differs from the others does not start, and says why', async () => {
+suite('several hosts with a shared directory', () => {
+  it('a node with a different setting or a caching mount exits with the reason', async () => {
     const volume = await startGluster(atTestEnd);
     const cluster = await startCluster({ store: 'file' });
     await spreadOverHosts(cluster, volume);
     const startsAndEnds = async (message: RegExp) => {
       await cluster.start('n3');
-      await eventually('n3 says why it ends', () =>
+      await eventually('n3 logs why it exits', () =>
         message.test(readFileSync(join(cluster.directory, 'n3/node.log'), 'utf8')),
       );
       await cluster.kill('n3');

@@ -9,7 +9,7 @@ import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS } from './support/ceph.ts';
 import { CONTAINER_HOST_TOOLS, expectCleanSoak, runSoak } from './support/soak.ts';
 
-requireTools([...CONTAINER_HOST_TOOLS, ...CEPH_TOOLS])('nodes on hosts of their own', () => {
+requireTools([...CONTAINER_HOST_TOOLS, ...CEPH_TOOLS])('nodes on separate hosts', () => {
   it.each([overGluster, overCeph])('$summary', async ({ minutes, run }) => {
     const { answers } = await expectCleanSoak(run, minutes / 10);
     expect(answers).toBeGreaterThan(1000);

@@ -8,7 +8,7 @@ import { requireTools } from '../support/tools.ts';
 import { CEPH_TOOLS, sharedCeph } from './support/ceph.ts';
 
 const TIMEOUT_MS = 2 * 3_600_000;
-/** Fewer would mean that the sweep has lost sight of some objects. */
+/** Fewer cases would mean that the sweep has missed some objects. */
 const LEAST_CASES = 800;
 
 async function sweepAll(kind: string, newStore: () => SweptStore): Promise<void> {

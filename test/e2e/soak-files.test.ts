@@ -5,6 +5,6 @@ import { soak as rclone } from '../../chaos/process/soaks/rclone.ts';
 import { requireTools } from '../support/tools.ts';
 import { expectCleanSoak } from './support/soak.ts';
 
-requireTools(['rclone'])('soaks with files', () => {
+requireTools(['rclone'])('soaks with objects', () => {
   for (const soak of [objects, rclone]) it(soak.summary, () => expectCleanSoak(soak.run, 0.2));
 });

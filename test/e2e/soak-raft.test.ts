@@ -4,7 +4,7 @@ import { soakRegistry } from '../../chaos/process/soaks/raft.ts';
 import { expectCleanSoak } from './support/soak.ts';
 
 it.each([3, 5])(
-  '%i daemons, of which any minority is killed, paused and restarted: no command is lost, none done twice',
+  '%i daemons apply each command exactly once while a minority is killed, paused and restarted',
   async (nodes) => {
     await expectCleanSoak((options) => soakRegistry(nodes, options), 0.4);
   },

@@ -4,6 +4,6 @@ import { soak } from '../../chaos/process/soaks/restarts.ts';
 import { requireTools } from '../support/tools.ts';
 import { expectCleanSoak } from './support/soak.ts';
 
-requireTools(['qemu-system-x86_64', 'guest-packages'])('guests that could not reconnect', () => {
+requireTools(['qemu-system-x86_64', 'guest-packages'])('guests without NBD reconnect', () => {
   it(soak.summary, () => expectCleanSoak(soak.run, soak.minutes / 10));
 });

@@ -1,4 +1,4 @@
-/** The disk of all nodes takes nothing for some seconds, as one does that guests have saturated. */
+/** The disk of all nodes accepts no writes for some seconds, as when guests saturate it. */
 import { readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from 'vitest';
@@ -7,11 +7,11 @@ import { startCluster } from './support/cluster.ts';
 import { atTestEnd, run, runToEnd } from './support/processes.ts';
 
 const suite = requireTools(['root', 'mke2fs', 'fsfreeze', 'ionice']);
-/** Two leases. */
+/** Two lease periods. */
 const STALL_MS = 4000;
 
-suite('a disk that stands still', () => {
-  it('costs no lease and no election, and the log goes first when it is back', async () => {
+suite('a stalled disk', () => {
+  it('causes no lease loss or election, and the Raft log has I/O priority', async () => {
     const cluster = await startCluster({
       store: 'file',
       async prepare(directory, atEnd) {
@@ -26,7 +26,7 @@ suite('a disk that stands still', () => {
     const thaw = () => runToEnd('fsfreeze', ['--unfreeze', cluster.directory]);
     atTestEnd(thaw);
     await run('fsfreeze', ['--freeze', cluster.directory]);
-    // One waits for the Raft log. The others are refused, of which each node has a line to write.
+    // One request waits for the Raft log. The others are rejected, which makes each node write a log line.
     const made = cluster.createVolume('meanwhile', '1G');
     for (const node of cluster.names)
       await expect(cluster.admin(node).call('POST', '/v1/volumes', {})).rejects.toMatchObject({

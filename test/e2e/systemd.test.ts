@@ -20,7 +20,9 @@ async function hostWithCluster(nodes: number): Promise<Host> {
  * Runs until the shutdown has begun and systemd has stopped everything else that it can. A node that does not wait for
  * it has stopped by then.
  */
-const UNTIL_LAST = `until journalctl --unit=archipelago-host --output=cat | grep -q "Waiting for.*$1" || ! systemctl is-active --quiet archipelago@n1; do sleep 0.2; done`;
+const UNTIL_LAST =
+  'until journalctl --unit=archipelago-host --output=cat | grep -q "Waiting for.*$1" || ! systemctl is-active ' +
+  '--quiet archipelago@n1; do sleep 0.2; done';
 
 requireTools(HOST_TOOLS)('a host with systemd', () => {
   it('keeps a mount through restarts of the node, and loses no closed file in a shutdown', async () => {
@@ -99,7 +101,7 @@ END
     expect(second).toBe(device);
   });
 
-  it('allows login and answers on the admin socket while its node waits for a quorum', async () => {
+  it('allows login and responds on the admin socket while its node waits for a quorum', async () => {
     const host = await hostWithCluster(3);
     await host.run('systemctl enable archipelago@n1 archipelago-map@first');
     await host.reboot();

@@ -1,4 +1,4 @@
-/** The life of an account at three nodes: its clones, its usage, its removal and its purge. */
+/** The lifecycle of an account on three nodes: its clones, its usage, its removal and its purge. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

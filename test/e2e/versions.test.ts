@@ -23,7 +23,7 @@ function request(service: FileService, node: number, method: string, name: strin
   });
 }
 
-it('nodes of 0.3.0 work beside this version, and a rollback is possible until the upgrade is finished', async () => {
+it('nodes of 0.3.0 interoperate with this version, and can roll back until the upgrade is finished', async () => {
   const previous = join(await earlierVersion(PREVIOUS_LEVEL), 'bin/archipelago.js');
   const cluster = await startCluster({ launcher: previous });
   expect((await cluster.status()).level).toBe(PREVIOUS_LEVEL);
@@ -70,7 +70,7 @@ it('nodes of 0.3.0 work beside this version, and a rollback is possible until th
   await cluster.terminate('n1');
   cluster.launcher = previous;
   await cluster.start('n1');
-  await eventually('the previous version says why it ends', () =>
+  await eventually('the previous version logs why it exits', () =>
     cluster.logTails().includes(`has format version ${LEVEL}; this program knows up to ${PREVIOUS_LEVEL}`),
   );
 });

@@ -1,6 +1,4 @@
-/**
- * `vlmc` as scripts of the original Archipelago call it: its arguments, what it printed there, and its exit statuses.
- */
+/** Checks that `vlmc` has the arguments, output and exit statuses that scripts for the original Archipelago expect. */
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
@@ -35,7 +33,7 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io'])('vlmc', () => {
       stderr: expect.stringMatching(reason),
     });
 
-  it('makes volumes, snapshots and clones', async () => {
+  it('creates volumes, snapshots and clones', async () => {
     await prints('create volume1 --size 12', '');
     await qemuIo(cluster().uri('volume1', 'n1'), 'write -P 7 0 1M');
     await prints('info volume1', 'Volume volume1: size: 12582912\n');
@@ -101,7 +99,7 @@ requireTools(['root', 'perl', 'losetup', 'qemu-io'])('vlmc', () => {
     await fails('map device2', "device2: Cannot map volume 'device2'.", /device2/);
   });
 
-  it('refuses what it does not understand', async () => {
+  it('rejects invalid arguments', async () => {
     for (const [words, complaint] of [
       ['', 'vlmc: error: too few arguments'],
       ['create', 'vlmc create: error: too few arguments'],

@@ -1,6 +1,6 @@
 /**
- * A node dies with acknowledged writes in the page cache, and the disk does not take them: nobody who flushes is told
- * that they are there.
+ * A node dies with acknowledged writes in the page cache, and their write-back fails. No flush may then report them as
+ * durable.
  */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -11,8 +11,8 @@ import { startCluster } from './support/cluster.ts';
 
 const suite = requireTools([...DISK_TOOLS, 'python3-libnbd']);
 
-suite('writes that the disk did not take', () => {
-  it('fail the next flush of every volume that may have lost some, once, and the volume says so', async () => {
+suite('failed write-backs', () => {
+  it('fail the next flush of each affected volume once, and are shown in its info', async () => {
     let disk: OvercommittedDisk | null = null;
     const cluster = await startCluster({
       store: 'file',
@@ -47,7 +47,7 @@ for attempt in range(${times}):
 `;
     expect(await nbdsh(cluster.uri('one', 'n2'), flush(1))).toBe('EIO ');
     makeRoom();
-    // Its disk could take this by now: it is what was acknowledged before that may be gone.
+    // The disk has space again, but earlier acknowledged writes may be lost, so the first flush must fail.
     expect(await nbdsh(cluster.uri('other', 'n3'), flush(2))).toBe('EIO flushed ');
     expect(await nbdsh(cluster.uri('one', 'n2'), flush(2))).toMatch(/flushed $/);
     for (const volume of volumes) {

@@ -8,7 +8,7 @@ import { run } from './processes.ts';
 
 const BUILD = join(import.meta.dirname, '../../../scripts/build-rados.sh');
 
-/** What suites on it need, for `requireTools`. */
+/** The tools that suites on Ceph need, for `requireTools`. */
 export const CEPH_TOOLS = ['ceph-mon', 'ceph-osd', 'ceph', 'rados', 'g++'];
 
 let directory: string | null = null;
@@ -27,7 +27,7 @@ export async function sharedCeph(): Promise<CephCluster> {
   return startCeph({ directory, osds: 1 });
 }
 
-/** Stops daemons of the cluster for the time of `body`. */
+/** Pauses daemons of the cluster while `body` runs. */
 export async function whileStopped<Result>(pids: readonly number[], body: () => Promise<Result>): Promise<Result> {
   for (const pid of pids) process.kill(pid, 'SIGSTOP');
   try {

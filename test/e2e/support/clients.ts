@@ -1,4 +1,4 @@
-/** Real clients other than fio: qemu-io, nbdcopy, nbdsh, and the CLI with its streams in the test's hands. */
+/** Real clients other than fio: qemu-io, nbdcopy, nbdsh, and the CLI with piped streams. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -11,38 +11,38 @@ import { eventually } from './wait.ts';
 /** Administrators' programs such as mke2fs are not on every user's PATH. */
 export const ADMIN_PATH = { PATH: `${process.env['PATH'] ?? ''}${delimiter}/usr/sbin${delimiter}/sbin` };
 
-/** A directory of the test's own. */
+/** Creates a directory that is removed when the test ends. */
 export function temporaryDirectory(): string {
   const directory = mkdtempSync(join(tmpdir(), 'e2e-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   return directory;
 }
 
-/** The SHA-256 of all that a client reads there. */
+/** Returns the SHA-256 of the whole NBD export. */
 export async function checksum(uri: string): Promise<string> {
   return (await run('bash', ['-c', 'set -o pipefail; nbdcopy -- "$0" - | sha256sum', uri])).slice(0, 64);
 }
 
-/** qemu-io's commands, each of which has to succeed. */
+/** Runs qemu-io commands, each of which must succeed. */
 export async function qemuIo(uri: string, ...commands: string[]): Promise<void> {
   const { status, stdout, stderr } = await tryQemuIo(uri, ...commands);
-  // It goes on after a failure, and older ones end with 0 all the same.
+  // qemu-io continues after a failed command, and older versions still exit with 0.
   if (status !== 0 || /failed|error/i.test(stdout + stderr))
     throw new Error(`qemu-io ${commands.join('; ')}:\n${stdout}${stderr}`);
 }
 
 export function tryQemuIo(uri: string, ...commands: string[]): Promise<Ended> {
-  // Else it wants to write, and a snapshot does not let it.
+  // Without -r, qemu-io opens the export for writing, which a snapshot refuses.
   const mode = commands.every((command) => command.startsWith('read ')) ? ['-r'] : [];
   return runToEnd('qemu-io', ['-f', 'raw', ...mode, ...commands.flatMap((command) => ['-c', command]), uri]);
 }
 
-/** A Python program in which `h` is a libnbd handle that is connected to `uri`; resolves to what it prints. */
+/** Runs a Python program in which `h` is a libnbd handle connected to `uri`, and returns its output. */
 export function nbdsh(uri: string, program: string): Promise<string> {
   return run('nbdsh', ['--uri', uri, '-c', program]);
 }
 
-/** Says of each of the images whether qemu-img finds it equal to `file`. */
+/** Compares each URI with `file`, and returns the outputs of `qemu-img compare`. */
 export async function compare(file: string, ...uris: string[]): Promise<string[]> {
   const ends = await Promise.all(
     uris.map((uri) => runToEnd('qemu-img', ['compare', '-f', 'raw', '-F', 'raw', file, uri])),
@@ -59,7 +59,7 @@ export interface StartedCli {
   }>;
 }
 
-/** Starts the CLI at node n1, with a pipe at its standard input. The test's end kills it. */
+/** Starts the CLI at node n1 with a pipe as its standard input. It is killed when the test ends. */
 export function startCli(cluster: Cluster, ...args: string[]): StartedCli {
   const child = spawn(process.execPath, [LAUNCHER, ...args, '--json', '--socket', cluster.node('n1').adminSocket], {
     stdio: ['pipe', 'pipe', 'pipe'],
@@ -80,7 +80,7 @@ export function startCli(cluster: Cluster, ...args: string[]): StartedCli {
   return { child, ended };
 }
 
-/** Runs the CLI at node n1 in a shell's pipeline, where `archipelago` is it, and "$1" and so on are `args`. */
+/** Runs a bash script in which `archipelago` is the CLI at node n1, and `args` are the positional parameters. */
 export function pipeline(cluster: Cluster, script: string, ...args: string[]): Promise<Ended> {
   const words = `set -o pipefail; archipelago() { "$NODE" "$LAUNCHER" "$@"; }; ${script}`;
   const environment = { NODE: process.execPath, LAUNCHER, ARCHIPELAGO_SOCKET: cluster.node('n1').adminSocket };

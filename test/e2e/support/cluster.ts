@@ -15,18 +15,15 @@ import { newPlace } from './rados.ts';
 
 export type { CliResult, Cluster, ClusterStatus, VolumeInfo } from '../../../chaos/process/cluster.ts';
 
-/** On a busy machine. */
+/** Allows for a busy machine. */
 const UP_TIMEOUT_MS = 120_000;
 
 export interface StartOptions {
   readonly nodes?: number;
-  /**
-   * By default what ARCHIPELAGO_TEST_STORE says, else `file`. A story that looks into the store, or damages it, names
-   * its own.
-   */
+  /** Defaults to ARCHIPELAGO_TEST_STORE, then `file`. A test that inspects or damages the store must set this. */
   readonly store?: 'file' | 'memory' | 'rados';
   readonly prepare?: PrepareDirectory;
-  /** Another version's program. */
+  /** The launcher of another version. */
   readonly launcher?: string;
 }
 
@@ -34,7 +31,7 @@ export interface StartOptions {
 export async function startCluster({ prepare, launcher, ...options }: StartOptions = {}): Promise<Cluster> {
   const cluster = await prepareCluster(atTestEnd, prepare);
   if (launcher !== undefined) cluster.launcher = launcher;
-  // Runs first, before the logs go.
+  // Runs first, before the logs are removed.
   onTestFinished(({ task }) => {
     if (task.result?.state === 'fail') console.error(cluster.logTails());
   });
@@ -42,7 +39,9 @@ export async function startCluster({ prepare, launcher, ...options }: StartOptio
   return cluster;
 }
 
-/** For the tests of a suite together: to be called in its body. The cluster can be had once the tests run. */
+/**
+ * Starts a cluster that all tests of a suite share. Call it in the suite's body, and use the getter in tests and hooks.
+ */
 export function shareCluster({ prepare, ...options }: StartOptions = {}): () => Cluster {
   let shared: Cluster | null = null;
   const ending = new Ending();
@@ -55,7 +54,7 @@ export function shareCluster({ prepare, ...options }: StartOptions = {}): () => 
   });
   afterAll(() => ending.run());
   return () => {
-    if (!shared) throw new Error('the cluster is there once the tests run');
+    if (!shared) throw new Error('the cluster is not available until the tests run');
     return shared;
   };
 }
@@ -66,7 +65,7 @@ async function upArguments({ nodes, ...options }: StartOptions): Promise<string[
   return [...(nodes ? ['--nodes', String(nodes)] : []), ...(store ? ['--store', store] : []), ...ceph];
 }
 
-/** As a user with the least capabilities. */
+/** Returns the `up` options for a Ceph user with minimal capabilities. */
 async function cephArguments(): Promise<string[]> {
   const { confFile, user, namespace } = newPlace(await sharedCeph());
   return ['--ceph-conf', confFile, '--ceph-user', `client.${user}`, '--ceph-namespace', namespace];

@@ -1,9 +1,9 @@
 /**
- * Sectors that describe themselves. Each 512 bytes say which write they belong to and where they were meant to go, so
- * that a reader can tell a lost write, an old one, a torn one and one in the wrong place apart.
+ * Self-describing sectors. Each 512-byte sector records its write and its intended offset, so a reader can distinguish
+ * lost, stale, torn and misplaced writes.
  *
- * magic (4), byte offset (8), sequence number of the write (4), noise that depends on both, CRC-32 of all before (4);
- * big-endian. A sector of zeros has the sequence number 0: it was never written, or trimmed, or zeroed.
+ * Layout, big-endian: magic (4), byte offset (8), sequence number of the write (4), noise derived from both, CRC-32 of
+ * the preceding bytes (4). A sector of zeros has sequence number 0: it was never written, or was trimmed or zeroed.
  */
 import { crc32 } from 'node:zlib';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
@@ -26,7 +26,7 @@ function noise(): Buffer {
   return bytes;
 }
 
-/** The bytes of the write with this sequence number. */
+/** Returns the data of the write with this sequence number. */
 export function sectorsFor(sequence: number, offsetBytes: number, lengthBytes: number): Buffer {
   const bytes = Buffer.allocUnsafe(lengthBytes);
   for (let at = 0; at < lengthBytes; at += SECTOR_BYTES) {
@@ -42,8 +42,8 @@ export function sectorsFor(sequence: number, offsetBytes: number, lengthBytes: n
 }
 
 /**
- * The sequence number in each sector of `bytes`, which were read at `offsetBytes`. Throws on what is no such sector, or
- * a misplaced one.
+ * Returns the sequence number in each sector of `bytes`, which were read at `offsetBytes`. Throws if a sector is
+ * invalid or misplaced.
  */
 export function sequencesIn(bytes: Buffer, offsetBytes: number): Uint32Array {
   const sequences = new Uint32Array(bytes.length / SECTOR_BYTES);
@@ -59,13 +59,13 @@ export function sequencesIn(bytes: Buffer, offsetBytes: number): Uint32Array {
 }
 
 function damageOf(sector: Buffer, offset: number): string | null {
-  if (sector.readUInt32BE(0) !== MAGIC) return 'is none of ours';
+  if (sector.readUInt32BE(0) !== MAGIC) return 'has no valid magic number';
   if (sector.readUInt32BE(CHECKSUM_AT) !== crc32(sector.subarray(0, CHECKSUM_AT))) return 'is torn or damaged';
   const meantFor = sector.readBigUInt64BE(4);
   return meantFor === BigInt(offset) ? null : `was meant for byte ${meantFor}`;
 }
 
-/** The sequence number of each sector of a whole volume or snapshot. */
+/** Returns the sequence number of each sector of a volume or snapshot. */
 export async function readContent(client: NbdClient): Promise<Uint32Array> {
   const content = new Uint32Array(client.sizeBytes / SECTOR_BYTES);
   let next = 0;
@@ -81,7 +81,7 @@ export async function readContent(client: NbdClient): Promise<Uint32Array> {
   return content;
 }
 
-/** The same behind a URI. */
+/** Connects to a URI and returns the result of `readContent`. */
 export async function contentAt(uri: string): Promise<Uint32Array> {
   const client = await NbdClient.connect(uri);
   try {
@@ -91,7 +91,7 @@ export async function contentAt(uri: string): Promise<Uint32Array> {
   }
 }
 
-/** Where two contents differ first, in words; null when they are equal. */
+/** Describes the first difference between two contents, or returns null if they are equal. */
 export function firstDifference(actual: Uint32Array, expected: Uint32Array): string | null {
   if (actual.length !== expected.length) return `${actual.length} sectors instead of ${expected.length}`;
   let count = 0;
@@ -102,5 +102,8 @@ export function firstDifference(actual: Uint32Array, expected: Uint32Array): str
     if (first < 0) first = sector;
   }
   if (count === 0) return null;
-  return `${count} sectors differ, the first at byte ${first * SECTOR_BYTES}: write ${actual[first]} instead of ${expected[first]}`;
+  return (
+    `${count} sectors differ, the first at byte ${first * SECTOR_BYTES}: ` +
+    `write ${actual[first]} instead of ${expected[first]}`
+  );
 }

@@ -1,4 +1,4 @@
-/** The driver for Kubernetes on a host of its own, and the calls that Kubernetes makes. */
+/** A CSI driver process that represents one host, and a client for the calls that Kubernetes makes. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
@@ -29,7 +29,7 @@ export class Driver {
   readonly identity = this.service('Identity');
   readonly controller = this.service('Controller');
   readonly node = this.service('Node');
-  /** Of its host. */
+  /** The mapped devices of the driver's host. */
   readonly devices: HostDevices;
   private readonly directory: string;
   private readonly command: readonly string[];
@@ -46,7 +46,7 @@ export class Driver {
     });
   }
 
-  /** Beside a node of the cluster. All that stands for its host is in `directory`, and goes with the test. */
+  /** Starts a driver for a cluster node. Its host state is in `directory`, and is cleaned up when the test ends. */
   static async start(
     cluster: Cluster,
     node: string,
@@ -74,7 +74,7 @@ export class Driver {
     return driver;
   }
 
-  /** Where Kubernetes would have its directories. */
+  /** Returns a path below the directory that stands in for kubelet's. */
   path(...names: string[]): string {
     return join(this.directory, ...names);
   }
@@ -85,7 +85,7 @@ export class Driver {
       stdio: ['ignore', 'ignore', 'pipe'],
       env: environment,
     });
-    // Its first line says that it serves.
+    // The driver logs its first line once it is listening.
     await once(this.child.stderr!, 'data');
     this.child.stderr!.resume();
   }

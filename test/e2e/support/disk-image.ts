@@ -5,11 +5,11 @@ import { ADMIN_PATH } from './clients.ts';
 import { run } from './processes.ts';
 
 const PACKAGES = join(import.meta.dirname, '../../../node_modules');
-/** What the pinned Node package holds besides depends on how it was installed. */
+/** The other contents of the pinned Node package depend on how it was installed. */
 const NODE_PACKAGE = `node-linux-${process.arch}`;
 const NODE_PROGRAM = `${NODE_PACKAGE}/bin`;
 const TREE_BYTES = 200 * 1024 ** 2;
-/** Room for the file system's own, and for holes. */
+/** Leaves space for file system metadata and for holes. */
 const IMAGE_SIZE = '300M';
 
 export interface DiskImage {
@@ -17,11 +17,11 @@ export interface DiskImage {
   readonly sizeBytes: number;
 }
 
-/** Makes `directory`/image.raw of a tree of at least 200 MB with thousands of files. */
+/** Creates `directory`/image.raw from a tree of at least 200 MB with thousands of files. */
 export async function makeDiskImage(directory: string): Promise<DiskImage> {
   const tree = join(directory, 'tree');
   mkdirSync(tree);
-  // The one that brings the bytes first, then those that bring the files.
+  // The Node binary provides most of the bytes, and the other packages provide many files.
   const packages = [
     NODE_PROGRAM,
     ...readdirSync(PACKAGES).filter((name) => name !== NODE_PACKAGE && !name.startsWith('.')),
@@ -30,7 +30,7 @@ export async function makeDiskImage(directory: string): Promise<DiskImage> {
   for (const name of packages) {
     if (bytes >= TREE_BYTES) break;
     const size = sizeOf(join(PACKAGES, name));
-    // Single large files tell nothing new.
+    // More large packages would add no coverage.
     if (name !== NODE_PROGRAM && size > TREE_BYTES / 5) continue;
     cpSync(join(PACKAGES, name), join(tree, name), { recursive: true, verbatimSymlinks: true });
     bytes += size;

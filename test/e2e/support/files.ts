@@ -1,4 +1,4 @@
-/** A program that writes files and syncs each, and what has to be in them. */
+/** A process that writes and syncs files, and checks of their expected content. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -26,7 +26,7 @@ export class FileWriter {
 
   async progress(files: number): Promise<void> {
     const until = this.lines.length + files;
-    await eventually(`${files} files more are written`, () => this.lines.length >= until);
+    await eventually(`${files} more files are written`, () => this.lines.length >= until);
   }
 
   async stop(): Promise<void> {
@@ -36,12 +36,12 @@ export class FileWriter {
     await closed;
   }
 
-  /** Of writing, and of what is there. */
+  /** Returns the write errors and the lost writes. */
   problemsIn(directory: string): string[] {
     return [...this.lines.filter((line) => line.startsWith('ERROR')), ...this.lossesIn(directory)];
   }
 
-  /** Of what it was told is written. The file after the last one may be half written. */
+  /** Returns the acknowledged writes that are lost. It skips the file after the last one, which may be half written. */
   lossesIn(directory: string): string[] {
     const last = this.lines.filter((line) => !line.startsWith('ERROR')).slice(1 - FILES);
     const lost = last.filter(

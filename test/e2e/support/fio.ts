@@ -3,7 +3,7 @@ import { atTestEnd } from './processes.ts';
 
 export type { FioResult };
 
-/** fio as the soaks run it; it ends with the test. */
+/** Runs fio as the soaks do. The process ends with the test. */
 export function fioVerify(job: FioJob): Promise<FioResult> {
   return runFio(atTestEnd, job);
 }

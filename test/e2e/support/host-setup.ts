@@ -1,4 +1,4 @@
-/** What the tests of `cluster init` and `cluster join` share. */
+/** Helpers for the tests of `cluster init` and `cluster join`. */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

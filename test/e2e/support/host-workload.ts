@@ -40,7 +40,7 @@ export interface Written {
 export class HostWorkload {
   private readonly host: Host;
   private readonly volume: string;
-  /** Of the guest's volume, the directory of files and the logs. */
+  /** The name of the guest's volume, of the directory of files, and of the logs. */
   private readonly name: string;
 
   private constructor(host: Host, volume: string, name: string) {
@@ -92,7 +92,8 @@ export class HostWorkload {
     expect(lost, 'lost files').toEqual([]);
     expect((await this.log('files')).at(-1), 'the file writer ran until it was stopped').toBe('stopped');
     await host.run(
-      `qemu-img dd -f raw bs=1M count=${Math.ceil(((sectors + 2) * SECTOR_BYTES) / 2 ** 20)} "if=$(archipelago volume uri ${name})" of=/var/tmp/disk`,
+      `qemu-img dd -f raw bs=1M count=${Math.ceil(((sectors + 2) * SECTOR_BYTES) / 2 ** 20)} "if=$(archipelago ` +
+        `volume uri ${name})" of=/var/tmp/disk`,
     );
     expect(problemsOfDisk(await readFile(host.path('/var/tmp/disk')), sectors)).toEqual([]);
     return { files, sectors };
@@ -111,7 +112,7 @@ export class HostWorkload {
     return { files: files.length, sectors: sectors.length };
   }
 
-  /** Its complete lines. The logs are on the host's own disk. */
+  /** Returns the complete lines of a log. The logs are on the host's own disk. */
   private async log(kind: 'files' | 'sectors'): Promise<string[]> {
     return (await readFile(this.host.path(`/var/log/${this.name}.${kind}`), { encoding: 'utf8', flag: 'a+' }))
       .split('\n')

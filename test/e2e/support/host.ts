@@ -76,7 +76,8 @@ export class Host {
     });
     if (npm)
       await this.run(
-        `cd /usr/local/bin; ln -sf ${MODULES}/npm/bin/npm-cli.js npm; for name in archipelago vlmc; do ln -sf ${MODULES}/archipelago/bin/$name.js $name; done`,
+        `cd /usr/local/bin; ln -sf ${MODULES}/npm/bin/npm-cli.js npm; for name in archipelago vlmc; ` +
+          `do ln -sf ${MODULES}/archipelago/bin/$name.js $name; done`,
       );
   }
 
@@ -103,7 +104,7 @@ export class Host {
     });
   }
 
-  /** What `systemctl is-active` prints. */
+  /** Returns the output of `systemctl is-active`. */
   async state(unit: string): Promise<string> {
     return (await this.enter('systemctl', 'is-active', unit)).stdout.trim();
   }
@@ -130,7 +131,7 @@ export class Host {
     );
   }
 
-  /** Where this machine finds an absolute path of the running host, for node:fs. */
+  /** Translates an absolute path of the running host to a path on this machine, for node:fs. */
   path(path: string): string {
     return `/proc/${this.init()}/root${path}`;
   }

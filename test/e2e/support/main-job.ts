@@ -1,7 +1,7 @@
-/** What anybody does first, with the product in any form: a volume that one node writes and another one reads. */
+/** The smoke test for every form of installation: one node writes a volume, and another node reads it. */
 import { qemuIo } from './clients.ts';
 
-/** `archipelago` runs that command and resolves to what it prints. */
+/** `archipelago` must run the CLI and return its output. */
 export async function writeHereReadThere(archipelago: (...args: string[]) => Promise<string>): Promise<void> {
   await archipelago('volume', 'create', 'disk', '--size', '64M');
   const uriAt = async (node: string) => (await archipelago('volume', 'uri', 'disk', '--node', node)).trim();

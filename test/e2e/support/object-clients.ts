@@ -1,4 +1,4 @@
-/** Clients of object storage, as a script calls them. */
+/** Object storage clients, called as a script would call them. */
 import { execFileSync } from 'node:child_process';
 
 const MOST_OUTPUT_BYTES = 64 << 20;
@@ -14,7 +14,7 @@ export function answers(authUrl: string): Promise<boolean> {
   );
 }
 
-/** What a script does with curl. */
+/** Authenticates with curl, and returns request helpers that use the token. */
 export function signIn(authUrl: string, user: string, key: string) {
   const head = execFileSync('curl', [
     '-sSi',

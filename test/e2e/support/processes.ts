@@ -4,12 +4,12 @@ import * as programs from '../../../chaos/process/programs.ts';
 
 export { type Ended, LAUNCHER, run, runToEnd } from '../../../chaos/process/programs.ts';
 
-/** A step of the test's clean-up. */
+/** Registers a cleanup step for the current test. */
 export function atTestEnd(step: () => unknown): void {
   onTestFinished(async () => void (await step()));
 }
 
-/** A program that runs beside the test. The test's end kills it. */
+/** Runs a program in the background. It is killed when the test ends. */
 export function runBeside(
   program: string,
   args: readonly string[],

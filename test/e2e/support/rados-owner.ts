@@ -1,6 +1,6 @@
 /**
- * An owner in a process of its own, which can be stopped: `rados-owner.ts PLACE`. It makes its objects, says so, and
- * when it is told to, submits changes of every kind. It tells what became of each.
+ * A volume owner in a separate process, so that a test can pause it: `rados-owner.ts PLACE`. It creates its objects and
+ * notifies its parent. On a message from the parent, it submits every kind of change and reports the results.
  */
 import type { ArchipelagoError } from '../../../src/base/index.ts';
 import type { VolumeStore } from '../../../src/blocker/index.ts';
@@ -8,21 +8,18 @@ import { done, generationOf, owner, pattern } from '../../contract/store-support
 import { openAt, type Place } from './rados.ts';
 
 export const GENERATION = generationOf(7);
-/**
- * Together they are more than the buffers of a socket hold, so that most of them have not left this process when it is
- * stopped.
- */
+/** The objects exceed the socket buffers, so most of the writes are still in this process when it is paused. */
 export const OBJECTS = 14;
 export const OBJECT_BYTES = 4 << 20;
 export const RECORD_BYTES = 100;
 
-/** What the owner makes, and then writes over it. */
+/** The initial content of each object. `SECOND` overwrites it. */
 export const FIRST = pattern(1, OBJECT_BYTES);
 export const SECOND = pattern(2, OBJECT_BYTES);
 
 export type Told = 'made' | 'submitted' | { readonly ends: readonly (string | null)[] };
 
-/** One after the other, as a volume's owner does it: objects, records of the journal, the header. */
+/** Submits changes in the order that an owner uses: objects, journal records, then the header. */
 function submitAll(volume: VolumeStore): Promise<void>[] {
   const object = (index: number) => volume.object(GENERATION, index);
   const changes = Array.from({ length: OBJECTS }, (_, index) =>
@@ -63,7 +60,7 @@ async function work(place: Place, tell: (what: Told) => void): Promise<void> {
   });
 }
 
-// Else it is imported for its constants.
+// Tests also import this module for its constants.
 if (process.send !== undefined && process.argv[2]?.startsWith('{') === true) {
   await work(JSON.parse(process.argv[2]) as Place, (what) => process.send?.(what));
 }

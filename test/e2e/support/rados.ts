@@ -5,10 +5,10 @@ import { silentLog } from '../../../src/base/index.ts';
 import { type NodeStore, openRadosStore, type RadosStoreOptions } from '../../../src/blocker/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
 
-/** Where a store is; plain data, so that it can be told to another process. */
+/** The location of a store, as plain data that can be passed to another process. */
 export type Place = Omit<RadosStoreOptions, 'clock' | 'log' | 'shutOut'>;
 
-/** A namespace that nobody has used. */
+/** Returns a location in an unused namespace. */
 export function newPlace({ confFile, user, mapsPool, blocksPool }: CephCluster): Place {
   const id = randomUUID();
   return {

@@ -4,8 +4,8 @@ import type { Writer } from './writer.ts';
 const OTHER = { n1: 'n2', n2: 'n3', n3: 'n1' } as const;
 
 /**
- * Stops each node in turn, and starts it with another program. A client of its own goes to another node first, as
- * before any upgrade.
+ * Restarts each node in turn with another version. The writer first moves to another node, as clients do before an
+ * upgrade.
  */
 export async function replaceNodes(
   cluster: Cluster,

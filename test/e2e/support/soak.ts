@@ -4,7 +4,7 @@ import type { SoakOptions, SoakResult } from '../../../chaos/process/soak.ts';
 import { SEED } from '../../support/seed.ts';
 import { atTestEnd } from './processes.ts';
 
-/** What `chaos/containers` needs over GlusterFS, for `requireTools`. */
+/** The tools that `chaos/containers` needs with GlusterFS, for `requireTools`. */
 export const CONTAINER_HOST_TOOLS = ['docker', 'root', 'nsenter', 'iptables', 'tc', 'glusterfsd', 'cc'];
 
 type Run = (options: SoakOptions) => Promise<SoakResult>;

@@ -1,7 +1,7 @@
-/** Tests with real daemons: each is a story, takes its time, and is told by its name when it fails. */
+/** Declares a test with real daemons, which needs a long timeout. */
 import { it } from 'vitest';
 
-/** On a machine that does other things as well. */
+/** Allows for a busy machine. */
 const STORY_TIMEOUT_MS = 8 * 60_000;
 
 export function stories(name: string, story: () => Promise<void>): void {

@@ -1,11 +1,10 @@
 /**
- * A client that writes at random and knows exactly what has to be there: for each sector the newest acknowledged write,
- * or a later one that was submitted and never answered. No two of its requests overlap while both are under way, so
- * there is no third possibility.
+ * A client that writes at random and tracks the expected content. Each sector must hold the newest acknowledged write,
+ * or a later one that got no response. In-flight requests never overlap, so no other value is valid.
  *
- * It reads as well: whatever it reads must be what it wrote. After a broken connection, or an error, it reads back what
- * had no answer, and what it finds there is what it goes on from. Every answer is dated, so that a snapshot can be
- * checked to be the volume at one moment.
+ * It also reads, and verifies every read. After a broken connection or an error, it reads back the ranges of
+ * unacknowledged requests and adopts what it finds. Submissions and responses have logical timestamps, so a test can
+ * check that a snapshot is a point-in-time image of the volume.
  */
 import { ArchipelagoError, Prng } from '../../../src/base/index.ts';
 import { NbdClient } from '../../../src/gateway/nbd/client.ts';
@@ -18,16 +17,16 @@ const RECONNECT_TIMEOUT_MS = 60_000;
 export interface WriterOptions {
   readonly uri: string;
   readonly seed: number;
-  /** Numbers of writes; shared by writers of volumes that share content. */
+  /** The source of write sequence numbers. Writers of volumes that share content must share it. */
   readonly sequence?: { next: number };
-  /** What the volume holds already, as `content` of another writer or of a snapshot. */
+  /** The initial content of the volume, from another writer or a snapshot. */
   readonly content?: Uint32Array;
-  /** The part that this writer has for itself; the whole volume if absent. In bytes. */
+  /** The byte range that this writer uses exclusively. Defaults to the whole volume. */
   readonly region?: { readonly start: number; readonly end: number };
   readonly queueDepth?: number;
   readonly requestsPerSecond?: number;
   readonly maxBytes?: number;
-  /** Zeroes and trims as well. */
+  /** Whether to send write-zeroes and trim requests too. */
   readonly zeroes?: boolean;
 }
 
@@ -36,38 +35,38 @@ export interface Change {
   readonly sequence: number;
   readonly sector: number;
   readonly sectors: number;
-  /** What its sectors hold once it is done: its sequence number, or `ZEROED`. */
+  /** The value of its sectors after the change: its sequence number, or `ZEROED`. */
   readonly value: number;
-  /** Places in one order of all submissions and answers. */
+  /** Logical timestamps in the total order of submissions and responses. */
   readonly submitted: number;
   answered: number | null;
 }
 
-/** From `recordChanges` to `changesSince`: what a snapshot in between may hold. */
+/** The content at `record` and the changes until `endRecording`, which bound a snapshot taken in between. */
 export interface Recording {
   readonly content: Uint32Array;
   readonly changes: Change[];
 }
 
 export class Writer {
-  /** Per sector the newest write that was acknowledged, or was found there. */
+  /** For each sector, the newest write that was acknowledged or read back. */
   readonly content: Uint32Array;
-  /** Errors that the server answered with. */
+  /** The errors that the server returned. */
   readonly errors: ArchipelagoError[] = [];
-  /** Requests that were answered well. */
+  /** The number of successful requests. */
   acknowledged = 0;
-  /** Times that the connection broke. */
+  /** The number of broken connections. */
   disconnects = 0;
   private readonly options: WriterOptions;
   private readonly prng: Prng;
   private readonly sequence: { next: number };
   private client: NbdClient;
   private connecting: Promise<void> | null = null;
-  /** The part that is ours, in sectors. */
+  /** The writer's region, in sectors. */
   private readonly first: number;
   private readonly end: number;
   private readonly busy: Uint8Array;
-  /** Changes without an answer on a connection that broke or failed. */
+  /** Changes with an unknown outcome, because the request or its connection failed. */
   private unknown: Change[] = [];
   private readonly underWay = new Set<Change>();
   private recordings: Recording[] = [];
@@ -112,26 +111,26 @@ export class Writer {
     });
   }
 
-  /** Lets requests under way end, then resolves. Rejects when anything that was read was not what it had to be. */
+  /** Waits for in-flight requests. Rejects if any read returned unexpected data. */
   async pause(): Promise<void> {
     this.stopping = true;
-    // What went wrong is in `failure`.
+    // The error is kept in `failure`.
     await this.work.catch(() => undefined);
     if (this.failure) throw this.failure;
   }
 
-  /** Submits no more and forgets the connection when it breaks: for the moment before everything is killed. */
+  /** Makes the writer stop instead of reconnecting when the connection breaks. Call it before killing the cluster. */
   expectTheEnd(): void {
     this.reconnects = false;
   }
 
-  /** Ends, and detaches. */
+  /** Stops writing and detaches. */
   async stop(): Promise<void> {
     await this.pause();
     await this.client.close();
   }
 
-  /** Resolves when `count` more requests were answered well. */
+  /** Resolves when `count` more requests have succeeded. */
   async progress(count: number, timeoutMs = 60_000): Promise<void> {
     const goal = this.acknowledged + count;
     const deadline = performance.now() + timeoutMs;
@@ -139,7 +138,7 @@ export class Writer {
       if (this.failure) throw this.failure;
       if (performance.now() > deadline)
         throw new Error(
-          `only ${this.acknowledged + count - goal} of ${count} requests were answered within ${timeoutMs} ms`,
+          `only ${this.acknowledged + count - goal} of ${count} requests succeeded within ${timeoutMs} ms`,
         );
       await sleep(10);
     }
@@ -149,7 +148,7 @@ export class Writer {
     await this.client.flush();
   }
 
-  // ---- one request after the other ----
+  // ---- request loop ----
 
   private async loop(): Promise<void> {
     while (!this.stopping) {
@@ -187,7 +186,7 @@ export class Writer {
     else await this.change(client, sector, sectors);
   }
 
-  /** A random range that nothing under way touches; sizes are spread evenly over their logarithms. */
+  /** Picks a random range that no in-flight request overlaps. Sizes are distributed on a logarithmic scale. */
   private pick(): { sector: number; sectors: number } | null {
     const most = (this.options.maxBytes ?? 1 << 20) / SECTOR_BYTES;
     for (let attempt = 0; attempt < 20; attempt++) {
@@ -195,7 +194,7 @@ export class Writer {
         this.end - this.first,
         Math.max(1, Math.floor(8 * (most / 8) ** (this.prng.unit() ** 2))),
       );
-      // Mostly whole 4 KiB, sometimes any sectors.
+      // Mostly aligned to 4 KiB, sometimes only to a sector.
       const unit = this.prng.chance(0.8) ? 8 : 1;
       const sector = this.first + Math.floor(this.prng.below(this.end - this.first - sectors + 1) / unit) * unit;
       if (!this.busy.subarray(sector, sector + sectors).includes(1)) return { sector, sectors };
@@ -226,7 +225,7 @@ export class Writer {
       else if (kind === 'zero') await this.counted(client.zero(offset, length, { fua }));
       else await this.counted(client.trim(offset, length));
     } catch (error) {
-      // Its sectors stay busy until `settle` knows what they hold.
+      // Its sectors stay busy until `settle` has read them back.
       this.unknown.push(change);
       throw error;
     } finally {
@@ -255,7 +254,8 @@ export class Writer {
       if (found[place] === this.content[at] || at < this.first || at >= this.end) continue;
       if (unanswered.some((change) => covers(change, at) && change.value === found[place])) continue;
       throw new Error(
-        `the sector at byte ${at * SECTOR_BYTES} holds write ${found[place]}; the newest acknowledged one is ${this.content[at]}` +
+        `the sector at byte ${at * SECTOR_BYTES} holds write ${found[place]}; ` +
+          `the newest acknowledged one is ${this.content[at]}` +
           `, without an answer are ${
             unanswered
               .filter((change) => covers(change, at))
@@ -302,7 +302,7 @@ export class Writer {
     await this.settle();
   }
 
-  /** Reads what changes without an answer have left; from here on that is what has to be there. */
+  /** Reads back the ranges of changes with an unknown outcome, and adopts the result as the expected content. */
   private async settle(): Promise<void> {
     for (let change = this.unknown.shift(); change; change = this.unknown.shift()) {
       const { sector, sectors } = change;
@@ -319,7 +319,7 @@ export class Writer {
     }
   }
 
-  /** After everything was stopped and started again: reads the whole volume, checks it and attaches to it. */
+  /** Attaches again after a restart, and verifies the whole volume. */
   async verifyAndReattach(uri = this.options.uri): Promise<void> {
     await this.pause();
     await this.client.close();
@@ -332,7 +332,7 @@ export class Writer {
     this.busy.fill(0);
   }
 
-  /** Reads the whole volume through some node and checks it. The writer has to be paused. */
+  /** Verifies the whole volume through any node. The writer must be paused. */
   async verify(uri = this.options.uri): Promise<void> {
     const client = await NbdClient.connect(uri);
     try {
@@ -344,23 +344,23 @@ export class Writer {
 
   // ---- snapshots ----
 
-  /** Call right before a snapshot is asked for. */
+  /** Starts a recording. Call it right before requesting a snapshot. */
   record(): Recording {
     const recording: Recording = { content: this.content.slice(), changes: [...this.underWay, ...this.unknown] };
     this.recordings.push(recording);
     return recording;
   }
 
-  /** Call when the answer about the snapshot is there. */
+  /** Ends a recording. Call it when the snapshot request has completed. */
   endRecording(recording: Recording): void {
     this.recordings = this.recordings.filter((each) => each !== recording);
   }
 }
 
 /**
- * Checks that a snapshot is the volume at one moment of a recording: it holds all that was answered before, nothing
- * that was never submitted, and if it holds a write then also every one that was answered before that one was
- * submitted.
+ * Checks that a snapshot is a point-in-time image within a recording. It must hold every write acknowledged before the
+ * recording, and no write that was never submitted. If it holds a write, it must also hold every write acknowledged
+ * before that one was submitted.
  */
 export function checkSnapshot(found: Uint32Array, { content, changes }: Recording): void {
   let lastSubmitted = 0;
@@ -387,7 +387,8 @@ export function checkSnapshot(found: Uint32Array, { content, changes }: Recordin
     const from = history.indexOf(due);
     if (!history.slice(from).some(({ value }) => value === found[sector])) {
       throw new Error(
-        `sector ${sector} of the snapshot holds write ${found[sector]}; it lacks ${due.sequence}, but has one that was submitted after that was answered`,
+        `sector ${sector} of the snapshot holds write ${found[sector]}; ` +
+          `it lacks ${due.sequence}, but has one that was submitted after that was answered`,
       );
     }
   }
@@ -397,7 +398,7 @@ function covers(change: Change, sector: number): boolean {
   return change.sector <= sector && sector < change.sector + change.sectors;
 }
 
-/** The server has answered with an error, so the connection is still good. */
+/** Returns true if the error is a response from the server, so the connection is still usable. */
 function answeredBy(error: ArchipelagoError): boolean {
   return error.message.includes(' failed: ');
 }
