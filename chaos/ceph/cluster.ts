@@ -1,7 +1,7 @@
 /**
- * A real Ceph cluster for development and tests, from the distribution's packages, in a directory of its own: one
- * monitor, OSDs with BlueStore on sparse files, everything on one address of this host. There is no manager unless
- * `startManager` is called; without one, pools have no statistics and quotas are not enforced.
+ * A real Ceph cluster for development and tests, built from the distribution's packages in its own directory: one
+ * monitor and BlueStore OSDs on sparse files, all on one address of this host. It has no manager until `startManager`
+ * is called. Without one, pools have no statistics and quotas are not enforced.
  */
 import { randomUUID } from 'node:crypto';
 import { appendFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,22 +13,22 @@ import { eventually } from '../process/wait.ts';
 export interface CephOptions {
   readonly directory: string;
   readonly osds: number;
-  /** Of each OSD's file, which is sparse. */
+  /** The size of each OSD's sparse file. */
   readonly osdSizeBytes?: number;
-  /** Of this host; 127.0.0.1 where it is left out. */
+  /** An address of this host. Defaults to 127.0.0.1. */
   readonly address?: string;
 }
 
 export interface CephCluster {
   readonly confFile: string;
   /**
-   * As in `client.USER`: one that may do no more than docs/guides/rados.md asks for, in namespaces that begin with
-   * `NAMESPACE_PREFIX`.
+   * The USER of `client.USER`. It has only the capabilities that docs/guides/rados.md lists, in namespaces that start
+   * with `NAMESPACE_PREFIX`.
    */
   readonly user: string;
   readonly mapsPool: string;
   readonly blocksPool: string;
-  /** Of each OSD, by its number. */
+  /** Indexed by OSD number. */
   readonly osdPids: readonly number[];
   readonly monitorPid: number;
 }
@@ -40,18 +40,17 @@ const MAPS_POOL = 'maps';
 const BLOCKS_POOL = 'blocks';
 const DEFAULT_OSD_BYTES = 10 * 2 ** 30;
 const READY_MS = 60_000;
-/** Written last, when the cluster and its pools have been made. */
+/** Written last, after the cluster and its pools have been created. */
 const COMPLETE = 'complete';
 /**
- * A placement group stops answering when its OSD has stood still for four fifths of this, since its lease for reads has
- * run out; the only OSD of a pool has no other that would renew it, and stays like that (Ceph 16). Tests stop OSDs for
- * less.
+ * A placement group stops responding once its OSD has stalled for four fifths of this time, because its read lease
+ * expires. A pool's only OSD has no peer to renew the lease, so it never recovers (Ceph 16). Tests pause OSDs for less.
  */
 const GRACE_SECONDS = 100;
 /** Per pool; a power of two. */
 const PLACEMENT_GROUPS = '16';
 
-/** Starts what does not run of the cluster of a directory, and makes the cluster first if there is none. */
+/** Starts the daemons of a directory's cluster that are not running. Creates the cluster if it does not exist. */
 export async function startCeph(options: CephOptions): Promise<CephCluster> {
   const directory = resolve(options.directory);
   const confFile = join(directory, 'ceph.conf');
@@ -70,7 +69,7 @@ export async function startCeph(options: CephOptions): Promise<CephCluster> {
     await makeUser(directory, confFile);
     writeFileSync(join(directory, COMPLETE), '');
   }
-  // A pool takes requests once its placement groups have been made: `ls` asks each of them.
+  // A pool accepts requests once its placement groups exist, and `ls` queries each of them.
   for (const pool of [MAPS_POOL, BLOCKS_POOL]) await run('rados', ['--conf', confFile, '-p', pool, 'ls']);
   return describeCeph(directory);
 }
@@ -142,10 +141,7 @@ function describeCeph(directory: string): CephCluster {
   };
 }
 
-/**
- * Ends the daemons of a directory, and with `remove` takes the directory away. Whatever they hold goes with them: it is
- * for tests.
- */
+/** Kills the daemons of a directory without a clean shutdown, and deletes the directory if `remove` is set. */
 export async function stopCeph(directory: string, remove: boolean): Promise<void> {
   const root = resolve(directory);
   const names = [...osdNumbers(root).map((osd) => `osd.${osd}`), 'mgr.a', 'mon.a'];
@@ -153,7 +149,7 @@ export async function stopCeph(directory: string, remove: boolean): Promise<void
     const pid = pidOf(root, name);
     if (pid === null) continue;
     process.kill(pid, 'SIGKILL');
-    await eventually(`${name} ends`, () => pidOf(root, name) === null);
+    await eventually(`${name} has exited`, () => pidOf(root, name) === null);
   }
   if (remove) rmSync(root, { recursive: true, force: true });
 }
@@ -206,7 +202,7 @@ async function makeOsd(directory: string, confFile: string, osd: number): Promis
   await startOsd(directory, osd);
 }
 
-/** Also for one that was killed. */
+/** This also covers a daemon that was killed. */
 async function startOsd(directory: string, osd: number): Promise<void> {
   const keyring = join(resolve(directory), `osd${osd}`, 'keyring');
   await run('ceph-osd', ['--conf', join(resolve(directory), 'ceph.conf'), '-i', String(osd), '--keyring', keyring]);
@@ -271,7 +267,7 @@ function pidOf(directory: string, name: string): number | null {
   const path = join(directory, 'run', `${name}.pid`);
   if (!existsSync(path)) return null;
   const pid = Number(readFileSync(path, 'latin1').trim());
-  // The pid may belong to another program by now: only a process that was started with this directory is ours.
+  // The pid may have been reused, so accept only a process that was started with this directory.
   const command = existsSync(`/proc/${pid}/cmdline`) ? readFileSync(`/proc/${pid}/cmdline`, 'latin1') : '';
   return pid > 0 && command.includes(directory) ? pid : null;
 }

@@ -1,15 +1,15 @@
-/** A Ceph that takes nothing more. */
+/** Simulates a full Ceph cluster. */
 import { eventually } from '../process/wait.ts';
 import { type CephCluster, ceph } from './cluster.ts';
 
-/** Lets the OSDs believe that they are full, by what counts as full, until every pool says so. */
+/** Changes the full ratios of the OSDs, and waits until every pool reports the new state. */
 export async function setFull({ confFile }: CephCluster, full: boolean): Promise<void> {
   const ratios = {
     nearfull: full ? '0.0000001' : '0.85',
     backfillfull: full ? '0.0000002' : '0.9',
     full: full ? '0.000001' : '0.95',
   };
-  // One after the other, never out of their order.
+  // Set the ratios one at a time, so that they always stay in order.
   const order = full
     ? (['nearfull', 'backfillfull', 'full'] as const)
     : (['full', 'backfillfull', 'nearfull'] as const);

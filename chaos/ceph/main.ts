@@ -21,14 +21,14 @@ It needs Debian's packages ceph-mon, ceph-osd and ceph-common, and root.`,
 
 program
   .command('up')
-  .description('starts the cluster, and makes it and its pools `maps` and `blocks` first if there is none')
-  .option('--osds <count>', 'OSDs of a new cluster', '1')
-  .option('--data <directory>', 'where it keeps everything', DEFAULT_DIRECTORY)
-  .option('--foreground', 'stay, and end the daemons at SIGTERM or Ctrl-C')
+  .description('start the cluster; create it and its pools `maps` and `blocks` if necessary')
+  .option('--osds <count>', 'number of OSDs of a new cluster', '1')
+  .option('--data <directory>', 'data directory', DEFAULT_DIRECTORY)
+  .option('--foreground', 'stay in the foreground, and stop the daemons on SIGTERM or Ctrl-C')
   .action(async ({ osds, data, foreground }: { osds: string; data: string; foreground?: true }) => {
     const count = Number(osds);
     if (!Number.isInteger(count) || count < 1 || count > 9)
-      program.error(`--osds is a number from 1 to 9, not '${osds}'`, { exitCode: 2 });
+      program.error(`--osds must be a number from 1 to 9, not '${osds}'`, { exitCode: 2 });
     const told = foreground && toldToEnd();
     const { confFile, osdPids, monitorPid } = await startCeph({ directory: data, osds: count });
     process.stdout.write(`Ceph runs: monitor ${monitorPid}, OSDs ${osdPids.join(', ')}\nconfiguration: ${confFile}\n`);
@@ -39,15 +39,15 @@ program
 
 program
   .command('down')
-  .description('ends the daemons; their data stays')
-  .option('--data <directory>', 'where it keeps everything', DEFAULT_DIRECTORY)
+  .description('stop the daemons and keep their data')
+  .option('--data <directory>', 'data directory', DEFAULT_DIRECTORY)
   .option('--remove', 'remove the data, too')
   .action(({ data, remove }: { data: string; remove?: true }) => stopCeph(data, remove === true));
 
 await program.parseAsync();
 
 async function toldToEnd(): Promise<void> {
-  // Waiting for a signal keeps no process alive.
+  // A signal handler alone does not keep the process alive.
   const alive = setInterval(() => undefined, 60_000);
   await Promise.race(['SIGTERM', 'SIGINT'].map((signal) => once(process, signal)));
   clearInterval(alive);

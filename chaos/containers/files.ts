@@ -1,6 +1,6 @@
 /**
- * Clients of files at all hosts, beside those of disks. What each is told has to fit together, and in the end all of it
- * has to be there.
+ * Object clients at all hosts, which run alongside the volume clients. Each client's responses must be consistent, and
+ * all acknowledged objects must exist at the end.
  */
 import type { Prng } from '../../src/base/index.ts';
 import type { Cluster } from '../process/cluster.ts';
@@ -47,7 +47,7 @@ export class HostedFiles {
     this.storageUrls[place] = `http://${address}:${port}/v1/AUTH_${ACCOUNT}`;
   }
 
-  /** To be called when every process was killed, and all nodes are up again. */
+  /** Call this after every process was killed and all nodes are up again. */
   async judge(): Promise<void> {
     for (const client of this.clients) {
       await client.settle(0);

@@ -1,7 +1,6 @@
 /**
- * A host of its own for a node: a container with its network and its mounts, a boot id, and clocks that run as they
- * like. Programs are started in it from outside, so that they can be told by their pids like any other. Needs root and
- * Docker's daemon.
+ * A separate host for a node: a container with its own network, mounts, boot id and skewed clocks. Programs are started
+ * in it from outside, so they can be signalled by pid like any other. Requires root and the Docker daemon.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -13,11 +12,11 @@ import { GenericContainer, getContainerRuntimeClient, type StartedTestContainer 
 import type { AtEnd } from '../process/ending.ts';
 import { run } from '../process/programs.ts';
 
-// Its helper would have to be pulled, and whoever starts a container here ends it.
+// The reaper's image would have to be pulled, and the code here stops every container that it starts.
 process.env['TESTCONTAINERS_RYUK_DISABLED'] = 'true';
 
 const ROOT = join(import.meta.dirname, '../..');
-/** Each run has one. */
+/** Unique to each run. */
 const IMAGE = `archipelago-host:${process.pid}`;
 const NETWORK = 'bridge';
 const DEVICE = 'eth0';
@@ -25,12 +24,12 @@ const TUNNEL = 'delay0';
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 
 /**
- * For a shell in the container's mounts. Programs that come from outside have the pids that they have there, and need
- * to find themselves.
+ * A script for the container's mount namespace. Programs started from outside keep their outer pids, and need a /proc
+ * that shows them.
  */
 const SET_UP = `mount -t proc proc /proc && mount --bind "$1" ${BOOT_ID} && if [ "$#" = 3 ]; then mount --bind "$2" "$3"; fi`;
 
-/** Paths of what is built from `clocks.c` and `delay.c`. */
+/** Paths of the binaries built from `clocks.c` and `delay.c`. */
 export interface HostTools {
   readonly clocks: string;
   readonly delay: string;
@@ -38,9 +37,9 @@ export interface HostTools {
 
 export interface HostOptions {
   readonly tools: HostTools;
-  /** What the host has at a place in the place of what is there: by the path here and the path there. */
+  /** A bind mount: the path on this machine, and the path that it replaces on the host. */
   readonly mount: readonly [from: string, to: string] | null;
-  /** How fast they run, and how far the wall clock jumps. */
+  /** The rate of the clocks, and the jump of the wall clock. */
   readonly clocks: { readonly rate: number; readonly jumpSeconds: number };
 }
 
@@ -94,22 +93,22 @@ export class HostContainer {
     return host;
   }
 
-  /** Programs that are started from now on find another boot id. */
+  /** Changes the boot id for programs that start from now on. */
   boot(): void {
     writeFileSync(this.bootIdFile, `${randomUUID()}\n`);
   }
 
-  /** What a program is started by that is to run there. */
+  /** The command prefix that runs a program on this host. */
   get surroundings(): readonly string[] {
     return ['nsenter', `--target=${this.pid}`, '--mount', '--net', 'env', ...this.clocks];
   }
 
-  /** Hears nothing of another host from now on. */
+  /** Drops all packets from another host from now on. */
   async ignore(other: HostContainer): Promise<void> {
     await this.inside('iptables', '-A', 'INPUT', '-s', other.address, '-j', 'DROP');
   }
 
-  /** Loses this part of all that other hosts send. */
+  /** Drops this fraction of the packets from other hosts. */
   async lose(share: number): Promise<void> {
     await this.inside(
       'iptables',
@@ -126,7 +125,7 @@ export class HostContainer {
     );
   }
 
-  /** What it sends waits behind the rest, for up to half a second, and is lost when there is more. */
+  /** Limits the outgoing bandwidth. Packets queue for up to half a second, and are dropped beyond that. */
   async narrow(kilobits: number): Promise<void> {
     await this.inside(
       'tc',
@@ -145,7 +144,7 @@ export class HostContainer {
     );
   }
 
-  /** What it sends to these addresses comes so much later. */
+  /** Delays outgoing packets to these addresses. */
   async delay(delayMs: number, addresses: readonly string[]): Promise<void> {
     const proxy = spawn(
       'nsenter',
@@ -155,9 +154,9 @@ export class HostContainer {
       },
     );
     this.proxy = proxy;
-    // Also when it has failed: then there is no tunnel for what follows.
+    // This also ends when the proxy fails. The following commands then fail because the tunnel is missing.
     await once(proxy.stdout, 'readable');
-    // Answers come by another way than the questions went.
+    // Responses take a different route than requests.
     await this.inside('sysctl', '--write', 'net.ipv4.conf.all.rp_filter=2');
     await this.inside('ip', 'link', 'set', TUNNEL, 'up');
     for (const address of addresses)
@@ -173,11 +172,11 @@ export class HostContainer {
   async mendNetwork(): Promise<void> {
     await this.endProxy();
     await this.inside('iptables', '-F', 'INPUT');
-    // There may be none.
+    // There may be no qdisc to delete.
     await this.inside('sh', '-c', `tc qdisc del dev ${DEVICE} root 2>/dev/null || true`);
   }
 
-  /** Whoever knows it by the old address does not find it any more. */
+  /** Changes the host's address. The old address becomes unreachable. */
   async move(address: string): Promise<void> {
     await this.inside('ip', 'address', 'del', `${this.address}/16`, 'dev', DEVICE);
     await this.inside('ip', 'address', 'add', `${address}/16`, 'dev', DEVICE);
@@ -189,18 +188,18 @@ export class HostContainer {
   }
 }
 
-/** Of this host, as containers see it. */
+/** Returns the address of this machine as containers see it. */
 export async function bridgeAddress(): Promise<string> {
   const name = (
     await run('docker', ['network', 'inspect', NETWORK, '--format={{index .Options "com.docker.network.bridge.name"}}'])
   ).trim();
-  // Node does not list a bridge while no container is at it.
+  // Node does not list a bridge that has no container attached.
   const address = /inet ([\d.]+)/.exec(await run('ip', ['-4', 'address', 'show', 'dev', name]))?.[1];
-  if (address === undefined) throw new Error(`the bridge '${name}' of Docker has no address`);
+  if (address === undefined) throw new Error(`the Docker bridge '${name}' has no address`);
   return address;
 }
 
-/** The programs are this host's own, so the image has only the names that lead to them. */
+/** The programs are mounted from this machine, so the image contains only the paths that lead to them. */
 export async function makeHostImage(atEnd: AtEnd, image = IMAGE): Promise<void> {
   const root = mkdtempSync(join(tmpdir(), 'host-'));
   atEnd(() => rmSync(root, { recursive: true }));

@@ -1,14 +1,12 @@
-/**
- * Faults between hosts and of whole hosts, one after the other. Which, of whom and for how long comes from the seed.
- */
+/** Injects network and host faults, one at a time. The seed decides their kind, target and duration. */
 import type { Prng } from '../../src/base/index.ts';
 import type { Cluster } from '../process/cluster.ts';
 import { sleepUntilAborted } from '../process/wait.ts';
 import { bridgeAddress, type HostContainer } from './host.ts';
 
-/** From a moment to several leases. */
+/** From very short to several lease periods. */
 const FAULT_MS = [300, 7_000] as const;
-/** From that of another town to most of a lease. */
+/** From an inter-city latency to most of a lease period. */
 const DELAYS_MS = [20, 150, 600, 1500];
 const LOST_SHARE = 0.15;
 const NARROW_KILOBITS = 300;
@@ -17,10 +15,10 @@ export interface NemesisOptions {
   readonly cluster: Cluster;
   readonly hosts: ReadonlyMap<string, HostContainer>;
   readonly kinds: readonly FaultKind[];
-  /** Whose owner is a victim of its own. */
+  /** The volume whose owner some faults target. */
   readonly volume: string;
   readonly setFull: (full: boolean) => Promise<void>;
-  /** Gives a host that does not run its new address. */
+  /** Configures a stopped host for its new address. */
   readonly readdress: (node: string) => Promise<void>;
   readonly prng: Prng;
   readonly signal: AbortSignal;
@@ -81,8 +79,8 @@ export class Nemesis {
   }
 
   /**
-   * All is well when it resolves, but for what has to be found out by itself. Each kind comes once before any comes
-   * again.
+   * Injects one fault, and resolves after undoing it. The cluster may still be recovering. Every kind occurs once
+   * before any repeats.
    */
   async strike(): Promise<FaultKind> {
     const { kinds, prng } = this.options;
@@ -121,7 +119,7 @@ export class Nemesis {
     return cluster.owner(volume);
   }
 
-  /** What `from` sends does not come to `to`. */
+  /** Drops the packets from `from` to `to`. */
   cut(from: string, to: string): Promise<void> {
     return this.host(to).ignore(this.host(from));
   }

@@ -1,4 +1,4 @@
-/** A program with a mistake in it, which a run over it has to find: else it proves nothing where it finds none. */
+/** Planted bugs. A run must detect each of them, or a run without violations would prove nothing. */
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,9 +9,9 @@ const ROOT = join(import.meta.dirname, '../..');
 
 export interface PlantedBug {
   readonly name: string;
-  /** The mistake, as one would make it. */
+  /** A description of the bug. */
   readonly mistake: string;
-  /** What it shows in. */
+  /** The kind of fault that exposes it. */
   readonly shownBy: FaultKind;
   /** A seed whose faults expose it, and the checker that must report it. */
   readonly seed: number;
@@ -24,7 +24,7 @@ export interface PlantedBug {
 export const BUGS: readonly PlantedBug[] = [
   {
     name: 'lease-without-end',
-    mistake: 'an owner does not look at its lease before it answers',
+    mistake: 'an owner does not check its lease before it responds',
     shownBy: 'isolated-owner',
     seed: 1,
     checker: 'linearizability',
@@ -34,7 +34,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'volumes-given-away-too-early',
-    mistake: 'a leader gives the volumes of a silent node away before its lease is over',
+    mistake: 'a leader reassigns the volumes of an unresponsive node before its lease expires',
     shownBy: 'isolated-owner',
     seed: 1,
     checker: 'linearizability',
@@ -44,7 +44,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
   {
     name: 'journal-left-aside',
-    mistake: 'a new owner goes on from the last fold, without what was recorded since',
+    mistake: 'a new owner starts from the last checkpoint without replaying the journal',
     shownBy: 'killed-host',
     seed: 1,
     checker: 'linearizability',
@@ -54,7 +54,7 @@ export const BUGS: readonly PlantedBug[] = [
   },
 ];
 
-/** A copy of the program with the mistake. Returns its launcher. */
+/** Creates a copy of the program with the bug, and returns its launcher. */
 export function plant({ file, from, to, name }: PlantedBug, atEnd: AtEnd): string {
   const copy = mkdtempSync(join(tmpdir(), 'planted-'));
   atEnd(() => rmSync(copy, { recursive: true }));
@@ -62,7 +62,7 @@ export function plant({ file, from, to, name }: PlantedBug, atEnd: AtEnd): strin
   symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
   const path = join(copy, file);
   const text = readFileSync(path, 'utf8');
-  if (text.split(from).length !== 2) throw new Error(`${file} does not have what ${name} changes`);
+  if (text.split(from).length !== 2) throw new Error(`${file} does not contain the code that ${name} patches`);
   writeFileSync(path, text.replace(from, to));
   return join(copy, 'bin/archipelago.js');
 }

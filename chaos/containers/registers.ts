@@ -1,6 +1,6 @@
 /**
- * Clients of one volume at all nodes, which read and write sectors at the same time. Each sector is a register that has
- * to be linearizable: what they were told is kept, and judged round by round, since each round has sectors of its own.
+ * Clients of one volume at all nodes, which read and write sectors concurrently. Each sector is a register that must be
+ * linearizable. The history is checked round by round, since each round uses its own sectors.
  */
 import type { Prng } from '../../src/base/index.ts';
 import { ArchipelagoError } from '../../src/base/index.ts';
@@ -11,35 +11,35 @@ import { eventually, sleepUntilAborted } from '../process/wait.ts';
 
 const CLIENTS_A_NODE = 3;
 const SECTORS = 24;
-/** A round's sectors lie in so many blocks. */
+/** The number of blocks that hold a round's sectors. */
 const BLOCKS = 3;
 const BLOCK_SECTORS = (4 << 20) / SECTOR_BYTES;
-/** Each of a round's blocks is in an area of its own, with room for days of rounds. */
+/** Each of a round's blocks is in a separate area, which is large enough for days of rounds. */
 const AREA_SECTORS = 2 ** 30;
 export const VOLUME_BYTES = BLOCKS * AREA_SECTORS * SECTOR_BYTES;
 const THINK_MS = 25;
 const RETRY_MS = 50;
-/** After a round all nodes are well. */
+/** All nodes are healthy after a round. */
 const ANSWERED_WITHIN_MS = 30_000;
 
 interface Open extends Omit<Operation, 'return' | 'value' | 'optional'> {
   value: string | undefined;
   return: number;
   optional?: true;
-  /** Why it will never be answered. */
+  /** The reason why the request will never get a response. */
   failure?: string;
 }
 
 interface Round {
   readonly history: Open[];
-  /** The volume has had another owner. */
+  /** True if the volume's owner has changed. */
   hasMoved: boolean;
 }
 
 interface Request {
   readonly node: string;
   readonly round: number;
-  /** Among the sectors of the round. */
+  /** An index into the sectors of the round. */
   readonly place: number;
   readonly kind: Operation['kind'];
 }
@@ -53,7 +53,7 @@ export interface RegistersOptions {
 
 export class Registers {
   answers = 0;
-  /** The longest time in which nobody had an answer. */
+  /** The longest interval in which no client got a response. */
   longestSilenceMs = 0;
   private readonly options: RegistersOptions;
   readonly rounds: Round[] = [{ history: [], hasMoved: false }];
@@ -64,7 +64,7 @@ export class Registers {
     this.options = options;
   }
 
-  /** Rejects when something else goes wrong than an answer that does not come. */
+  /** Rejects on any failure other than a missing response. */
   async run(): Promise<void> {
     const clients = this.options.nodes.flatMap((node) =>
       Array.from({ length: CLIENTS_A_NODE }, () => this.client(node, this.options.prng.fork())),
@@ -72,7 +72,7 @@ export class Registers {
     await Promise.all(clients);
   }
 
-  /** Ends a round, and resolves to its number of requests. Throws a `Violation` when no order explains them. */
+  /** Ends a round and returns its number of requests. Throws a `Violation` if the history is not linearizable. */
   async judge(hasMoved: boolean): Promise<number> {
     const round = this.rounds.at(-1)!;
     round.hasMoved = hasMoved;
@@ -81,12 +81,12 @@ export class Registers {
       round.history.every(
         (operation) => operation.return !== Number.POSITIVE_INFINITY || operation.failure !== undefined,
       );
-    await eventually('all requests are answered', isAnswered, ANSWERED_WITHIN_MS);
+    await eventually('all requests have completed', isAnswered, ANSWERED_WITHIN_MS);
     check(round);
     return round.history.length;
   }
 
-  /** When the clients have ended: the sectors of each round are as it has left them, whatever came after it. */
+  /** Checks that later rounds did not change the sectors of earlier ones. Call it after the clients have stopped. */
   async audit(): Promise<void> {
     const { nodes, uri } = this.options;
     for (const node of nodes) {
@@ -116,7 +116,7 @@ export class Registers {
         await sleepUntilAborted(THINK_MS * prng.unit(), signal);
       } catch (error) {
         if (!(error instanceof ArchipelagoError)) throw error;
-        // Else its node was killed, or is being started.
+        // Otherwise its node was killed, or is starting.
         if (error.code !== 'no-space') client = null;
         await sleepUntilAborted(RETRY_MS, signal);
       }
@@ -146,7 +146,7 @@ export class Registers {
       else operation.value = shown(await client.read(sector * SECTOR_BYTES, SECTOR_BYTES), sector);
     } catch (error) {
       operation.failure = ArchipelagoError.from(error, kind).code;
-      // It was refused, as by a full store: what it has not done by now it never will.
+      // The write was refused, for example by a full store. It cannot take effect after this point.
       if (operation.failure === 'no-space') Object.assign(operation, { return: performance.now(), optional: true });
       throw error;
     }
@@ -161,7 +161,7 @@ export class Registers {
   }
 }
 
-/** The last of a round's blocks is a new one, so that the map changes under each fault. */
+/** The last block of each round is new, so that the map changes during every fault. */
 function sectorOf(round: number, place: number): number {
   const [block, within] = [place % BLOCKS, Math.floor(place / BLOCKS)];
   const start = block === BLOCKS - 1 ? round * BLOCK_SECTORS : round * (SECTORS / BLOCKS);
@@ -176,7 +176,7 @@ function shown(bytes: Uint8Array, sector: number): string | undefined {
 
 function check({ history, hasMoved }: Round): void {
   for (const operations of Map.groupBy(history, ({ key }) => key).values()) {
-    // A new owner may do once more what the one before has done and not answered.
+    // A new owner may repeat a write that the previous owner applied but did not acknowledge.
     const repeated = () =>
       operations.filter(({ kind }) => kind === 'write').map((write) => ({ ...write, id: -write.id, optional: true }));
     if (hasMoved && !isLinearizable(operations) && isLinearizable([...operations, ...repeated()])) continue;

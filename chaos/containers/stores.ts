@@ -1,4 +1,4 @@
-/** What hosts can share: a GlusterFS volume that each has mounted, or a Ceph cluster beside them. */
+/** The stores that hosts can share: a GlusterFS volume that each host mounts, or a Ceph cluster. */
 import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,18 +10,18 @@ import { startGluster } from '../process/gluster.ts';
 import { run } from '../process/programs.ts';
 import { bridgeAddress } from './host.ts';
 
-/** By wall clocks that are further apart, who has signed in for files would not be let in any more. */
+/** With a larger wall clock skew, gateways would reject valid authentication tokens. */
 const JUMP_SECONDS = 6 * 3600;
 const BUILD = join(import.meta.dirname, '../../scripts/build-rados.sh');
 const DISK_BYTES = 1 << 29;
 
 export interface SharedStore {
   readonly upArguments: readonly string[];
-  /** How far wall clocks may be wrong. */
+  /** The maximum error of a wall clock. */
   readonly jumpSeconds: number;
-  /** What a host mounts, and where. The cluster does not run. */
+  /** Returns the mount that a host needs. The cluster must be stopped. */
   mountFor(cluster: Cluster, node: string): Promise<readonly [from: string, to: string] | null>;
-  /** A node.toml that was written for one host. */
+  /** Adapts a node.toml that was written for a single host. */
   configured(config: string): string;
   setFull(full: boolean): Promise<void>;
 }
@@ -58,7 +58,7 @@ export const cephStore: StartStore = async (atEnd) => {
       `--ceph-user=client.${ceph.user}`,
       `--ceph-namespace=${NAMESPACE_PREFIX}hosts`,
     ],
-    // Ceph itself asks for clocks that are about right.
+    // Ceph itself requires roughly correct clocks.
     jumpSeconds: 0,
     mountFor: async () => null,
     configured: (config) => config,

@@ -1,7 +1,7 @@
 /**
- * Three nodes on hosts of their own, over a store that they share, with clocks that run fast and slow: clients of one
- * volume go on at all of them while hosts are cut off, paused, killed and moved, and the store is full. `registers.ts`
- * judges what they were told.
+ * Three nodes on separate hosts with a shared store and drifting clocks. Clients of one volume run at all nodes while
+ * hosts are partitioned, paused, killed and readdressed, and while the store is full. `registers.ts` checks their
+ * history.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,10 +20,10 @@ import { Registers, VOLUME_BYTES } from './registers.ts';
 import type { SharedStore, StartStore } from './stores.ts';
 
 const VOLUME = 'registers';
-/** Below the ports that clusters take here: `start` asks this host what is free, at all of its addresses. */
+/** Below the ports of other clusters on this machine, because `start` checks for free ports on all addresses. */
 const FILES_PORT = 18_080;
 const FIRST_LINK_PORT = 18_081;
-/** The allowance is a twentieth of a lease; two of them differ by less. */
+/** The drift allowance is a twentieth of a lease, and any two of these rates differ by less. */
 const RATES = [0.985, 1, 1.015];
 export const FAULTS_A_MINUTE = 9;
 /** After the last fault, the NBD clients continue until they have had more responses than this. */
@@ -85,7 +85,7 @@ export async function torture({
       faults.push(kind);
       await cluster.ready();
       const requests = await registers.judge((await epochOf(cluster)) !== before);
-      note(`${kind}: ${requests} requests explained`);
+      note(`${kind}: ${requests} requests are linearizable`);
     }
     const hasEnough = () => registers.answers > countFor(minutes, FEWEST_ANSWERS_A_MINUTE);
     await eventually('the clients have had enough responses', () => hasEnough() || !areWell || signal.aborted);
@@ -106,7 +106,8 @@ export async function torture({
       JSON.stringify({ seed, rounds: registers.rounds.map((round, place) => ({ fault: faults[place], ...round })) }),
     );
     note(
-      `violation found by ${error.checker} with seed ${seed}, after ${faults.slice(-3).join(', ')}; the whole history is in ${kept}: ${error.message}`,
+      `violation found by ${error.checker} with seed ${seed}, after ${faults.slice(-3).join(', ')}; ` +
+        `the whole history is in ${kept}: ${error.message}`,
     );
   } finally {
     ended.abort();
@@ -120,7 +121,7 @@ async function epochOf(cluster: Cluster): Promise<string | undefined> {
   return (await cluster.info(VOLUME)).owner?.epoch;
 }
 
-/** Takes a cluster to hosts of its own: it begins on this one, which makes its keys and its registry. */
+/** Moves a cluster to separate hosts. It first starts on this machine, to create its keys and its registry. */
 async function spread(
   cluster: Cluster,
   store: SharedStore,
@@ -149,7 +150,7 @@ async function spread(
   for (const name of cluster.names) {
     let config = store.configured(read(cluster, name));
     for (const { before, after } of links) config = config.replaceAll(before, after);
-    // Others know it by the list of members.
+    // Other nodes get its address from the member list.
     config = config.replaceAll(/^(listen|dataListen) = "\/ip4\/[\d.]+/gm, '$1 = "/ip4/0.0.0.0');
     write(
       cluster,
@@ -162,12 +163,14 @@ async function spread(
   return hosts;
 }
 
-/** With their quotes. */
+/** The values include their quotes. */
 function listenedAt(config: string): string[] {
   return config.match(/(?<=^(?:listen|dataListen) = )"\/ip4\/.*"/gm) ?? [];
 }
 
-/** The others find it by what it tells them, and not by their own files. Resolves to its new address. */
+/**
+ * Readdresses a node and returns its new address. The other nodes must learn it from the node, not from their files.
+ */
 async function moveHost(cluster: Cluster, hosts: ReadonlyMap<string, HostContainer>, name: string): Promise<string> {
   const host = hosts.get(name) as HostContainer;
   const before = host.address;

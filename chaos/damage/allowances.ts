@@ -1,6 +1,6 @@
 /**
- * The only wrong reads that the sweep accepts: damage that leaves what a crash can leave too. "Lost logs" in
- * docs/design/architecture.md states each one.
+ * The only wrong reads that the sweep accepts: damage that is indistinguishable from the result of a crash. "Lost logs"
+ * in docs/design/storage.md states each one.
  */
 import { logOf, type VolumeRecord } from '../../src/registry/index.ts';
 import { ABSENT, type Contents } from './contents.ts';
@@ -23,8 +23,8 @@ type Allowance = (circumstances: Circumstances, reading: Reading, found: string 
 
 export const ALLOWANCES = {
   /**
-   * The owner died before it recorded its last flushes, and the damage took only those. The read returns what was there
-   * before them.
+   * The owner died before it recorded its last flushes, and the damage removed only those. The read returns the earlier
+   * data.
    */
   'torn journal end': ({ store, situation, damage, records, beforeLastRequests }, { expected }, found) => {
     const { object, attribute, before, after, frameEnds } = damage;
@@ -41,7 +41,7 @@ export const ALLOWANCES = {
     return looksTorn && expected(beforeLastRequests).includes(found);
   },
 
-  /** The backup then is what it was before that part was written, and recovery treats it as a stale one. */
+  /** The backup reverts to its state before that part was written, and recovery treats it as stale. */
   'last part of the registry backup deleted': ({ store, damage }, { item }) =>
     item === BACKUP_ITEM && damage.after === null && store.kindOf(damage.object) === 'backup increment',
 

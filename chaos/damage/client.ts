@@ -1,4 +1,4 @@
-/** Requests to the cluster. Each one that changes something notes that in the expected contents. */
+/** Requests to the cluster. Each mutating request also updates the expected contents. */
 import { ArchipelagoError, crc32, SECTOR_BYTES } from '../../src/base/index.ts';
 import type { Device } from '../../src/volume/index.ts';
 import { ACCOUNT, type SwiftResponse } from '../sim/model/cluster/gateway.ts';

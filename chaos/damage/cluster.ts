@@ -18,8 +18,8 @@ export const CLUSTER_ID = configOf('any', SETTINGS).clusterId;
 /** Longer than every timeout of the product. */
 const STUCK_MS = 60 * 60_000;
 /**
- * A message between nodes takes a turn of the event loop. After this many turns without a call to the store, only a
- * timer can start anything.
+ * A message between nodes takes one event loop iteration. After this many iterations without a call to the store, only
+ * a timer can start new work.
  */
 const QUIET_TURNS = 6;
 const SHORTEST_STEP_MS = 10;

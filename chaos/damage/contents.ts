@@ -1,6 +1,6 @@
 /**
- * What clients have stored, and so what reads must return. A value that a failed request may have changed has several
- * possibilities.
+ * The data that clients have stored, which reads must return. A value that a failed request may have changed has
+ * several allowed results.
  */
 
 export interface Disk {
@@ -12,7 +12,7 @@ export interface Disk {
 export interface Contents {
   /** Volumes and snapshots, by name. */
   readonly disks: Map<string, Disk>;
-  /** By name, what `fingerprint` gives for the object; `ABSENT` for one that must not exist. */
+  /** By name, the object's `fingerprint`, or `ABSENT` if it must not exist. */
   readonly objects: Map<string, string[]>;
   readonly users: string[];
 }

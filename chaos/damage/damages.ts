@@ -1,4 +1,4 @@
-/** The ways in which an object is damaged, and how an operator puts it back. */
+/** The ways in which an object is damaged, and how an operator restores it. */
 import { isDeepStrictEqual } from 'node:util';
 import type { VolumeId } from '../../src/base/index.ts';
 import { parseSegment } from '../../src/mapper/core/segment.ts';
@@ -12,7 +12,7 @@ export interface Damage {
   readonly kind: keyof typeof CHANGES;
 }
 
-/** Of a journal segment: where its header ends, and each frame. */
+/** For a journal segment, the end offsets of its header and of each frame. */
 type FrameEnds = readonly number[];
 
 function flip(bytes: Buffer, at: number, bit: number): Buffer {
@@ -21,7 +21,7 @@ function flip(bytes: Buffer, at: number, bit: number): Buffer {
   return flipped;
 }
 
-/** Null deletes. */
+/** A null result deletes the object or attribute. */
 const CHANGES = {
   deleted: () => null,
   emptied: (bytes) => bytes.subarray(0, 0),
@@ -39,7 +39,7 @@ const CHANGES = {
 
 type Kinds = readonly Damage['kind'][];
 
-/** An object that is checked as a whole needs no more places than these. */
+/** These positions are enough for an object that has one checksum over all of its content. */
 const BASIC: Kinds = ['deleted', 'cut in half', 'flipped in the middle'];
 /** An empty header means "no checkpoint" on RADOS. */
 const FOR_HEADERS: Kinds = [...BASIC, 'emptied'];
@@ -85,7 +85,7 @@ export async function applyDamage(store: SweptStore, damage: Damage): Promise<Ap
   return { ...damage, before, after, frameEnds };
 }
 
-/** What the product has rewritten since is newer than the operator's copy, and stays. */
+/** An object that the product has rewritten since is newer than the operator's copy, and is kept. */
 export async function putBack(store: SweptStore, { object, attribute, before, after }: AppliedDamage): Promise<void> {
   const present = await store.get(object);
   // A takeover on RADOS creates an empty object in place of a missing one.

@@ -17,7 +17,7 @@ const STOPPED_CLOCK: Clock = { nowMs: () => 0, wallMs: () => 0, setTimer: () => 
 export class SweptFiles implements SweptStore {
   readonly isExact = false;
   private readonly directory = mkdtempSync(join(tmpdir(), 'archipelago-damage-'));
-  /** All nodes are in this process, so the pid cannot tell which of them are dead. */
+  /** All nodes run in this process, so the pid does not show which of them are dead. */
   private readonly running = new Set<string>();
   private boots = 0;
 

@@ -1,6 +1,4 @@
-/**
- * Counts the calls to a real store that are in flight, so that simulated time can stand still until they have ended.
- */
+/** Counts the in-flight calls to a real store, so that simulated time can pause until they have completed. */
 import type { NodeStore, StoreWaiter } from '../../src/blocker/index.ts';
 
 /** Results of store calls that have calls of their own. */

@@ -12,7 +12,7 @@ import { CLUSTER_ID } from './cluster.ts';
 import { ABSENT, type Contents } from './contents.ts';
 import { NOTE } from './features.ts';
 
-/** The product has said that it cannot read the item, in another way than by an exception. */
+/** The product reported the item as unreadable without throwing an exception. */
 export const REFUSED = Symbol('refused');
 
 export interface Reading {
@@ -35,7 +35,7 @@ async function reading(
 
 export async function readAsClient(client: Client): Promise<Reading[]> {
   const { disks, objects } = client.contents;
-  // Each disk is also read where only others have data.
+  // Each disk is also read at offsets where only other disks have data.
   const offsets = [...new Set([...disks.values()].flatMap(({ sectors }) => [...sectors.keys()]))];
   const readAll = async () => {
     const readings: Reading[] = [];
@@ -85,7 +85,7 @@ async function readContainer({ cluster }: Client): Promise<Reading[]> {
   ]);
 }
 
-/** What `cluster restore` and the start of a node read. */
+/** The data that `cluster restore` and a starting node read. */
 export async function readAsRecovery(store: NodeStore): Promise<Reading[]> {
   const users = async () => {
     const { backups, problems } = findBackups(await readCopies(store.copies), CLUSTER_ID);

@@ -1,4 +1,4 @@
-/** A real store as the sweep needs it: opened by nodes through its driver, and changed behind the driver's back. */
+/** A real store for the sweep: nodes open it through its driver, and the sweep modifies it directly. */
 import type { NodeStore } from '../../src/blocker/index.ts';
 
 /** A file, or a RADOS object with its extended attributes. */
@@ -16,9 +16,9 @@ export type ObjectKind = 'block' | 'log' | 'backup increment' | 'note' | 'other'
 export interface SweptStore {
   /** Whether an append is atomic and durable once it is acknowledged. */
   readonly isExact: boolean;
-  /** As a node opens it at its start. */
+  /** Opens the store as a starting node does. */
   open(mustExist: boolean): Promise<NodeStore>;
-  /** Later starts find a host that has lost its page cache. */
+  /** Simulates the loss of the page cache for later starts. */
   reboot(): void;
   save(): Promise<StoreImage>;
   /** Replaces everything. No node may have the store open. */

@@ -26,7 +26,7 @@ export interface CaseResult {
 }
 
 export interface SweepOptions {
-  /** Makes an empty store. Each situation has its own, and they run side by side. */
+  /** Creates an empty store. Each situation has its own, and they run concurrently. */
   readonly newStore: () => SweptStore;
   /** Selects cases by name; all by default. */
   readonly isChosen?: (name: string) => boolean;
@@ -71,7 +71,7 @@ export function summarize(results: readonly CaseResult[]): string {
   ].join(', ');
 }
 
-/** What all cases start from. */
+/** The initial state of all cases. */
 async function buildBase(store: SweptStore): Promise<SavedCluster> {
   const trial = new Trial(store, null);
   const { cluster, client } = trial;

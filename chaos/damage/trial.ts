@@ -1,4 +1,4 @@
-/** A cluster on the swept store, and the judgement of what it returns. */
+/** A cluster on the swept store, and the checks of its results. */
 import { ArchipelagoError } from '../../src/base/index.ts';
 import { Violation } from '../checkers/checker.ts';
 import type { RegistryState } from '../sim/model/cluster/registry-log.ts';
@@ -52,7 +52,7 @@ export class Trial {
       await this.attempt(`using ${name}`, async () => feature[phase]?.(this.client));
   }
 
-  /** Releases all that the nodes own, as a clean stop does, and ends them. */
+  /** Releases everything that the nodes own, as a clean stop does, and stops them. */
   async stop(): Promise<void> {
     const { cluster } = this;
     for (const { data } of cluster.nodes.values()) {
@@ -77,7 +77,7 @@ export class Trial {
   }
 
   private async start(): Promise<void> {
-    // A node that finds no superblock says that there is no store, and ends.
+    // A node that finds no superblock reports that there is no store, and exits.
     const refused = (error: unknown) => this.judgeFailure('the start', error, ['internal']);
     for (const { name } of this.cluster.log.registry.nodes()) await this.cluster.start(name).catch(refused);
   }
@@ -97,7 +97,7 @@ export class Trial {
     }
   }
 
-  /** A client takes `not-found` for the absence of what it asked for, and `internal` is a bug. */
+  /** A client treats `not-found` as proof that the item does not exist, and `internal` is a bug. */
   private judgeFailure(what: string, error: unknown, wrongCodes = ['not-found', 'internal']): void {
     if (!(error instanceof ArchipelagoError)) throw error;
     const text = `${what} fails with ${error.code}: ${error.message}`;

@@ -36,7 +36,7 @@ export interface ConditionalClientOptions {
   /** The names of all clients begin with the same letter. */
   readonly name: string;
   readonly service: FileService;
-  /** The place of its node. */
+  /** The index of its node. */
   readonly node: number;
   readonly log: ConditionalLog;
   readonly prng: Prng;

@@ -1,6 +1,6 @@
 /**
- * Volumes as block devices, at a host that does what a shell is told: this one, whose kernel may lack a driver, or a
- * guest with Debian's kernel. Their keepers are started as `volume map` starts them.
+ * Volumes as block devices on a host that runs shell commands: either this machine, whose kernel may lack a driver, or
+ * a guest with Debian's kernel. Device helpers are started as `volume map` starts them.
  */
 import { appendFileSync, mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,7 +15,7 @@ import { eventually } from './wait.ts';
 
 const KEEPER = join(import.meta.dirname, '../../src/integrations/host-device/keeper.pl');
 
-/** After a failure there may be devices that nobody serves any more. */
+/** A failure may leave devices without a device helper. */
 const CLEAN_UP = `cd "$1" || exit
 umount --lazy mounted*
 for record in [0-9]; do
@@ -27,19 +27,19 @@ cd / && rm -r "$1"`;
 
 export interface DeviceHost {
   readonly driver: 'nbd' | 'fuse';
-  /** Whether a device goes on when its keeper has died, and waits for the next one. */
+  /** Whether a device survives the death of its device helper, and waits for the next one. */
   readonly outlivesKeeper: boolean;
-  /** The program, as it is called there. */
+  /** The path of the device helper on that host. */
   readonly keeper: string;
-  /** For records, and to mount something in. */
+  /** A directory for records and mount points. */
   readonly directory: string;
-  /** Where a node serves NBD, seen from there. */
+  /** The NBD address of a node, as seen from that host. */
   readonly server: string;
-  /** Runs commands that are on one line, and resolves to what they print. Rejects when the last one fails. */
+  /** Runs a one-line script and returns its output. Rejects if the last command fails. */
   run(script: string): Promise<string>;
 }
 
-/** This host, with devices at node n1. */
+/** Returns this machine as a host with devices at node n1. */
 export function hostHere(atEnd: AtEnd, cluster: Cluster): DeviceHost {
   const directory = mkdtempSync(join(tmpdir(), 'mapped-'));
   atEnd(() => runToEnd('bash', ['-c', CLEAN_UP, 'bash', directory]));
@@ -53,7 +53,7 @@ export function hostHere(atEnd: AtEnd, cluster: Cluster): DeviceHost {
   };
 }
 
-/** A guest, with devices at node n1, which restarts for that. */
+/** Boots a guest as a host with devices at node n1. The node is restarted for this. */
 export async function hostInGuest(atEnd: AtEnd, cluster: Cluster): Promise<DeviceHost> {
   const [port] = (await freePorts(1, '127.0.0.1')) as [number];
   await cluster.terminate('n1');
@@ -76,7 +76,7 @@ export async function hostInGuest(atEnd: AtEnd, cluster: Cluster): Promise<Devic
   };
 }
 
-/** Starts a keeper, and resolves to the path of its device. */
+/** Starts a device helper, and returns the path of its device. */
 export async function keep(
   { driver, keeper, directory, server, run }: DeviceHost,
   id: string,
@@ -88,9 +88,10 @@ export async function keep(
   const words = Object.entries(values).map(([name, value]) => `${name} ${encodeURIComponent(value)}`);
   const out = `${directory}/${id}.out`;
   const said = await run(
-    `rm -f ${out}; perl ${keeper} ${words.join(' ')} > ${out} 2>&1 & while [ ! -s ${out} ] && kill -0 $!; do sleep 0.1; done; cat ${out}; rm ${out}`,
+    `rm -f ${out}; perl ${keeper} ${words.join(' ')} > ${out} 2>&1 & while [ ! -s ${out} ] && kill -0 $!; ` +
+      `do sleep 0.1; done; cat ${out}; rm ${out}`,
   );
-  if (said !== 'ready') throw new Error(`no device of ${volume}: ${said}`);
+  if (said !== 'ready') throw new Error(`no device for ${volume}: ${said}`);
   const chosen = await run(`sed -n 's/^driver //p' ${directory}/${id}`);
   if (chosen !== driver) throw new Error(`the driver of the device is ${chosen}, not ${driver}`);
   return decodeURIComponent(await run(`sed -n 's/^device //p' ${directory}/${id}`));
@@ -104,13 +105,13 @@ export async function signal(
   await run(`kill -${name} $(sed -n 's/^keeper //p' ${directory}/${id})`);
 }
 
-/** Until nothing is left of the device. */
+/** Stops the device helper, and waits until the device is gone. */
 export async function release(host: DeviceHost, id: string): Promise<void> {
   await signal('TERM', host, id);
   await host.run(`while [ -e ${host.directory}/${id} ]; do sleep 0.1; done`);
 }
 
-/** Writes numbers to files on a device, each synced before the next. */
+/** Writes numbers to files on a device, and syncs each file before the next. */
 export class DeviceWriter {
   private readonly host: DeviceHost;
   private readonly device: string;
@@ -124,14 +125,14 @@ export class DeviceWriter {
     this.log = `${this.place}.log`;
   }
 
-  /** Makes a file system, mounts it, and begins. */
+  /** Creates a file system, mounts it, and starts writing. */
   static async start(host: DeviceHost, device: string): Promise<DeviceWriter> {
     const writer = new DeviceWriter(host, device);
     const { place, log } = writer;
     await host.run(`mkdir -p ${place}; mkext4 -q -t ext4 ${device} && mount ${device} ${place}`);
     const loop =
-      `number=0; until [ -e ${log}.enough ]; do number=$((number + 1)); echo $number | dd of=${place}/$((number % 16)) conv=fsync 2> /dev/null ` +
-      `|| echo lost >> ${log}; echo $number >> ${log}; done; echo end >> ${log}`;
+      `number=0; until [ -e ${log}.enough ]; do number=$((number + 1)); echo $number | dd of=${place}/$((number ` +
+      `% 16)) conv=fsync 2> /dev/null || echo lost >> ${log}; echo $number >> ${log}; done; echo end >> ${log}`;
     await host.run(`rm -f ${log}.enough; echo 0 > ${log}; ((${loop}) > /dev/null 2>&1 &)`);
     return writer;
   }
@@ -143,12 +144,12 @@ export class DeviceWriter {
   async progress(files: number): Promise<void> {
     const before = await this.written();
     await eventually(
-      `${files} files more are written to ${this.device}`,
+      `${files} more files are written to ${this.device}`,
       async () => (await this.written()) >= before + files,
     );
   }
 
-  /** Ends, unmounts, and resolves to what has gone wrong. */
+  /** Stops writing, unmounts, and returns the problems found. */
   async end(): Promise<string[]> {
     const { device, place, log } = this;
     const { run } = this.host;
@@ -157,7 +158,7 @@ export class DeviceWriter {
     const problems = failed > 0 ? [`${failed} files could not be written to ${device}`] : [];
     const said = await run(`e2fsck -fn ${device} || echo DAMAGED`);
     if (said.includes('DAMAGED')) problems.push(`the file system on ${device} is damaged: ${said}`);
-    // Each of the last numbers is in its file.
+    // Each of the last numbers must be in its file.
     const number = await this.written();
     const expected = Array.from({ length: Math.min(16, number) }, (_, back) => number - back);
     const names = expected.map((each) => each % 16).join(' ');

@@ -1,7 +1,7 @@
 /**
- * One client that makes disks of files and files of disks, and writes to disks. It knows each to the last byte. What
- * has no answer it asks for again, at any node, until it has one; it uses no name twice, so it does no harm where the
- * first request is carried out late.
+ * A client that clones volumes from objects, copies snapshots to objects, and writes to volumes. It tracks the exact
+ * content of each. It retries a request at any node until it gets a response, and never reuses a name, so an earlier
+ * attempt that is applied late is harmless.
  */
 import { ArchipelagoError, type Prng, SECTOR_BYTES } from '../../src/base/index.ts';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
@@ -12,7 +12,7 @@ import { ACCOUNT, type Answered, askFor, type FileRequest, type FileService } fr
 import { eventually } from './wait.ts';
 
 const TIMEOUT_MS = 45_000;
-/** Of files, disks and snapshots together. */
+/** The limit on objects, volumes and snapshots together. */
 const MOST = 8;
 const SMALL_BYTES = 20_000;
 /** Three blocks. */
@@ -34,7 +34,7 @@ interface Thing {
   readonly kind: 'file' | 'disk' | 'snapshot';
   readonly name: string;
   readonly content: Buffer;
-  /** Of a disk: what it has had since it was flushed, oldest first. */
+  /** For a volume, its contents since the last flush, oldest first. */
   readonly older: readonly Buffer[];
 }
 
@@ -60,7 +60,7 @@ export class DiskClient {
     }
   }
 
-  /** Each thing, whole, at a node that runs. */
+  /** Verifies the whole content of every item at a running node. */
   async audit(node: number): Promise<void> {
     for (const thing of this.things) await this.read(thing, node);
   }
@@ -125,8 +125,8 @@ export class DiskClient {
   }
 
   /**
-   * A node that is killed with a sync under way leaves open whether the disk has all. The next flush says so, once, and
-   * what was written since the one before may be missing.
+   * If a node is killed with a sync in flight, the volume may have lost writes. The next flush reports that once, and
+   * writes since the previous flush may be missing.
    */
   private async flush(disk: Thing): Promise<Thing> {
     const isFlushed = async (client: NbdClient): Promise<boolean> => {
@@ -146,7 +146,7 @@ export class DiskClient {
     return this.change(disk, { content, older: [] });
   }
 
-  /** Each sector has to be what it was at some time since the last flush. */
+  /** Each sector must have a value that it had at some time since the last flush. */
   private left(disk: Thing, found: Buffer): Buffer {
     const states = [disk.content, ...disk.older];
     for (let at = 0; at < disk.content.length; at += SECTOR_BYTES) {
@@ -168,10 +168,10 @@ export class DiskClient {
       thing.kind === 'file'
         ? (await this.ask('GET', pathOf(thing), {}, [200], () => node)).body
         : await this.contentOf(thing, node);
-    // Something may be missing only where a flush says so.
+    // Data may be missing only if a flush reports it.
     const isOther = thing.kind === 'disk' && !thing.content.equals(found);
     this.expectSame(isOther ? await this.flush(thing) : thing, found, node);
-    // It is a file as well.
+    // A snapshot is also readable as an object.
     if (thing.kind === 'snapshot')
       this.expectSame(thing, (await this.ask('GET', pathOf(thing), {}, [200], () => node)).body, node);
     this.counts.reads++;
@@ -191,12 +191,12 @@ export class DiskClient {
     const sizes = `${found.length} bytes of ${content.length}`;
     throw new Violation(
       'files-are-whole',
-      `${kind} ${name} has ${sizes}${node === null ? '' : ` at node ${node + 1}`}, and is another one from byte ${at} on`,
+      `${kind} ${name} has ${sizes}${node === null ? '' : ` at node ${node + 1}`}, and differs from byte ${at} on`,
     );
   }
 
   private async remove(thing: Thing): Promise<void> {
-    // It may have been carried out without an answer.
+    // An earlier attempt may have been applied without a response.
     if (thing.kind === 'file') await this.ask('DELETE', pathOf(thing), {}, [204, 404]);
     else await this.admin('DELETE', `/v1/volumes/${thing.name}?ifExists=true`);
     this.things = this.things.filter((each) => each !== thing);
@@ -214,7 +214,7 @@ export class DiskClient {
 
   private readonly anyNode = (): number => this.options.prng.below(this.options.cluster.names.length);
 
-  /** Of a gateway for files. */
+  /** Sends a request to an object gateway. */
   private ask(
     method: string,
     path: string,
@@ -222,18 +222,15 @@ export class DiskClient {
     expected: readonly number[],
     node = this.anyNode,
   ): Promise<Answered> {
-    return eventually(`${method} ${path} is answered`, async () => {
+    return eventually(`${method} ${path} gets a response`, async () => {
       const answered = await askFor(this.options.service, node(), path, { ...more, method, timeoutMs: TIMEOUT_MS });
       if (typeof answered === 'string' || answered.status >= 500) return null;
       if (expected.includes(answered.status)) return answered;
-      throw new Violation(
-        'files-are-whole',
-        `${method} ${path} was answered with ${answered.status}: ${answered.body}`,
-      );
+      throw new Violation('files-are-whole', `${method} ${path} got status ${answered.status}: ${answered.body}`);
     });
   }
 
-  /** Of a control process. */
+  /** Sends a request to the admin API. */
   private async admin(method: 'POST' | 'DELETE', path: string, body?: object): Promise<void> {
     const { cluster } = this.options;
     await this.answered(`${method} ${path}`, () =>
@@ -258,7 +255,7 @@ export class DiskClient {
   }
 
   private async answered<Result>(what: string, ask: () => Promise<Result>): Promise<Result> {
-    const { result } = await eventually(`${what} is answered`, async () => {
+    const { result } = await eventually(`${what} gets a response`, async () => {
       try {
         return { result: await ask() };
       } catch (error) {
@@ -272,7 +269,10 @@ export class DiskClient {
   }
 }
 
-/** `conflict`: the map of a file was made too long ago. `in-use`: a node has not noticed yet that a client has gone. */
+/**
+ * `conflict`: the object's map was built too long ago. `in-use`: a node has not yet detected that a client has
+ * disconnected.
+ */
 const PASSING: readonly ArchipelagoError['code'][] = ['unavailable', 'timeout', 'stale-epoch', 'conflict', 'in-use'];
 
 function pathOf({ kind, name }: Thing): string {

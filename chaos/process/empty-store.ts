@@ -1,4 +1,4 @@
-/** Whether all room comes back once everything was removed. */
+/** Checks that all space is freed after everything has been removed. */
 import { join } from 'node:path';
 import { BLOCKS } from '../../src/blocker/file/layout.ts';
 import type { Cluster } from './cluster.ts';
@@ -7,17 +7,17 @@ import { filesBelow } from './store-files.ts';
 import { eventually } from './wait.ts';
 
 const TIMEOUT_MS = 45_000;
-/** A new owner of the names waits a minute for those who may be storing something. */
+/** A new owner of the object index waits a minute for uploads that may be in progress. */
 const COLLECTED_MS = 5 * 60_000;
 
-/** Removes all files of a container, and all volumes and snapshots, and waits until no block is left of any of them. */
+/** Removes all objects of a container and all volumes and snapshots, and waits until none of their blocks is left. */
 export async function emptyStore(cluster: Cluster, service: FileService, container: string): Promise<void> {
   const blocks = join(cluster.directory, 'store', BLOCKS);
   const isEmpty = async () => {
-    // Each time, for what was asked for long ago may be done late.
+    // Repeat the removal each time, because an old request may still be applied late.
     await removeFiles(service, container);
     await removeVolumes(cluster);
-    // It refuses as long as it would have to wait.
+    // The request is refused while GC would have to wait.
     await cluster.cli(['gc', 'run', '--now']);
     return filesBelow(blocks).length === 0;
   };

@@ -1,6 +1,6 @@
-/** What has to be undone, whatever happens: processes end, directories go. */
+/** Cleanup steps that must run whatever the outcome, such as stopping processes and removing directories. */
 
-/** Takes a step of the clean-up. Steps run last one first, when whoever gave this says so. */
+/** Registers a cleanup step. Steps run in reverse order, when the provider of this function ends. */
 export type AtEnd = (step: () => unknown) => void;
 
 export class Ending {
@@ -8,7 +8,7 @@ export class Ending {
 
   readonly add: AtEnd = (step) => void this.steps.push(step);
 
-  /** All of them run, also after one that fails; the first failure is thrown. */
+  /** Runs all steps, even after one fails, and throws the first failure. */
   async run(): Promise<void> {
     const failures: unknown[] = [];
     for (let step = this.steps.pop(); step; step = this.steps.pop()) {

@@ -1,6 +1,6 @@
 /**
- * Faults of a minority of real daemons: killed, paused, started again. The plan of a round comes from the seed alone;
- * when its steps happen depends on the machine.
+ * Kills, pauses and restarts a minority of real daemons. The plan of a round depends only on the seed, but its timing
+ * depends on the machine.
  */
 import type { Prng } from '../../src/base/index.ts';
 import type { Cluster } from './cluster.ts';
@@ -11,40 +11,38 @@ export type FaultKind = (typeof KINDS)[number];
 
 const MIN_PAUSE_MS = 500;
 const MAX_PAUSE_MS = 10_000;
-/** How long a killed node stays away. */
+/** How long a killed node stays down. */
 const MIN_AWAY_MS = 50;
 const MAX_AWAY_MS = 3_000;
-/** After a fault and before the next of the same victim: often too short for a start to be done. */
+/** The gap between two faults of one victim. It is often too short for a start to complete. */
 const MIN_GAP_MS = 50;
 const MAX_GAP_MS = 1_500;
 const MOST_FAULTS_IN_A_ROW = 3;
 /**
- * For so long before a fault clients are drawn to its victim, and do not rest: it strikes while their commands are
- * under way there.
+ * For this long before a fault, clients send commands to its victim without a pause, so that the fault hits commands in
+ * flight.
  */
 const LURE_MS = 500;
 
 export interface Fault {
   readonly kind: FaultKind;
-  /** How long it lasts, and what follows before the next one. */
+  /** The duration of the fault, and the gap before the next one. */
   readonly ms: number;
   readonly gapMs: number;
 }
 
 export interface Victim {
-  /** Its place among the nodes; if `leader`, then whoever leads as the round begins. */
+  /** The index of the node, or `leader` for the node that leads when the round starts. */
   readonly place: number;
   readonly leader: boolean;
   readonly faults: readonly Fault[];
 }
 
-/**
- * Plans rounds. Each victim has its faults one after the other; the victims of a round have theirs at the same time.
- */
+/** Plans rounds. The faults of one victim are sequential, and the victims of a round run concurrently. */
 export class FaultPlanner {
   private readonly prng: Prng;
   private readonly nodes: number;
-  /** Kinds not dealt yet: each comes once before any comes again. */
+  /** The kinds not used yet. Every kind occurs once before any repeats. */
   private deck: FaultKind[] = [];
 
   constructor(prng: Prng, nodes: number) {
@@ -52,7 +50,7 @@ export class FaultPlanner {
     this.nodes = nodes;
   }
 
-  /** The victims are at most as many as the others can do without. */
+  /** The victims are always a minority. */
   nextRound(): Victim[] {
     const { prng, nodes } = this;
     const minority = Math.floor((nodes - 1) / 2);
@@ -73,25 +71,25 @@ export class FaultPlanner {
     const isPause = kind === 'pause' || kind === 'pause-control';
     return {
       kind,
-      // Rather long: what clients do while a node sleeps is what makes its waking interesting.
+      // Prefer long pauses: the more clients do while a node is paused, the staler it is when it resumes.
       ms: isPause ? this.spread(MIN_PAUSE_MS, MAX_PAUSE_MS, 0.6) : this.spread(MIN_AWAY_MS, MAX_AWAY_MS),
       gapMs: this.spread(MIN_GAP_MS, MAX_GAP_MS),
     };
   }
 
-  /** Evenly over the logarithm, or with a bias below 1 rather at the upper end. */
+  /** Returns a log-uniform value. A bias below 1 favours the upper end. */
   private spread(min: number, max: number, bias = 1): number {
     return Math.round(min * (max / min) ** (this.prng.unit() ** bias));
   }
 }
 
-/** Carries rounds out. */
+/** Executes rounds. */
 export class Nemesis {
   kills = 0;
   pauses = 0;
   /**
-   * The victim of the next fault, for clients to go to: rare moments come more often that way, such as a node that goes
-   * to sleep between handing a proposal on and hearing of its commit.
+   * The victim of the next fault, which clients should target. This makes rare cases more frequent, such as a pause
+   * between forwarding a proposal and learning of its commit.
    */
   next: string | null = null;
   private readonly cluster: Cluster;
@@ -99,8 +97,8 @@ export class Nemesis {
   private readonly signal: AbortSignal;
 
   /**
-   * When `signal` aborts, the round at hand ends early: what is paused goes on, what was killed is started, and nothing
-   * else happens.
+   * When `signal` aborts, the current round ends early: paused nodes resume, killed nodes start, and no more faults
+   * occur.
    */
   constructor(cluster: Cluster, prng: Prng, signal: AbortSignal) {
     this.cluster = cluster;
@@ -108,19 +106,19 @@ export class Nemesis {
     this.signal = signal;
   }
 
-  /** When it resolves, every node is ready, victim or not; or runs at least, after an abort. */
+  /** Resolves when every node is ready. After an abort, the nodes are only guaranteed to be running. */
   async round(): Promise<void> {
     const struck = new Set<string>();
     const rows = this.planner.nextRound().map(async ({ place, leader, faults }) => {
       const { names } = this.cluster;
       const planned = names[place] as string;
       const name = leader ? ((await this.cluster.leaderOf(names)) ?? planned) : planned;
-      // Two for one would be one victim less, and that is a minority too.
+      // If two entries resolve to the same node, the victims are still a minority.
       if (struck.has(name)) return;
       struck.add(name);
       for (const fault of faults) await this.inject(name, fault);
     });
-    // All have to end before anybody cleans up.
+    // All victims must finish before the cleanup starts.
     for (const row of await Promise.allSettled(rows)) if (row.status === 'rejected') throw row.reason;
     if (!this.signal.aborted) await this.cluster.ready();
   }

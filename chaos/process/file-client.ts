@@ -1,6 +1,6 @@
 /**
- * One client of the Object Storage API, which has names of its own and one request under way at a time: so what it was
- * answered says what each of its objects may be. It asks any node, and takes it as it is that some do not answer.
+ * A client of the Object Storage API. It has its own object names and one request in flight, so its responses determine
+ * the allowed states of each object. It sends requests to any node, and tolerates missing responses.
  */
 import { createHash } from 'node:crypto';
 import type { Prng } from '../../src/base/index.ts';
@@ -9,29 +9,29 @@ import { type Answered, askFor, type FileRequest } from './file-service.ts';
 import { Register } from './register.ts';
 import { eventually } from './wait.ts';
 
-/** Of all clients together. */
+/** Totals over all clients. */
 export const CONTAINER = 'soak';
 const NAMES = 40;
 /**
- * Sometimes it gives up early, and goes on elsewhere while a gateway is still at it; the other is longer than a gateway
- * waits for an owner.
+ * The short timeout makes the client move on while a gateway still processes the request. The long one exceeds a
+ * gateway's wait for an owner.
  */
 const TIMEOUTS_MS = [5_000, 45_000] as const;
 const SMALL_BYTES = 20_000;
-/** More than a block, so that a file has several. */
+/** Larger than a block, so that an object spans several. */
 const LARGE_BYTES = 9 << 20;
 const LARGE_SHARE = 0.02;
 
 export interface FileClientOptions {
   readonly name: string;
   readonly prng: Prng;
-  /** Where each node has the account. */
+  /** The URL of the account at each node. */
   readonly storageUrls: readonly string[];
   readonly token: string;
   readonly signal: AbortSignal;
 }
 
-/** A row of a list. */
+/** An entry of a container listing. */
 interface Row {
   readonly name: string;
   readonly hash: string;
@@ -42,9 +42,14 @@ export class FileClient {
   readonly counts = { uploads: 0, copies: 0, deletions: 0, reads: 0, lists: 0, unknown: 0 };
   longestMs = 0;
   private readonly options: FileClientOptions;
-  /** The ETag of each object, which no other upload of this client has; null where there is none. */
+  /**
+   * The ETag of each object, which is unique among this client's uploads. Null means that the object does not exist.
+   */
   private readonly objects = new Map<string, Register<string | null>>();
-  /** Which ETag was written where: never twice, or nobody could tell the two apart. */
+  /**
+   * The pairs of ETag and name written so far. No pair is written twice, because the two writes would be
+   * indistinguishable.
+   */
   private readonly written = new Set<string>();
   private uploads = 0;
 
@@ -99,7 +104,7 @@ export class FileClient {
     const etag = source.value;
     if (etag === null || !source.isSettled || this.written.has(`${etag} ${to}`)) return;
     this.written.add(`${etag} ${to}`);
-    // Else one that is carried out late would copy what the source has by then.
+    // Otherwise a copy that is applied late would read a newer version of the source.
     const headers = { destination: `${CONTAINER}/${to}`, 'if-match': `"${etag}"` };
     const outcome = await this.change('COPY', from, etag, { headers, target: to });
     if (outcome === null) return;
@@ -112,11 +117,11 @@ export class FileClient {
     const outcome = await this.change('DELETE', name, null, {});
     if (outcome === null) return;
     expectStatus('DELETE', name, outcome, [204, 404]);
-    if (outcome.status === 404 && !object.observe(null)) throw lost(name, object, 'not there to be removed');
+    if (outcome.status === 404 && !object.observe(null)) throw lost(name, object, 'missing at its removal');
     this.counts.deletions++;
   }
 
-  /** Null when nobody knows what became of it. */
+  /** Null if the outcome is unknown. */
   private async change(
     method: string,
     name: string,
@@ -141,7 +146,7 @@ export class FileClient {
     expectStatus('GET', name, answered, [200, 404]);
     const etag = answered.status === 404 ? null : (answered.headers.get('etag') ?? '');
     if (etag !== null && md5(answered.body) !== etag)
-      throw new Violation('files-are-whole', `${name} has other bytes than its ETag says`);
+      throw new Violation('files-are-whole', `the content of ${name} does not match its ETag`);
     const object = this.of(name);
     const allowed = object.describe();
     if (!object.observe(etag))
@@ -169,7 +174,7 @@ export class FileClient {
     return true;
   }
 
-  /** Null when nobody answers. */
+  /** Null if there is no response. */
   async listed(node: number, prefix: string): Promise<Row[] | null> {
     const answered = await this.ask(node, 'GET', `${CONTAINER}?format=json&prefix=${encodeURIComponent(prefix)}`, {});
     if (typeof answered === 'string' || answered.status >= 500) return null;
@@ -177,14 +182,17 @@ export class FileClient {
     return JSON.parse(answered.body.toString()) as Row[];
   }
 
-  /** Every object, whole, at a node that runs. Connections from before its last start may still break. */
+  /**
+   * Verifies the whole content of every object at a running node. Connections from before its last start may still
+   * break.
+   */
   async audit(node: number): Promise<void> {
     for (const name of this.objects.keys())
-      await eventually(`node ${node + 1} answers for ${name}`, () => this.read(name, node));
-    await eventually(`node ${node + 1} lists what there is`, () => this.list(node));
+      await eventually(`node ${node + 1} serves ${name}`, () => this.read(name, node));
+    await eventually(`node ${node + 1} lists the container`, () => this.list(node));
   }
 
-  /** To be called when every process was killed: nobody can still do what had no answer. */
+  /** Call this after every process was killed, when no request with an unknown outcome can still be applied. */
   async settle(node: number): Promise<void> {
     await this.audit(node);
     for (const object of this.objects.values()) object.settle();
@@ -218,5 +226,5 @@ function lost(name: string, object: Register<string | null>, found: string): Vio
 
 function expectStatus(method: string, name: string, { status, body }: Answered, expected: readonly number[]): void {
   if (!expected.includes(status))
-    throw new Violation('files-are-whole', `${method} ${name} was answered with ${status}: ${body}`);
+    throw new Violation('files-are-whole', `${method} ${name} got status ${status}: ${body}`);
 }

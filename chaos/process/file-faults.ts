@@ -1,5 +1,5 @@
 /**
- * Faults of the processes behind files: whoever owns their names, or disks, those that have their clients, and whole
+ * Faults of the processes behind object storage: owners of the object index or of volumes, object gateways, and whole
  * nodes.
  */
 import type { Prng } from '../../src/base/index.ts';
@@ -9,9 +9,9 @@ import { ownerOfFiles } from './file-service.ts';
 import { sleepUntilAborted } from './wait.ts';
 
 const KINDS = ['kill-owner', 'kill-data', 'kill-gateway', 'kill-node', 'pause-owner', 'pause-gateway'] as const;
-/** From a moment to more than a lease. */
+/** From very short to more than a lease period. */
 const OWNER_PAUSE_MS = [100, 8_000] as const;
-/** From a moment to more than the owner waits before it takes a gateway for dead. */
+/** From very short to more than the timeout after which the owner considers a gateway dead. */
 const GATEWAY_PAUSE_MS = [100, 75_000] as const;
 const GAP_MS = [50, 3_000] as const;
 
@@ -28,7 +28,7 @@ export class FileFaults {
     this.signal = signal;
   }
 
-  /** Resolves when it is over. Each kind comes once before any comes again. */
+  /** Injects one fault, and resolves when it has ended. Every kind occurs once before any repeats. */
   async next(): Promise<void> {
     const { cluster, prng } = this;
     await this.rest(GAP_MS);
@@ -45,7 +45,7 @@ export class FileFaults {
       return;
     }
     const pid = kind.endsWith('gateway') ? cluster.filesPid(any) : cluster.dataPid(kind === 'kill-data' ? any : owner);
-    // It is being started again.
+    // The process is restarting.
     if (pid === null) return;
     if (kind.startsWith('kill')) signalProcess(pid, 'SIGKILL');
     else await this.pause(pid, kind === 'pause-owner' ? OWNER_PAUSE_MS : GATEWAY_PAUSE_MS);
@@ -57,7 +57,7 @@ export class FileFaults {
     signalProcess(pid, 'SIGCONT');
   }
 
-  /** Evenly over the logarithm. */
+  /** Log-uniform. */
   private rest([least, most]: readonly [number, number]): Promise<void> {
     return sleepUntilAborted(least * (most / least) ** this.prng.unit(), this.signal);
   }

@@ -1,4 +1,4 @@
-/** Files at all nodes of a cluster, for a user that is made for that. */
+/** Object storage at all nodes of a cluster, with a user created for the test. */
 import { readFileSync } from 'node:fs';
 import { loadConfig } from '../../src/node/config.ts';
 import { nodePaths } from '../../src/node/local/layout.ts';
@@ -11,13 +11,13 @@ export const USER = `${ACCOUNT}:${NAME}`;
 
 export interface FileService {
   readonly key: string;
-  /** By the nodes' places. */
+  /** Indexed by node. */
   readonly authUrls: readonly string[];
   readonly storageUrls: readonly string[];
   readonly token: string;
 }
 
-/** `addressOf`: where a node is found that listens on all addresses. */
+/** `addressOf` returns the address of a node that listens on a wildcard address. */
 export async function serveFiles(
   cluster: Cluster,
   container: string,
@@ -28,7 +28,7 @@ export async function serveFiles(
     const { host, port } = loadConfig(nodePaths(cluster.directory, node).config).objects!;
     return `http://${addressOf(node) ?? host}:${port}`;
   });
-  for (const origin of origins) await eventually(`files are served at ${origin}`, () => answers(origin));
+  for (const origin of origins) await eventually(`objects are served at ${origin}`, () => answers(origin));
   const authUrls = origins.map((origin) => `${origin}/auth/v1.0`);
   const { headers } = await fetch(authUrls[0]!, { headers: { 'x-auth-user': USER, 'x-auth-key': key } });
   const token = headers.get('x-auth-token') ?? '';
@@ -37,7 +37,7 @@ export async function serveFiles(
     method: 'PUT',
     headers: { 'x-auth-token': token },
   });
-  if (status !== 201) throw new Error(`the container could not be made: ${status}`);
+  if (status !== 201) throw new Error(`the container could not be created: ${status}`);
   return { key, authUrls, storageUrls, token };
 }
 
@@ -61,7 +61,7 @@ export interface FileRequest {
   readonly timeoutMs: number;
 }
 
-/** `refused`: nobody was there to take it. `unknown`: it may be done, or be done yet. */
+/** `refused`: the request was not accepted. `unknown`: it may have been applied, or may be applied later. */
 export async function askFor(
   { storageUrls, token }: Pick<FileService, 'storageUrls' | 'token'>,
   node: number,
@@ -76,17 +76,17 @@ export async function askFor(
       signal: AbortSignal.timeout(timeoutMs),
     });
     const body = Buffer.from(await answer.arrayBuffer());
-    // A gateway that was paused takes its clients for those who were slow.
+    // A gateway that was paused mistakes its clients for slow ones.
     return answer.status === 408 ? 'unknown' : { status: answer.status, headers: answer.headers, body };
   } catch (error) {
     const { cause, name } = error as { cause?: { code?: string }; name: string };
-    // Everything else is a mistake of the client.
+    // Any other error is a bug in this client.
     if (cause === undefined && name !== 'TimeoutError') throw error;
     return cause?.code === 'ECONNREFUSED' ? 'refused' : 'unknown';
   }
 }
 
-/** The node that has told last that it answers for files; null before any has. */
+/** Returns the node that most recently logged that it owns the object index, or null if none has. */
 export function ownerOfFiles(cluster: Cluster): string | null {
   let last = { epoch: 0, node: null as string | null };
   for (const node of cluster.names) {

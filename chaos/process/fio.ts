@@ -10,12 +10,12 @@ export interface FioJob {
   readonly seconds: number;
   /** Ends the job before `seconds` have passed, without an error. */
   readonly stop?: AbortSignal;
-  /** The part of the volume that is used. */
+  /** The size of the range that fio uses. */
   readonly size?: string;
   readonly queueDepth?: number;
   /** fio's `bssplit`. */
   readonly blockSizes?: string;
-  /** Writes a second, at most. */
+  /** The maximum number of writes per second. */
   readonly rate?: number;
   readonly extra?: readonly string[];
 }
@@ -23,12 +23,12 @@ export interface FioJob {
 export interface FioResult extends Ended {
   readonly writes: number;
   readonly reads: number;
-  /** The longest that one write took. */
+  /** The maximum write latency. */
   readonly maxWriteMs: number;
 }
 
 /**
- * Starts fio: for `seconds` it writes blocks of mixed sizes at random places, reads them back and verifies their
+ * Starts fio. For `seconds` it writes blocks of mixed sizes at random offsets, reads them back and verifies their
  * crc32c.
  */
 export async function runFio(atEnd: AtEnd, job: FioJob): Promise<FioResult> {

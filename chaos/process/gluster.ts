@@ -1,7 +1,7 @@
 /**
- * A GlusterFS volume of this host, and mounts of it, each as a host of its own has one: with caches of its own. Its
- * server and its clients are told by their graphs what to do, without the daemon that manages volumes; what that one
- * puts into a client to cache data is left out. Needs root.
+ * A GlusterFS volume on this machine, with mounts that each have their own caches, as separate hosts would. The server
+ * and the clients are configured by volume graphs, without the management daemon and without the data caches that it
+ * would add to a client. Requires root.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -17,7 +17,7 @@ import { eventually } from './wait.ts';
 const LOOPBACK = '127.0.0.1';
 const BRICK = 'brick';
 
-/** What a mount needs so that a host sees what the others do. */
+/** The mount options that make one host's changes visible to the others. */
 const COHERENT = ['--direct-io-mode=enable', '--attribute-timeout=0', '--entry-timeout=0', '--negative-timeout=0'];
 
 export class GlusterVolume {
@@ -30,7 +30,7 @@ export class GlusterVolume {
     this.atEnd = atEnd;
   }
 
-  /** Mounts the volume at `path`, which is made. With `cached` as it would be without any options. */
+  /** Creates `path` and mounts the volume there. With `cached`, the mount uses the default options. */
   async mount(path: string, options: { readonly cached?: boolean } = {}): Promise<void> {
     mkdirSync(path, { recursive: true });
     const log = join(this.directory, 'client.log');
@@ -43,18 +43,18 @@ export class GlusterVolume {
     this.atEnd(() => run('umount', ['--lazy', path]).then(() => undefined));
   }
 
-  /** Takes what room there is, or gives it back. */
+  /** Fills all free space, or frees it again. */
   async setFull(full: boolean): Promise<void> {
     const filler = join(this.directory, 'filler');
     rmSync(filler, { force: true });
-    // Ends when there is no more room, whoever took the rest.
+    // The fill ends when no space is left, whichever process used the rest.
     if (full) await runToEnd('sh', ['-c', 'cat /dev/zero > "$0"', filler]);
   }
 }
 
 /**
- * Steps given to `atEnd` unmount and end all of it, last one first. With `diskBytes` it has a disk of its own, in
- * memory, which can be full.
+ * Starts a volume, and registers its cleanup with `atEnd`. With `diskBytes`, it gets its own in-memory disk that can be
+ * filled.
  */
 export async function startGluster(atEnd: AtEnd, diskBytes: number | null = null): Promise<GlusterVolume> {
   const directory = mkdtempSync(join(tmpdir(), 'gluster-'));

@@ -1,6 +1,6 @@
 /**
- * The nodes of a cluster as hosts of their own, as far as the store can tell: each has a mount of the shared directory
- * with caches of its own, and a boot id. Needs root.
+ * Makes the nodes of a cluster look like separate hosts to the store: each gets its own boot id, and a mount of the
+ * shared directory with its own caches. Requires root.
  */
 import { randomUUID } from 'node:crypto';
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -11,19 +11,19 @@ import type { GlusterVolume } from './gluster.ts';
 
 const BOOT_ID = '/proc/sys/kernel/random/boot_id';
 /**
- * For a shell in a new mount namespace, which has copies of all mounts: gives those of mapped volumes up. Whoever
- * unmaps one would else find its device in use for as long as the namespace is there.
+ * A script that unmounts mapped volumes in a new mount namespace. The namespace has copies of all mounts, which would
+ * keep those devices busy for as long as it exists.
  */
-export const LEAVE_DEVICES = `awk '/ - fuse | \\/dev\\/(loop|nbd)/ { print $5 }' /proc/self/mountinfo | xargs --no-run-if-empty umount --lazy`;
-/**
- * In a mount namespace of its own, from which nothing gets out: the store's place and the boot id become those of the
- * host.
- */
-const BECOME = `mount --make-rprivate /; ${LEAVE_DEVICES}; mount --bind "$1" "$2" && mount --bind "$3" "$4" && shift 4 && exec "$@"`;
+export const LEAVE_DEVICES =
+  "awk '/ - fuse | \\/dev\\/(loop|nbd)/ { print $5 }' /proc/self/mountinfo | xargs --no-run-if-empty umount --lazy";
+/** A script for a private mount namespace: it binds the host's store directory and boot id. */
+const BECOME =
+  `mount --make-rprivate /; ${LEAVE_DEVICES}; ` +
+  'mount --bind "$1" "$2" && mount --bind "$3" "$4" && shift 4 && exec "$@"';
 
 /**
- * Takes a cluster that runs on one host to as many hosts as it has nodes: it is stopped, its store copied to `volume`,
- * and each node's configuration gets the key. Then all are started again.
+ * Moves each node of a single-host cluster to its own host. It stops the cluster, copies the store to `volume`, sets
+ * `sharedDirectory` in each configuration, and starts the nodes again.
  */
 export async function spreadOverHosts(cluster: Cluster, volume: GlusterVolume): Promise<void> {
   const store = join(cluster.directory, 'store');

@@ -1,4 +1,4 @@
-/** I/O that goes on while a soak does its worst: fio writes, reads back and verifies. */
+/** Background I/O during a soak: fio writes, reads back and verifies. */
 import type { Cluster } from './cluster.ts';
 import type { AtEnd } from './ending.ts';
 import { type FioResult, runFio } from './fio.ts';
@@ -11,17 +11,17 @@ const LONGEST_SECONDS = 30 * 24 * 3600;
 
 export interface Load {
   readonly volume: string;
-  /** Who owns the volume once its client has begun. */
+  /** The node that owns the volume once its client has started. */
   readonly owner: string;
-  /** Where its client is attached. */
+  /** The node at which its client is attached. */
   readonly node: string;
 }
 
 export interface LoadResult {
   readonly writes: number;
-  /** The longest that one of them took. */
+  /** The maximum write latency. */
   readonly longestWriteMs: number;
-  /** What went wrong; empty if nothing. */
+  /** The problems found, if any. */
   readonly problems: readonly string[];
 }
 
@@ -35,7 +35,7 @@ export async function startLoads(
   const stop = new AbortController();
   const job = { seconds: LONGEST_SECONDS, rate: RATE, stop: stop.signal };
   const ended = Promise.all(loads.map(({ volume, node }) => runFio(atEnd, { ...job, uri: cluster.uri(volume, node) })));
-  // Whoever started it awaits it later; a failure before that is not lost.
+  // The caller awaits this later, so an earlier failure is not lost.
   ended.catch(() => undefined);
   for (const { volume, owner, node } of loads) {
     await eventually(`fio writes to ${volume}`, async () => (await cluster.info(volume)).allocatedBytes > 0);
@@ -56,7 +56,7 @@ async function judge(cluster: Cluster, loads: readonly Load[], results: readonly
     status === 0 ? [] : [`fio on ${loads[place]?.volume} ended with ${status}:\n${stderr}${stdout.slice(0, 2_000)}`],
   );
   for (const { volume } of loads) {
-    // The last fault may still be under way: the owner is not reached, or dies before it answers.
+    // The last fault may still be in progress: the owner may be unreachable, or die before it responds.
     const { ok, problems: found } = await eventually(`${volume} is checked`, async () => {
       const { error, stderr, value } = await cluster.cli(['volume', 'check', volume]);
       if (error?.code === 'unavailable' || error?.code === 'timeout') return null;

@@ -1,4 +1,4 @@
-/** `npm run soak -- NAME`: runs `soaks/NAME.ts`; `help` says how. The last line of its output is JSON. */
+/** `npm run soak -- NAME` runs `soaks/NAME.ts`, and `help` prints the usage. The last line of the output is JSON. */
 import { randomInt } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,10 +22,10 @@ const seed = Number(values.seed ?? randomInt(MAX_SEED));
 if (name === undefined || values.help) {
   process.stdout.write(help());
 } else if (chosen === undefined) {
-  process.stderr.write(`no soak '${name}'; there are: ${soaks.map((each) => each.name).join(', ')}\n`);
+  process.stderr.write(`unknown soak '${name}'; available: ${soaks.map((each) => each.name).join(', ')}\n`);
   process.exitCode = 2;
 } else if (!(minutes > 0) || !Number.isSafeInteger(seed)) {
-  process.stderr.write('--minutes is a number above 0, --seed a whole one\n');
+  process.stderr.write('--minutes must be a positive number, and --seed an integer\n');
   process.exitCode = 2;
 } else {
   process.exitCode = await runSoak(chosen);
@@ -68,7 +68,7 @@ async function runSoak(soak: Soak): Promise<number> {
     await ending.run();
   }
   failed ||= (counts['violations'] ?? 0) > 0;
-  if (failed) note(`again: npm run soak -- ${soak.name} --minutes ${minutes} --seed ${seed}`);
+  if (failed) note(`to repeat: npm run soak -- ${soak.name} --minutes ${minutes} --seed ${seed}`);
   note(JSON.stringify({ name: soak.name, seed, minutes, ...counts }));
   if (failed) return 1;
   return stopped.signal.aborted ? INTERRUPTED : 0;

@@ -1,4 +1,4 @@
-/** Child processes: run to their end, or ended with whoever started them. */
+/** Child processes that either run to completion or are killed when their caller ends. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { join } from 'node:path';
 import type { AtEnd } from './ending.ts';
@@ -16,11 +16,11 @@ export interface RunOptions {
   readonly environment?: Readonly<Record<string, string>>;
   readonly directory?: string;
   readonly input?: string;
-  /** Kills it; the promise still resolves. */
+  /** Kills the process. The promise still resolves. */
   readonly signal?: AbortSignal;
 }
 
-/** Runs a program to its end, whatever that is. */
+/** Runs a program to completion, whatever its exit status. */
 export async function runToEnd(program: string, args: readonly string[], options: RunOptions = {}): Promise<Ended> {
   const child = spawn(program, args, {
     stdio: [options.input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe'],
@@ -29,7 +29,7 @@ export async function runToEnd(program: string, args: readonly string[], options
   });
   let inputFailure: Error | null = null;
   child.stdin?.on('error', (error: NodeJS.ErrnoException) => {
-    // A program may end without having read all of it.
+    // A program may exit without reading all of its input.
     if (error.code !== 'EPIPE' && error.code !== 'ECONNRESET') inputFailure = error;
   });
   child.stdin?.end(options.input);
@@ -42,14 +42,14 @@ export async function runToEnd(program: string, args: readonly string[], options
   return { status, stdout, stderr };
 }
 
-/** Runs a program that has to succeed, and resolves to what it printed. */
+/** Runs a program that must succeed, and returns its output. */
 export async function run(program: string, args: readonly string[], options: RunOptions = {}): Promise<string> {
   const { status, stdout, stderr } = await runToEnd(program, args, options);
   if (status !== 0) throw new Error(`${program} ${args.join(' ')} ended with ${status}:\n${stdout}${stderr}`);
   return stdout;
 }
 
-/** A program that runs beside whoever starts it. The end kills it. */
+/** Runs a program in the background. It is killed during the cleanup. */
 export function runBeside(
   atEnd: AtEnd,
   program: string,
@@ -58,7 +58,7 @@ export function runBeside(
 ): Promise<Ended> {
   const controller = new AbortController();
   const ended = runToEnd(program, args, { ...options, signal: controller.signal });
-  // A failure to start is heard by whoever awaits it, and by all at the end.
+  // A failure to start reaches the caller that awaits the result, and also the cleanup.
   ended.catch(() => undefined);
   atEnd(async () => {
     controller.abort();

@@ -1,7 +1,7 @@
-/** A value that is written by commands which are applied at most once. */
+/** A model of a value that is written by commands, each of which is applied at most once. */
 export class Register<Value> {
   private current: Value;
-  /** Written with an unknown outcome, and not seen yet: each as often as it was written. */
+  /** Values written with an unknown outcome and not observed yet, once for each write. */
   private pending: readonly Value[] = [];
 
   constructor(value: Value) {
@@ -12,7 +12,7 @@ export class Register<Value> {
     return this.current;
   }
 
-  /** Whether nothing is under way any more that could change it. */
+  /** Whether no in-flight write can still change the value. */
   get isSettled(): boolean {
     return this.pending.length === 0;
   }
@@ -25,7 +25,7 @@ export class Register<Value> {
     this.pending = [...this.pending, value];
   }
 
-  /** False if it cannot have this value now. */
+  /** Records an observation. Returns false if the register cannot have this value now. */
   observe(value: Value): boolean {
     if (value === this.current) return true;
     if (!this.pending.includes(value)) return false;
@@ -34,13 +34,13 @@ export class Register<Value> {
     return true;
   }
 
-  /** It is known by other means that this was written once already. */
+  /** Records that other evidence shows this write has already been applied once. */
   spent(value: Value): void {
     const place = this.pending.indexOf(value);
     if (place >= 0) this.pending = this.pending.toSpliced(place, 1);
   }
 
-  /** Whoever could still write is gone, and what it has now was seen since. */
+  /** Call this when no process can still apply a write, and the current value has been observed since. */
   settle(): void {
     this.pending = [];
   }

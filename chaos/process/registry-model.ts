@@ -1,33 +1,33 @@
 /**
- * What the registry may show of a volume, given what its one client asked for and was answered: every command that was
- * acknowledged, each command with an unknown outcome at most once and at any later time, and nothing that was refused.
- * The client has one command under way at a time, and each observation is a linearizable read that began after the one
- * before had ended; so nothing that was seen may be unseen.
+ * A model of the states that the registry may show for a volume, given the requests and responses of its only client.
+ * It must show every acknowledged command, and no refused command. A command with an unknown outcome may be applied at
+ * most once, at any later time. The client has one command in flight, and each observation is a linearizable read that
+ * starts after the previous one ended, so an observed change must never disappear.
  *
- * Every change is made by one label command that sets both `last` and a label of its own, which stays. So a volume
- * tells which commands it has seen, and `last` tells whether one of them came twice, over something newer.
+ * Each change is one label command that sets both `last` and a permanent label of its own. The labels therefore show
+ * which commands were applied, and `last` shows whether one was applied again over a newer one.
  *
- * Not verified: that a refusal was right, and how long anything takes.
+ * The model does not check that a refusal was justified, or how long anything takes.
  */
 import { Violation } from '../checkers/checker.ts';
 import { Register } from './register.ts';
 
-/** The label that says which attempt to create a volume made this one. */
+/** The label that identifies the attempt that created a volume. */
 export const MADE_BY = 'by';
 const LAST = 'last';
 const CHANGE = /^change-(\d+)$/;
 
-/** What is looked at of a volume; the admin API's view has more. */
+/** The fields of a volume that the model checks. The admin API returns more. */
 export interface Shown {
   readonly id: string;
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** `coming` and `going`: with an unknown outcome. `never`: refused. */
+/** `coming` and `going`: the creation or removal has an unknown outcome. `never`: the creation was refused. */
 type Presence = 'coming' | 'there' | 'going' | 'gone' | 'never';
 
-/** One attempt to create a volume, and what became of it. */
+/** One attempt to create a volume, and its outcome. */
 export class VolumeModel {
   readonly by: string;
   private readonly names: Register<string>;
@@ -47,7 +47,7 @@ export class VolumeModel {
     return this.state;
   }
 
-  /** The name under which it was seen last. */
+  /** The name under which it was last observed. */
   get name(): string {
     return this.names.value;
   }
@@ -56,9 +56,9 @@ export class VolumeModel {
     return this.changes;
   }
 
-  // ---- what the client asked for, and was answered ----
+  // ---- requests and responses ----
 
-  /** Of the command that creates it. */
+  /** Records the outcome of the command that creates the volume. */
   get firstLabels(): Record<string, string> {
     return { [MADE_BY]: this.by, [LAST]: '0' };
   }
@@ -91,9 +91,12 @@ export class VolumeModel {
     this.state = outcome === 'acknowledged' ? 'gone' : 'going';
   }
 
-  // ---- what was seen ----
+  // ---- observations ----
 
-  /** Of all volumes at one moment, those made by this attempt. Throws a `Violation` on what cannot be. */
+  /**
+   * Checks the volumes that this attempt created, as observed at one moment. Throws a `Violation` for an impossible
+   * state.
+   */
   observe(seen: readonly Shown[], where: string): void {
     const [volume, another] = seen;
     if (another !== undefined)
@@ -131,7 +134,7 @@ export class VolumeModel {
       if (this.acknowledgedChanges.has(number)) continue;
       if (!this.unknownChanges.delete(number))
         throw this.violation('applied-once', where, `has change ${number}, which was refused`);
-      // It stays for ever, so from now on it counts as any other.
+      // The change is permanent, so from now on it counts as acknowledged.
       this.acknowledgedChanges.add(number);
     }
     const last = Number(labels[LAST]);
@@ -147,7 +150,7 @@ export class VolumeModel {
   }
 }
 
-/** Checks a list of all volumes, as one node shows it, against all attempts that were ever made. */
+/** Checks one node's list of all volumes against all attempts so far. */
 export function observeAll(models: Iterable<VolumeModel>, volumes: readonly Shown[], where: string): void {
   const byAttempt = new Map<string, Shown[]>();
   for (const volume of volumes) {

@@ -1,11 +1,11 @@
 /**
- * What a soak is: a long loop of faults over real daemons, in a file of its own in `soaks`, which exports it as `soak`.
+ * A soak is a long loop of faults against real daemons. Each has its own file in `soaks`, which exports it as `soak`.
  */
 import type { AtEnd } from './ending.ts';
 
 export interface Soak {
   readonly name: string;
-  /** One line. */
+  /** A one-line description. */
   readonly summary: string;
   /** Its default length. */
   readonly minutes: number;
@@ -17,23 +17,20 @@ export interface SoakOptions {
    * The nominal length. A soak converts it to counts with `countFor`, so a slow machine takes longer and tests no less.
    */
   readonly minutes: number;
-  /** Decides the faults and what the clients ask; not when which step happens. */
+  /** Determines the faults and the clients' requests, but not their timing. */
   readonly seed: number;
-  /** Tells people how it goes. */
+  /** Prints a progress line. */
   readonly note: (line: string) => void;
-  /** Takes the steps of the clean-up. */
+  /** Registers a cleanup step. */
   readonly atEnd: AtEnd;
-  /** Ends it early, with what was found until then. */
+  /** Ends the soak early, with the results so far. */
   readonly signal: AbortSignal;
 }
 
-/**
- * Counts, for the last line of the output. A soak that found nothing wrong has no violations; anything else that goes
- * wrong it throws.
- */
+/** The counts for the last line of the output. A clean soak has zero violations. Any other failure is thrown. */
 export type SoakResult = Readonly<Record<string, number>> & { readonly violations: number };
 
-/** How many of something a soak of this length does, at least one. */
+/** Scales a count to the length of the soak. The result is at least one. */
 export function countFor(minutes: number, perMinute: number): number {
   return Math.max(1, Math.round(minutes * perMinute));
 }

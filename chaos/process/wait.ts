@@ -1,12 +1,9 @@
-/** Waiting for what real processes do in their own time. */
+/** Helpers that wait for real processes. */
 import { setTimeout as sleep } from 'node:timers/promises';
 
 const POLL_MS = 25;
 
-/**
- * Resolves to the first value that is neither false, null nor undefined; fails after `timeoutMs`, saying what it waited
- * for.
- */
+/** Polls until the probe returns a value other than false, null or undefined. Fails with `what` after `timeoutMs`. */
 export async function eventually<Value>(
   what: string,
   probe: () => Value | Promise<Value>,
@@ -17,7 +14,7 @@ export async function eventually<Value>(
     const value = await probe();
     if (value !== false && value !== null && value !== undefined)
       return value as Exclude<Value, false | null | undefined>;
-    if (performance.now() >= deadline) throw new Error(`waited ${timeoutMs} ms in vain: ${what}`);
+    if (performance.now() >= deadline) throw new Error(`timed out after ${timeoutMs} ms waiting until ${what}`);
     await sleep(POLL_MS);
   }
 }

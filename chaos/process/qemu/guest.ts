@@ -1,13 +1,12 @@
 /**
- * A guest of 512 bytes: the boot sector of its own disk. It writes number after number, each with a checksum to the
- * sector of that number, through the BIOS, one at a time, and reports each on the serial port once its write was
- * answered. A write that fails it reports as well, and stops. With a disk whose write cache is off, what was answered
- * is durable, so each write is one with its fsync.
+ * A 512-byte guest that is the boot sector of its own disk. It writes consecutive numbers through the BIOS, one at a
+ * time, each with a checksum to the sector of that number. It reports each acknowledged write on the serial port. If a
+ * write fails, it reports that and stops. With the disk's write cache off, every acknowledged write is durable.
  */
 
 export const SECTOR_BYTES = 512;
 
-/** Machine code beside its assembly, as it lies at 0x7c00. */
+/** Machine code with its assembly, loaded at 0x7c00. */
 const LISTING = `
   31 c0                 |         xor ax, ax
   8e d8                 |         mov ds, ax
@@ -78,7 +77,7 @@ export function bootSector(): Buffer {
   return sector;
 }
 
-/** What the guest writes to the sector of a number: words that follow from it, and their sum. */
+/** Returns the sector that the guest writes for a number: words derived from the number, and their sum. */
 export function sectorOf(number: number): Buffer {
   const sector = Buffer.alloc(SECTOR_BYTES);
   let word = number;
@@ -92,16 +91,13 @@ export function sectorOf(number: number): Buffer {
   return sector;
 }
 
-/** One line of the serial port, and when it had arrived whole, in ms. */
+/** One line from the serial port, and the time in ms at which it was complete. */
 export interface Report {
   readonly text: string;
   readonly atMs: number;
 }
 
-/**
- * What is wrong with what the guest has reported: an error of its disk, or a number that is missing, doubled or out of
- * order.
- */
+/** Returns the problems in the guest's reports: a disk error, or a missing, duplicate or reordered number. */
 export function problemsOfReports(reports: readonly Report[]): string[] {
   const wrong = reports.findIndex(
     ({ text }, place) => text !== (place + 1).toString(16).toUpperCase().padStart(8, '0'),
@@ -109,13 +105,13 @@ export function problemsOfReports(reports: readonly Report[]): string[] {
   if (wrong === -1) return [];
   const { text } = reports[wrong] as Report;
   return [
-    `in place of the number ${wrong + 1} the guest reported '${text}'${text.startsWith('E') ? ', an error of its disk' : ''}`,
+    `instead of the number ${wrong + 1} the guest reported '${text}'${text.startsWith('E') ? ', a disk error' : ''}`,
   ];
 }
 
 /**
- * What is wrong with a disk, read from its beginning, after the guest has reported `last` numbers and was stopped. One
- * more may be there: it was written and not reported any more.
+ * Returns the problems in a disk image after the guest has reported `last` numbers and was stopped. One more number may
+ * have been written without being reported.
  */
 export function problemsOfDisk(disk: Buffer, last: number): string[] {
   const problems: string[] = [];

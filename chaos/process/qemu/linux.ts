@@ -1,6 +1,6 @@
 /**
- * A guest with Debian's kernel that writes and syncs files on ext4 without a pause, and says so on its serial port. It
- * has its disk by QEMU, or by the kernel's own NBD client over TCP. Nothing is installed: kernel, busybox and
+ * A guest with Debian's kernel that continuously writes and syncs files on ext4, and reports on its serial port. Its
+ * disk comes from QEMU, or from the kernel's NBD client over TCP. Nothing is installed: the kernel, busybox and
  * nbd-client come from packages that `npm run setup:host` unpacks.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
@@ -12,7 +12,7 @@ import type { AtEnd } from '../ending.ts';
 import { eventually } from '../wait.ts';
 
 export const GUEST_PACKAGES = '/usr/local/share/archipelago-guest';
-/** What is not built into the kernel for virtual machines, each after what it needs itself. */
+/** The modules that the VM kernel does not have built in, in dependency order. */
 const MODULES = [
   ...[
     'drivers/virtio/virtio_ring',
@@ -30,12 +30,12 @@ const MODULES = [
   'drivers/block/nbd',
 ];
 const FILES = 64;
-/** The program that keeps a volume as a block device. */
+/** The device helper, which serves a volume as a block device. */
 const KEEPER = join(import.meta.dirname, '../../../src/integrations/host-device');
 
 /**
- * The guest's first program. `$disk` is from the kernel's command line; without one, the guest does what it is told on
- * its serial port.
+ * The guest's init script. `$disk` comes from the kernel command line. Without it, the guest runs commands from its
+ * serial port.
  */
 const INIT = `#!/bin/busybox sh
 /bin/busybox --install -s /bin
@@ -75,11 +75,11 @@ poweroff -f
 export interface LinuxImage {
   readonly kernel: string;
   readonly initrd: string;
-  /** The same with busybox alone, which is there sooner. */
+  /** The same with only busybox, which boots faster. */
   readonly bareInitrd: string;
 }
 
-/** Makes what the guests boot from, in `directory`. */
+/** Creates the boot files of the guests in `directory`. */
 export function prepareLinux(directory: string): LinuxImage {
   const root = GUEST_PACKAGES;
   if (!existsSync(root)) throw new Error(`${root} is missing: run \`npm run setup:host\``);
@@ -95,7 +95,7 @@ export function prepareLinux(directory: string): LinuxImage {
     files.set(`${basename(name)}.ko`, readFileSync(join(root, 'lib/modules', version, 'kernel', `${name}.ko`)));
   writeFileSync(image.bareInitrd, archiveOf(files));
   const libraries = `${root}/usr/lib/x86_64-linux-gnu:${root}/lib/x86_64-linux-gnu`;
-  // Busybox has a `mke2fs` that is another one.
+  // Busybox has its own, different `mke2fs`.
   const ofHost = {
     mkext4: '/sbin/mke2fs',
     e2fsck: '/sbin/e2fsck',
@@ -119,7 +119,7 @@ export function prepareLinux(directory: string): LinuxImage {
   return image;
 }
 
-/** A directory tree as the kernel unpacks it into memory: cpio in its "newc" form. */
+/** Packs a directory tree as an initramfs: cpio in the "newc" format. */
 function archiveOf(files: ReadonlyMap<string, Buffer | string>): Buffer {
   const directories = ['proc', 'sys', 'dev', 'mnt', 'bin', 'lib64'];
   const parts: Buffer[] = [];
@@ -134,7 +134,9 @@ function archiveOf(files: ReadonlyMap<string, Buffer | string>): Buffer {
   return Buffer.concat(parts);
 }
 
-/** `arguments` give the guest its disk; `disk` is what it finds it as: a device, or `nbd:PORT:EXPORT` of this host. */
+/**
+ * `arguments` attach the guest's disk. `disk` is its name in the guest: a device, or `nbd:PORT:EXPORT` on this machine.
+ */
 export interface LinuxDisk {
   readonly disk: string;
   readonly arguments: readonly string[];
@@ -142,7 +144,7 @@ export interface LinuxDisk {
 
 export class LinuxGuest {
   readonly name: string;
-  /** What it has said, and when each line had come. */
+  /** The guest's output lines, with their arrival times. */
   readonly lines: { readonly text: string; readonly atMs: number }[] = [];
   private readonly child: ChildProcess;
   private readonly closed: Promise<unknown>;
@@ -160,7 +162,7 @@ export class LinuxGuest {
       });
   }
 
-  /** Boots one that begins to write by itself. */
+  /** Boots a guest that starts writing automatically. */
   static async boot(
     atEnd: AtEnd,
     { kernel, initrd }: LinuxImage,
@@ -204,12 +206,12 @@ export class LinuxGuest {
     return guest;
   }
 
-  /** Files that were written and synced. */
+  /** The number of files written and synced. */
   get written(): number {
     return this.lines.filter(({ text }) => text.startsWith('WRITTEN')).length;
   }
 
-  /** Resolves when it has written and synced so many files more. */
+  /** Resolves when the guest has written and synced this many more files. */
   async progress(files: number): Promise<void> {
     const until = this.written + files;
     const isThere = () => {
@@ -219,17 +221,17 @@ export class LinuxGuest {
     await eventually(`guest ${this.name} writes ${files} files`, isThere, 180_000);
   }
 
-  /** Lets it look at what it has written, and end. */
+  /** Makes the guest verify its files and exit. */
   async end(): Promise<void> {
     this.child.stdin?.write('stop\n');
     await this.closed;
   }
 
-  /** Everything that went wrong. */
+  /** Returns all problems found. */
   problems(): string[] {
     const texts = this.lines.map(({ text }) => text);
     const problems = texts.filter((text) => text.includes('ERROR'));
-    if (!texts.includes('DONE')) problems.push(`it did not come to its end, but to: ${this.lastWords()}`);
+    if (!texts.includes('DONE')) problems.push(`it did not finish; last output: ${this.lastWords()}`);
     return problems.map((problem) => `guest ${this.name}: ${problem}`);
   }
 
@@ -240,7 +242,7 @@ export class LinuxGuest {
       .join(' | ');
   }
 
-  /** Between two files. */
+  /** The longest interval between two files. */
   longestPauseMs(): number {
     const times = this.lines.filter(({ text }) => text.startsWith('WRITTEN')).map(({ atMs }) => atMs);
     return Math.max(0, ...times.slice(1).map((atMs, place) => atMs - (times[place] as number)));

@@ -1,6 +1,4 @@
-/**
- * One QEMU process, without a display and without acceleration, with one disk, such as an NBD export. Steered over QMP.
- */
+/** A QEMU process without display or acceleration, controlled over QMP. It has one disk, such as an NBD export. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -11,11 +9,11 @@ import { eventually } from '../wait.ts';
 export interface Disk {
   readonly socket: string;
   readonly exportName: string;
-  /** For how long the guest waits when the server has gone; without it, it gets errors at once. */
+  /** How long QEMU tries to reconnect to the server. Without it, the guest gets I/O errors at once. */
   readonly reconnectSeconds?: number;
 }
 
-/** Or QEMU's own options, for one that they call `disk`. */
+/** Alternatively, raw QEMU options that define a disk named `disk`. */
 export type DiskOptions = Disk | { readonly options: readonly string[] };
 
 interface QmpMessage {
@@ -26,17 +24,17 @@ interface QmpMessage {
   readonly data?: Readonly<Record<string, unknown>>;
 }
 
-/** What a migration took, as its source says. */
+/** The statistics of a migration, as reported by its source. */
 export interface MigrationReport {
   readonly status: string;
-  /** How long neither of the two ran the guest. */
+  /** The time during which neither machine ran the guest. */
   readonly downtime: number;
 }
 
 export class Machine {
-  /** What came from the serial port, with the time of each piece. */
+  /** The serial port output, with the arrival time of each chunk. */
   readonly serial: { readonly text: string; readonly atMs: number }[] = [];
-  /** Lines that ended here. */
+  /** The number of lines completed on this machine. */
   lines = 0;
   private readonly child: ChildProcess;
   private readonly closed: Promise<unknown>;
@@ -47,7 +45,7 @@ export class Machine {
 
   private constructor(child: ChildProcess) {
     this.child = child;
-    // Its pipes too: all that it has said is there.
+    // This includes its pipes, so all output has been read.
     this.closed = once(child, 'close');
     child.stdout?.setEncoding('latin1').on('data', (text: string) => {
       this.serial.push({ text, atMs: performance.now() });
@@ -59,8 +57,8 @@ export class Machine {
   }
 
   /**
-   * `incoming`: it waits for a guest at that socket, else it boots from its disk. `directory` takes sockets named after
-   * `name`.
+   * Starts QEMU. With `incoming` it waits for a migration on that socket, and otherwise boots from its disk. Its
+   * sockets are created in `directory` and named after `name`.
    */
   static async start(
     atEnd: AtEnd,
@@ -75,7 +73,7 @@ export class Machine {
       [
         ...['-nodefaults', '-no-user-config', '-display', 'none', '-machine', 'pc,accel=tcg', '-m', '16'],
         ...optionsOf(disk),
-        // Each write is answered when it is durable.
+        // Each write is acknowledged only when it is durable.
         ...['-device', 'virtio-blk-pci,drive=disk,write-cache=off,bootindex=0'],
         ...['-chardev', 'stdio,id=serial,signal=off', '-serial', 'chardev:serial'],
         ...['-qmp', `unix:${qmpSocket},server=on,wait=off`],
@@ -88,7 +86,7 @@ export class Machine {
       child.kill('SIGKILL');
       await machine.closed;
     });
-    await machine.converse(await eventually('QEMU answers', () => machine.failIfEnded() || connected(qmpSocket)));
+    await machine.converse(await eventually('QEMU responds', () => machine.failIfEnded() || connected(qmpSocket)));
     return machine;
   }
 
@@ -105,7 +103,7 @@ export class Machine {
       rest = lines.pop() ?? '';
       for (const line of lines) this.receive(JSON.parse(line) as QmpMessage);
     });
-    // Its end is seen at the process.
+    // The exit of the process reports the failure.
     this.qmp.on('error', () => undefined);
     await this.execute('qmp_capabilities');
   }
@@ -126,17 +124,17 @@ export class Machine {
     return value as Value;
   }
 
-  /** Resolves when QEMU has said so, even if that was before the call. */
+  /** Resolves when QEMU has emitted the event, even if that was before the call. */
   async hasSaid(
     event: string,
     matches: (data: Readonly<Record<string, unknown>>) => boolean = () => true,
   ): Promise<void> {
-    await eventually(`QEMU says ${event}`, () => {
+    await eventually(`QEMU emits ${event}`, () => {
       return this.events.some((each) => each.event === event && matches(each.data ?? {})) || this.failIfEnded();
     });
   }
 
-  /** Sends the guest to a machine that waits for it at `socket`. It runs there when this resolves. */
+  /** Migrates the guest to a machine that listens on `socket`. Resolves when the guest runs there. */
   async migrateTo(other: Machine, socket: string): Promise<MigrationReport> {
     await this.execute('migrate-set-capabilities', { capabilities: [{ capability: 'events', state: true }] });
     await this.execute('migrate', { uri: `unix:${socket}` });
@@ -148,7 +146,7 @@ export class Machine {
     return report;
   }
 
-  /** Ends it, and with it its connection to the disk. What it has said on the serial port is complete. */
+  /** Stops QEMU, which closes its disk connection. The serial output is complete afterwards. */
   async quit(): Promise<void> {
     await this.execute('quit');
     await this.closed;
@@ -161,7 +159,7 @@ function optionsOf(disk: DiskOptions): readonly string[] {
   return ['-blockdev', `driver=nbd,node-name=disk,${server},export=${disk.exportName}`];
 }
 
-/** Null as long as nobody listens there: the socket's file is there before that. */
+/** Returns null until QEMU listens. The socket file exists before that. */
 function connected(path: string): Promise<Socket | null> {
   return new Promise((resolve) => {
     const socket = connect(path);

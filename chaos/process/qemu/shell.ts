@@ -1,6 +1,5 @@
 /**
- * A guest with Debian's kernel that does what it is told: a shell on its serial port. It reaches the host's loopback at
- * 10.0.2.2.
+ * A guest with Debian's kernel and a shell on its serial port. It reaches the host's loopback interface at 10.0.2.2.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -57,7 +56,7 @@ export class GuestShell {
     return guest;
   }
 
-  /** Resolves to what the commands print, all on one line; rejects when the last one fails. */
+  /** Runs a one-line script and returns its output. Rejects if the last command fails. */
   async run(script: string): Promise<string> {
     const mark = `END-${++this.commands}`;
     this.output = '';
@@ -73,6 +72,6 @@ export class GuestShell {
       if (this.child.exitCode !== null) throw new Error(`the guest has ended: ${this.output}`);
       return this.output.search(sign) !== -1;
     };
-    await eventually(`the guest says ${sign}`, isThere, timeoutMs);
+    await eventually(`the guest prints ${sign}`, isThere, timeoutMs);
   }
 }

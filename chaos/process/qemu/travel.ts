@@ -1,4 +1,4 @@
-/** A guest that is migrated from QEMU to QEMU, each with its disk at another NBD server, and what it went through. */
+/** A guest that migrates between QEMU processes, each of which reaches the disk through a different NBD server. */
 import { join } from 'node:path';
 import type { AtEnd } from '../ending.ts';
 import { eventually } from '../wait.ts';
@@ -6,11 +6,9 @@ import type { Report } from './guest.ts';
 import { type DiskOptions, Machine } from './machine.ts';
 
 export interface Journey {
-  /**
-   * The longest that the guest had to wait between two writes, from before the migration until after `arrived`, in ms.
-   */
+  /** The longest interval between two guest writes, from before the migration until after `arrived`, in ms. */
   readonly pauseMs: number;
-  /** How long QEMU says that the guest did not run. */
+  /** The downtime that QEMU reports. */
   readonly downtimeMs: number;
 }
 
@@ -26,7 +24,10 @@ export class TravellingGuest {
     this.name = name;
   }
 
-  /** Boots the guest, whose boot sector has to be on the disk. `directory` takes QEMU's sockets, named after `name`. */
+  /**
+   * Boots the guest, whose boot sector must be on the disk. QEMU's sockets are created in `directory` and named after
+   * `name`.
+   */
   static async boot(atEnd: AtEnd, directory: string, name: string, disk: DiskOptions): Promise<TravellingGuest> {
     const guest = new TravellingGuest(atEnd, directory, name);
     guest.machines.push(await Machine.start(atEnd, directory, `${name}-0`, disk, null));
@@ -38,7 +39,7 @@ export class TravellingGuest {
     return this.machines.at(-1) as Machine;
   }
 
-  /** Resolves when the guest has written so many numbers more where it is now. */
+  /** Resolves when the guest has written this many more numbers on its current machine. */
   async progress(numbers: number): Promise<void> {
     const { machine } = this;
     const until = machine.lines + numbers;
@@ -46,8 +47,8 @@ export class TravellingGuest {
   }
 
   /**
-   * Migrates it to a new QEMU with another way to its disk. `arrived` is called when the guest runs there and the old
-   * QEMU is gone; the guest then writes `numbers` more.
+   * Migrates the guest to a new QEMU with another path to its disk. Calls `arrived` when the guest runs there and the
+   * old QEMU has exited, then waits for `numbers` more writes.
    */
   async migrate(disk: DiskOptions, numbers: number, arrived: () => Promise<unknown>): Promise<Journey> {
     const source = this.machine;
@@ -63,7 +64,7 @@ export class TravellingGuest {
     return { pauseMs: this.longestPauseMs(startedMs), downtimeMs: downtime };
   }
 
-  /** Between two reports, of those since then. */
+  /** Returns the longest interval between two reports since the given point. */
   private longestPauseMs(sinceMs: number): number {
     const reports = this.reports();
     let longest = 0;
@@ -75,7 +76,7 @@ export class TravellingGuest {
     return longest;
   }
 
-  /** All lines of the serial port; of a line whose pieces came from two machines the last one counts. */
+  /** Returns all lines of the serial port. A line split across two machines has the time of its last chunk. */
   reports(): Report[] {
     const reports: Report[] = [];
     let rest = '';
@@ -87,7 +88,7 @@ export class TravellingGuest {
     return reports;
   }
 
-  /** The guest stops between two of its instructions, what it has under way is finished, and QEMU ends. */
+  /** Stops the guest between two instructions, completes its in-flight I/O, and quits QEMU. */
   async end(): Promise<void> {
     await this.machine.execute('stop');
     await this.machine.quit();

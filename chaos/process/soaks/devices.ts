@@ -1,19 +1,19 @@
 /**
- * Files are written and synced on two block devices of volumes, one by each driver: FUSE and a loop device on this
- * host, and the kernel's own NBD client in a guest. Meanwhile both volumes move from node to node, their owner is
- * killed, and each node restarts. Ten rounds at full length.
+ * Writes and syncs files on two mapped volumes, one for each driver: FUSE with a loop device on this machine, and the
+ * kernel's NBD client in a guest. Meanwhile both volumes migrate, their owner is killed, and each node restarts. Ten
+ * rounds at full length.
  */
 import { startCluster } from '../cluster.ts';
 import { type DeviceHost, DeviceWriter, hostHere, hostInGuest, keep, release } from '../devices.ts';
 import { countFor, type Soak } from '../soak.ts';
 
 const ROUNDS_A_MINUTE = 1;
-/** Written to each device between two faults. */
+/** The number of files written to each device between two faults. */
 const FILES = 10;
 
 export const soak: Soak = {
   name: 'devices',
-  summary: 'volumes that are block devices move, their owners are killed and nodes restart, 10 rounds',
+  summary: 'mapped volumes under migrations, owner kills and node restarts, 10 rounds',
   minutes: 10,
   async run({ minutes, note, atEnd, signal }) {
     const cluster = await startCluster(atEnd);
@@ -38,7 +38,8 @@ export const soak: Soak = {
         faults += 3;
       }
       note(
-        `round ${round}: ${await Promise.all(devices.map(async ({ host, writer }) => `${await writer.written()} files by ${host.driver}`))}`,
+        `round ${round}: ` +
+          `${await Promise.all(devices.map(async ({ host, writer }) => `${await writer.written()} files by ${host.driver}`))}`,
       );
     }
     const problems: string[] = [];

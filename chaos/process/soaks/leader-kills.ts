@@ -1,7 +1,7 @@
 /**
- * Three daemons under I/O, whose leader is killed and started again every ten seconds. The clients' node, which owns
- * the volumes, is never killed: when it leads, its control process alone is paused until another one leads. The I/O
- * gets slower, and nothing else.
+ * Three daemons under I/O, whose leader is killed and restarted every ten seconds. The clients' node owns the volumes
+ * and is never killed: when it leads, only its control process is paused until another node leads. The only allowed
+ * effect is higher I/O latency.
  */
 import { startCluster } from '../cluster.ts';
 import { startLoads } from '../io.ts';
@@ -13,7 +13,7 @@ const SPARED = 'n1';
 
 export const soak: Soak = {
   name: 'leader-kills',
-  summary: 'the leader killed and restarted every 10 s under I/O: nothing but slower I/O',
+  summary: 'the leader is killed and restarted every 10 s under I/O, without an I/O error',
   minutes: 3,
   async run({ minutes, note, atEnd, signal }) {
     const cluster = await startCluster(atEnd);
@@ -26,11 +26,11 @@ export const soak: Soak = {
     let pauses = 0;
     let nextMs = performance.now();
     while (kills < countFor(minutes, 60_000 / PERIOD_MS) && !signal.aborted) {
-      const leader = await eventually('somebody leads', () => cluster.leaderOf(cluster.names));
+      const leader = await eventually('there is a leader', () => cluster.leaderOf(cluster.names));
       if (leader === SPARED) {
         pauses++;
         cluster.signalControl(SPARED, 'SIGSTOP');
-        await eventually('another one leads', async () => (await cluster.leaderOf(others)) !== SPARED);
+        await eventually('another node leads', async () => (await cluster.leaderOf(others)) !== SPARED);
         cluster.signalControl(SPARED, 'SIGCONT');
         continue;
       }

@@ -1,8 +1,8 @@
 /**
- * Clients upload, copy, replace, remove, read and list files at three nodes, make disks of them and files of these, and
- * write to disks, while the store is collected all the time and owners, processes that serve files, and whole nodes are
- * killed and paused. Each file and disk has to be what its client was told, at all nodes and with all of its bytes; and
- * when all are removed their room has to come back.
+ * Clients at three nodes upload, copy, replace, delete, read and list objects, clone volumes from them, copy snapshots
+ * to objects, and write to volumes. Meanwhile GC runs continuously, and owners, object gateways and whole nodes are
+ * killed and paused. Every object and volume must match its client's model at all nodes, and all space must be freed
+ * after everything is removed.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
@@ -18,20 +18,19 @@ import { eventually, sleepUntilAborted } from '../wait.ts';
 const CLIENTS = 10;
 const DISK_CLIENTS = 4;
 const NOTE_MS = 10_000;
-/** Changes between two faults. */
+/** The number of changes between two faults. */
 const ANSWERS_BETWEEN_FAULTS = 2 * CLIENTS;
 const COLLECTION_TIMEOUT_MS = 60_000;
 const FAULTS_A_MINUTE = 10;
 /** After the last fault, the clients continue until they have reached these counts. */
 const FEWEST_CHANGES_A_MINUTE = 200;
 const FEWEST_DISKS_A_MINUTE = 10;
-/** Room comes back a minute after the last fault, for which a run of less does not wait. */
+/** Space is freed a minute after the last fault. Shorter runs do not wait for that. */
 const LONG_MINUTES = 1;
 
 export const soak: Soak = {
   name: 'objects',
-  summary:
-    'files and disks made of each other, written and removed while owners and gateways are killed: none lost, none torn, no room lost',
+  summary: 'objects and their clones under owner and gateway kills: no lost or torn data, and no leaked space',
   minutes: 10,
   run: async (options) => new ObjectSoak(await startCluster(options.atEnd), options).run(),
 };
@@ -89,7 +88,7 @@ class ObjectSoak {
     );
   }
 
-  /** Faults under requests, until the counts are reached or something is wrong. */
+  /** Injects faults under load until the counts are reached or a check fails. */
   private async loop(): Promise<void> {
     const guarded = (work: Promise<void>) =>
       work.catch((error: unknown) => {
@@ -116,7 +115,7 @@ class ObjectSoak {
       const before = this.changes;
       await this.faults.next();
       await eventually(
-        'files are changed after a fault',
+        'objects are changed after a fault',
         () => signal.aborted || this.changes >= before + ANSWERS_BETWEEN_FAULTS,
       );
     }
@@ -127,7 +126,7 @@ class ObjectSoak {
     this.ended.abort();
   }
 
-  /** One cycle after the other. Some are cut short by a fault. */
+  /** Runs GC cycles back to back. Faults interrupt some of them. */
   private async collect(...options: string[]): Promise<void> {
     const { signal } = this.ended;
     while (!signal.aborted) {
@@ -149,8 +148,8 @@ class ObjectSoak {
   }
 
   /**
-   * All nodes are up: each has to show what the clients know, also after a collection, and after a start of all from
-   * what the store has.
+   * Checks every node against the clients' models, also after GC and after a restart of all nodes. All nodes must be
+   * up.
    */
   private async judge(): Promise<void> {
     await this.cluster.ready();
@@ -158,7 +157,7 @@ class ObjectSoak {
     await this.cluster.killAll();
     await Promise.all(this.cluster.names.map((name) => this.cluster.start(name)));
     await this.cluster.ready();
-    await eventually('files are served again', () => this.serves(0));
+    await eventually('objects are served again', () => this.serves(0));
     await Promise.all(this.clients.map((client) => client.settle(0)));
     await this.cluster.json('gc', 'run');
     await this.audit();
@@ -167,7 +166,7 @@ class ObjectSoak {
 
   private async audit(): Promise<void> {
     for (const [place, name] of this.cluster.names.entries()) {
-      await eventually(`node ${name} serves files`, () => this.serves(place));
+      await eventually(`node ${name} serves objects`, () => this.serves(place));
       await Promise.all([...this.clients, ...this.diskClients].map((client) => client.audit(place)));
       await this.count(place);
     }
@@ -177,10 +176,10 @@ class ObjectSoak {
     return (await this.clients[0]!.listed(node, '')) !== null;
   }
 
-  /** The container counts what a list of it has. What is still on its way changes both. */
+  /** The container's counts must match its listing. In-flight requests may still change both. */
   private async count(node: number): Promise<void> {
     const [client] = this.clients as [FileClient];
-    await eventually(`node ${node + 1} counts what the container has`, async () => {
+    await eventually(`the container's counts match its listing at node ${node + 1}`, async () => {
       const rows = await client.listed(node, '');
       const answered = await client.ask(node, 'HEAD', CONTAINER, {});
       if (rows === null || typeof answered === 'string') return false;

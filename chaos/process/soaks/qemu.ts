@@ -1,8 +1,7 @@
 /**
- * A guest on QEMU that writes numbered, checksummed sectors, each durable before the next, is migrated live from node
- * to node, its disk with it: the source has it through one node, the target through another, and the ownership follows.
- * Twenty times at full length. Every other time the volume is opened and closed at the two nodes in the order in which
- * Ganeti does it.
+ * Live-migrates a QEMU guest that writes numbered, checksummed sectors, each durable before the next. Source and target
+ * reach the disk through different nodes, and ownership follows the guest. Twenty migrations at full length. Every
+ * other one opens and closes the volume at the two nodes in the order that Ganeti uses.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -15,18 +14,18 @@ import { TravellingGuest } from '../qemu/travel.ts';
 import { countFor, type Soak } from '../soak.ts';
 
 const MIGRATIONS_A_MINUTE = 4;
-/** Numbers that the guest writes at each place. */
+/** The number of writes that the guest completes at each node. */
 const STAY = 100;
-/** Room for more numbers than the guest gets to write. */
+/** Larger than the guest can fill. */
 const SIZE = '2G';
 /** Small, so that the guest makes many first writes. */
 const BLOCK_SIZE = '64K';
-/** Sectors that are read after the last number. */
+/** The number of sectors that are read past the last number. */
 const MARGIN = 4096;
 
 export const soak: Soak = {
   name: 'qemu',
-  summary: 'a guest on QEMU that writes and syncs is migrated live with its disk from node to node, 20 times',
+  summary: 'a QEMU guest that writes and syncs is live-migrated between nodes with its disk, 20 times',
   minutes: 5,
   async run({ minutes, note, atEnd, signal }) {
     const cluster = await startCluster(atEnd);
@@ -52,7 +51,7 @@ export const soak: Soak = {
       if (owner !== to) problems.push(`after migration ${done + 1} the owner is ${owner}, not ${to}`);
       longestMs = Math.max(longestMs, pauseMs);
       note(
-        `migration ${done + 1} to ${to}: longest pause of the guest ${pauseMs.toFixed(1)} ms, of which QEMU says ${downtimeMs} ms`,
+        `migration ${done + 1} to ${to}: longest guest pause ${pauseMs.toFixed(1)} ms, QEMU downtime ${downtimeMs} ms`,
       );
       from = to;
     }
@@ -70,7 +69,7 @@ export const soak: Soak = {
   },
 };
 
-/** There, back, and on to the third. */
+/** To the second node, back, and on to the third. */
 const ROUTE = ['n2', 'n1', 'n3', 'n1', 'n2', 'n3'];
 
 async function makeDisk(cluster: Cluster): Promise<void> {
@@ -86,14 +85,14 @@ interface Ends {
   readonly to: string;
 }
 
-/** Before the migration: the source has used the volume alone, and gives that up. */
+/** Before the migration, the source gives up its exclusive open. */
 async function openBoth(cluster: Cluster, { from, to }: Ends): Promise<void> {
   await cluster.jsonVia(from, 'volume', 'open', 'disk');
   await cluster.jsonVia(from, 'volume', 'open', 'disk', '--shared');
   await cluster.jsonVia(to, 'volume', 'open', 'disk', '--shared');
 }
 
-/** After it: the target uses the volume alone. */
+/** After the migration, the target opens the volume exclusively. */
 async function openTarget(cluster: Cluster, { from, to }: Ends): Promise<void> {
   await cluster.jsonVia(from, 'volume', 'close', 'disk');
   await cluster.jsonVia(to, 'volume', 'open', 'disk');

@@ -1,6 +1,6 @@
 /**
- * Three daemons under I/O, of which two control processes are paused for the whole time and then go on. I/O waits or
- * goes on meanwhile, commands fail as unavailable, and afterwards both work, without an error to any client.
+ * Three daemons under I/O. Two control processes are paused for the whole run and then resumed. Meanwhile I/O waits or
+ * continues, and commands fail as unavailable. Afterwards both must work, and no I/O client may have seen an error.
  */
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { type Cluster, startCluster } from '../cluster.ts';
@@ -8,13 +8,13 @@ import { startLoads } from '../io.ts';
 import type { Soak } from '../soak.ts';
 import { eventually, sleepUntilAborted } from '../wait.ts';
 
-/** I/O before and after. */
+/** The duration of I/O before and after the pause. */
 const MARGIN_MS = 5_000;
 const OWNER = 'n1';
 
 export const soak: Soak = {
   name: 'quorum-lost',
-  summary: 'two of three control processes paused and back: I/O waits or goes on, without an error',
+  summary: 'two of three control processes are paused and resumed, without an I/O error',
   minutes: 1,
   async run({ minutes, note, atEnd, signal }) {
     const cluster = await startCluster(atEnd);
@@ -32,7 +32,7 @@ export const soak: Soak = {
     if (code !== 'unavailable' && code !== 'timeout') problems.push(`a command without a quorum ended as ${code}`);
     await outage;
     for (const name of others) cluster.signalControl(name, 'SIGCONT');
-    note('and go on');
+    note('both are resumed');
     if (signal.aborted) return { writes: 0, longestWriteMs: 0, violations: problems.length };
     await cluster.ready();
     await eventually(
@@ -48,7 +48,7 @@ export const soak: Soak = {
   },
 };
 
-/** What it ends as. */
+/** Returns the outcome of a command without a quorum. */
 async function commandWithoutQuorum(cluster: Cluster): Promise<string> {
   try {
     await cluster.admin(OWNER).call('POST', '/v1/volumes', { name: 'during', size: 1 << 20 });

@@ -1,7 +1,7 @@
 /**
- * Three and then five daemons, of which any minority is killed, paused and started again, while clients change the
- * registry. Afterwards every node, and every node after all were killed once more, has to show each command that was
- * acknowledged, once, and nothing that was refused.
+ * Clusters of three and then five daemons, in which a minority is killed, paused and restarted while clients change the
+ * registry. Afterwards, and again after all nodes were killed, every node must show each acknowledged command exactly
+ * once, and no refused command.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { Violation } from '../../checkers/checker.ts';
@@ -14,7 +14,7 @@ import { eventually, sleepUntilAborted } from '../wait.ts';
 
 const CLIENTS = 24;
 const NOTE_MS = 10_000;
-/** What has to be answered after each round, by all of them, for the next one to begin. */
+/** The number of commands that the clients together must complete before the next round starts. */
 const ANSWERS_BETWEEN_ROUNDS = CLIENTS;
 const ANSWERS_TIMEOUT_MS = 60_000;
 const AUDIT_TIMEOUT_MS = 60_000;
@@ -25,7 +25,7 @@ const FEWEST_ANSWERS_A_MINUTE = 100;
 
 export const soak: Soak = {
   name: 'raft',
-  summary: 'three and five daemons, any minority killed, paused and restarted under proposals: none lost, none twice',
+  summary: 'three and five daemons under kills and pauses of a minority: no command is lost or applied twice',
   minutes: 5,
   async run(options) {
     const three = await soakRegistry(3, options);
@@ -42,7 +42,7 @@ interface RaftResult extends SoakResult {
   readonly unknown: number;
 }
 
-/** One cluster, for `minutes`. */
+/** Runs the soak on one cluster for `minutes`. */
 export async function soakRegistry(nodes: number, options: SoakOptions): Promise<RaftResult> {
   const cluster = await startCluster(options.atEnd, '--nodes', String(nodes));
   return new RegistrySoak(cluster, options).run();
@@ -93,7 +93,7 @@ class RegistrySoak {
     return this.counts();
   }
 
-  /** Faults under commands, until the counts are reached or something is wrong. */
+  /** Injects faults under load until the counts are reached or a check fails. */
   private async loop(): Promise<void> {
     const guarded = (work: Promise<void>) =>
       work.catch((error: unknown) => {
@@ -106,7 +106,7 @@ class RegistrySoak {
       this.tell(),
     ]);
     const reasons = results.flatMap((result) => (result.status === 'rejected' ? [result.reason as unknown] : []));
-    // What was found counts for more than what did not come about because of it.
+    // A violation takes precedence over the failures that it caused.
     const reason = reasons.find((each) => each instanceof Violation) ?? reasons[0];
     if (reason !== undefined) throw reason;
   }
@@ -117,7 +117,7 @@ class RegistrySoak {
       const before = this.acknowledged;
       await this.nemesis.round();
       await eventually(
-        'commands are answered after a round of faults',
+        'commands succeed after a round of faults',
         () => signal.aborted || this.acknowledged >= before + ANSWERS_BETWEEN_ROUNDS,
         ANSWERS_TIMEOUT_MS,
       );
@@ -144,15 +144,13 @@ class RegistrySoak {
       const { kills, pauses, acknowledged, unknown } = this.counts();
       const seconds = Math.round((performance.now() - startMs) / 1000);
       this.options.note(
-        `${this.cluster.names.length} daemons, ${seconds} s: ${kills} kills, ${pauses} pauses; ${acknowledged} commands acknowledged, ${unknown} unknown`,
+        `${this.cluster.names.length} daemons, ${seconds} s: ${kills} kills, ${pauses} pauses; ` +
+          `${acknowledged} commands acknowledged, ${unknown} unknown`,
       );
     }
   }
 
-  /**
-   * All nodes are up: what they show has to be what the clients know, and the same, also after a start from their
-   * disks.
-   */
+  /** Checks that all nodes agree with each other and with the clients' models, also after a restart from disk. */
   private async judge(): Promise<void> {
     await this.cluster.ready();
     await this.audit();
@@ -175,7 +173,8 @@ class RegistrySoak {
         lists.set(name, JSON.stringify(volumes));
       }
       if (new Set(lists.values()).size === 1) return;
-      // A command whose outcome is unknown may still come, between two of the lists. All give up within seconds.
+      // A command with an unknown outcome may still be applied between two listings. All of them time out within
+      // seconds.
       if (performance.now() >= deadline)
         throw new Violation('states-agree', `the nodes show different volumes: ${describeLists(lists)}`);
     }
@@ -192,7 +191,7 @@ class RegistrySoak {
   }
 }
 
-/** As far as they differ. */
+/** Describes the differences between the lists. */
 function describeLists(lists: ReadonlyMap<string, string>): string {
   const parsed = [...lists].map(([name, list]) => ({
     name,
@@ -201,7 +200,7 @@ function describeLists(lists: ReadonlyMap<string, string>): string {
   return parsed
     .map(({ name, volumes }) => {
       const own = [...volumes].filter((volume) => !parsed.every((other) => other.volumes.has(volume)));
-      return `${name} alone or with some others: ${own.join(', ') || 'nothing'}`;
+      return `at ${name} but not at all nodes: ${own.join(', ') || 'nothing'}`;
     })
     .join('; ');
 }

@@ -1,6 +1,6 @@
 /**
- * rclone copies many small files to one node, while whoever has their names is killed, again and again. Nobody
- * tells rclone to try more often than it does by itself. Another node has to show every file with all of its bytes.
+ * rclone copies many small files to one node while the owner of the object index is killed repeatedly. rclone uses its
+ * default retry settings. Another node must then serve every file intact.
  */
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ const CONTAINER = 'soak';
 
 export const soak: Soak = {
   name: 'rclone',
-  summary: 'rclone copies 20,000 files while whoever has their names is killed: all are there, at another node too',
+  summary: 'rclone copies 20,000 files while the owner of the object index is killed: another node serves them all',
   minutes: 5,
   async run({ minutes, note, atEnd, signal }) {
     const cluster = await startCluster(atEnd);
@@ -29,7 +29,7 @@ export const soak: Soak = {
     atEnd(() => rmSync(tree, { recursive: true, force: true }));
     const files = countFor(minutes, FILES_A_MINUTE);
     fill(tree, files);
-    // Not the node that has the names: rclone would find nobody where it was told to go.
+    // Avoid the node that owns the object index, or the kills would take down rclone's endpoint.
     const place = cluster.names.findIndex((name) => name !== ownerOfFiles(cluster));
     const rclone = (node: number, ...args: string[]) =>
       runBeside(atEnd, 'rclone', [
@@ -54,7 +54,7 @@ export const soak: Soak = {
       });
       return Number(headers.get('x-container-object-count'));
     };
-    await eventually('the first files are there', async () => isOver || (await stored()) > 0);
+    await eventually('the first objects are uploaded', async () => isOver || (await stored()) > 0);
     let kills = 0;
     while (!isOver && !signal.aborted) {
       const owner = ownerOfFiles(cluster)!;
@@ -75,7 +75,7 @@ export const soak: Soak = {
     ];
     const problems = results.filter(({ status }) => status !== 0);
     for (const { status, stderr } of problems) note(`rclone ended with ${status}:\n${stderr.slice(-4_000)}`);
-    if (kills === 0) throw new Error('this run proves nothing: rclone was done before anybody was killed');
+    if (kills === 0) throw new Error('this run proves nothing: rclone finished before the first kill');
     return { files, kills, violations: problems.length };
   },
 };

@@ -1,7 +1,7 @@
 /**
- * Three nodes restart in turn, as a service manager does it, under guests whose disks do not come back by themselves
- * once their connection has ended: QEMU with a bare URI, QEMU as libvirt starts it, and the kernel's own NBD client.
- * Each writes files on ext4 through a node of its own, and syncs each. Ten rounds at full length.
+ * A rolling restart of three nodes, as a service manager does it, under guests that do not reconnect: QEMU with a bare
+ * URI, QEMU as libvirt starts it, and the kernel's NBD client. Each guest writes and syncs files on ext4 through its
+ * own node. Ten rounds at full length.
  */
 import { appendFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,7 +17,7 @@ const FILES = 20;
 
 export const soak: Soak = {
   name: 'restarts',
-  summary: 'nodes restart in turn under guests that could not reconnect, 10 rounds',
+  summary: 'rolling restarts under guests without NBD reconnect, 10 rounds',
   minutes: 10,
   async run({ minutes, note, atEnd, signal }) {
     const directory = mkdtempSync(join(tmpdir(), 'linux-'));
@@ -41,7 +41,8 @@ export const soak: Soak = {
         await cluster.ready(node);
         restarts++;
         note(
-          `round ${round}: ${node} stopped in ${Math.round(stoppedMs - startedMs)} ms, ready after ${Math.round(performance.now() - stoppedMs)} ms`,
+          `round ${round}: ${node} stopped in ${Math.round(stoppedMs - startedMs)} ms, ready after ` +
+            `${Math.round(performance.now() - stoppedMs)} ms`,
         );
         await Promise.all(guests.map((guest) => guest.progress(FILES)));
       }
@@ -61,10 +62,10 @@ export const soak: Soak = {
   },
 };
 
-/** One for each node. */
+/** Starts one guest for each node. */
 function disks(cluster: Cluster, port: number): Record<string, LinuxDisk> {
   const server = { type: 'unix', path: cluster.node('n2').nbdSocket };
-  // As libvirt 9 writes them for `<disk type='network'>`.
+  // The options that libvirt 9 generates for `<disk type='network'>`.
   const storage = {
     driver: 'nbd',
     server,
@@ -100,7 +101,7 @@ function disks(cluster: Cluster, port: number): Record<string, LinuxDisk> {
   };
 }
 
-/** Starts all nodes anew with fronts, one of them on TCP as well. Resolves to its port. */
+/** Restarts all nodes with fronts, one of which also listens on TCP. Returns that port. */
 async function serveOnTcp(cluster: Cluster, node: string): Promise<number> {
   const [port] = (await freePorts(1, '127.0.0.1')) as [number];
   const names = cluster.names;

@@ -1,7 +1,7 @@
 /**
- * Three hosts over one GlusterFS volume. Two volumes are written and verified from two nodes, while their owners are
- * killed, paused and made to hand them over. No host sees what another one has in its memory: what was acknowledged has
- * to be on the server, and what a former owner writes late must not show.
+ * Three hosts on one GlusterFS volume. Two volumes are written and verified from two nodes while their owners are
+ * killed, paused and made to hand them over. The hosts share no cache, so every acknowledged write must be on the
+ * server, and a late write of a previous owner must not become visible.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { prepareCluster } from '../cluster.ts';
@@ -11,12 +11,12 @@ import { startLoads } from '../io.ts';
 import { countFor, type Soak } from '../soak.ts';
 import { sleepUntilAborted } from '../wait.ts';
 
-/** Where the clients are attached. */
+/** The nodes at which the clients are attached. */
 const SPARED = 'n1';
 const OWNERS = ['n2', 'n3'] as const;
 const VOLUMES = ['left', 'right'] as const;
 const FAULTS = ['kill', 'pause', 'pause-then-kill'] as const;
-/** Longer than a lease: the owner finds its volumes gone when it wakes up, with writes of its own under way. */
+/** Longer than a lease, so the owner resumes with writes in flight for volumes that it has lost. */
 const MIN_PAUSE_MS = 2_500;
 const MAX_PAUSE_MS = 6_000;
 const MAX_GAP_MS = 2_000;
@@ -25,7 +25,7 @@ const FAULTS_A_MINUTE = 8;
 export const soak: Soak = {
   name: 'shared-directory',
   summary:
-    'three hosts over one GlusterFS volume, owners killed, paused and migrated under I/O: every acknowledged write there (needs root)',
+    'three hosts on GlusterFS under owner kills, pauses and migrations: no acknowledged write is lost (needs root)',
   minutes: 5,
   async run({ minutes, seed, note, atEnd, signal }) {
     const prng = new Prng(seed);

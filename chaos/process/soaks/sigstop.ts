@@ -1,7 +1,7 @@
 /**
- * Three daemons under I/O, of which one after the other stands still for half a second to ten: its whole process group,
- * or its control process alone. Two volumes are written and verified from two nodes, which are paused like any other,
- * owners and forwarders alike. The I/O gets slower, and nothing else.
+ * Three daemons under I/O. One at a time is paused for 0.5 to 10 seconds: either its whole process group, or only its
+ * control process. Two volumes are written and verified from two nodes, and both owners and forwarding nodes are
+ * paused. The only allowed effect is higher I/O latency.
  */
 import { Prng } from '../../../src/base/index.ts';
 import { prepareCluster } from '../cluster.ts';
@@ -11,7 +11,7 @@ import { sleep, sleepUntilAborted } from '../wait.ts';
 
 const MIN_PAUSE_MS = 500;
 const MAX_PAUSE_MS = 10_000;
-/** Until the next one. Often too short for the cluster to have come to rest. */
+/** The gap before the next pause. It is often too short for the cluster to settle. */
 const MIN_GAP_MS = 200;
 const MAX_GAP_MS = 3_000;
 const PAUSES_A_MINUTE = 9;
@@ -19,7 +19,7 @@ const PAUSES_A_MINUTE = 9;
 export const soak: Soak = {
   name: 'sigstop',
   summary:
-    'random daemons paused for 0.5 to 10 s, whole or their control process alone, under I/O from two nodes: nothing but slower I/O',
+    'random nodes or control processes are paused for 0.5 to 10 s under I/O from two nodes, without an I/O error',
   minutes: 5,
   async run({ minutes, seed, note, atEnd, signal }) {
     const prng = new Prng(seed);
@@ -43,9 +43,7 @@ export const soak: Soak = {
       await sleepUntilAborted(pauseMs, signal);
       send('SIGCONT');
       pauses[kind]++;
-      note(
-        `${node} stood still for ${pauseMs} ms, ${kind === 'whole' ? 'with all its processes' : 'its control process alone'}`,
-      );
+      note(`paused ${node} for ${pauseMs} ms (${kind === 'whole' ? 'all processes' : 'control process only'})`);
       await sleep(gapMs);
     }
     if (signal.aborted) return { ...pauses, writes: 0, longestWriteMs: 0, violations: 0 };
