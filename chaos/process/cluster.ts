@@ -1,6 +1,6 @@
 /**
- * A cluster of real daemons, in a directory of its own, as `archipelago up` starts it, with what soaks and tests do to
- * it.
+ * A cluster of real daemons in its own directory, started by `archipelago up`, with the operations that soaks and tests
+ * need.
  *
  *     const cluster = await prepareCluster(ending.add);
  *     await cluster.up('--nodes', '5');
@@ -36,9 +36,9 @@ import { eventually } from './wait.ts';
 
 const LOG_TAIL_LINES = 25;
 const LOG_LINE_CHARACTERS = 300;
-/** A node that does not answer within this is paused, or as good as. */
+/** A node that does not respond within this time is treated as paused. */
 const ANSWER_TIMEOUT_MS = 500;
-/** On a busy machine. */
+/** Allows for a busy machine. */
 const READY_TIMEOUT_MS = 60_000;
 
 export interface NodeEntry {
@@ -51,7 +51,7 @@ export interface NodeEntry {
   readonly listen: string;
 }
 
-/** What `cluster status --json` says. */
+/** The output of `cluster status --json`. */
 export interface ClusterStatus {
   readonly leader: string | null;
   readonly term: number | string;
@@ -76,7 +76,7 @@ export interface ClusterStatus {
   };
 }
 
-/** What `volume info --json` says. */
+/** The output of `volume info --json`. */
 export interface VolumeInfo {
   readonly name: string;
   readonly id: string;
@@ -91,18 +91,18 @@ export interface VolumeInfo {
   readonly labels: Readonly<Record<string, string>>;
 }
 
-/** What the CLI did: its exit status, and its JSON from standard output or, after a failure, from standard error. */
+/** The exit status of the CLI, and its JSON from standard output or, after a failure, from standard error. */
 export interface CliResult extends Ended {
   readonly value: unknown;
   readonly error: { readonly code: string; readonly message: string; readonly hint?: string } | null;
 }
 
-/** Called with the data directory before anything is in it. Steps given to `atEnd` run when the daemons are gone. */
+/** Called with the empty data directory. Steps given to `atEnd` run after the daemons have exited. */
 export type PrepareDirectory = (directory: string, atEnd: AtEnd) => void | Promise<void>;
 
-/** Makes the directory; nothing runs yet. `atEnd` takes the steps of the clean-up, which have to run last one first. */
+/** Creates the directory without starting anything. `atEnd` receives cleanup steps, which must run in reverse order. */
 export async function prepareCluster(atEnd: AtEnd, prepare?: PrepareDirectory): Promise<Cluster> {
-  // Short: a socket's path has at most 107 bytes.
+  // Keep it short: a socket path is limited to 107 bytes.
   const home = mkdtempSync(join(tmpdir(), 'e2e-'));
   atEnd(() => rmSync(home, { recursive: true, force: true }));
   const cluster = new Cluster(home);
@@ -112,7 +112,7 @@ export async function prepareCluster(atEnd: AtEnd, prepare?: PrepareDirectory): 
   return cluster;
 }
 
-/** The same, with its daemons started. */
+/** Like `prepareCluster`, but also starts the daemons. */
 export async function startCluster(atEnd: AtEnd, ...upArguments: readonly string[]): Promise<Cluster> {
   const cluster = await prepareCluster(atEnd);
   await cluster.up(...upArguments);
@@ -120,13 +120,13 @@ export async function startCluster(atEnd: AtEnd, ...upArguments: readonly string
 }
 
 export class Cluster {
-  /** The working directory of its commands, which find the cluster there by themselves. */
+  /** The working directory of CLI commands, from which they discover the cluster. */
   private readonly home: string;
-  /** What `--data` names. */
+  /** The directory that `--data` names. */
   readonly directory: string;
-  /** The program that nodes are started with from now on; its commands as well. */
+  /** The program that starts nodes and runs CLI commands from now on. */
   launcher = LAUNCHER;
-  /** By node, what its program is started by: a command that takes another as its arguments and becomes it. */
+  /** By node, a command prefix that executes the node's program. */
   readonly surroundings = new Map<string, readonly string[]>();
 
   /** Use `prepareCluster`. */
@@ -137,7 +137,7 @@ export class Cluster {
 
   // ---- nodes ----
 
-  /** As `cluster.json` has them, so with the pids of the last `up`: `start` does not change it. */
+  /** The nodes in `cluster.json`. The pids are those of the last `up`, because `start` does not update the file. */
   get nodes(): readonly NodeEntry[] {
     const file = join(this.directory, 'cluster.json');
     if (!existsSync(file)) return [];
@@ -154,17 +154,17 @@ export class Cluster {
     return node;
   }
 
-  /** `archipelago up` on the directory: starts what does not run. Resolves when the cluster is ready. */
+  /** Runs `archipelago up`, which starts the nodes that are not running. Resolves when the cluster is ready. */
   async up(...args: readonly string[]): Promise<void> {
     await run(process.execPath, [this.launcher, 'up', '--data', this.directory, '--detach', '--json', ...args]);
   }
 
-  /** A clean stop of all nodes. */
+  /** Stops all nodes cleanly. */
   async down(): Promise<void> {
     await run(process.execPath, [this.launcher, 'down', '--data', this.directory, '--json']);
   }
 
-  /** Starts one node that does not run, and does not wait for it; see `ready`. */
+  /** Starts one stopped node without waiting for it. See `ready`. */
   async start(name: string): Promise<void> {
     const paths = nodePaths(this.directory, name);
     const node = { paths, config: loadConfig(paths.config), running: null };
@@ -172,9 +172,7 @@ export class Cluster {
     await startDaemon(node, { clock: systemClock, command, note: () => undefined });
   }
 
-  /**
-   * Starts the front of a node that does not run yet. From then on a clean restart of the node closes no connection.
-   */
+  /** Starts the front of a stopped node. From then on, a clean restart of the node closes no NBD connection. */
   async startFront(name: string): Promise<void> {
     const { directory, config, log } = nodePaths(this.directory, name);
     const { descriptor, close } = openLog(log);
@@ -185,10 +183,10 @@ export class Cluster {
     });
     child.unref();
     close();
-    await eventually(`the front of node ${name} answers`, () => frontAnswers(directory));
+    await eventually(`the front of node ${name} responds`, () => frontAnswers(directory));
   }
 
-  /** Resolves when all nodes, or those named, answer, know a leader and own under the registry's word. */
+  /** Resolves when the named nodes, or all nodes, respond, have a leader and hold a lease. */
   async ready(...names: readonly string[]): Promise<void> {
     for (const name of names.length > 0 ? names : this.names) {
       await eventually(
@@ -198,7 +196,7 @@ export class Cluster {
             await this.admin(name).call('GET', '/readyz', undefined, { timeoutMs: ANSWER_TIMEOUT_MS });
             return (await this.leader(name)) !== null;
           } catch (error) {
-            // Not yet; the wait says which node it was. Anything else will not get better by waiting.
+            // The node is not ready yet, and a timeout names it. Waiting does not help with any other error.
             if (error instanceof ArchipelagoError && (error.code === 'unavailable' || error.code === 'timeout'))
               return false;
             throw error;
@@ -209,7 +207,7 @@ export class Cluster {
     }
   }
 
-  /** Whom a node believes to be the leader. */
+  /** Returns the leader according to one node. */
   async leader(via: string): Promise<string | null> {
     const { leader } = await this.admin(via).call<ClusterStatus>('GET', '/v1/cluster', undefined, {
       timeoutMs: 4 * ANSWER_TIMEOUT_MS,
@@ -217,17 +215,17 @@ export class Cluster {
     return leader;
   }
 
-  /** The same, as the first of these says that answers and knows one. */
+  /** Returns the leader according to the first of these nodes that responds and has one. */
   async leaderOf(names: readonly string[]): Promise<string | null> {
     for (const via of names) {
-      // One that is paused or dead does not say; the next may.
+      // A paused or dead node does not respond, so try the next.
       const leader = await this.leader(via).catch(() => null);
       if (leader !== null) return leader;
     }
     return null;
   }
 
-  /** For requests without the CLI, which is a process each time. */
+  /** Returns an admin API client, which avoids one CLI process per request. */
   admin(name: string): RawAdminClient {
     return new RawAdminClient(this.node(name).adminSocket, systemClock);
   }
@@ -235,7 +233,7 @@ export class Cluster {
   /** Signals the process group of a node: its control and its data process. */
   signal(name: string, signal: NodeJS.Signals): void {
     const daemon = this.daemon(name);
-    // The pid of one that is gone may be somebody else's by now.
+    // The pid of a dead node may have been reused.
     if (groupMembers(daemon).length > 0) signalProcess(-daemon.pid, signal);
   }
 
@@ -245,19 +243,19 @@ export class Cluster {
     if (isRunning(daemon)) signalProcess(daemon.pid, signal);
   }
 
-  /** SIGKILLs a node's process group. It is gone when this resolves. */
+  /** Kills a node's process group with SIGKILL, and waits until it has exited. */
   async kill(...names: readonly string[]): Promise<void> {
     for (const name of names) this.signal(name, 'SIGKILL');
     for (const name of names) await this.gone(name);
   }
 
-  /** SIGKILLs the control process alone, with which the data process ends. Both are gone when this resolves. */
+  /** Kills only the control process with SIGKILL, which also ends the data process. Waits until both have exited. */
   async killControl(name: string): Promise<void> {
     this.signalControl(name, 'SIGKILL');
     await this.gone(name);
   }
 
-  /** A clean stop of one node. It is gone when this resolves. */
+  /** Stops one node cleanly, and waits until it has exited. */
   async terminate(name: string): Promise<void> {
     this.signalControl(name, 'SIGTERM');
     await this.gone(name);
@@ -272,32 +270,32 @@ export class Cluster {
     await eventually(`the processes of node ${name} are gone`, () => groupMembers(daemon).length === 0);
   }
 
-  /** The process that leads a node's group, by its pid file: whoever started it last wrote that. */
+  /** Returns the leader of a node's process group, from the pid file of its most recent start. */
   private daemon(name: string): ProcessIdentity {
     const recorded = readPidFile(nodePaths(this.directory, name).pid);
     if (recorded === null) throw new Error(`node ${name} was not started, or was stopped`);
     return recorded;
   }
 
-  /** SIGKILLs whatever was started for this directory, whether it is known of or not. */
+  /** Kills every process that was started for this directory with SIGKILL, including untracked ones. */
   async endEverything(): Promise<void> {
     await eventually('all processes of the cluster are gone', () => this.killWhatLives() === 0);
   }
 
-  /** The same without waiting, for the moment in which this process exits. Resolves to how many there were. */
+  /** Like `killAll` but without waiting, for use while this process exits. Returns the number of processes. */
   killWhatLives(): number {
     const processes = processesNaming(this.directory);
     for (const { pid, group } of processes) signalProcess(pid === group ? -group : pid, 'SIGKILL');
     return processes.length;
   }
 
-  /** The data process of a node, told without asking the node. */
+  /** Returns the pid of a node's data process, without querying the node. */
   dataPid(name: string): number | null {
     const data = readPidFile(join(nodePaths(this.directory, name).directory, DATA_PID_FILE));
     return data !== null && isRunning(data) ? data.pid : null;
   }
 
-  /** The process that serves files at a node. */
+  /** Returns the pid of a node's object gateway. */
   filesPid(name: string): number | null {
     const { pid } = this.daemon(name);
     return (
@@ -307,7 +305,7 @@ export class Cluster {
     );
   }
 
-  /** SIGKILLs a node's data process, which its control process replaces; resolves to its pid. */
+  /** Kills a node's data process with SIGKILL and returns its pid. The control process starts a new one. */
   async killData(name: string): Promise<number> {
     const pid = await eventually(`node ${name} has a data process`, () => this.dataPid(name));
     process.kill(pid, 'SIGKILL');
@@ -316,9 +314,9 @@ export class Cluster {
 
   // ---- the CLI ----
 
-  /** Runs the CLI with `--json`. It talks to the first node that answers, or to `via`. */
+  /** Runs the CLI with `--json`, against `via` or the first node that responds. */
   async cli(args: readonly string[], options: { via?: string; signal?: AbortSignal } = {}): Promise<CliResult> {
-    // Empty counts as unset, and hides what the surroundings say.
+    // An empty value counts as unset, and overrides the inherited environment.
     const socket = options.via === undefined ? '' : this.node(options.via).adminSocket;
     const ended = await runToEnd(process.execPath, [this.launcher, ...args, '--json'], {
       directory: this.home,
@@ -333,12 +331,12 @@ export class Cluster {
     return { ...ended, value, error: failure?.error ?? null };
   }
 
-  /** Runs a command that has to succeed, and resolves to its JSON. */
+  /** Runs a command that must succeed, and returns its JSON. */
   async json<Value>(...args: readonly string[]): Promise<Value> {
     return this.jsonVia<Value>(null, ...args);
   }
 
-  /** The same at a certain node. */
+  /** Like `json`, but at a given node. */
   async jsonVia<Value>(via: string | null, ...args: readonly string[]): Promise<Value> {
     const result = await this.cli(args, via === null ? {} : { via });
     if (result.status !== 0)
@@ -346,7 +344,7 @@ export class Cluster {
     return result.value as Value;
   }
 
-  // ---- what the CLI would do, without a process each time ----
+  // ---- admin API requests, without a CLI process ----
 
   async status(via: string | null = null): Promise<ClusterStatus> {
     return (await this.client(via)).call('GET', '/v1/cluster');
@@ -371,7 +369,7 @@ export class Cluster {
     return (await this.info(volume)).owner?.node ?? null;
   }
 
-  /** To that node, or to the first that answers. */
+  /** Sends a request to the given node, or to the first that responds. */
   private async client(via: string | null): Promise<RawAdminClient> {
     if (via !== null) return this.admin(via);
     const { socketPath } = await connect({}, systemClock, { env: this.isolation, cwd: this.home });
@@ -383,7 +381,7 @@ export class Cluster {
     return { ARCHIPELAGO_RUN_DIR: this.directory };
   }
 
-  /** The NBD URI of a volume at a node; made here, so that it can be had while the node is down. */
+  /** Returns the NBD URI of a volume at a node. It is built locally, so it is available while the node is down. */
   uri(volume: string, node: string): string {
     return `nbd+unix:///${encodeURIComponent(volume)}?socket=${this.node(node).nbdSocket}`;
   }
@@ -423,7 +421,7 @@ interface ProcessEntry {
   readonly commandLine: string;
 }
 
-/** Those that have not ended; a zombie has. */
+/** Returns the live processes, which excludes zombies. */
 function livingProcesses(): ProcessEntry[] {
   return readdirSync('/proc').flatMap((entry): ProcessEntry[] => {
     if (!/^\d+$/.test(entry)) return [];
@@ -435,13 +433,13 @@ function livingProcesses(): ProcessEntry[] {
         { pid: Number(entry), group: Number(group), commandLine: readFileSync(`/proc/${entry}/cmdline`, 'utf8') },
       ];
     } catch {
-      // It has just ended.
+      // The process has just exited.
       return [];
     }
   });
 }
 
-/** Daemons and commands that name the directory, and all of the daemons' groups. */
+/** Returns the daemons and commands that name the directory, and all members of the daemons' process groups. */
 function processesNaming(directory: string): ProcessEntry[] {
   const living = livingProcesses();
   const naming = living.filter(({ commandLine }) =>

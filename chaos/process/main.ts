@@ -35,13 +35,13 @@ function help(): string {
   const list = soaks.map((each) => `  ${each.name.padEnd(14)} ${each.summary} (${each.minutes} min)\n`).join('');
   return `npm run soak -- NAME [--minutes M] [--seed S]
 
-Long loops of faults over real daemons, which it starts and ends.
+Runs a long loop of faults against real daemons, which it starts and stops.
 
 ${list}
-  --minutes M    nominal length, in place of the minutes above; a soak ends by counts of faults and requests
-  --seed S       which faults, and when; another one each time by default
+  --minutes M    nominal length, instead of the default above; a soak ends by its counts of faults and requests
+  --seed S       seed of the fault schedule; random by default
 
-Exit 0: nothing was wrong; 1: something was; 2: wrong options; 130: stopped.
+Exit status: 0 passed, 1 failed, 2 invalid options, 130 interrupted.
 `;
 }
 

@@ -1,7 +1,6 @@
 /**
- * A client of the admin API that makes, changes, renames and removes volumes of its own, one command after the other,
- * each at a node drawn at random, and looks at others for what it did. What it may see is in its models; whatever else
- * it sees is a violation.
+ * An admin API client that creates, labels, renames and removes its own volumes. It sends one command at a time to a
+ * random node, and reads the result at other nodes. Any observation that its models do not allow is a violation.
  */
 
 import { ArchipelagoError, type Prng } from '../../src/base/index.ts';
@@ -10,11 +9,9 @@ import { type RawAdminClient, volumePath } from './raw-admin.ts';
 import { MADE_BY, type Shown, VolumeModel } from './registry-model.ts';
 import { sleep, sleepUntilAborted } from './wait.ts';
 
-/**
- * Shorter than many a pause, and longer than a node waits for another one that is paused before it answers without it.
- */
+/** Shorter than many pauses, and longer than a node waits for a paused peer before it responds without it. */
 const COMMAND_TIMEOUT_MS = 1_500;
-/** A majority answers all the time, so a read gets through in the end. */
+/** A majority is always available, so a read eventually succeeds. */
 const READ_TIMEOUT_MS = 60_000;
 const READ_RETRY_MS = 50;
 const MAX_REST_MS = 300;
@@ -23,7 +20,7 @@ const VOLUMES_AT_A_TIME = 3;
 const CHANGES_OF_A_VOLUME = 50;
 const SIZE_BYTES = 1 << 20;
 
-/** What a command came to. `nobody`: certainly not carried out. */
+/** The outcome of a command. `nobody` means that it was certainly not applied. */
 type Outcome =
   | { readonly kind: 'acknowledged' }
   | { readonly kind: 'unknown' }
@@ -35,13 +32,13 @@ export interface RegistryClientOptions {
   readonly prng: Prng;
   /** By node. */
   readonly nodes: ReadonlyMap<string, RawAdminClient>;
-  /** The node that commands go to, without a rest between them, while there is one; else each goes to any. */
+  /** Returns the node to send commands to without a pause. If there is none, each command goes to a random node. */
   readonly drawnTo: () => string | null;
   readonly signal: AbortSignal;
 }
 
 export class RegistryClient {
-  /** All attempts that it ever made. */
+  /** All of this client's attempts so far. */
   readonly models: VolumeModel[] = [];
   acknowledged = 0;
   unknown = 0;
@@ -57,7 +54,7 @@ export class RegistryClient {
     this.nodes = [...options.nodes];
   }
 
-  /** Until the signal aborts. Rejects with a `Violation`, or when no node answers any more. */
+  /** Runs until the signal aborts. Rejects with a `Violation`, or when no node responds. */
   async run(): Promise<void> {
     const { signal, drawnTo } = this.options;
     while (!signal.aborted) {
@@ -72,7 +69,7 @@ export class RegistryClient {
     const volume = this.current[prng.below(Math.max(1, this.current.length))];
     if (volume === undefined) return this.create();
     if (volume.changeCount >= CHANGES_OF_A_VOLUME) {
-      // It stays, to be there in the end.
+      // Keep this volume for the final check.
       this.retire(volume);
       return;
     }
@@ -98,13 +95,13 @@ export class RegistryClient {
       if (outcome.kind === 'acknowledged') volume.created();
       else if (outcome.kind !== 'unknown') volume.refused();
       earlier.push(volume);
-      if (outcome.kind === 'refused' && outcome.code !== 'exists') throw unexpected(`making ${name}`, outcome.code);
+      if (outcome.kind === 'refused' && outcome.code !== 'exists') throw unexpected(`creating ${name}`, outcome.code);
       if (outcome.kind === 'refused') await this.lookAll(earlier);
       const made = earlier.find(({ presence }) => presence === 'there');
       if (made) {
-        // As long as it keeps the name, no other attempt comes about. Without it one may, in a node that wakes up, and
-        // then takes what that node was asked later for the volume of this name. So it stays as it is, to be there in
-        // the end.
+        // While the volume keeps its name, no other attempt can succeed. If the name became free, a resumed node could
+        // apply another attempt, and then apply later queued commands to that volume. So keep the volume unchanged for
+        // the final check.
         if (earlier.some(({ presence }) => presence === 'coming')) return;
         this.current.push(made);
         if (earlier.length > 1) await this.overwrite(() => this.rename(made));
@@ -133,29 +130,29 @@ export class RegistryClient {
   }
 
   /**
-   * At once after a command without an answer: it was carried out, as likely as not, but the node that it was sent to
-   * sleeps and does not know. When that node wakes up and proposes it again, a second coming shows only if something
-   * newer is there by then.
+   * Called right after a command got no response. It may have been applied while the node that received it is paused.
+   * If that node proposes it again after resuming, the duplicate is visible only if a newer change exists by then.
    */
   private async overwrite(command: () => Promise<void>): Promise<void> {
     if (!this.options.signal.aborted) await command();
   }
 
-  /** What became of a command for a volume by its name. */
+  /** Records the outcome of a command that addresses a volume by name. */
   private async settle(volume: VolumeModel, outcome: Outcome, what: string): Promise<void> {
     if (outcome.kind === 'acknowledged' || outcome.kind === 'nobody') return;
     const before = volume.name;
-    // Often done by now, which makes its second coming a violation.
+    // It has often been applied by now, which makes a second application a violation.
     await this.look(volume);
     if (outcome.kind === 'unknown') return;
-    // A rename with an unknown outcome may have come in between, and only that.
+    // Only a rename with an unknown outcome can have intervened.
     if (outcome.code !== 'not-found' || volume.name === before)
       throw unexpected(`${what} of ${volume.by}`, outcome.code);
   }
 
   private async remove(volume: VolumeModel): Promise<void> {
     const outcome = await this.command('DELETE', volumePath(volume.name));
-    // It is several steps, of which some are tried again: a refusal says nothing about those before.
+    // This command has several steps, some of which are retried, so a refusal does not show whether earlier ones were
+    // applied.
     volume.removed(outcome.kind === 'acknowledged' ? 'acknowledged' : 'unknown');
     this.retire(volume);
   }
@@ -180,7 +177,7 @@ export class RegistryClient {
     }
   }
 
-  /** Reads a volume at any node, which has to show all that was answered anywhere before. */
+  /** Reads a volume at a random node, which must reflect every command acknowledged before at any node. */
   private look(volume: VolumeModel): Promise<void> {
     return this.lookAll([volume]);
   }
@@ -203,7 +200,7 @@ export class RegistryClient {
         const { kind } = outcomeOf(error, node);
         if (kind === 'refused') throw error;
         if (performance.now() >= deadline)
-          throw new Error(`no node answered a read for ${READ_TIMEOUT_MS / 1000} s`, { cause: error });
+          throw new Error(`no node responded to a read for ${READ_TIMEOUT_MS / 1000} s`, { cause: error });
       }
       await sleep(READ_RETRY_MS);
     }
@@ -218,9 +215,9 @@ function outcomeOf(error: unknown, node: string): Outcome {
   if (!(error instanceof ArchipelagoError)) throw error;
   const { code } = error;
   if (code === 'timeout') return { kind: 'unknown' };
-  // Every way of saying this promises that nobody has taken it: whoever cannot promise that says `timeout`.
+  // This code guarantees that no node accepted the command. A node that cannot guarantee that returns `timeout`.
   if (code === 'unavailable') return { kind: 'nobody' };
-  if (error.exitStatus === 1) throw new Violation('answers', `node ${node} answers with ${code}: ${error.message}`);
+  if (error.exitStatus === 1) throw new Violation('answers', `node ${node} responds with ${code}: ${error.message}`);
   return { kind: 'refused', code };
 }
 

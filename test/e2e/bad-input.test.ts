@@ -199,6 +199,7 @@ suite('misbehaving NBD clients', () => {
         // The server may or may not close the connection, so wait only briefly.
         await Promise.race([
           closed,
+          // A timeout is fine: the server may ignore the input.
           eventually('the server has responded', () => socket.bytesRead > 18, 300).catch(() => undefined),
         ]);
         socket.resume().destroy();

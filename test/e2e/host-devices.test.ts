@@ -1,4 +1,4 @@
-/** Volumes as block devices of this host, by the driver that needs no module of the kernel. */
+/** Volumes as block devices of this host, with the FUSE driver, which needs no NBD kernel module. */
 import {
   closeSync,
   mkdirSync,
@@ -33,7 +33,7 @@ interface Mapping {
   readonly driver: string;
 }
 
-/** Its devices end before its daemons do. */
+/** Starts a cluster whose devices are unmapped before its daemons stop. */
 async function startWithDevices(nodes: number): Promise<Cluster> {
   vi.stubEnv('ARCHIPELAGO_MAPPED', join(temporaryDirectory(), 'mapped'));
   onTestFinished(() => void vi.unstubAllEnvs());
@@ -48,7 +48,7 @@ async function startWithDevices(nodes: number): Promise<Cluster> {
 const map = (cluster: Cluster, ...args: string[]): Promise<Mapping> =>
   cluster.jsonVia<Mapping>('n1', 'volume', 'map', ...args);
 
-/** Mounts it until the test ends, or the returned function is called. */
+/** Mounts a device until the test ends or `unmount` is called. */
 async function mount(device: string): Promise<{ directory: string; unmount: () => Promise<void> }> {
   const directory = temporaryDirectory();
   await run('mount', [device, directory]);
@@ -77,13 +77,13 @@ const volumeNames = async (cluster: Cluster) =>
   (await cluster.json<VolumeView[]>('volume', 'ls')).map(({ name }) => name).sort();
 
 const MIB = 1024 ** 2;
-/** Written between two steps. */
+/** The number of files written between two steps. */
 const FILES = 30;
 
 const suite = requireTools(['root', 'perl', 'losetup', 'mke2fs', 'e2fsck', 'mkfs.xfs', 'xfs_io']);
 
 suite('a mapped volume', () => {
-  stories('is one device for all who map it, until nobody uses it and it is unmapped', async () => {
+  stories('has one device however often it is mapped, and cannot be unmapped while in use', async () => {
     const cluster = await startWithDevices(1);
     await cluster.createVolume('disk', '64M');
     const mappings = await Promise.all([map(cluster, 'disk'), map(cluster, 'disk'), map(cluster, 'disk')]);
@@ -106,32 +106,29 @@ suite('a mapped volume', () => {
     expect(readFileSync('/proc/self/mountinfo', 'utf8')).not.toContain(process.env['ARCHIPELAGO_MAPPED']);
   });
 
-  stories(
-    'stays the same volume when that gets another name, its old name goes to another one, and all nodes restart',
-    async () => {
-      const cluster = await startWithDevices(3);
-      await cluster.createVolume('disk', '64M');
-      const { device } = await map(cluster, 'disk');
-      await run('mke2fs', ['-q', '-t', 'ext4', device]);
-      const first = await mount(device);
-      const writer = new FileWriter(first.directory);
-      await writer.progress(FILES);
-      await cluster.json('volume', 'rename', 'disk', 'renamed');
-      await cluster.createVolume('disk', '64M');
-      await cluster.down();
-      await cluster.up();
-      await writer.progress(FILES);
-      await writer.stop();
-      await first.unmount();
-      await run('e2fsck', ['-fn', device]);
-      const second = await mount(device);
-      expect(writer.problemsIn(second.directory)).toEqual([]);
-      await second.unmount();
-      expect((await cluster.info('disk')).allocatedBytes).toBe(0);
-    },
-  );
+  stories('keeps its device through a rename, the reuse of its old name, and a restart of all nodes', async () => {
+    const cluster = await startWithDevices(3);
+    await cluster.createVolume('disk', '64M');
+    const { device } = await map(cluster, 'disk');
+    await run('mke2fs', ['-q', '-t', 'ext4', device]);
+    const first = await mount(device);
+    const writer = new FileWriter(first.directory);
+    await writer.progress(FILES);
+    await cluster.json('volume', 'rename', 'disk', 'renamed');
+    await cluster.createVolume('disk', '64M');
+    await cluster.down();
+    await cluster.up();
+    await writer.progress(FILES);
+    await writer.stop();
+    await first.unmount();
+    await run('e2fsck', ['-fn', device]);
+    const second = await mount(device);
+    expect(writer.problemsIn(second.directory)).toEqual([]);
+    await second.unmount();
+    expect((await cluster.info('disk')).allocatedBytes).toBe(0);
+  });
 
-  stories('is a directory, with a file system that it gets only when there is nothing on it', async () => {
+  stories('is mounted at a directory, and is formatted only when it is empty', async () => {
     const home = temporaryDirectory();
     const cluster = await startWithDevices(1);
     const mountAt = (name: string, ...args: string[]) =>
@@ -153,7 +150,7 @@ suite('a mapped volume', () => {
     });
     await cluster.json('volume', 'unmap', 'disk');
     expect(readdirSync(join(home, 'disk'))).toEqual([]);
-    // As if the program had ended between its last two steps, and again in the middle of making the file system.
+    // Simulate a crash between the last two steps of formatting, and another in the middle of mkfs.
     await cluster.json('volume', 'label', 'disk', 'archipelago/formatting=ext4');
     await cluster.json('volume', 'label', 'half', 'archipelago/formatting=ext4');
     for (const name of ['half', 'raw']) {
@@ -279,7 +276,7 @@ suite('a mapped volume', () => {
 
     await on('n2', 'unlock', 'web', '--force');
     expect((await on('n2', 'map', 'web', '--mount', join(home, 'two'))).error).toBeNull();
-    // As after a reboot, no note names the node.
+    // As after a reboot, no record names the node.
     const { id } = await cluster.info('web');
     rmSync(join(home, 'mapped', `${id}.node`));
     await on('n2', 'unmap', `id:${id}`);
@@ -304,31 +301,34 @@ suite('a mapped volume', () => {
     expect([await holders('old'), await holders('web'), (await cluster.info('old')).labels]).toEqual([[], ['n1'], {}]);
   });
 
-  stories('shows the synced files of a snapshot, and is unmapped beside a file system that has shut down', async () => {
-    const home = temporaryDirectory();
-    const cluster = await startWithDevices(1);
-    for (const name of ['ext4', 'xfs']) {
-      await cluster.createVolume(name, '320M');
-      await map(cluster, name, '--mount', join(home, name), '--fs', name);
-      writeFileSync(join(home, name, 'file'), 'synced', { flush: true });
-      await cluster.json('volume', 'snapshot', name, `${name}@1`);
-      await map(cluster, `${name}@1`, '--mount', join(home, `${name}@1`));
-      expect(readFileSync(join(home, `${name}@1/file`), 'utf8')).toBe('synced');
-      expect(() => writeFileSync(join(home, `${name}@1/file`), '')).toThrow('EROFS');
-    }
-    await map(cluster, 'xfs@1', '--mount', join(home, 'xfs@1'));
-    const mapped = await cluster.json<MappedDevice[]>('volume', 'mapped');
-    expect(mapped.map(({ mounts }) => mounts)).toEqual(
-      ['ext4', 'ext4@1', 'xfs', 'xfs@1'].map((name) => [join(home, name)]),
-    );
+  stories(
+    'shows the synced files of a snapshot, and is unmapped although another file system has shut down',
+    async () => {
+      const home = temporaryDirectory();
+      const cluster = await startWithDevices(1);
+      for (const name of ['ext4', 'xfs']) {
+        await cluster.createVolume(name, '320M');
+        await map(cluster, name, '--mount', join(home, name), '--fs', name);
+        writeFileSync(join(home, name, 'file'), 'synced', { flush: true });
+        await cluster.json('volume', 'snapshot', name, `${name}@1`);
+        await map(cluster, `${name}@1`, '--mount', join(home, `${name}@1`));
+        expect(readFileSync(join(home, `${name}@1/file`), 'utf8')).toBe('synced');
+        expect(() => writeFileSync(join(home, `${name}@1/file`), '')).toThrow('EROFS');
+      }
+      await map(cluster, 'xfs@1', '--mount', join(home, 'xfs@1'));
+      const mapped = await cluster.json<MappedDevice[]>('volume', 'mapped');
+      expect(mapped.map(({ mounts }) => mounts)).toEqual(
+        ['ext4', 'ext4@1', 'xfs', 'xfs@1'].map((name) => [join(home, name)]),
+      );
 
-    const descriptor = openSync(join(home, 'xfs/file'), 'r');
-    atTestEnd(async () => closeSync(descriptor));
-    await run('xfs_io', ['-x', '-c', 'shutdown', join(home, 'xfs')]);
-    for (const name of ['ext4@1', 'xfs@1']) await cluster.json('volume', 'unmap', name);
-    expect(await volumeNames(cluster)).toEqual(['ext4', 'ext4@1', 'first', 'xfs', 'xfs@1']);
-    expect(
-      (await cluster.cli(['volume', 'map', 'xfs', '--mount', join(home, 'xfs')], { via: 'n1' })).error?.message,
-    ).toContain('has stopped');
-  });
+      const descriptor = openSync(join(home, 'xfs/file'), 'r');
+      atTestEnd(async () => closeSync(descriptor));
+      await run('xfs_io', ['-x', '-c', 'shutdown', join(home, 'xfs')]);
+      for (const name of ['ext4@1', 'xfs@1']) await cluster.json('volume', 'unmap', name);
+      expect(await volumeNames(cluster)).toEqual(['ext4', 'ext4@1', 'first', 'xfs', 'xfs@1']);
+      expect(
+        (await cluster.cli(['volume', 'map', 'xfs', '--mount', join(home, 'xfs')], { via: 'n1' })).error?.message,
+      ).toContain('has stopped');
+    },
+  );
 });

@@ -1,4 +1,4 @@
-/** Disk images on their way in and out: nbdcopy, `volume import` and `volume export`, with files, pipes and NBD. */
+/** Importing and exporting disk images with nbdcopy, `volume import` and `volume export`, over files, pipes and NBD. */
 import { createHash } from 'node:crypto';
 import {
   mkdtempSync,
@@ -38,7 +38,7 @@ suite('an image of a directory tree', () => {
   });
   afterAll(() => rmSync(home, { recursive: true, force: true }));
 
-  /** Whether every node shows what is in the image. */
+  /** Checks that the volume equals the image on every node. */
   const expectEverywhere = async (volume: string) =>
     expect(await compare(image.path, ...cluster().names.map((node) => cluster().uri(volume, node)))).toEqual(
       Array(3).fill('Images are identical.'),
@@ -60,7 +60,7 @@ suite('an image of a directory tree', () => {
     await expectEverywhere('imported');
   });
 
-  it('is the same after an import of it as qcow2, which must be asked for where the name does not say so', async () => {
+  it('is the same after an import as qcow2, which needs --format without a matching extension', async () => {
     const path = join(temporaryDirectory(), 'image.img');
     await run('qemu-img', ['convert', '-f', 'raw', '-O', 'qcow2', image.path, path]);
     const refused = await cluster().cli(['volume', 'import', path, 'guest']);
@@ -93,7 +93,7 @@ suite('an image of a directory tree', () => {
     await expectNoSnapshots(cluster());
   });
 
-  it('is the same behind a pipe, both ways', async () => {
+  it('is the same after an export and an import through pipes', async () => {
     const out = await pipeline(cluster(), 'archipelago volume export copied - | sha256sum');
     expect(out).toMatchObject({ status: 0, stderr: '' });
     expect(out.stdout.slice(0, 64)).toBe(sum);
@@ -109,7 +109,7 @@ suite('an image of a directory tree', () => {
     await cluster().json('volume', 'rm', 'piped');
   });
 
-  it('is the same after a way from NBD server to NBD server', async () => {
+  it('is the same after an import from an NBD server and an export to one', async () => {
     const source = await nbdkit('file', image.path);
     expect(await cluster().json('volume', 'import', source, 'fetched')).toMatchObject({ size: image.sizeBytes });
     expect(await checksum(cluster().uri('fetched', 'n1'))).toBe(sum);
@@ -165,25 +165,25 @@ suite('an import', () => {
   });
 
   it.each<[string, (directory: string) => string[], number, string, RegExp]>([
-    ['a file that is not there', (directory) => [`${directory}/missing.raw`], 3, 'not-found', /missing\.raw/],
+    ['a missing file', (directory) => [`${directory}/missing.raw`], 3, 'not-found', /missing\.raw/],
     ['a directory', (directory) => [directory], 2, 'invalid-argument', /is a directory/],
     ['an empty file', (directory) => [filled(`${directory}/empty`, 0)], 2, 'invalid-argument', /empty is empty/],
     [
-      'raw bytes that are said to be qcow2',
+      'raw data declared as qcow2',
       (directory) => [filled(`${directory}/raw`, MIB), '--format', 'qcow2'],
       2,
       'invalid-argument',
       /not in qcow2 format/,
     ],
     [
-      'a format that does not exist',
+      'an unknown format',
       (directory) => [filled(`${directory}/raw`, MIB), '--format', 'iso'],
       2,
       'invalid-argument',
       /'iso' is invalid.*raw, qcow2/,
     ],
     [
-      'an NBD server that is not there',
+      'an unreachable NBD server',
       (directory) => [`nbd+unix:///?socket=${directory}/no.sock`],
       5,
       'unavailable',
@@ -213,7 +213,7 @@ suite('an import', () => {
     await expectNoVolume(cluster(), 'failed');
   });
 
-  it('under a name that is taken leaves what has it alone', async () => {
+  it('under an existing name leaves that volume unchanged', async () => {
     const path = filled(join(temporaryDirectory(), 'image'), MIB);
     await cluster().json('volume', 'import', path, 'taken');
     const before = await cluster().info('taken');
@@ -226,7 +226,7 @@ suite('an import', () => {
   });
 
   it.each(['SIGINT', 'SIGTERM', 'SIGKILL'] as const)('that %s stops half-way leaves no volume', async (signal) => {
-    // What was removed before may still be there, and go any moment.
+    // GC may delete the files of earlier volumes at any moment.
     const before = new Set(storedFiles(cluster()));
     const { child, ended } = startCli(cluster(), 'volume', 'import', '-', 'half');
     child.stdin!.write(Buffer.alloc(24 * MIB, 'half'));
@@ -243,7 +243,7 @@ suite('an import', () => {
       });
     }
     await eventually('the volume is gone', async () => (await cluster().cli(['volume', 'info', 'half'])).status === 3);
-    // The name is free, and what has it now has nothing of what was there.
+    // The name is free, and a new volume of that name has none of the imported data.
     await cluster().createVolume('half', '16M');
     expect(await checksum(cluster().uri('half', 'n1'))).toBe(hash(Buffer.alloc(16 * MIB)));
     await cluster().json('volume', 'rm', 'half');
@@ -305,7 +305,7 @@ suite('an export', () => {
   it.each(['SIGINT', 'SIGTERM', 'SIGKILL'] as const)('that %s stops half-way leaves no snapshot', async (signal) => {
     const slow = await nbdkit('--filter=delay', 'memory', '24M', 'delay-write=2');
     const { child, ended } = startCli(cluster(), 'volume', 'export', 'disk', slow);
-    await eventually('it has begun', async () => (await snapshots(cluster())).length === 1);
+    await eventually('the export has started', async () => (await snapshots(cluster())).length === 1);
     child.kill(signal);
     const { status, stderr } = await ended;
     if (signal === 'SIGKILL') {
@@ -319,24 +319,24 @@ suite('an export', () => {
     await expectNoSnapshots(cluster());
   });
 
-  it('that is killed leaves neither half a file nor the old one changed', async () => {
+  it('that is killed leaves no partial file, and does not change the existing one', async () => {
     const directory = temporaryDirectory();
     const path = filled(join(directory, 'backup.raw'), MIB);
     await cluster().createVolume('large', '2T');
     await nbdsh(cluster().uri('large', 'n1'), "for i in range(64): h.pwrite(b'data' * 262144, i * 1024 * 1024)");
     const { child, ended } = startCli(cluster(), 'volume', 'export', 'large', path);
-    await eventually('it has begun', () => readdirSync(directory).length === 2);
+    await eventually('the export has started', () => readdirSync(directory).length === 2);
     child.kill('SIGKILL');
     await ended;
-    await eventually('what it wrote is gone', () => readdirSync(directory).length === 1);
+    await eventually('the partial file is gone', () => readdirSync(directory).length === 1);
     expect(readFileSync(path)).toEqual(Buffer.alloc(MIB, 'x'));
     await eventually('its snapshot is gone', async () => (await snapshots(cluster())).length === 0);
   });
 
-  it('whose node dies leaves no snapshot once that is back', async () => {
+  it('whose node dies leaves no snapshot after the node restarts', async () => {
     const slow = await nbdkit('--filter=delay', 'memory', '24M', 'delay-write=5');
     const { ended } = startCli(cluster(), 'volume', 'export', 'disk', slow);
-    await eventually('it has begun', async () => (await snapshots(cluster())).length === 1);
+    await eventually('the export has started', async () => (await snapshots(cluster())).length === 1);
     await cluster().kill('n1');
     const { status, stderr } = await ended;
     expect([status, JSON.parse(stderr)]).toMatchObject([5, { error: { code: 'unavailable' } }]);
@@ -345,7 +345,7 @@ suite('an export', () => {
     await eventually('its snapshot is gone', async () => (await snapshots(cluster())).length === 0);
   });
 
-  it('takes away what it has made and nothing else: a snapshot that was renamed stays, and so does what has its name now', async () => {
+  it('removes only its own snapshot: not a renamed one, nor a volume that reuses the name', async () => {
     const begin = (name: string) =>
       cluster()
         .admin('n1')
@@ -354,7 +354,7 @@ suite('an export', () => {
     await cluster().json('volume', 'rename', 'taken', 'kept');
     await cluster().json('volume', 'create', 'taken', '--size', '1M');
     first.close();
-    // Ended later, and gone: so the first end has been dealt with.
+    // The second export ends later, so once its snapshot is gone the first cleanup has run.
     (await begin('second')).close();
     await eventually(
       'the second is gone',

@@ -1,4 +1,4 @@
-/** The worst day: every node is gone with all that it had, and the store is there. */
+/** Disaster recovery: every node is lost with all its local state, and only the store is intact. */
 import { appendFileSync, copyFileSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse, stringify } from 'smol-toml';
@@ -18,7 +18,7 @@ import { eventually } from './support/wait.ts';
 
 const MIB = 1024 ** 2;
 
-/** A node of the cluster's directory that `up` knows nothing of. */
+/** A node in the cluster's directory that `up` does not manage. */
 class NewNode {
   private readonly cluster: Cluster;
   readonly name: string;
@@ -30,13 +30,13 @@ class NewNode {
     this.home = join(cluster.directory, name);
   }
 
-  /** What an administrator writes: who it is, where it listens, and where the store is. */
+  /** Writes the configuration that an administrator would: the name, the listen addresses and the store. */
   prepare(lost: string): void {
     const { clusterId, listen, dataListen, objects, store } = parse(
       readFileSync(join(this.cluster.directory, lost, 'node.toml'), 'utf8'),
     );
     mkdirSync(this.home);
-    // Left by a restoration that died.
+    // A leftover of an interrupted restore.
     mkdirSync(join(this.home, 'raft.restoring', 'log'), { recursive: true });
     writeFileSync(this.config, stringify({ name: this.name, clusterId, listen, dataListen, objects, store }));
   }
@@ -100,13 +100,13 @@ async function loseAndRestore(): Promise<void> {
     await ask('volumes', { name, size: 12 * MIB });
     await qemuIo(uri(name), `write -P ${pattern} 0 9M`, 'flush');
   };
-  // Nothing is collected but when the story says so.
+  // GC runs only when the test requests it.
   await cluster.kill('n1');
   appendFileSync(file('n1/node.toml'), '\n[gc]\nintervalMs = 0\n');
   await cluster.up();
 
   const { key, authUrl } = await cluster.json<{ key: string; authUrl: string }>('account', 'create', 'demo');
-  await eventually('files are served', () => answers(authUrl));
+  await eventually('objects are served', () => answers(authUrl));
   const files = signIn(authUrl, 'demo:admin', key);
   for (const path of ['docs', 'docs/first'])
     expect(files.status(path, '-X', 'PUT', '-d', 'before the backup')).toBe('201');
@@ -117,7 +117,7 @@ async function loseAndRestore(): Promise<void> {
   }
   expect(await cluster.json('cluster', 'backup', file('backup'))).toMatchObject({ volumes: 4, snapshots: 3 });
 
-  // A day passes.
+  // Changes after the backup.
   expect(files.status('docs/second', '-X', 'PUT', '-d', 'after it')).toBe('201');
   await ask('volumes/monday');
   await ask('volumes/collected');
@@ -148,7 +148,7 @@ async function loseAndRestore(): Promise<void> {
   const bytes = readFileSync(file('damaged'));
   writeFileSync(file('damaged'), bytes.fill(0, bytes.length >> 1, (bytes.length >> 1) + 9));
   expect((await restore(file('damaged'))).error).toMatchObject({ code: 'corrupt' });
-  // With the store's newer copy in place, the restore would use that and leave nothing for `gc adopt` to do.
+  // With the newer registry backup in the store, the restore would use that and leave nothing for `gc adopt` to do.
   const restored = await withoutCopies(node, () => restore(file('backup')));
   expect(restored.value).toMatchObject({ node: 'n9', incarnation: 1, volumes: 4, snapshots: 3, removed: ['n1'] });
   await node.start();
@@ -170,14 +170,14 @@ async function loseAndRestore(): Promise<void> {
   expect(await hashes((name) => node.uri(name))).toEqual(before);
   expect(await node.json('gc', 'run')).toMatchObject({ error: null });
   expect(await hashes((name) => node.uri(name))).toEqual(before);
-  await eventually('files are served again', () => answers(authUrl));
+  await eventually('objects are served again', () => answers(authUrl));
   expect([files.get('docs/first'), files.get('docs/second')].join()).toBe('before the backup,after it');
   await qemuIo(node.uri('late'), 'read -P 11 0 5M', 'read -P 1 5M 4M');
   for (const name of [...names, 'late'])
     expect(await node.admin.call('POST', `/v1/volumes/${name}/check`)).toMatchObject({ problems: [] });
   expect(await node.json('gc', 'adopt')).toMatchObject({ adopted: [], changed: [], gone: [], collects: true });
 
-  // And again, with nothing but the store.
+  // Restore again, this time from the store alone.
   await cluster.kill('n9');
   const last = new NewNode(cluster, 'n10');
   last.prepare('n9');
@@ -194,8 +194,5 @@ async function loseAndRestore(): Promise<void> {
 }
 
 requireTools(['qemu-io', 'nbdcopy', 'curl'])('a cluster that has lost all its nodes', () => {
-  it(
-    'goes on from a backup of yesterday: each volume has its data, what was made since comes back, and collection removes nothing that lives',
-    loseAndRestore,
-  );
+  it('is restored from an old backup, adopts newer volumes, and loses no live data to GC', loseAndRestore);
 });

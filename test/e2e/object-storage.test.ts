@@ -1,4 +1,4 @@
-/** Snapshots as files, for the clients that people have. */
+/** Snapshots as objects, read with common Swift clients. */
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
@@ -18,7 +18,7 @@ interface Key {
 const MIB = 1 << 20;
 const sum = (bytes: Uint8Array) => createHash('sha256').update(bytes).digest('hex');
 
-/** A disk with data in it, holes and an end that is no multiple of anything. */
+/** Returns a disk image with data, holes and an unaligned size. */
 function diskImage(): Buffer {
   const image = Buffer.alloc(9 * MIB + 512 * 7);
   for (let at = 0; at < image.byteLength; at += 3 * MIB)
@@ -27,7 +27,7 @@ function diskImage(): Buffer {
 }
 
 requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
-  stories('any snapshot can be fetched from any node, by whoever it belongs to', async () => {
+  stories('the owner of a snapshot can download it from any node', async () => {
     const cluster = await startCluster();
     const home = cluster.directory;
     const anna = await cluster.jsonVia<Key>('n1', 'account', 'create', 'demo', '--user', 'anna');
@@ -51,7 +51,7 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
     await cluster.json('volume', 'snapshot', 'nobodys', 'hidden');
 
     for (const node of cluster.names) {
-      await eventually(`${node} serves files`, () => answers(urls.get(node)!));
+      await eventually(`${node} serves objects`, () => answers(urls.get(node)!));
       const swift = (...args: string[]) => run('swift', ['-A', urls.get(node)!, '-U', 'demo:anna', '-K', key, ...args]);
       expect(swift('list').toString()).toBe('snapshots\n');
       expect(swift('list', 'snapshots').toString()).toBe('from a clone\nmonday\n');
@@ -72,13 +72,13 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
     run('rclone', ['--config', '', ...remote, 'copy', ':swift:snapshots', copies]);
     expect(sum(readFileSync(join(copies, 'from a clone')))).toBe(sum(image));
 
-    // It owns nothing, so nobody notices for long.
+    // The object gateway holds no persistent state, so a crash causes only a short outage.
     const pid = execFileSync('pgrep', ['-P', String(cluster.node('n2').pid), '-f', 'node/objects/main'])
       .toString()
       .trim();
     process.kill(Number(pid), 'SIGKILL');
-    await eventually('another takes its place', () => answers(n2));
-    expect(storage.get('snapshots/monday', '-r', '0-3').toString(), 'the token counts on').toBe('at 0');
+    await eventually('the object gateway has restarted', () => answers(n2));
+    expect(storage.get('snapshots/monday', '-r', '0-3').toString(), 'the token is still valid').toBe('at 0');
 
     expect(await cluster.json('account', 'create', 'demo', '--user', 'carl', '--member')).toMatchObject({
       member: true,
@@ -95,7 +95,7 @@ requireTools(['swift', 'rclone', 'curl'])('object storage', () => {
     expect(asMember.status).toBe(403);
     await cluster.json('account', 'rm', 'demo:carl');
     await cluster.json('account', 'rm', 'demo');
-    await eventually('the token counts no more', async () => storage.status('snapshots/monday') === '401');
+    await eventually('the token is rejected', async () => storage.status('snapshots/monday') === '401');
     expect(await cluster.json('account', 'ls')).toMatchObject([
       { account: 'ops', user: 'admin', operator: true },
       { account: 'other', user: 'bob', operator: false },

@@ -1,4 +1,4 @@
-/** What programs that manage machines ask of the cluster. */
+/** The operations that cloud management platforms rely on. */
 import { expect, it } from 'vitest';
 import { NbdClient } from '../../src/gateway/nbd/client.ts';
 import { requireTools } from '../support/tools.ts';
@@ -13,7 +13,7 @@ const suite = requireTools(['qemu-io']);
 suite('a platform', () => {
   const cluster = shareCluster();
 
-  it('finds volumes by their ids, whatever they are called', async () => {
+  it('finds volumes by id, also after a rename', async () => {
     const { id } = await cluster().createVolume('disk', '16M', 'n1');
     const called = `id:${id}`;
     const uri = cluster().uri(called, 'n2');
@@ -35,7 +35,7 @@ suite('a platform', () => {
     expect((await cluster().cli(['volume', 'create', called, '--size', '1M'])).error?.code).toBe('invalid-argument');
   });
 
-  it('lists what was made of a volume, and many volumes by pages', async () => {
+  it('lists volumes by origin, and with pagination', async () => {
     const names = async (...args: string[]) =>
       (await cluster().json<{ name: string }[]>('volume', 'ls', ...args)).map(({ name }) => name);
     const { id } = await cluster().createVolume('parent', '16M', 'n1');
@@ -59,10 +59,10 @@ suite('a platform', () => {
     expect(paged).toEqual(all);
   });
 
-  it('gets the same answer when it asks again', async () => {
+  it('gets the same response when it repeats a request', async () => {
     const twice = async (...args: string[]) => {
       const first = await cluster().json<{ id?: string }>('volume', ...args);
-      // At another node, as after a time-out.
+      // Repeat at another node, as after a timeout.
       expect(await cluster().jsonVia('n2', 'volume', ...args)).toEqual(first);
     };
     const refused = async (...args: string[]) => (await cluster().cli(['volume', ...args])).error?.message;
@@ -84,7 +84,7 @@ suite('a platform', () => {
     expect(await cluster().json('volume', 'rm', 'again', '--if-exists')).toBeNull();
   });
 
-  it('takes a volume back to its snapshot, in place', async () => {
+  it('reverts a volume to its snapshot in place', async () => {
     const { id } = await cluster().createVolume('undo', '64M', 'n1');
     const at = (node: string) => cluster().uri('undo', node);
     await qemuIo(at('n1'), 'write -P 1 0 5M', 'write -P 1 20M 1M');
@@ -109,20 +109,20 @@ suite('a platform', () => {
     await cluster().json('volume', 'rm', 'undo@1');
     const { cycle } = await cluster().json<{ cycle: number }>('gc', 'run');
     await eventually(
-      'it was collected',
+      'the GC cycle has finished',
       async () =>
         ((await cluster().json<{ last: { cycle: number } | null }>('gc', 'status')).last?.cycle ?? 0) >= cycle,
     );
     await qemuIo(at('n3'), ...asBefore);
     await qemuIo(at('n3'), 'write -P 3 4k 4k', 'flush');
-    // Its log is another one than before: a takeover has to find it.
+    // The revert gave the volume a new log, which a takeover must find.
     await cluster().kill('n3');
     await qemuIo(at('n1'), 'read -P 1 0 4k', 'read -P 3 4k 4k', 'read -P 1 8k 4k');
     expect(await cluster().json('volume', 'check', 'undo')).toMatchObject({ ok: true });
     await cluster().start('n3');
   });
 
-  it('sees who has a volume open', async () => {
+  it('sees which node has a volume open', async () => {
     await cluster().createVolume('held', '16M');
     await cluster().jsonVia('n2', 'volume', 'open', 'held', '--sticky');
     const hold = { mode: 'exclusive', holder: 'n2', nodes: ['n2'], sticky: ['n2'], fenced: [] };

@@ -1,4 +1,4 @@
-/** Snapshots and clones under real clients: what each of them shows, while others are written, and after a restart. */
+/** The content of snapshots and clones with real clients, while related volumes are written and after a restart. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
@@ -26,7 +26,7 @@ suite('snapshots and clones', () => {
   const clone = (from: string, name: string, ...args: string[]) =>
     cluster().json<VolumeInfo>('volume', 'clone', from, name, ...args);
 
-  it('have their new names at once, on every node', async () => {
+  it('are visible under a new name on every node at once', async () => {
     const admin = new RawAdminClient(cluster().node('n1').adminSocket, systemClock);
     for (let round = 1; round <= 10; round++) {
       const size = round * MIB;
@@ -40,7 +40,7 @@ suite('snapshots and clones', () => {
     }
   });
 
-  it('taken while fio writes stay as they were, whatever is done to volume, clones and siblings', async () => {
+  it('taken while fio writes are unaffected by later writes to the volume and its clones', async () => {
     await cluster().createVolume('parent', '64M', 'n1');
     const fio = fioVerify({ uri: uri('parent'), seconds: 12, size: '48m' });
     await eventually('fio writes', async () => (await cluster().info('parent')).allocatedBytes > 16 * MIB);
@@ -87,12 +87,12 @@ suite('snapshots and clones', () => {
     });
   });
 
-  it('hold exactly what was written up to one moment', async () => {
+  it('are point-in-time images of the volume', async () => {
     const slots = 512;
     await cluster().json('volume', 'create', 'counted', '--size', '2M', '--block-size', '64K');
     const stop = join(temporaryDirectory(), 'stop');
     writeFileSync(stop, '');
-    // One write after the other, all over the volume: number N is in slot N * 131 % 512.
+    // Sequential requests across the whole volume: write N goes to slot N * 131 % 512.
     const writer = `import os, struct
 number = 0
 while os.path.exists(${JSON.stringify(stop)}):
@@ -125,7 +125,7 @@ print(last)`;
     expect(ends[3]).toBe(last);
   });
 
-  it('go on from generation to generation, and outlive what they came from', async () => {
+  it('can be chained, and outlive their parents', async () => {
     await cluster().createVolume('a', '9M', 'n1');
     await qemuIo(uri('a'), 'write -P 1 0 9M');
     await snapshot('a', 'a1');
@@ -165,7 +165,7 @@ print(last)`;
     await shows('c', ...ofC);
   });
 
-  it('keep their size when the volume is resized, and what was cut off never comes back', async () => {
+  it('keep their size when the volume is resized, and truncated data never reappears', async () => {
     await cluster().createVolume('sized', '10M', 'n2');
     await qemuIo(uri('sized', 'n2'), 'write -P 1 0 10M');
     await snapshot('sized', 'sized-1');
@@ -176,7 +176,7 @@ print(last)`;
       expect((await nbdsh(uri('sized', node), 'print(h.get_size())')).trim()).toBe(String(5 * MIB));
     expect((await resize('20M')).size).toBe(20 * MIB);
     for (const node of cluster().names) await qemuIo(uri('sized', node), 'read -P 1 0 5M', 'read -P 0 5M 15M');
-    // Within one block, and to no multiple of anything but sectors.
+    // Shrink to a size within a block that is aligned only to a sector.
     await qemuIo(uri('sized'), 'write -P 2 5M 15M');
     await resize(String(5 * MIB + 512 * 3), '--shrink');
     await resize('8M');
@@ -190,10 +190,10 @@ print(last)`;
     await qemuIo(uri('sized-1', 'n1'), 'read -P 1 0 10M');
   });
 
-  it('are what they were after many random steps, and after a restart', async () => {
+  it('match a model after many random operations, and after a restart', async () => {
     const prng = new Prng(Number(process.env['E2E_SEED'] ?? 20_260));
     const directory = temporaryDirectory();
-    /** What each volume and snapshot has to hold. */
+    /** The expected content of each volume and snapshot. */
     const model = new Map<string, { bytes: Buffer; kind: 'volume' | 'snapshot' }>();
     const pick = (kind?: 'volume' | 'snapshot') => {
       const names = [...model].filter(([, entry]) => kind === undefined || entry.kind === kind).map(([name]) => name);
@@ -277,7 +277,7 @@ print(last)`;
   });
 });
 
-/** The first byte that differs, or -1. */
+/** Returns the offset of the first byte that differs, or -1. */
 function firstDifference(a: Buffer, b: Buffer): number {
   if (a.equals(b)) return -1;
   return a.findIndex((byte, at) => byte !== b[at]);
