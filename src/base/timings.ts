@@ -22,9 +22,9 @@ export class Timings {
   }
 
   add(row: number, elapsedMs: number): void {
-    let place = 0;
-    while (place < TIMING_BOUNDS_MS.length && elapsedMs > TIMING_BOUNDS_MS[place]!) place++;
-    this.counts[row * (TIMING_BOUNDS_MS.length + 1) + place]!++;
+    let bucket = 0;
+    while (bucket < TIMING_BOUNDS_MS.length && elapsedMs > TIMING_BOUNDS_MS[bucket]!) bucket++;
+    this.counts[row * (TIMING_BOUNDS_MS.length + 1) + bucket]!++;
     this.sumsMs[row]! += elapsedMs;
   }
 

@@ -1,5 +1,5 @@
 /** The number of offloaded tasks that keeps another thread busy while this one works. */
-const MOST_BESIDE = 4;
+const MAX_OFFLOADED = 4;
 
 /**
  * Admits one caller per event loop iteration. Many concurrent tasks of a few milliseconds each would otherwise block
@@ -9,10 +9,10 @@ const MOST_BESIDE = 4;
  */
 export class Turns {
   private readonly later: (run: () => void) => void;
-  private readonly waiting: Waiting[] = [];
+  private readonly waiting: Waiter[] = [];
   private readonly afterwards: (() => void)[] = [];
   private taken = false;
-  private besides = 0;
+  private offloaded = 0;
   private isPaused = false;
 
   /** `later` schedules a callback for a later event loop iteration, after all events that are pending by then. */
@@ -25,10 +25,10 @@ export class Turns {
    * which a client has waited for the task, and is evaluated at each selection. The longest wait goes first, tasks
    * without a waiting client go last, and ties go in call order.
    */
-  next(sinceMs = nobodyWaits): Promise<void> {
+  next(sinceMs = noClientWaits): Promise<void> {
     return new Promise((resolve) => {
       this.waiting.push({ resolve, sinceMs });
-      if (!this.taken) this.goOn();
+      if (!this.taken) this.admitNext();
     });
   }
 
@@ -36,24 +36,24 @@ export class Turns {
    * Tracks work that a turn has offloaded to another thread. Turns pause while that thread is saturated, because its
    * queue cannot be prioritized.
    */
-  async beside<Result>(work: Promise<Result>): Promise<Result> {
-    this.besides++;
+  async offload<Result>(work: Promise<Result>): Promise<Result> {
+    this.offloaded++;
     try {
       return await work;
     } finally {
-      this.besides--;
-      if (this.isPaused) this.later(this.goOn);
+      this.offloaded--;
+      if (this.isPaused) this.later(this.admitNext);
       this.isPaused = false;
     }
   }
 
   /** Resolves when no task is waiting for a turn. */
-  whenNobodyWaits(): Promise<void> {
+  whenIdle(): Promise<void> {
     return this.taken ? new Promise((resolve) => void this.afterwards.push(resolve)) : Promise.resolve();
   }
 
-  private readonly goOn = (): void => {
-    if (this.besides >= MOST_BESIDE) {
+  private readonly admitNext = (): void => {
+    if (this.offloaded >= MAX_OFFLOADED) {
       this.taken = true;
       this.isPaused = true;
       return;
@@ -64,27 +64,27 @@ export class Turns {
       for (const resolve of this.afterwards.splice(0)) resolve();
       return;
     }
-    this.later(this.goOn);
+    this.later(this.admitNext);
     first.resolve();
   };
 
-  private takeFirst(): Waiting | undefined {
+  private takeFirst(): Waiter | undefined {
     let first = 0;
     let earliestMs = Number.POSITIVE_INFINITY;
-    for (const [place, { sinceMs }] of this.waiting.entries()) {
+    for (const [index, { sinceMs }] of this.waiting.entries()) {
       const ms = sinceMs();
-      if (ms < earliestMs) [first, earliestMs] = [place, ms];
+      if (ms < earliestMs) [first, earliestMs] = [index, ms];
     }
     return this.waiting.splice(first, 1)[0];
   }
 }
 
-interface Waiting {
+interface Waiter {
   readonly resolve: () => void;
   readonly sinceMs: () => number;
 }
 
-const nobodyWaits = () => Number.POSITIVE_INFINITY;
+const noClientWaits = () => Number.POSITIVE_INFINITY;
 
 /** Yields to the event loop, during long work or before work that is not urgent. */
 export function nextTurn(): Promise<void> {

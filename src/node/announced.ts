@@ -7,13 +7,13 @@ const EVERYWHERE = /^\/(ip4\/0\.0\.0\.0|ip6\/::)\//;
  * Returns the bound addresses, `taken`. A process that listens on a wildcard address advertises its address from the
  * member list instead: not all of the host's addresses are reachable, and some are the same on every host.
  */
-export function announced(
+export function advertisedAddresses(
   config: NodeConfig,
   process: 'control' | 'data',
-  taken: readonly string[],
+  bound: readonly string[],
 ): readonly string[] {
   const listen = process === 'control' ? config.listen : config.dataListen;
   const members = (config.bootstrap ?? config.join)?.members;
   const own = members?.find(({ name }) => name === config.name);
-  return own !== undefined && EVERYWHERE.test(listen) ? [own[process]] : taken;
+  return own !== undefined && EVERYWHERE.test(listen) ? [own[process]] : bound;
 }

@@ -9,13 +9,13 @@ import type { SocketAccess } from '../gateway/sockets/unix-socket.ts';
 import { describeIssue } from './config-errors.ts';
 
 /** The minimum number of renewals per lease, so that two may be lost. */
-const RENEWALS_A_LEASE = 3;
+const MIN_RENEWALS_PER_LEASE = 3;
 const DEFAULT_RENEWALS = 4;
 /** Clocks whose rates differ by more than a fiftieth are broken. By default a lease allows for a twentieth. */
 const MIN_DRIFT_PART = 1 / 50;
 const DEFAULT_DRIFT_PART = 1 / 20;
 /** The election timeout must span this many heartbeats, or a single lost one would depose the leader. */
-const HEARTBEATS_AN_ELECTION = 3;
+const MIN_HEARTBEATS_PER_ELECTION = 3;
 const MAX_ERROR_CHARACTERS = 2_000;
 
 export const nodeName = z
@@ -296,10 +296,10 @@ export function parseConfig(text: string, file: string): NodeConfig {
     throw invalid(result.error.issues.map((issue) => describeIssue(issue, nodeFileSchema, table)).join('; '));
   const problem = relationProblem(result.data);
   if (problem !== null) throw invalid(problem);
-  return resolved(result.data, resolve(file));
+  return resolveConfig(result.data, resolve(file));
 }
 
-function resolved(given: NodeFile, file: string): NodeConfig {
+function resolveConfig(given: NodeFile, file: string): NodeConfig {
   const home = resolve(dirname(file), given.dataDirectory);
   const absolute = (each: string) => resolve(home, each);
   const served = ({ listen, cert, key }: NodeFile['http'] | NodeFile['objects']) => {
@@ -383,12 +383,12 @@ function relationProblem({
     if (port > 65_535) return `there is no port ${port}`;
   }
   if (listen === dataListen && ports[0] !== 0) return "'listen' and 'dataListen' must differ";
-  if (raft.electionTimeoutMs < HEARTBEATS_AN_ELECTION * raft.heartbeatMs) {
-    return `'raft.electionTimeoutMs' must be at least ${HEARTBEATS_AN_ELECTION} times 'raft.heartbeatMs'`;
+  if (raft.electionTimeoutMs < MIN_HEARTBEATS_PER_ELECTION * raft.heartbeatMs) {
+    return `'raft.electionTimeoutMs' must be at least ${MIN_HEARTBEATS_PER_ELECTION} times 'raft.heartbeatMs'`;
   }
   const { durationMs, renewMs, driftMs } = derivedLease(lease);
-  if (durationMs < RENEWALS_A_LEASE * renewMs)
-    return `'lease.durationMs' must be at least ${RENEWALS_A_LEASE} times 'lease.renewMs'`;
+  if (durationMs < MIN_RENEWALS_PER_LEASE * renewMs)
+    return `'lease.durationMs' must be at least ${MIN_RENEWALS_PER_LEASE} times 'lease.renewMs'`;
   if (driftMs >= durationMs) return "'lease.driftMs' must be less than 'lease.durationMs'";
   if (driftMs < durationMs * MIN_DRIFT_PART)
     return `'lease.driftMs' must be at least a ${1 / MIN_DRIFT_PART}th of 'lease.durationMs'`;
@@ -401,8 +401,8 @@ function relationProblem({
     return "'objects.cert' and 'objects.key' belong together: set both or neither";
   if (objects.publicUrl !== undefined && objects.listen === undefined)
     return "'objects.publicUrl' needs 'objects.listen'";
-  const filesHost = hostPort(objects.listen)?.host ?? 'localhost';
-  if (!isLoopback(filesHost) && objects.cert === undefined && !objects.insecure) {
+  const gatewayHost = hostPort(objects.listen)?.host ?? 'localhost';
+  if (!isLoopback(gatewayHost) && objects.cert === undefined && !objects.insecure) {
     return (
       "'objects.listen' on a non-loopback address needs 'objects.cert' and 'objects.key', or " +
       "'objects.insecure = true'"

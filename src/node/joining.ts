@@ -59,10 +59,10 @@ export function decodeToken(text: string): Token {
       { hint },
     );
   }
-  return parsed(tokenSchema, body.subarray(1), damaged);
+  return parseJson(tokenSchema, body.subarray(1), damaged);
 }
 
-const questionSchema = z.discriminatedUnion('ask', [
+const peerRequestSchema = z.discriminatedUnion('ask', [
   /** Queries whether the sender is still a member. */
   z.strictObject({ ask: z.literal('standing'), cluster: z.string() }),
   z.strictObject({
@@ -78,8 +78,8 @@ const questionSchema = z.discriminatedUnion('ask', [
   }),
 ]);
 
-export type Question = z.output<typeof questionSchema>;
-export type JoinQuestion = Extract<Question, { ask: 'join' }>;
+export type PeerRequest = z.output<typeof peerRequestSchema>;
+export type JoinRequest = Extract<PeerRequest, { ask: 'join' }>;
 
 const standingSchema = z.object({ removed: z.boolean() });
 
@@ -95,19 +95,23 @@ export type Standing = z.output<typeof standingSchema>;
 export type Joined = z.output<typeof joinedSchema>;
 
 /** Sends a request to a member, and resolves to its response. */
-export type Ask = (question: Uint8Array) => Promise<Uint8Array>;
+export type SendRequest = (question: Uint8Array) => Promise<Uint8Array>;
 
-export async function askStanding(ask: Ask, cluster: string): Promise<Standing> {
-  return parsed(standingSchema, await ask(encodeJson({ ask: 'standing', cluster } satisfies Question)), badAnswer);
+export async function queryStanding(ask: SendRequest, cluster: string): Promise<Standing> {
+  return parseJson(
+    standingSchema,
+    await ask(encodeJson({ ask: 'standing', cluster } satisfies PeerRequest)),
+    badResponse,
+  );
 }
 
-export async function askToJoin(ask: Ask, question: JoinQuestion): Promise<Joined> {
-  return parsed(joinedSchema, await ask(encodeJson(question)), badAnswer);
+export async function askToJoin(ask: SendRequest, question: JoinRequest): Promise<Joined> {
+  return parseJson(joinedSchema, await ask(encodeJson(question)), badResponse);
 }
 
 /** Throws `invalid-argument`. */
-export function decodeQuestion(bytes: Uint8Array): Question {
-  return parsed(questionSchema, bytes, (cause) => {
+export function decodePeerRequest(bytes: Uint8Array): PeerRequest {
+  return parseJson(peerRequestSchema, bytes, (cause) => {
     const hint = 'run the same version on all nodes';
     return new ArchipelagoError('invalid-argument', 'the request of the non-member peer cannot be parsed', {
       cause,
@@ -120,14 +124,14 @@ export function encodeJson(value: object): Uint8Array {
   return Buffer.from(JSON.stringify(value));
 }
 
-function badAnswer(cause: unknown): ArchipelagoError {
+function badResponse(cause: unknown): ArchipelagoError {
   return new ArchipelagoError('unsupported-version', "the member's response cannot be parsed", {
     cause,
     hint: 'run the same version on all nodes',
   });
 }
 
-function parsed<Value>(
+function parseJson<Value>(
   schema: z.ZodType<Value>,
   bytes: Uint8Array,
   failure: (cause: unknown) => ArchipelagoError,

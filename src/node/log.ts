@@ -8,7 +8,7 @@ import type { NodeConfig } from './config.ts';
  * The control process renews leases, so it must not block on its log. Lines beyond this buffer size are dropped. The
  * others are written at the latest when it exits.
  */
-const UNHURRIED = { sync: false, maxLength: 4 << 20 };
+const NON_BLOCKING = { sync: false, maxLength: 4 << 20 };
 
 /** pino begins each line with `{"level":` and a number of two digits. */
 const LEVEL_OFFSET = '{"level":'.length;
@@ -27,7 +27,7 @@ export function openLog(
       timestamp: pino.stdTimeFunctions.isoTime,
       hooks: { streamWrite },
     },
-    openDestination(role === 'control' ? UNHURRIED : { sync: true }),
+    openDestination(role === 'control' ? NON_BLOCKING : { sync: true }),
   );
   return logger as Log;
 }

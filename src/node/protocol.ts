@@ -96,7 +96,7 @@ export interface NodeStatus {
 }
 
 /** The statistics of a data process since its start, for the node's metrics. */
-export interface DataFigures extends IoFigures {
+export interface DataStatistics extends IoFigures {
   /** The number of attached NBD clients. */
   readonly clients: number;
   readonly clientLimit: number;
@@ -194,7 +194,7 @@ const PROCESS_METHODS = {
   /** The node is draining. From now on it acquires the object index only if no other node can. */
   avoidIndex: method<None>(ESSENTIAL),
   owned: method<None, { id: VolumeId; clients: number }[]>(ESSENTIAL),
-  figures: method<None, DataFigures>(QUERY),
+  figures: method<None, DataStatistics>(QUERY),
   /** With `keep`, attached clients continue at the next data process. */
   stopClients: method<{ keep: boolean }>(ESSENTIAL),
   close: method<None>(ESSENTIAL),

@@ -39,7 +39,7 @@ export function refuseWithoutLog({
 }
 
 /** Warns if a socket's group cannot traverse its directory. That is no error, because an ACL may grant access. */
-export function warnOfClosedWays({ nbd, http }: Pick<NodeConfig, 'nbd' | 'http'>, log: Log): void {
+export function warnOfUnreachableSockets({ nbd, http }: Pick<NodeConfig, 'nbd' | 'http'>, log: Log): void {
   for (const { socket, access } of [nbd, http]) {
     if (access.group === null) continue;
     const directory = closedDirectory(socket, access.group);

@@ -15,7 +15,7 @@ export class LinePort extends EventEmitter<{ message: [unknown]; disconnect: [] 
   constructor(socket: Socket) {
     super();
     this.socket = socket;
-    socket.on('data', (chunk: Buffer) => this.received(chunk));
+    socket.on('data', (chunk: Buffer) => this.receive(chunk));
     // `close` follows, and is reported as `disconnect`.
     socket.on('error', () => undefined);
     socket.on('close', () => this.emit('disconnect'));
@@ -40,10 +40,10 @@ export class LinePort extends EventEmitter<{ message: [unknown]; disconnect: [] 
   }
 
   /** Parses lines. A peer that sends anything but JSON is not a process of this node, and is disconnected. */
-  private received(chunk: Buffer): void {
+  private receive(chunk: Buffer): void {
     let start = 0;
     for (let end = chunk.indexOf(LINE_FEED); end !== -1; end = chunk.indexOf(LINE_FEED, start)) {
-      const message = parsed(this.lineIn(chunk, start, end));
+      const message = parseLine(this.lineIn(chunk, start, end));
       start = end + 1;
       if (message === undefined) {
         this.close();
@@ -62,7 +62,7 @@ export class LinePort extends EventEmitter<{ message: [unknown]; disconnect: [] 
   }
 }
 
-function parsed(line: string): unknown {
+function parseLine(line: string): unknown {
   try {
     return JSON.parse(line);
   } catch {

@@ -20,7 +20,7 @@ it('admits the first task at once, and then one per event loop iteration', async
   }
   await Promise.all(all);
   let nobodyWaits = false;
-  const waiting = turns.whenNobodyWaits().then(() => (nobodyWaits = true));
+  const waiting = turns.whenIdle().then(() => (nobodyWaits = true));
   await Promise.resolve();
   expect(nobodyWaits).toBe(false);
   await waiting;
@@ -57,7 +57,7 @@ it('bounds offloaded work, so that an urgent task that arrives later still goes 
   const all = Array.from({ length: 8 }, async (_, place) => {
     await turns.next(() => (place === awaited ? 0 : Number.POSITIVE_INFINITY));
     gone.push(place);
-    await turns.beside(thread.promise);
+    await turns.offload(thread.promise);
   });
   for (const _ of all) await nextTurn();
   awaited = 7;

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { announced } from '../../src/node/announced.ts';
+import { advertisedAddresses } from '../../src/node/announced.ts';
 import { parseConfig } from '../../src/node/config.ts';
 
 const TAKEN = ['/ip4/127.0.0.1/tcp/7001', '/ip4/10.0.0.4/tcp/7001'];
@@ -30,6 +30,6 @@ it.each([
   ],
   ['all addresses, in no list', '/ip4/0.0.0.0', '', TAKEN, TAKEN],
 ])('a node that listens on %s', (_what, listen, members, control, data) => {
-  expect(announced(config(listen, members), 'control', TAKEN)).toEqual(control);
-  expect(announced(config(listen, members), 'data', TAKEN)).toEqual(data);
+  expect(advertisedAddresses(config(listen, members), 'control', TAKEN)).toEqual(control);
+  expect(advertisedAddresses(config(listen, members), 'data', TAKEN)).toEqual(data);
 });

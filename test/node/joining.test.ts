@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { crc32 } from '../../src/base/index.ts';
-import { decodeQuestion, decodeToken, encodeToken, type Token } from '../../src/node/joining.ts';
+import { decodePeerRequest, decodeToken, encodeToken, type Token } from '../../src/node/joining.ts';
 
 const token: Token = {
   cluster: '0'.repeat(32),
@@ -67,5 +67,5 @@ it.each([
   '{"ask":"standing","cluster":1}',
   '{"ask":"join","cluster":"x","name":"a b"}',
 ])('a malformed request is refused: %s', (text) =>
-  expect(() => decodeQuestion(Buffer.from(text))).toThrow(coded('invalid-argument')),
+  expect(() => decodePeerRequest(Buffer.from(text))).toThrow(coded('invalid-argument')),
 );

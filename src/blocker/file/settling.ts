@@ -98,7 +98,7 @@ export async function readLogDurably(parts: FileStoreParts, volume: VolumeId): P
       const { header, segments } = readLog(parts.files, source.path);
       const lost = readLost(parts.files, source);
       // No guest waits for this read, and its syncs would delay takeovers that guests do wait for.
-      await parts.takeovers.whenNobodyWaits();
+      await parts.takeovers.whenIdle();
       // The owner may have died before settling the log, and there may have been no takeover since.
       await settle(parts, { logDirectory: source.path, leftovers: [], copies: null });
       await syncDirectory(parts.files, source.path);

@@ -202,7 +202,7 @@ class FileStore implements BlockStore, VolumeStoreObserver {
     const taken =
       thread === null
         ? takeLogOver(parts, volume, epoch, clean)
-        : await parts.takeovers.beside(thread.takeLogOver(parts, volume, epoch, clean));
+        : await parts.takeovers.offload(thread.takeLogOver(parts, volume, epoch, clean));
     const quiet = clean || this.isQuiet(taken.predecessor, wasOpen || this.isOpen(volume));
     const store = new FileVolumeStore(this.parts, volume, epoch, taken, this);
     this.volumes.add(store);

@@ -116,7 +116,7 @@ export class FileVolumeStore implements VolumeStore, ObjectOwner, JournalOwner {
     this.lost = log.lost;
     this.newMount = log.newMount;
     const due = new Promise<void>((resolve) => {
-      const timer = parts.clock.setTimer(SETTLE_AFTER_MS, () => void parts.takeovers.whenNobodyWaits().then(resolve));
+      const timer = parts.clock.setTimer(SETTLE_AFTER_MS, () => void parts.takeovers.whenIdle().then(resolve));
       this.settleNow = () => {
         timer.cancel();
         resolve();

@@ -13,7 +13,7 @@ import type { AskFiles } from '../../objects/index.ts';
 import { RaftNode } from '../../raft/index.ts';
 import { Registry, type RegistryChange } from '../../registry/index.ts';
 import type { Handlers } from '../../rpc/index.ts';
-import { announced } from '../announced.ts';
+import { advertisedAddresses } from '../announced.ts';
 import { bootId } from '../boot-id.ts';
 import { systemClock } from '../clock.ts';
 import type { NodeConfig } from '../config.ts';
@@ -25,7 +25,13 @@ import { FILES_SOCKET } from '../objects/questions.ts';
 import type { NodeMethods, NodeStatus } from '../protocol.ts';
 import { CopyWriter } from '../recovery/registry-backup/writer.ts';
 import { notifyWhenReady } from '../service-manager.ts';
-import { DATA_PID_FILE, markRemoved, refuseRemoved, refuseWithoutLog, warnOfClosedWays } from '../start-checks.ts';
+import {
+  DATA_PID_FILE,
+  markRemoved,
+  refuseRemoved,
+  refuseWithoutLog,
+  warnOfUnreachableSockets,
+} from '../start-checks.ts';
 import { VERSION } from '../version.ts';
 import { AccountList } from './admin/accounts.ts';
 import { ClusterAccess } from './admin/cluster-access.ts';
@@ -38,18 +44,18 @@ import { raiseDiskPriority } from './disk-priority.ts';
 import { CollectionSchedule } from './jobs/collection-schedule.ts';
 import { Draining } from './jobs/draining.ts';
 import { NodeLeases } from './leases/leases.ts';
-import { NodeLife, type NodeLifeOptions } from './leases/life.ts';
+import { NodeLife, type NodeLivenessOptions } from './leases/life.ts';
 import { Admission } from './membership/admission.ts';
 import { InitialLevel } from './membership/initial-level.ts';
 import { Invitations } from './membership/invitations.ts';
 import { LastAddresses } from './membership/last-addresses.ts';
 import { MemberOperations } from './membership/member-operations.ts';
 import { Membership } from './membership/membership.ts';
-import { MountTrial } from './membership/mount-check.ts';
+import { MountCheck } from './membership/mount-check.ts';
 import { endWhenRefused, StoreHosts } from './membership/store-hosts.ts';
 import { ControlCounts } from './metrics/counts.ts';
 import { NodeMetrics } from './metrics/metrics.ts';
-import { StoreRoom } from './metrics/store-space.ts';
+import { StoreSpace } from './metrics/store-space.ts';
 import { nodeHandlers } from './node-handlers.ts';
 import { ObjectChild } from './object-child.ts';
 import { proposeUntilKnown } from './proposing.ts';
@@ -65,7 +71,7 @@ const STOP_STEP_TIMEOUT_MS = 5000;
 const BARRIER_TIMEOUT_MS = 10_000;
 
 /** The store errors that a restart of the data process cannot fix. */
-const HOPELESS: readonly string[] = ['unsupported-version', 'corrupt', 'conflict', 'not-found'];
+const PERMANENT_STORE_ERRORS: readonly string[] = ['unsupported-version', 'corrupt', 'conflict', 'not-found'];
 
 type StartOptions = Parameters<CliHandlers['start']>[1];
 
@@ -112,16 +118,16 @@ class ControlProcess {
   private http!: HttpServer;
   private front!: FrontLink;
   private leases: NodeLeases | null = null;
-  private readonly life: NodeLife;
-  private readonly room = new StoreRoom(systemClock, () => this.child.request('storeStatus', {}));
+  private readonly liveness: NodeLife;
+  private readonly space = new StoreSpace(systemClock, () => this.child.request('storeStatus', {}));
   private readonly counts: ControlCounts;
   private readonly diagnostics: Diagnostics;
   private readonly draining: Draining;
   private readonly addresses: LastAddresses;
-  private readonly collecting: CollectionSchedule;
-  private readonly copy: CopyWriter;
-  private readonly mountTrial: MountTrial | null;
-  private readonly files: ObjectChild;
+  private readonly gcSchedule: CollectionSchedule;
+  private readonly backup: CopyWriter;
+  private readonly mountCheck: MountCheck | null;
+  private readonly objectGateway: ObjectChild;
   private readonly askFiles: AskFiles;
   private readonly initialLevel: InitialLevel | null;
   /** True if the node has been drained since its start. */
@@ -146,22 +152,27 @@ class ControlProcess {
       ...shared,
       pidFile: join(config.dataDirectory, DATA_PID_FILE),
       front: () => this.front,
-      handlers: { propose, barrier, copied: () => this.copy.settle() },
+      handlers: { propose, barrier, copied: () => this.backup.settle() },
       started: (channel) => this.activate(channel),
     });
     const { request } = this.child;
     this.askFiles = new FileRequests(join(config.dataDirectory, FILES_SOCKET), systemClock).ask;
-    this.files = new ObjectChild({ ...shared, barrier });
-    this.life = new NodeLife({ ...shared, leases: () => this.leases, propose, restartData: () => this.child.kill() });
+    this.objectGateway = new ObjectChild({ ...shared, barrier });
+    this.liveness = new NodeLife({
+      ...shared,
+      leases: () => this.leases,
+      propose,
+      restartData: () => this.child.kill(),
+    });
     this.draining = new Draining({
       ...shared,
       child: this.child,
       others: () => this.otherNodes(),
       stateOf: (name) => this.links.call(name, 'drainState', {}),
     });
-    const livenessEpoch = () => this.life.livenessEpoch;
-    this.collecting = new CollectionSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose });
-    this.copy = new CopyWriter({
+    const livenessEpoch = () => this.liveness.livenessEpoch;
+    this.gcSchedule = new CollectionSchedule({ ...shared, config: config.gc, livenessEpoch, request, propose });
+    this.backup = new CopyWriter({
       ...shared,
       clusterId: config.clusterId,
       raft,
@@ -172,14 +183,14 @@ class ControlProcess {
         removeSets: (sets) => request('removeCopies', { sets }),
       },
     });
-    this.mountTrial = config.store.kind === 'file' && config.store.sharedDirectory ? this.makeMountTrial() : null;
+    this.mountCheck = config.store.kind === 'file' && config.store.sharedDirectory ? this.createMountCheck() : null;
     const firstMembers = (config.bootstrap?.members ?? []).map(({ name }) => name);
     const raise = () => this.members.finishUpgrade();
     this.initialLevel = keepLevel ? null : new InitialLevel({ ...shared, firstMembers, raise });
   }
 
-  private makeMountTrial(): MountTrial {
-    return new MountTrial({
+  private createMountCheck(): MountCheck {
+    return new MountCheck({
       reachable: () => this.links.memberNames().filter((name) => this.links.isConnected(name)),
       change: (node, id) => this.links.call(node, 'changeShared', { id }),
       clock: systemClock,
@@ -208,7 +219,7 @@ class ControlProcess {
       ...node.shared,
       identity,
       raftFrame: (from, frame) => node.raft?.receive(from, frame),
-      handlers: node.makeHandlers(),
+      handlers: node.createHandlers(),
       guests: node.invitations,
       agreement: node.hosts,
     });
@@ -230,8 +241,8 @@ class ControlProcess {
         log.info({ leader, term }, 'leader');
         node.counts.leaderChanged(leader);
         node.membership?.kick();
-        node.collecting.leaderChanged(leader === config.name);
-        node.copy.leaderChanged(leader === config.name);
+        node.gcSchedule.leaderChanged(leader === config.name);
+        node.backup.leaderChanged(leader === config.name);
         node.leases?.leaderChanged();
         node.admission.termChanged();
       },
@@ -248,9 +259,9 @@ class ControlProcess {
     node.front = await FrontLink.open({ ...node.shared, expected: front });
     await node.front.listen(config.nbd);
     node.startMembership();
-    node.leases = node.makeLeases();
+    node.leases = node.createLeases();
     node.registry.onChange((change) => node.registryChanged(change));
-    node.files.update();
+    node.objectGateway.update();
     const exports = await node.serveHttp();
     // Not awaited: it needs a quorum, and the admin API must respond without one.
     void node.child
@@ -301,7 +312,7 @@ class ControlProcess {
 
   private async serveHttp(): Promise<ExportSnapshots> {
     const { config, raft, registry, links, log } = this;
-    const livenessEpoch = () => this.life.livenessEpoch;
+    const livenessEpoch = () => this.liveness.livenessEpoch;
     const cluster = new ClusterAccess({ node: config.name, clock: systemClock, raft, registry, links, livenessEpoch });
     const exports = new ExportSnapshots(cluster);
     const handlers = adminHandlers(cluster, {
@@ -314,11 +325,11 @@ class ControlProcess {
       diagnostics: this.diagnostics,
       request: this.child.request,
       files: this.askFiles,
-      layOut: (request) => this.files.layOut(request),
+      layOut: (request) => this.objectGateway.layOut(request),
     });
     const { socket: socketPath, access, listen, tokenFile } = config.http;
     const tcp = listen && tokenFile ? { ...listen, token: tokenReader(tokenFile, log) } : null;
-    const metrics = this.makeMetrics();
+    const metrics = this.createMetrics();
     this.http = await startHttpServer({
       handlers,
       socketPath,
@@ -329,25 +340,27 @@ class ControlProcess {
       log,
       version: VERSION,
     });
-    warnOfClosedWays(config, log);
+    warnOfUnreachableSockets(config, log);
     return exports;
   }
 
-  private makeMetrics(): NodeMetrics {
+  private createMetrics(): NodeMetrics {
     const { registry, raft, links, counts, child } = this;
     return new NodeMetrics({
       ...this.shared,
       accounts: new AccountList({ registry, files: this.askFiles, clock: systemClock }),
-      schedule: this.collecting,
+      schedule: this.gcSchedule,
       raft,
       links,
       counts,
-      life: this.life,
+      life: this.liveness,
       isReady: () => this.ready,
       store: () => this.store(),
-      dataFigures: () => child.request('figures', {}),
+      dataStatistics: () => child.request('figures', {}),
       gatewayStatistics: () =>
-        this.config.objects === null || registry.tokenSecret === null ? null : this.files.request('statistics', {}),
+        this.config.objects === null || registry.tokenSecret === null
+          ? null
+          : this.objectGateway.request('statistics', {}),
     });
   }
 
@@ -356,7 +369,7 @@ class ControlProcess {
     const { config, log } = this;
     log.info({ signal: 'SIGHUP' }, 'reloading certificates and the token');
     this.http.reload();
-    this.files.reload();
+    this.objectGateway.reload();
     // Each request reads the token. This call only logs an unusable file.
     if (config.http.listen !== null && config.http.tokenFile !== null) tokenReader(config.http.tokenFile, log)();
   }
@@ -366,7 +379,7 @@ class ControlProcess {
     return this.child.channel !== null && this.leases?.valid === true;
   }
 
-  private makeLeases(): NodeLeases {
+  private createLeases(): NodeLeases {
     const { durationMs, renewMs, driftMs } = this.config.lease;
     return new NodeLeases({
       ...this.shared,
@@ -374,9 +387,9 @@ class ControlProcess {
       renewMs,
       raft: this.raft,
       send: (leader, heartbeat) => this.links.call(leader, 'heartbeat', heartbeat, durationMs),
-      askData: () => this.life.askData(),
+      askData: () => this.liveness.askData(),
       isDataStopped: () => this.child.isStopped,
-      onDeadline: (livenessEpoch, deadlineMs) => this.life.tellDeadline(livenessEpoch, deadlineMs),
+      onDeadline: (livenessEpoch, deadlineMs) => this.liveness.tellDeadline(livenessEpoch, deadlineMs),
     });
   }
 
@@ -392,38 +405,38 @@ class ControlProcess {
 
   /** Initializes a new data process: opens the store, passes admission, and registers a new liveness epoch. */
   private async activate(channel: DataChannel): Promise<void> {
-    this.life.end();
+    this.liveness.end();
     const { config } = this;
     const started = await channel
       .request('start', { config, bootId: bootId(), storeExists: this.storeExists })
       .catch((error: unknown) => {
         const { code, message, hint } = ArchipelagoError.from(error, 'starting the data process');
         // A new data process would fail in the same way.
-        if (!HOPELESS.includes(code)) throw error;
+        if (!PERMANENT_STORE_ERRORS.includes(code)) throw error;
         this.log.error({ code, error: message, hint }, 'stopping: the store cannot be used');
         process.exit(1);
       });
     if (this.wasDrained) channel.notify('avoidIndex', {});
-    await this.admission.ask(channel);
-    this.room.opened(started.store);
-    await this.mountTrial?.begin(channel);
-    const livenessEpoch = await this.life.begin(channel, {
+    await this.admission.admit(channel);
+    this.space.opened(started.store);
+    await this.mountCheck?.begin(channel);
+    const livenessEpoch = await this.liveness.begin(channel, {
       type: 'startNode',
       name: config.name,
       peerId: this.links.ownPeerId,
-      controlAddresses: announced(config, 'control', this.links.addresses),
-      dataAddresses: announced(config, 'data', started.addresses),
+      controlAddresses: advertisedAddresses(config, 'control', this.links.addresses),
+      dataAddresses: advertisedAddresses(config, 'data', started.addresses),
       version: VERSION,
     });
     this.initialLevel?.registered(livenessEpoch);
   }
 
   private registryChanged(change: RegistryChange): void {
-    this.life.registryChanged(change);
+    this.liveness.registryChanged(change);
     this.counts.registryChanged(change);
     this.initialLevel?.registryChanged(change);
-    if (change.kind === 'collection') this.collecting.changed();
-    if (change.kind === 'users' || change.kind === 'reset') this.files.update();
+    if (change.kind === 'collection') this.gcSchedule.changed();
+    if (change.kind === 'users' || change.kind === 'reset') this.objectGateway.update();
     if (change.kind === 'node' || change.kind === 'nodeRemoved' || change.kind === 'reset') this.membershipChanged();
   }
 
@@ -433,12 +446,12 @@ class ControlProcess {
     this.membership.kick();
   }
 
-  private readonly propose: NodeLifeOptions['propose'] = (command) =>
+  private readonly propose: NodeLivenessOptions['propose'] = (command) =>
     proposeUntilKnown(this.raft, systemClock, command);
 
   // ---- calls from this node's admin API and from other nodes ----
 
-  private makeHandlers(): Handlers<NodeMethods> {
+  private createHandlers(): Handlers<NodeMethods> {
     return nodeHandlers({
       request: this.child.request,
       barrier: () => this.raft.readBarrier({ timeoutMs: SETTLE_TIMEOUT_MS }),
@@ -449,7 +462,7 @@ class ControlProcess {
         measure: () => this.diagnostics.measure(),
         reaches: ({ node }) => this.links.isConnected(node),
         removeNode: ({ node, force }) => this.members.removeForItself(node, force),
-        collectNow: () => this.collecting.collectNow(),
+        collectNow: () => this.gcSchedule.collectNow(),
         heartbeat: (heartbeat) => this.leases?.answer(heartbeat) ?? null,
       },
     });
@@ -464,7 +477,8 @@ class ControlProcess {
   private async status(): Promise<NodeStatus> {
     const { pid } = this.child;
     const store = await this.store();
-    const figures = await this.child.request('figures', {}, CLIENTS_WITHIN_MS).catch(() => null);
+    // A busy or absent data process only leaves out the client count.
+    const data = await this.child.request('figures', {}, CLIENTS_WITHIN_MS).catch(() => null);
     return {
       lease: this.ready,
       version: VERSION,
@@ -472,14 +486,14 @@ class ControlProcess {
       data: pid === null ? [] : [pid],
       nbdSocket: this.config.nbd.socket,
       store,
-      ...(figures && { clients: { attached: figures.clients, limit: figures.clientLimit } }),
+      ...(data && { clients: { attached: data.clients, limit: data.clientLimit } }),
     };
   }
 
   private async store(): Promise<ClusterView['store']> {
     const { kind } = this.config.store;
-    const known = await this.room.status();
-    const { behindMs } = this.copy;
+    const known = await this.space.status();
+    const { behindMs } = this.backup;
     return {
       ...(known ?? { kind, location: '', usedBytes: 0, availableBytes: null }),
       ...(this.admission.isStoreSilent && { silent: true }),
@@ -495,8 +509,8 @@ class ControlProcess {
 
   /** Stops cleanly. Given a quorum, the node owns nothing afterwards. */
   async stop(): Promise<void> {
-    this.files.stop();
-    this.collecting.stop();
+    this.objectGateway.stop();
+    this.gcSchedule.stop();
     if (this.child.channel !== null) {
       this.draining.beginStop();
       this.child.channel.notify('avoidIndex', {});
@@ -506,7 +520,7 @@ class ControlProcess {
       );
       await this.draining.drainToStop();
     }
-    await this.lastStep(this.copy.end(), 'the registry backup in the store lacks the latest changes');
+    await this.lastStep(this.backup.end(), 'the registry backup in the store lacks the latest changes');
     this.membership.stop();
     this.leases?.stop();
     // Raft must stop before the node status record marks this run as ended, because its vote counts until then.

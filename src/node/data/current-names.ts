@@ -5,7 +5,7 @@ import { ArchipelagoError, volumeIdIn } from '../../base/index.ts';
 import type { Attachment, Device, DeviceDescription, DeviceDirectory } from '../../volume/index.ts';
 
 /** Without a quorum, volumes that this process already has in its registry view are still served. */
-const ASK_WITHIN_MS = 2000;
+const BARRIER_TIMEOUT_MS = 2000;
 
 export class CurrentNames implements DeviceDirectory {
   private readonly directory: DeviceDirectory;
@@ -33,21 +33,21 @@ export class CurrentNames implements DeviceDirectory {
     return this.directory.names();
   }
 
-  private async find<Found>(name: string, look: () => Found | Promise<Found>): Promise<Found> {
+  private async find<Found>(name: string, lookUp: () => Found | Promise<Found>): Promise<Found> {
     // An id always refers to the same volume, so only an unknown id needs the barrier.
     if (volumeIdIn(name) !== null) {
       try {
-        return await look();
+        return await lookUp();
       } catch (error) {
         if (!isNotFound(error)) throw error;
       }
     }
-    const refusal = await this.barrier(ASK_WITHIN_MS).then(
+    const refusal = await this.barrier(BARRIER_TIMEOUT_MS).then(
       () => null,
       (error: unknown) => error,
     );
     try {
-      return await look();
+      return await lookUp();
     } catch (error) {
       throw refusal !== null && isNotFound(error) ? refusal : error;
     }

@@ -9,7 +9,7 @@ import { isOpenSince, refusesHostDevices } from '../../volume/index.ts';
 
 export class Disconnects {
   /** The latest disconnect order of each volume that ever had one. */
-  private readonly heard = new Map<VolumeId, NonNullable<VolumeRecord['disconnected']>>();
+  private readonly orders = new Map<VolumeId, NonNullable<VolumeRecord['disconnected']>>();
   private readonly node: string;
   private readonly clientsOf: (record: VolumeRecord) => NbdClient[];
 
@@ -24,10 +24,11 @@ export class Disconnects {
     if (refusesHostDevices(record, this.node))
       for (const client of this.clientsOf(record)) if (client.isHostDevice) client.disconnect();
     const { id, disconnected } = record;
-    const before = this.heardOf(id);
+    const before = this.orderCount(id);
     if (disconnected === undefined || disconnected.count === before) return;
-    this.heard.set(id, disconnected);
-    for (const client of this.clientsOf(record)) if (this.wasSentAway(id, client.address, before)) client.disconnect();
+    this.orders.set(id, disconnected);
+    for (const client of this.clientsOf(record))
+      if (this.mustDisconnect(id, client.address, before)) client.disconnect();
   }
 
   private endOpenings(record: VolumeRecord): void {
@@ -38,19 +39,19 @@ export class Disconnects {
   }
 
   /** Returns the number of disconnect orders for a volume that this process has seen. */
-  heardOf(id: VolumeId): number {
-    return this.heard.get(id)?.count ?? 0;
+  orderCount(id: VolumeId): number {
+    return this.orders.get(id)?.count ?? 0;
   }
 
   /** Returns true if a client that attached after `before` disconnect orders must be disconnected. */
-  wasSentAway(id: VolumeId, address: string, before: number): boolean {
-    const { count = 0, client = null } = this.heard.get(id) ?? {};
+  mustDisconnect(id: VolumeId, address: string, before: number): boolean {
+    const { count = 0, client = null } = this.orders.get(id) ?? {};
     if (count === before) return false;
     // Only the latest order's target is recorded, so any missed order applies to all clients.
     return count > before + 1 || client === null || isAddressOf(address, client);
   }
 
   remove(id: VolumeId): void {
-    this.heard.delete(id);
+    this.orders.delete(id);
   }
 }

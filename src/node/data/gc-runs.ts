@@ -7,7 +7,7 @@ import type { Volumes } from '../../volume/index.ts';
 import type { NodeConfig } from '../config.ts';
 import type { Collected } from '../protocol.ts';
 
-export interface CollectionRunsOptions {
+export interface GcRunsOptions {
   readonly store: BlockStore;
   readonly bootId: string;
   readonly volumes: Volumes;
@@ -21,12 +21,12 @@ export interface CollectionRunsOptions {
   readonly log: Log;
 }
 
-export class CollectionRuns {
-  private readonly options: CollectionRunsOptions;
+export class GcRuns {
+  private readonly options: GcRunsOptions;
   private readonly closed = new ClosedLogs();
   private current: Collection | null = null;
 
-  constructor(options: CollectionRunsOptions) {
+  constructor(options: GcRunsOptions) {
     this.options = options;
   }
 

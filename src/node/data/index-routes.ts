@@ -33,7 +33,7 @@ const TIMEOUT_MS = 10_000;
 /** Changes nothing. Like every request, it makes a node acquire an index that has no owner. */
 const PROBE: FileRequest = { name: 'keepGenerations', request: { generations: [], released: [] } };
 
-export interface FileRoutesOptions {
+export interface IndexRoutesOptions {
   readonly config: Pick<NodeConfig, 'name' | 'dataDirectory'>;
   /** The index owner in this process. */
   readonly owner: Pick<TableOwner, 'answer' | 'update' | 'declines' | 'own'>;
@@ -46,15 +46,15 @@ export interface FileRoutesOptions {
   readonly clock: Clock;
 }
 
-export class FileRoutes {
-  private readonly options: FileRoutesOptions;
+export class IndexRoutes {
+  private readonly options: IndexRoutesOptions;
   private readonly calls: LinkCalls<IndexMethods>;
   private record: VolumeRecord | null = null;
   private placing: Promise<Link | null> | null = null;
 
-  constructor(options: FileRoutesOptions) {
+  constructor(options: IndexRoutesOptions) {
     this.options = options;
-    const files = (request: FileRequest) => this.answerHere(request);
+    const files = (request: FileRequest) => this.serveLocally(request);
     this.calls = new LinkCalls(INDEX_CODEC, OBJECT_INDEX.methods, { files }, options.clock);
   }
 
@@ -80,12 +80,12 @@ export class FileRoutes {
     if (request.name === 'stamp' && this.options.level() < RECEIPTS_LEVEL) return null;
     if (this.record === null) await this.createTable();
     const link = this.options.owner.declines ? await this.place() : this.linkToOwner();
-    return link === null ? this.answerHere(request) : this.forward(link, request);
+    return link === null ? this.serveLocally(request) : this.forward(link, request);
   }
 
   /** Gives the index an owner if it has none. Fails with `stale-epoch` if it has another one already. */
   async ensureOwner(): Promise<void> {
-    await (this.options.owner.declines ? this.place() : this.answerHere(PROBE));
+    await (this.options.owner.declines ? this.place() : this.serveLocally(PROBE));
   }
 
   /** Returns null if this node is the owner, or if there is none. */
@@ -135,7 +135,7 @@ export class FileRoutes {
     return registry.propose<'createTable'>({ type: 'createTable', createdAt: new Date(clock.wallMs()).toISOString() });
   }
 
-  private answerHere({ name, request }: FileRequest): Promise<unknown> {
+  private serveLocally({ name, request }: FileRequest): Promise<unknown> {
     return this.options.owner.answer(name, request as never);
   }
 

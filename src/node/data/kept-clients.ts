@@ -10,7 +10,7 @@ import type { Disconnects } from './disconnects.ts';
 import type { FrontPort } from './front-port.ts';
 
 /** How long to wait for requests in flight. The next process repeats those that have no response by then. */
-const ANSWERS_WITHIN_MS = 2000;
+const IN_FLIGHT_TIMEOUT_MS = 2000;
 
 /** The limit on the unanswered requests of all clients, which the front must hold, in base64 characters. */
 const MAX_UNANSWERED = 256 * 1024 * 1024;
@@ -33,10 +33,10 @@ export class KeptClients {
 
   /** Takes over the clients of the previous process. The registry state must be loaded first. */
   arrive(): Promise<void> {
-    return this.options.front.fetch((client, handle) => this.goOnWith(client, handle));
+    return this.options.front.fetch((client, handle) => this.resume(client, handle));
   }
 
-  private goOnWith(client: KeptClient, handle: SocketHandle): void {
+  private resume(client: KeptClient, handle: SocketHandle): void {
     const { servers, log } = this.options;
     const { address, exportName } = client;
     try {
@@ -52,7 +52,7 @@ export class KeptClients {
   private refuse({ format, address, exportName, attachment, disconnects }: KeptClient): void {
     if (format > KEPT_CLIENT_FORMAT)
       throw new ArchipelagoError('unsupported-version', 'it was served by a newer version');
-    if (this.options.disconnects.wasSentAway(attachment.volumeId, address, disconnects))
+    if (this.options.disconnects.mustDisconnect(attachment.volumeId, address, disconnects))
       throw new ArchipelagoError('forbidden', 'it was disconnected');
     this.options.volumes.checkOpening(attachment.volumeId, openingIn(exportName));
   }
@@ -73,11 +73,11 @@ export class KeptClients {
         handle.close();
         return;
       }
-      const before = disconnects.heardOf(client.attachment.volumeId);
+      const before = disconnects.orderCount(client.attachment.volumeId);
       kept.push(front.keep({ ...client, format: KEPT_CLIENT_FORMAT, disconnects: before }, handle));
     };
     const hurry = new AbortController();
-    const timer = clock.setTimer(ANSWERS_WITHIN_MS, () => hurry.abort());
+    const timer = clock.setTimer(IN_FLIGHT_TIMEOUT_MS, () => hurry.abort());
     await Promise.all(servers.map((server) => server.leave(next, hurry.signal)));
     timer.cancel();
     await Promise.all(kept);

@@ -16,9 +16,9 @@ import {
   type Activate,
   CONTROL_PROCESS,
   type ControlMethods,
-  type DataFigures,
   type DataMethods,
   type DataStarted,
+  type DataStatistics,
   type StartData,
 } from '../protocol.ts';
 import { noteIn, type OwnNote } from '../recovery/status-records/note.ts';
@@ -69,7 +69,7 @@ const handlers: Handlers<DataMethods> = {
   lookAtShared: ({ id }) => data().mount.look(id),
   judgeShared: ({ id }) => data().mount.judge(id),
   changeShared: ({ id }) => data().mount.change(id),
-  figures,
+  figures: statistics,
   stopClients,
   close,
 };
@@ -158,7 +158,7 @@ async function activate({ livenessEpoch, ...table }: Activate): Promise<void> {
   await routes.begin();
 }
 
-function figures(): DataFigures {
+function statistics(): DataStatistics {
   const { meter, servers, peers } = data();
   return {
     ...meter.figures(),

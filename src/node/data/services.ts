@@ -13,8 +13,8 @@ import type { NodeConfig } from '../config.ts';
 import type { ControlMethods, DataMethods } from '../protocol.ts';
 import type { ControlNotices } from './control-notices.ts';
 import { readCopies, removeSets } from './copies.ts';
-import { CollectionRuns } from './gc-runs.ts';
-import { FileRoutes } from './index-routes.ts';
+import { GcRuns } from './gc-runs.ts';
+import { IndexRoutes } from './index-routes.ts';
 import { blocksOf, epochOf, keptSnapshotsOf, listLogs } from './left-logs.ts';
 import type { Peers } from './peers.ts';
 
@@ -37,8 +37,8 @@ export interface DataServices {
   readonly volumes: Volumes;
   readonly files: TableOwner;
   readonly repairs: IndexRepairs;
-  readonly routes: FileRoutes;
-  readonly collections: CollectionRuns;
+  readonly routes: IndexRoutes;
+  readonly gcRuns: GcRuns;
 }
 
 export function createDataServices({ config, store, links, request, ...shared }: DataServicesOptions): DataServices {
@@ -59,8 +59,8 @@ export function createDataServices({ config, store, links, request, ...shared }:
   };
   const volumes = new Volumes(context);
   const files = new TableOwner(context);
-  const routes = new FileRoutes({ config, owner: files, registry, linkTo, links, level, clock });
-  const collections = new CollectionRuns({
+  const routes = new IndexRoutes({ config, owner: files, registry, linkTo, links, level, clock });
+  const gcRuns = new GcRuns({
     store,
     bootId,
     volumes,
@@ -71,7 +71,7 @@ export function createDataServices({ config, store, links, request, ...shared }:
     clock,
     log,
   });
-  return { store, lease, volumes, files, repairs: new IndexRepairs(context, files), routes, collections };
+  return { store, lease, volumes, files, repairs: new IndexRepairs(context, files), routes, gcRuns };
 }
 
 /** Returns the RPC handlers that these services implement. `data` is called for each request. */
@@ -106,9 +106,9 @@ export function serviceMethods(
     diff: (request) => data().volumes.diff(request),
     stats: ({ ids }) => data().volumes.stats(ids),
     storedBlocks: ({ ids }) => data().volumes.storedBlocks(ids),
-    collect: (cycle) => data().collections.collect(cycle),
-    stopCollecting: () => data().collections.stop(),
-    collection: () => data().collections.progress,
+    collect: (cycle) => data().gcRuns.collect(cycle),
+    stopCollecting: () => data().gcRuns.stop(),
+    collection: () => data().gcRuns.progress,
     collected: () => data().store.closeIdle(),
     avoidIndex: () => data().files.stopAcquiring(),
     owned: () => [...data().volumes.owned(), ...data().files.owned()],

@@ -16,7 +16,7 @@ import { LinePort } from '../../rpc/index.ts';
 import { wasRemoved } from '../local/layout.ts';
 import { identityOf, writePidFile } from '../local/processes.ts';
 import { listenForOwner } from '../own-socket.ts';
-import type { FromData, FrontAnswer, FrontRequest, KeptClient, Launch, ToData } from './messages.ts';
+import type { FromData, FrontRequest, FrontResponse, KeptClient, Launch, ToData } from './messages.ts';
 import { NbdSockets } from './nbd-sockets.ts';
 
 interface Kept {
@@ -69,7 +69,7 @@ export class Front {
   private accept(socket: Socket): void {
     const port = new LinePort(socket);
     port.once('message', (message) => {
-      this.answer(message as FrontRequest, socket).then(
+      this.handle(message as FrontRequest, socket).then(
         (answer) => this.finish(port, answer),
         (error: unknown) => this.finish(port, { error: ArchipelagoError.from(error, 'front').toBody() }),
       );
@@ -79,12 +79,12 @@ export class Front {
   /**
    * Responds and closes this copy of the connection before more data arrives. A launched data process keeps its copy.
    */
-  private finish(port: LinePort, answer: FrontAnswer): void {
+  private finish(port: LinePort, answer: FrontResponse): void {
     port.send(answer);
     port.close();
   }
 
-  private async answer(request: FrontRequest, socket: Socket): Promise<FrontAnswer> {
+  private async handle(request: FrontRequest, socket: Socket): Promise<FrontResponse> {
     if ('listen' in request) {
       await this.nbd.bind(request.listen);
     } else if ('launch' in request) {

@@ -5,7 +5,7 @@ import { ArchipelagoError, type Clock, type Log, retryUntil } from '../../base/i
 import { LinePort } from '../../rpc/index.ts';
 import type { NodeConfig } from '../config.ts';
 import { Front } from './front.ts';
-import { FRONT_SOCKET, type FrontAnswer, type FrontRequest, type Launch, type NbdPlaces } from './messages.ts';
+import { FRONT_SOCKET, type FrontRequest, type FrontResponse, type Launch, type NbdEndpoints } from './messages.ts';
 
 const POLL_MS = 50;
 /** How long a node waits for an expected front. */
@@ -33,7 +33,7 @@ export class FrontLink {
   static async open({ config, expected, clock, log }: FrontLinkOptions): Promise<FrontLink> {
     const socketPath = join(config.dataDirectory, FRONT_SOCKET);
     const retry = { clock, timeoutMs: expected ? FRONT_TIMEOUT_MS : 0, intervalMs: POLL_MS };
-    if (await retryUntil(retry, () => answers(socketPath))) return new FrontLink(socketPath, null);
+    if (await retryUntil(retry, () => isListening(socketPath))) return new FrontLink(socketPath, null);
     if (expected) throw noFront(socketPath);
     return new FrontLink(socketPath, await Front.start({ socketPath, clock, log, end: null }));
   }
@@ -44,14 +44,14 @@ export class FrontLink {
   }
 
   /** Binds the NBD sockets, unless they are bound already. */
-  async listen(nbd: NbdPlaces): Promise<void> {
-    const { port } = await ask(this.socketPath, { listen: nbd });
+  async listen(nbd: NbdEndpoints): Promise<void> {
+    const { port } = await sendRequest(this.socketPath, { listen: nbd });
     port.close();
   }
 
   /** Starts a data process, and resolves to its pid and port. The process sends nothing before its first request. */
   launch(launch: Launch): Promise<{ pid: number; port: LinePort }> {
-    return ask(this.socketPath, { launch });
+    return sendRequest(this.socketPath, { launch });
   }
 
   close(): void {
@@ -61,31 +61,31 @@ export class FrontLink {
 
 /** Returns true if the node has a front, either separate or inside its control process. */
 export function frontAnswers(dataDirectory: string): Promise<boolean> {
-  return answers(join(dataDirectory, FRONT_SOCKET));
+  return isListening(join(dataDirectory, FRONT_SOCKET));
 }
 
 /** Stops the front of a stopped node. Resolves to its pid, or to null if there is no front. */
 export async function endFront(dataDirectory: string): Promise<number | null> {
   if (!(await frontAnswers(dataDirectory))) return null;
-  const { pid, port } = await ask(join(dataDirectory, FRONT_SOCKET), { end: true });
+  const { pid, port } = await sendRequest(join(dataDirectory, FRONT_SOCKET), { end: true });
   port.close();
   return pid;
 }
 
-function ask(socketPath: string, request: FrontRequest): Promise<{ pid: number; port: LinePort }> {
+function sendRequest(socketPath: string, request: FrontRequest): Promise<{ pid: number; port: LinePort }> {
   return new Promise((resolve, reject) => {
     const port = new LinePort(createConnection(socketPath));
     port.send(request);
     port.once('disconnect', () => reject(noFront(socketPath)));
     port.once('message', (message) => {
-      const answer = message as FrontAnswer;
+      const answer = message as FrontResponse;
       if ('error' in answer) reject(ArchipelagoError.fromBody(answer.error));
       else resolve({ pid: answer.pid, port });
     });
   });
 }
 
-function answers(socketPath: string): Promise<boolean> {
+function isListening(socketPath: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = createConnection(socketPath);
     socket.once('connect', () => resolve(true)).once('error', () => resolve(false));

@@ -9,11 +9,11 @@ import type { NodeConfig } from '../config.ts';
 /** The front's socket in the node's directory. It is no longer than `admin.sock`, because socket paths are limited. */
 export const FRONT_SOCKET = 'front.sock';
 
-export type NbdPlaces = Pick<NodeConfig['nbd'], 'socket' | 'access' | 'listen'>;
+export type NbdEndpoints = Pick<NodeConfig['nbd'], 'socket' | 'access' | 'listen'>;
 
 /** The parameters for starting a data process. */
 export interface Launch {
-  readonly nbd: NbdPlaces;
+  readonly nbd: NbdEndpoints;
   /** The URL of its entry point. */
   readonly entry: string;
   readonly execPath: string;
@@ -26,9 +26,9 @@ export interface Launch {
 }
 
 /** One request per connection. After the response to `launch`, the connection belongs to the data process. */
-export type FrontRequest = { readonly listen: NbdPlaces } | { readonly launch: Launch } | { readonly end: true };
+export type FrontRequest = { readonly listen: NbdEndpoints } | { readonly launch: Launch } | { readonly end: true };
 
-export type FrontAnswer = { readonly pid: number } | { readonly error: ErrorBody };
+export type FrontResponse = { readonly pid: number } | { readonly error: ErrorBody };
 
 /** A data process closes the connection of a client with a newer format. */
 export const KEPT_CLIENT_FORMAT = 1;

@@ -11,7 +11,7 @@ import net from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { ArchipelagoError } from '../../base/index.ts';
 import { bindUnixSocket } from '../../gateway/sockets/unix-socket.ts';
-import type { NbdPlaces } from './messages.ts';
+import type { NbdEndpoints } from './messages.ts';
 
 interface BoundHandle {
   readonly fd: number;
@@ -26,7 +26,7 @@ export class NbdSockets {
   private bound = new Map<string, BoundHandle>();
 
   /** Binds exactly these sockets, and keeps those that are already bound. */
-  async bind({ socket, access, listen }: NbdPlaces): Promise<void> {
+  async bind({ socket, access, listen }: NbdEndpoints): Promise<void> {
     const before = this.bound;
     // A change of group or mode requires a new socket.
     const unix = `${socket} ${access.group} ${access.mode}`;

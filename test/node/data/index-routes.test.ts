@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, expect, it, onTestFinished } from 'vitest';
 import { ArchipelagoError } from '../../../src/base/index.ts';
 import { systemClock } from '../../../src/node/clock.ts';
-import { FileRoutes } from '../../../src/node/data/index-routes.ts';
+import { IndexRoutes } from '../../../src/node/data/index-routes.ts';
 import { FileRequests } from '../../../src/node/objects/file-requests.ts';
 import { FILES_SOCKET } from '../../../src/node/objects/questions.ts';
 import type { FileCalls } from '../../../src/objects/index.ts';
@@ -33,7 +33,7 @@ async function twoNodes(answer: (node: string, name: keyof FileCalls) => Promise
     const name = `n${place + 1}`;
     const dataDirectory = mkdtempSync(join(tmpdir(), 'routes-'));
     onTestFinished(() => rmSync(dataDirectory, { recursive: true, force: true }));
-    const routes = new FileRoutes({
+    const routes = new IndexRoutes({
       config: { name, dataDirectory },
       owner: {
         update: () => undefined,

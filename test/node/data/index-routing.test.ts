@@ -4,7 +4,7 @@
  */
 import { afterEach, describe, expect, it } from 'vitest';
 import { systemClock } from '../../../src/node/clock.ts';
-import { FileRoutes } from '../../../src/node/data/index-routes.ts';
+import { IndexRoutes } from '../../../src/node/data/index-routes.ts';
 import { retrying } from '../../../src/node/objects/file-requests.ts';
 import type { FileRequest } from '../../../src/node/protocol.ts';
 import { objectsIn } from '../../../src/objects/index.ts';
@@ -24,7 +24,7 @@ async function threeNodes() {
   const nodes = members.map((member, place) => {
     const node = cluster.start(`n${place + 1}`);
     const links = members.flatMap((other) => (other === member ? [] : [linkBetween(member, other)]));
-    const routes = new FileRoutes({
+    const routes = new IndexRoutes({
       config: { name: node.name, dataDirectory: '' },
       owner: node.owner,
       registry: { propose: () => Promise.reject(new Error('the index exists')) },

@@ -28,14 +28,14 @@ import {
 import type { Heartbeat } from '../../protocol.ts';
 
 /** Expiry checks per drift allowance. More checks would not make expiry more exact than the allowance. */
-const TICKS_A_DRIFT = 2;
+const TICKS_PER_DRIFT = 2;
 /** A stopped data process counts as failed after being unresponsive for this fraction of a lease. */
-const STOPPED_PART = 0.5;
+const STOPPED_LEASES = 0.5;
 /**
  * A busy data process counts as failed only after this many leases. It will soon serve again, usually sooner than a
  * failover of all its volumes would take.
  */
-const BUSY_PART = 5;
+const BUSY_LEASES = 5;
 /** The limit on heartbeats in flight. With more than these, none would be answered in time. */
 const MAX_BEATS = 4;
 
@@ -70,15 +70,15 @@ export class NodeLeases {
   private readonly proposing = new Set<string>();
   private readonly timers = new Map<string, Timer>();
   private beats = 0;
-  private asking = false;
-  private dataAnsweredMs = Number.NEGATIVE_INFINITY;
+  private pinging = false;
+  private dataRespondedMs = Number.NEGATIVE_INFINITY;
   private stopped = false;
 
   constructor(options: NodeLeasesOptions) {
     this.options = options;
-    this.lookAtRevoked();
+    this.reloadRevoked();
     this.every('beat', options.renewMs, () => this.beat());
-    this.every('tick', options.timing.driftMs / TICKS_A_DRIFT, () => this.tick());
+    this.every('tick', options.timing.driftMs / TICKS_PER_DRIFT, () => this.tick());
   }
 
   /** True if the lease is valid now. */
@@ -95,7 +95,7 @@ export class NodeLeases {
 
   /** Records that the local registry has applied the log up to `index`. */
   applied(index: number): void {
-    if (this.holder.applied(index)) this.tellDeadline();
+    if (this.holder.applied(index)) this.notifyDeadline();
   }
 
   /** Sends a heartbeat to the new leader at once, because only the leader renews leases. */
@@ -107,7 +107,7 @@ export class NodeLeases {
   registryChanged(change: RegistryChange): void {
     if (change.kind === 'volume') this.noteVolume(change.volume);
     else if (change.kind === 'removed') this.revoked.delete(change.volume.id);
-    else if (change.kind === 'reset') this.lookAtRevoked();
+    else if (change.kind === 'reset') this.reloadRevoked();
   }
 
   stop(): void {
@@ -129,7 +129,7 @@ export class NodeLeases {
     else this.revoked.delete(id);
   }
 
-  private lookAtRevoked(): void {
+  private reloadRevoked(): void {
     this.revoked.clear();
     for (const volume of this.options.registry.volumes()) this.noteVolume(volume);
   }
@@ -141,7 +141,7 @@ export class NodeLeases {
     this.askData();
     const { livenessEpoch } = this;
     if (livenessEpoch === null || this.stopped || this.beats >= MAX_BEATS) return;
-    if (this.isDataSilent()) return;
+    if (this.isDataUnresponsive()) return;
     const { leader } = raft.status();
     if (leader === null) return;
     const heartbeat = { node, livenessEpoch };
@@ -150,7 +150,7 @@ export class NodeLeases {
     const answered = leader === node ? this.answer(heartbeat) : send(leader, heartbeat);
     answered
       .then((answer) => {
-        if (answer !== null && this.holder.answered(answer, sentMs, raft.status().appliedIndex)) this.tellDeadline();
+        if (answer !== null && this.holder.answered(answer, sentMs, raft.status().appliedIndex)) this.notifyDeadline();
       })
       .catch((error: unknown) => this.options.log.debug({ leader, error: String(error) }, 'a heartbeat failed'))
       .finally(() => {
@@ -158,31 +158,31 @@ export class NodeLeases {
       });
   }
 
-  private isDataSilent(): boolean {
+  private isDataUnresponsive(): boolean {
     const { clock, timing, isDataStopped } = this.options;
-    const leases = (clock.nowMs() - this.dataAnsweredMs) / timing.leaseMs;
-    return leases > BUSY_PART || (leases > STOPPED_PART && isDataStopped());
+    const leases = (clock.nowMs() - this.dataRespondedMs) / timing.leaseMs;
+    return leases > BUSY_LEASES || (leases > STOPPED_LEASES && isDataStopped());
   }
 
   private askData(): void {
-    if (this.asking || this.livenessEpoch === null) return;
-    this.asking = true;
+    if (this.pinging || this.livenessEpoch === null) return;
+    this.pinging = true;
     const { askData, clock, timing } = this.options;
     askData()
       .then(() => {
-        const silentMs = clock.nowMs() - this.dataAnsweredMs;
-        this.dataAnsweredMs = clock.nowMs();
+        const silentMs = clock.nowMs() - this.dataRespondedMs;
+        this.dataRespondedMs = clock.nowMs();
         // The data process is new or has recovered, so renew the lease at once.
-        if (silentMs > timing.leaseMs * STOPPED_PART) this.beat();
+        if (silentMs > timing.leaseMs * STOPPED_LEASES) this.beat();
       })
       // The data process has died. Its successor gets a new liveness epoch.
       .catch(() => undefined)
       .finally(() => {
-        this.asking = false;
+        this.pinging = false;
       });
   }
 
-  private tellDeadline(): void {
+  private notifyDeadline(): void {
     if (this.livenessEpoch !== null) this.options.onDeadline(this.livenessEpoch, this.holder.deadline);
   }
 

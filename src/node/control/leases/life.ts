@@ -8,7 +8,7 @@ import type { RegistryTable } from '../../protocol.ts';
 import type { DataChannel } from '../data-child.ts';
 import type { NodeLeases } from './leases.ts';
 
-export interface NodeLifeOptions {
+export interface NodeLivenessOptions {
   readonly node: string;
   readonly registry: Registry;
   readonly log: Log;
@@ -24,14 +24,14 @@ export interface NodeLifeOptions {
 export class NodeLife {
   /** The number of leases that expired while the processes were running. */
   expirations = 0;
-  private readonly options: NodeLifeOptions;
+  private readonly options: NodeLivenessOptions;
   private current: LivenessEpoch | null = null;
   /** The data process that is in use. */
   private channel: DataChannel | null = null;
   /** The liveness epoch that expired under running processes, until they have a new one. */
   private reviving: LivenessEpoch | null = null;
 
-  constructor(options: NodeLifeOptions) {
+  constructor(options: NodeLivenessOptions) {
     this.options = options;
   }
 

@@ -48,7 +48,7 @@ export class Admission {
   }
 
   /** Must be called for each new data process, as soon as it has opened the store. */
-  async ask(channel: DataChannel): Promise<void> {
+  async admit(channel: DataChannel): Promise<void> {
     const store = {
       read: () => channel.request('readNote', {}),
       write: (note) => channel.request('writeNote', note),

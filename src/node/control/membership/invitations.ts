@@ -8,11 +8,11 @@ import { propose, type Registry } from '../../../registry/index.ts';
 import { bootId } from '../../boot-id.ts';
 import type { FirstMember, NodeConfig } from '../../config.ts';
 import {
-  decodeQuestion,
+  decodePeerRequest,
   encodeJson,
   encodeToken,
   type Joined,
-  type JoinQuestion,
+  type JoinRequest,
   type Standing,
 } from '../../joining.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
@@ -57,7 +57,7 @@ export class Invitations implements GuestService {
     const command = { type: 'invite', invitation: { id, secretHash: hashOf(secret), expiresAtMs }, nowMs } as const;
     await propose<'invite', { timeoutMs: number }>(this.raft(), command, { timeoutMs: PROPOSE_TIMEOUT_MS });
     const expiresAt = new Date(expiresAtMs).toISOString();
-    const members = this.whoAnswers();
+    const members = this.tokenMembers();
     const isOfOneHost = config.store.kind === 'file' && !config.store.sharedDirectory;
     const host = isOfOneHost && registry.level >= KEY_LEVEL ? { host: bootId() } : {};
     return {
@@ -91,7 +91,7 @@ export class Invitations implements GuestService {
   }
 
   /** Returns the members for a token. This node comes first, because it has already applied the invitation. */
-  private whoAnswers(): { name: string; peerId: string; addresses: string[] }[] {
+  private tokenMembers(): { name: string; peerId: string; addresses: string[] }[] {
     const { config, registry } = this.options;
     const links = this.options.links();
     const rank = (name: string) => (name === config.name ? 0 : links.isConnected(name) ? 1 : 2);
@@ -114,7 +114,7 @@ export class Invitations implements GuestService {
   }
 
   async answer(peerId: string, bytes: Uint8Array): Promise<Uint8Array> {
-    const question = decodeQuestion(bytes);
+    const question = decodePeerRequest(bytes);
     const { clusterId } = this.options.config;
     if (question.cluster !== clusterId) {
       throw new ArchipelagoError('forbidden', `this is a node of another cluster, ${clusterId}`, {
@@ -130,7 +130,7 @@ export class Invitations implements GuestService {
     return { removed: removed !== undefined && (this.options.membership()?.hasLeft(removed.name) ?? false) };
   }
 
-  private async join(peerId: string, question: JoinQuestion): Promise<Joined> {
+  private async join(peerId: string, question: JoinRequest): Promise<Joined> {
     const { registry, clock } = this.options;
     const raft = this.raft();
     // Another node may have just created or redeemed the invitation.

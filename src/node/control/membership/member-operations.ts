@@ -20,7 +20,7 @@ import type { StoreHosts } from './store-hosts.ts';
 const BARRIER_TIMEOUT_MS = 5_000;
 const PROPOSE_TIMEOUT_MS = 10_000;
 const DRAIN_TIMEOUT_MS = 60_000;
-const ANSWER_TIMEOUT_MS = 1_500;
+const STATS_TIMEOUT_MS = 1_500;
 /** A drained node may acquire a volume again if a client attaches briefly. */
 const DRAIN_ATTEMPTS = 3;
 /** How long the leader may take to apply a registry change to Raft's configuration. */
@@ -52,7 +52,7 @@ export class MemberOperations {
   /** Resolves when the removal is committed, and after a bounded wait for Raft's configuration to follow. */
   async remove(name: string, { force }: { force: boolean }): Promise<MembersView> {
     // A node may never learn that its own removal was committed, so another node carries it out.
-    if (name === this.options.self) return this.byAnother(name, force);
+    if (name === this.options.self) return this.removeSelf(name, force);
     await this.removeOther(name, force);
     const { membership } = this.options;
     await this.poll(SETTLE_TIMEOUT_MS, () => membership.hasLeft(name));
@@ -73,8 +73,8 @@ export class MemberOperations {
     const { raft } = this.options;
     await raft.readBarrier({ timeoutMs: BARRIER_TIMEOUT_MS });
     this.checkMember(name);
-    if (await this.answers(name)) await this.removeLiving(name);
-    else await this.removeSilent(name, force);
+    if (await this.isReachable(name)) await this.removeReachable(name);
+    else await this.removeUnreachable(name, force);
   }
 
   private checkMember(name: string): void {
@@ -86,7 +86,7 @@ export class MemberOperations {
     links.member(name); // throws `not-found`
   }
 
-  private async byAnother(name: string, force: boolean): Promise<MembersView> {
+  private async removeSelf(name: string, force: boolean): Promise<MembersView> {
     const { raft, registry, links, self } = this.options;
     if (links.memberNames().length === 1) {
       const stop = serviceNodes(hostPaths()).includes(name)
@@ -113,10 +113,10 @@ export class MemberOperations {
     }
   }
 
-  private async removeLiving(name: string): Promise<void> {
+  private async removeReachable(name: string): Promise<void> {
     const { links } = this.options;
     for (let attempt = 1; ; attempt++) {
-      const stats = await links.call(name, 'stats', {}, ANSWER_TIMEOUT_MS);
+      const stats = await links.call(name, 'stats', {}, STATS_TIMEOUT_MS);
       const clients = stats.reduce((sum, volume) => sum + volume.clients, 0);
       if (clients > 0) {
         const hint = 'attach them to another node first, or stop the node and then remove it';
@@ -141,7 +141,7 @@ export class MemberOperations {
     }
   }
 
-  private async removeSilent(name: string, force: boolean): Promise<void> {
+  private async removeUnreachable(name: string, force: boolean): Promise<void> {
     try {
       return await this.proposeRemoval(name, false);
     } catch (error) {
@@ -156,7 +156,7 @@ export class MemberOperations {
         });
       }
     }
-    await this.untilHarmless(name);
+    await this.waitForLeaseExpiry(name);
     await this.proposeRemoval(name, true);
   }
 
@@ -164,17 +164,17 @@ export class MemberOperations {
    * Waits until the leader has expired the node's lease. Only then can the node no longer serve its volumes, so that
    * they may be taken over.
    */
-  private async untilHarmless(name: string): Promise<void> {
+  private async waitForLeaseExpiry(name: string): Promise<void> {
     if (!(await this.poll(EXPIRY_TIMEOUT_MS, () => !this.options.registry.node(name)?.alive))) {
       const hint = 'its heartbeats still reach the leader: remove it without `--force`, or stop it';
       throw new ArchipelagoError('in-use', `node ${name} has not lost its lease`, { hint });
     }
-    if (await this.answers(name))
+    if (await this.isReachable(name))
       throw new ArchipelagoError('in-use', `node ${name} is reachable again`, { hint: 'remove it without `--force`' });
   }
 
   /** Returns true if this node can reach it. Throws `unavailable` if only other nodes can. */
-  private async answers(name: string): Promise<boolean> {
+  private async isReachable(name: string): Promise<boolean> {
     const { links, self } = this.options;
     if (links.isConnected(name)) return true;
     const others = links.memberNames().filter((each) => each !== self && each !== name && links.isConnected(each));

@@ -5,7 +5,7 @@
 import { ArchipelagoError, type Clock, type Log, type Timer } from '../../../base/index.ts';
 import type { Configuration, CoreStatus, RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
-import { askStanding } from '../../joining.ts';
+import { queryStanding } from '../../joining.ts';
 import type { ClusterLinks, Member } from '../cluster-links.ts';
 import { type MemberView, nextMembers } from './membership-plan.ts';
 
@@ -13,9 +13,9 @@ const TICK_MS = 500;
 /** The maximum lag behind the commit index at which a learner may become a voter. */
 const MAX_LAG_ENTRIES = 128;
 /** An election usually completes within this time. */
-const LONELY_MS = 2_000;
-const ASK_PAUSE_MS = 3_000;
-const ASK_TIMEOUT_MS = 2_000;
+const LEADERLESS_MS = 2_000;
+const QUERY_INTERVAL_MS = 3_000;
+const QUERY_TIMEOUT_MS = 2_000;
 
 export interface MembershipOptions {
   readonly self: string;
@@ -40,8 +40,8 @@ export class Membership {
   private stepPlanned = false;
   private stopped = false;
   private mayDial = false;
-  private lonelySinceMs: number | null = null;
-  private askedAtMs = 0;
+  private leaderlessSinceMs: number | null = null;
+  private queriedAtMs = 0;
 
   constructor(options: MembershipOptions) {
     this.options = options;
@@ -122,7 +122,7 @@ export class Membership {
       this.refreshLinks();
     }
     if (status.role === 'leader') this.lead(status);
-    if (this.mayDial) this.lookForCompany(status);
+    if (this.mayDial) this.checkForRemoval(status);
   }
 
   private lead(status: CoreStatus): void {
@@ -157,24 +157,24 @@ export class Membership {
   /**
    * Queries the members if there has been no leader for a while. A learner detects that only by the state of its link.
    */
-  private lookForCompany({ leader }: CoreStatus): void {
+  private checkForRemoval({ leader }: CoreStatus): void {
     const { self, links, clock } = this.options;
     const now = clock.nowMs();
     if (leader !== null && (leader === self || links.isConnected(leader))) {
-      this.lonelySinceMs = null;
+      this.leaderlessSinceMs = null;
       return;
     }
-    this.lonelySinceMs ??= now;
-    if (now - this.lonelySinceMs < LONELY_MS || now - this.askedAtMs < ASK_PAUSE_MS) return;
-    this.askedAtMs = now;
-    for (const member of this.members()) if (member.name !== self) void this.ask(member);
+    this.leaderlessSinceMs ??= now;
+    if (now - this.leaderlessSinceMs < LEADERLESS_MS || now - this.queriedAtMs < QUERY_INTERVAL_MS) return;
+    this.queriedAtMs = now;
+    for (const member of this.members()) if (member.name !== self) void this.queryMember(member);
   }
 
-  private async ask(member: Member): Promise<void> {
+  private async queryMember(member: Member): Promise<void> {
     const { clusterId, links, onRemoved, log } = this.options;
     try {
-      const asked = { peerId: member.peerId, addresses: member.controlAddresses, timeoutMs: ASK_TIMEOUT_MS };
-      const { removed } = await askStanding((question) => links.ask({ ...asked, question }), clusterId);
+      const asked = { peerId: member.peerId, addresses: member.controlAddresses, timeoutMs: QUERY_TIMEOUT_MS };
+      const { removed } = await queryStanding((question) => links.ask({ ...asked, question }), clusterId);
       if (removed && !this.stopped) onRemoved(member.name);
     } catch (error) {
       // The member is down, or this node is partitioned from it.

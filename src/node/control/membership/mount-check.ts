@@ -7,9 +7,9 @@ import { randomBytes } from 'node:crypto';
 import { ArchipelagoError, type Clock } from '../../../base/index.ts';
 import type { DataChannel } from '../data-child.ts';
 
-const AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 
-export interface MountTrialOptions {
+export interface MountCheckOptions {
   /** The other members that can be reached now. */
   readonly reachable: () => readonly string[];
   /** Makes another node change the files. Rejects with `unavailable` until that node has opened its store. */
@@ -19,12 +19,12 @@ export interface MountTrialOptions {
   readonly end: (error: ArchipelagoError) => void;
 }
 
-export class MountTrial {
-  private readonly options: MountTrialOptions;
-  private readonly tried = new Set<string>();
+export class MountCheck {
+  private readonly options: MountCheckOptions;
+  private readonly checked = new Set<string>();
   private data: DataChannel | null = null;
 
-  constructor(options: MountTrialOptions) {
+  constructor(options: MountCheckOptions) {
     this.options = options;
   }
 
@@ -36,11 +36,11 @@ export class MountTrial {
   }
 
   private async round(): Promise<void> {
-    for (const node of this.options.reachable()) if (!this.tried.has(node)) await this.tryWith(node);
-    this.options.clock.setTimer(AGAIN_MS, () => void this.round());
+    for (const node of this.options.reachable()) if (!this.checked.has(node)) await this.checkWith(node);
+    this.options.clock.setTimer(RETRY_MS, () => void this.round());
   }
 
-  private async tryWith(node: string): Promise<void> {
+  private async checkWith(node: string): Promise<void> {
     const { change, end } = this.options;
     const { data } = this;
     if (data === null) return;
@@ -59,7 +59,7 @@ export class MountTrial {
       // is retried.
       return;
     }
-    this.tried.add(node);
+    this.checked.add(node);
     if (old.length === 0) return;
     const message = `the mount of the store's directory shows old ${old.join(', ')} after node ${node} has changed them`;
     end(

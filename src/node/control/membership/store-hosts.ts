@@ -16,7 +16,7 @@ export const KEY_LEVEL = 3;
 const WARN_EVERY_MS = 60_000;
 /** By then the compatible nodes are in service, so a node that is still refused is the one that differs. */
 const REFUSED_FOR_MS = 10_000;
-const LOOK_EVERY_MS = 1_000;
+const POLL_MS = 1_000;
 /** The permanent handshake errors. All others may be transient. */
 const DISAGREEMENTS: readonly string[] = ['conflict', 'unsupported-version'];
 
@@ -105,13 +105,13 @@ export interface Refusals {
 /** Stops a node that its peers have refused for long enough to come into service without it. */
 export function endWhenRefused({ states, isInService, clock, end }: Refusals): void {
   let sinceMs: number | null = null;
-  const look = () => {
+  const poll = () => {
     if (isInService()) return;
     const refusal = states().find(({ error }) => error !== null && DISAGREEMENTS.includes(error.code))?.error ?? null;
     const nowMs = clock.nowMs();
     sinceMs = refusal === null ? null : (sinceMs ?? nowMs);
     if (refusal !== null && sinceMs !== null && nowMs - sinceMs >= REFUSED_FOR_MS) return end(refusal);
-    clock.setTimer(LOOK_EVERY_MS, look);
+    clock.setTimer(POLL_MS, poll);
   };
-  look();
+  poll();
 }

@@ -19,16 +19,16 @@ export interface MetricFamily {
 type Values = number | readonly Sample[];
 
 export const counter = (name: string, help: string, values: Values): MetricFamily =>
-  told('counter', name, help, values);
-export const gauge = (name: string, help: string, values: Values): MetricFamily => told('gauge', name, help, values);
+  family('counter', name, help, values);
+export const gauge = (name: string, help: string, values: Values): MetricFamily => family('gauge', name, help, values);
 
-function told(type: MetricFamily['type'], name: string, help: string, values: Values): MetricFamily {
+function family(type: MetricFamily['type'], name: string, help: string, values: Values): MetricFamily {
   return { name: `archipelago_${name}`, type, help, values: typeof values === 'number' ? [{ value: values }] : values };
 }
 
 interface HistogramRow {
   readonly labels?: Readonly<Record<string, string>>;
-  readonly figures: TimingFigures;
+  readonly statistics: TimingFigures;
 }
 
 export function histogram(name: string, help: string, rows: readonly HistogramRow[]): MetricFamily {
@@ -37,7 +37,7 @@ export function histogram(name: string, help: string, rows: readonly HistogramRo
     value,
     labels,
   });
-  const values = rows.flatMap(({ labels, figures: { counts, sumMs } }) => {
+  const values = rows.flatMap(({ labels, statistics: { counts, sumMs } }) => {
     let count = 0;
     const buckets = counts.map((more, place) => {
       count += more;
@@ -46,13 +46,13 @@ export function histogram(name: string, help: string, rows: readonly HistogramRo
     });
     return [...buckets, part('sum', sumMs / 1000, labels), part('count', count, labels)];
   });
-  return told('histogram', name, help, values);
+  return family('histogram', name, help, values);
 }
 
 /**
  * Wraps a family in the minimal interface that a prom-client registry uses. Its own classes cannot take external
  * values.
  */
-export function known(metric: MetricFamily): Metric {
+export function toPromMetric(metric: MetricFamily): Metric {
   return { name: metric.name, get: async () => metric } as unknown as Metric;
 }

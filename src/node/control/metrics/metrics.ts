@@ -9,17 +9,17 @@ import type { RaftNode } from '../../../raft/index.ts';
 import type { Registry } from '../../../registry/index.ts';
 import { FAILURES, IO_NAMES } from '../../../volume/index.ts';
 import type { GatewayStatistics } from '../../objects/questions.ts';
-import type { DataFigures, NodeStatus } from '../../protocol.ts';
+import type { DataStatistics, NodeStatus } from '../../protocol.ts';
 import type { AccountList } from '../admin/accounts.ts';
 import type { ClusterLinks } from '../cluster-links.ts';
 import type { CollectionSchedule } from '../jobs/collection-schedule.ts';
 import type { NodeLife } from '../leases/life.ts';
 import type { ControlCounts } from './counts.ts';
-import { counter, gauge, histogram, known, type MetricFamily, type Sample } from './exposition.ts';
+import { counter, gauge, histogram, type MetricFamily, type Sample, toPromMetric } from './exposition.ts';
 import { objectGatewayMetrics } from './object-gateway.ts';
 
 /** How long a scrape waits for the data process, and for each other node. */
-const ANSWER_MS = 1000;
+const RESPONSE_TIMEOUT_MS = 1000;
 /**
  * The accounts that use the most space get their own series. The rest are summed under `OTHER_ACCOUNTS`, which is not a
  * valid account name.
@@ -42,16 +42,16 @@ export interface MetricSources {
   readonly isReady: () => boolean;
   readonly store: () => Promise<NodeStatus['store']>;
   /** Fetches the statistics of the data process. */
-  readonly dataFigures: () => Promise<DataFigures>;
+  readonly dataStatistics: () => Promise<DataStatistics>;
   /** Fetches the statistics of the object gateway. Returns null if this node runs none. */
   readonly gatewayStatistics: () => Promise<GatewayStatistics> | null;
 }
 
 /** The values that a scrape must fetch from other processes. */
-interface Asked {
+interface RemoteValues {
   readonly store: NodeStatus['store'];
   /** Null if the data process did not respond in time. */
-  readonly data: DataFigures | null;
+  readonly data: DataStatistics | null;
   /** The round-trip time to each node, or the timeout if it did not respond. */
   readonly roundTrips: readonly (readonly [node: string, elapsedMs: number])[];
   readonly accounts: readonly AccountView[];
@@ -72,50 +72,53 @@ export class NodeMetrics {
   /** Completes in about one timeout, even if other processes are unresponsive. */
   async metrics(): Promise<string> {
     const ours = new MetricsRegistry();
-    for (const metric of await this.told()) ours.registerMetric(known(metric));
+    for (const metric of await this.collect()) ours.registerMetric(toPromMetric(metric));
     return `${await this.process.metrics()}\n${await ours.metrics()}`;
   }
 
   /** Returns the `archipelago_*` metrics. */
-  async told(): Promise<MetricFamily[]> {
-    const [asked, gateway] = await Promise.all([this.ask(), objectGatewayMetrics(this.sources.gatewayStatistics())]);
-    const { data } = asked;
+  async collect(): Promise<MetricFamily[]> {
+    const [remote, gateway] = await Promise.all([
+      this.fetchRemote(),
+      objectGatewayMetrics(this.sources.gatewayStatistics()),
+    ]);
+    const { data } = remote;
     return [
-      ...this.ofNode(asked),
+      ...this.ofNode(remote),
       ...this.ofRaft(),
-      ...this.ofLinks(asked),
+      ...this.ofLinks(remote),
       ...(data === null ? [] : ofIo(data)),
-      ...ofStore(asked),
+      ...ofStore(remote),
       this.lostWrites(),
       ...gateway,
-      ...ofAccounts(asked.accounts),
+      ...ofAccounts(remote.accounts),
       ...this.ofCollection(),
     ];
   }
 
-  private async ask(): Promise<Asked> {
-    const { clock, links, node, store, dataFigures, registry } = this.sources;
+  private async fetchRemote(): Promise<RemoteValues> {
+    const { clock, links, node, store, dataStatistics, registry } = this.sources;
     const others = links.memberNames().filter((name) => name !== node && links.isConnected(name));
     const roundTrip = async (name: string) => {
       const askedMs = clock.nowMs();
-      await links.call(name, 'drainState', {}, ANSWER_MS).catch(() => undefined); // the elapsed time is still reported
+      await links.call(name, 'drainState', {}, RESPONSE_TIMEOUT_MS).catch(() => undefined); // the elapsed time is still reported
       return [name, clock.nowMs() - askedMs] as const;
     };
-    let data: DataFigures | null = null;
-    const figures = dataFigures().then((told) => {
-      data = told;
+    let data: DataStatistics | null = null;
+    const fetching = dataStatistics().then((statistics) => {
+      data = statistics;
     });
-    const [room, roundTrips, accounts] = await Promise.all([
+    const [space, roundTrips, accounts] = await Promise.all([
       store(),
       Promise.all(others.map(roundTrip)),
       // A scrape must not make this node take over an object index that has no owner.
-      registry.table()?.owner ? this.sources.accounts.list(ANSWER_MS) : [],
-      withTimeout(figures, ANSWER_MS, clock).catch(() => undefined), // reported as `data_process_up` 0
+      registry.table()?.owner ? this.sources.accounts.list(RESPONSE_TIMEOUT_MS) : [],
+      withTimeout(fetching, RESPONSE_TIMEOUT_MS, clock).catch(() => undefined), // reported as `data_process_up` 0
     ]);
-    return { store: room, data, roundTrips, accounts };
+    return { store: space, data, roundTrips, accounts };
   }
 
-  private ofNode({ data }: Asked): MetricFamily[] {
+  private ofNode({ data }: RemoteValues): MetricFamily[] {
     const { version, node, counts, life, isReady } = this.sources;
     return [
       gauge('build_info', 'Always 1. The labels give the version and the node name.', [
@@ -141,7 +144,9 @@ export class NodeMetrics {
     const { raft, links, node, counts, registry } = this.sources;
     const { leader, term, appliedIndex, voters } = raft.status();
     const isUp = (name: string) => name === node || links.isConnected(name);
-    const lives = registry.nodes().map(({ name, livenessEpoch }) => ({ value: livenessEpoch, labels: { node: name } }));
+    const epochs = registry
+      .nodes()
+      .map(({ name, livenessEpoch }) => ({ value: livenessEpoch, labels: { node: name } }));
     return [
       // A learner keeps reporting a leader that is gone.
       gauge(
@@ -153,7 +158,7 @@ export class NodeMetrics {
       counter('raft_leader_changes_total', 'Leader changes that this node has seen.', counts.leaderChanges),
       gauge('raft_applied_index', 'The index of the last Raft log entry that this node has applied.', appliedIndex),
       histogram('raft_log_sync_seconds', 'The fsync latency of the Raft log.', [
-        { labels: {}, figures: counts.syncs.figures()[0]! },
+        { labels: {}, statistics: counts.syncs.figures()[0]! },
       ]),
       gauge('cluster_voters', 'Voting members of the cluster.', voters.length),
       gauge(
@@ -161,11 +166,11 @@ export class NodeMetrics {
         'Voting members that are connected to this node, including itself.',
         voters.filter(isUp).length,
       ),
-      counter('node_lives_total', 'The liveness epoch of a node: its number of starts and lease expiries.', lives),
+      counter('node_lives_total', 'The liveness epoch of a node: its number of starts and lease expiries.', epochs),
     ];
   }
 
-  private ofLinks({ data, roundTrips }: Asked): MetricFamily[] {
+  private ofLinks({ data, roundTrips }: RemoteValues): MetricFamily[] {
     const { links, node } = this.sources;
     const others = links.memberNames().filter((name) => name !== node);
     const ups = [
@@ -222,8 +227,8 @@ export class NodeMetrics {
   }
 }
 
-function ofIo({ io, bytes, failures, waiting, oldestMs }: DataFigures): MetricFamily[] {
-  const byOperation = IO_NAMES.map((op, kind) => ({ labels: { op }, figures: io[kind]! }));
+function ofIo({ io, bytes, failures, waiting, oldestMs }: DataStatistics): MetricFamily[] {
+  const byOperation = IO_NAMES.map((op, kind) => ({ labels: { op }, statistics: io[kind]! }));
   const moved = IO_NAMES.flatMap((op, kind) => (op === 'flush' ? [] : [{ value: bytes[kind]!, labels: { op } }]));
   const errors = IO_NAMES.flatMap((op, kind) =>
     FAILURES.map((code, at) => ({ value: failures[kind]![at]!, labels: { op, code } })),
@@ -260,9 +265,9 @@ function ofAccounts(accounts: readonly AccountView[]): MetricFamily[] {
   ];
 }
 
-function ofStore({ store, data }: Asked): MetricFamily[] {
+function ofStore({ store, data }: RemoteValues): MetricFamily[] {
   const { silent = false, usedBytes, availableBytes, copyBehindMs } = store;
-  const byOperation = (data?.store ?? []).map((figures, kind) => ({ labels: { op: IO_NAMES[kind]! }, figures }));
+  const byOperation = (data?.store ?? []).map((statistics, kind) => ({ labels: { op: IO_NAMES[kind]! }, statistics }));
   return [
     ...(data === null
       ? []

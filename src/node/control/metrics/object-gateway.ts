@@ -12,7 +12,7 @@ export async function objectGatewayMetrics(request: Promise<GatewayStatistics> |
   const requests = operations.flatMap(({ operation: op, requests }) =>
     Object.entries(requests).map(([status, value]) => ({ value, labels: { op, status } })),
   );
-  const latencies = operations.map(({ operation: op, latency }) => ({ labels: { op }, figures: latency }));
+  const latencies = operations.map(({ operation: op, latency }) => ({ labels: { op }, statistics: latency }));
   return [
     gauge(
       'object_gateway_up',

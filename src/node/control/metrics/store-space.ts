@@ -2,18 +2,18 @@
 import { type Clock, withTimeout } from '../../../base/index.ts';
 import type { StoreStatus } from '../../../blocker/index.ts';
 
-const ANSWER_MS = 500;
+const RESPONSE_TIMEOUT_MS = 500;
 
-export class StoreRoom {
+export class StoreSpace {
   /** Null until the store has been opened. */
   private latest: StoreStatus | null = null;
-  private asking: Promise<void> | null = null;
+  private fetching: Promise<void> | null = null;
   private readonly clock: Clock;
-  private readonly ask: () => Promise<StoreStatus>;
+  private readonly fetch: () => Promise<StoreStatus>;
 
   constructor(clock: Clock, ask: () => Promise<StoreStatus>) {
     this.clock = clock;
-    this.ask = ask;
+    this.fetch = ask;
   }
 
   opened(status: StoreStatus): void {
@@ -21,13 +21,13 @@ export class StoreRoom {
   }
 
   async status(): Promise<StoreStatus | null> {
-    this.asking ??= this.ask()
+    this.fetching ??= this.fetch()
       .then((status) => this.opened(status))
       .finally(() => {
-        this.asking = null;
+        this.fetching = null;
       });
     try {
-      await withTimeout(this.asking, ANSWER_MS, this.clock);
+      await withTimeout(this.fetching, RESPONSE_TIMEOUT_MS, this.clock);
     } catch {
       // The cached status is returned. The node status record's writer detects an unresponsive store.
     }

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { type LivenessEpoch, silentLog } from '../../../../src/base/index.ts';
 import type { DataChannel } from '../../../../src/node/control/data-child.ts';
-import { NodeLife, type NodeLifeOptions } from '../../../../src/node/control/leases/life.ts';
+import { NodeLife, type NodeLivenessOptions } from '../../../../src/node/control/leases/life.ts';
 import { Story } from '../../../registry/story.ts';
 
 const START = {
@@ -31,7 +31,7 @@ async function begin(behind: (story: Story) => void) {
       const answer = story.do(command);
       if (command.type === 'startNode') behind(story);
       return answer;
-    }) as NodeLifeOptions['propose'],
+    }) as NodeLivenessOptions['propose'],
     restartData: () => void told.push('end'),
   });
   story.registry.onChange((change) => life.registryChanged(change));
@@ -62,7 +62,7 @@ it('passes the feature level to the data process at activation and when it is ra
     request: async (_, parameters) => void sent.push(parameters) as never,
     notify: (_, parameters) => void sent.push(parameters),
   };
-  const propose = (async (command) => story.do(command)) as NodeLifeOptions['propose'];
+  const propose = (async (command) => story.do(command)) as NodeLivenessOptions['propose'];
   const life = new NodeLife({
     node: 'a',
     registry: story.registry,

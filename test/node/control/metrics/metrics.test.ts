@@ -44,7 +44,7 @@ function nodeMetrics(story: Story, sources: Partial<MetricSources> = {}): NodeMe
     life: { expirations: 0 },
     isReady: () => true,
     store: async () => ({ kind: 'memory', location: '', usedBytes: 0, availableBytes: null, copyBehindMs: 0 }),
-    dataFigures: () => Promise.reject(new Error('no data process')),
+    dataStatistics: () => Promise.reject(new Error('no data process')),
     gatewayStatistics: () => null,
     ...sources,
   });
@@ -101,7 +101,7 @@ it("reports the registry's current GC statistics at each scrape", async () => {
 });
 
 it('completes although the data process and a peer are unresponsive', async () => {
-  const metrics = nodeMetrics(new Story(), { dataFigures: () => new Promise(() => undefined) });
+  const metrics = nodeMetrics(new Story(), { dataStatistics: () => new Promise(() => undefined) });
   const told = await values(metrics, 'archipelago_');
   expect(told).toMatchObject({
     data_process_up: 0,
