@@ -265,5 +265,4 @@ export type DataMethods = typeof DATA_PROCESS.methods;
 export type ControlMethods = typeof CONTROL_PROCESS.methods;
 export type IndexMethods = typeof OBJECT_INDEX.methods;
 
-export type DataRequests = VolumeMethods;
-export type { Caller as Ask, Handlers as Served, ParametersOf as Given, ResultOf as Answer } from '../rpc/index.ts';
+export type { Caller as Ask } from '../rpc/index.ts';

@@ -11,12 +11,13 @@ import { DiskLayouts } from '../../../../src/node/objects/disk-layouts.ts';
 import { retrying } from '../../../../src/node/objects/file-requests.ts';
 import type { ObjectQuestions } from '../../../../src/node/objects/questions.ts';
 import { SnapshotObjects } from '../../../../src/node/objects/snapshot-objects.ts';
-import type { Ask, FileRequest } from '../../../../src/node/protocol.ts';
+import type { FileRequest } from '../../../../src/node/protocol.ts';
 import { Authentication } from '../../../../src/objects/auth/authentication.ts';
 import { signToken } from '../../../../src/objects/auth/tokens.ts';
 import { isChange } from '../../../../src/objects/calls.ts';
 import { type AskFiles, GatewayGenerations, ObjectData, objectCalls } from '../../../../src/objects/index.ts';
 import type { Registry } from '../../../../src/registry/index.ts';
+import type { Caller } from '../../../../src/rpc/index.ts';
 import { VERSION } from './config.ts';
 
 export const ACCOUNT = 'admin';
@@ -78,7 +79,7 @@ export class Gateway {
     const answers = new ObjectChild({ config, registry, barrier: async () => undefined, clock, log: silentLog })[
       'handlers'
     ];
-    const ask = (async (method, parameters) => answers[method](parameters as never)) as Ask<ObjectQuestions>;
+    const ask = (async (method, parameters) => answers[method](parameters as never)) as Caller<ObjectQuestions>;
     const pageCache = new PageCache();
     const data = new ObjectData({
       blockStore,

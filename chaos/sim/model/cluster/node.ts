@@ -13,10 +13,11 @@ import { type AdminOptions, adminHandlers } from '../../../../src/node/control/a
 import { CollectionSchedule } from '../../../../src/node/control/jobs/collection-schedule.ts';
 import { Draining } from '../../../../src/node/control/jobs/draining.ts';
 import { NodeLife } from '../../../../src/node/control/leases/life.ts';
-import type { Ask, DataMethods, NodeMethods, Served } from '../../../../src/node/protocol.ts';
+import type { DataMethods, NodeMethods } from '../../../../src/node/protocol.ts';
 import { CopyWriter } from '../../../../src/node/recovery/registry-backup/writer.ts';
 import type { RaftNode } from '../../../../src/raft/index.ts';
 import { type Command, type CommandValues, propose, type Registry } from '../../../../src/registry/index.ts';
+import type { Caller, Handlers } from '../../../../src/rpc/index.ts';
 import { Host } from '../../host.ts';
 import { type LocalAdmin, localAdmin } from '../../local-admin.ts';
 import type { Cluster } from './cluster.ts';
@@ -147,7 +148,7 @@ export class Node {
     command: Extract<Command, { type: Type }>,
   ): Promise<CommandValues[Type]> => propose<Type>(this.raft, command);
 
-  readonly request: Ask<DataMethods> = (method, parameters) => this.data.channel.request(method, parameters);
+  readonly request: Caller<DataMethods> = (method, parameters) => this.data.channel.request(method, parameters);
 
   private readonly raft = {
     propose: async (command: Uint8Array) => {
@@ -165,7 +166,7 @@ export class Node {
   } as unknown as RaftNode;
 
   /** The control process passes all other methods on to its data process. */
-  private readonly methods: Partial<Served<NodeMethods>> = {
+  private readonly methods: Partial<Handlers<NodeMethods>> = {
     drain: async () => {
       this.wasDrained = true;
       await this.request('avoidIndex', {});
@@ -181,9 +182,9 @@ export class Node {
     return own === undefined
       ? this.request(method as keyof DataMethods, parameters as never)
       : own(parameters as never);
-  }) as Ask<NodeMethods>;
+  }) as Caller<NodeMethods>;
 
-  private call(name: string): Ask<NodeMethods> {
+  private call(name: string): Caller<NodeMethods> {
     return (
       this.cluster.nodes.get(name)?.serve ??
       (() => Promise.reject(new ArchipelagoError('unavailable', `node ${name} is down`)))
