@@ -1,21 +1,20 @@
 /**
- * Logs of volumes that nobody has open, so that a cycle of collection reads only those that have changed since the
- * cycle before.
+ * Cache of the logs of closed volumes, so that a GC cycle reads only the logs that changed since the previous cycle.
  */
 import type { Epoch, VolumeId } from '../../base/index.ts';
 import type { VolumeLog } from '../../blocker/index.ts';
 import { logEpochOf, logOf } from '../../registry/generations.ts';
 import type { VolumeRecord } from '../../registry/index.ts';
 
-/** An owner who has left folds its journal, so that next to nothing is left of it. */
+/** An owner checkpoints when it releases a volume, so the journal of a closed volume is nearly empty. */
 const MAX_JOURNAL_BYTES = 4096;
 
 export class ClosedLogs {
   private readonly logs = new Map<VolumeId, VolumeLog>();
 
   /**
-   * The log of a volume as it still is; null when it has none, and undefined when it has to be read. What an owner has
-   * released changes under a later epoch only, and what `readLog` has shown is durable.
+   * Returns the cached log of a volume, null if the volume has no log, or undefined if the log must be read. A released
+   * log changes only under a later epoch, and the result of `readLog` is durable.
    */
   recall(record: VolumeRecord): VolumeLog | null | undefined {
     if (!isClosed(record)) return undefined;
@@ -24,14 +23,14 @@ export class ClosedLogs {
     return log?.epoch === logEpochOf(record) ? log : undefined;
   }
 
-  /** `record` is from before the log was read. */
+  /** `record` must have been fetched before the log was read. */
   remember(record: VolumeRecord, log: VolumeLog | null): void {
     if (log === null || !isClosed(record) || log.epoch !== logEpochOf(record)) return;
     if (log.segments.reduce((bytes, segment) => bytes + segment.bytes.byteLength, 0) > MAX_JOURNAL_BYTES) return;
     this.logs.set(logOf(record), log);
   }
 
-  /** Forgets those of volumes that are not there any more. */
+  /** Drops the logs of volumes that no longer exist. */
   keep(records: readonly VolumeRecord[]): void {
     const present = new Set(records.map(logOf));
     for (const id of this.logs.keys()) if (!present.has(id)) this.logs.delete(id);

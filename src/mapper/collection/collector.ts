@@ -1,46 +1,48 @@
 /**
- * One cycle of collection: finds all that can still be reached, and removes the rest while volumes go on being used.
+ * One garbage collection (GC) cycle: marks everything reachable and sweeps the rest while volumes stay in use.
  *
- * Let k be the index of the registry at which the cycle was begun. Candidates are objects and pages of generations that
- * were given out before k and that no record names as open at some index after it; and of an open one, by which a
- * volume may name for months, the pages that its folds have superseded. A cycle reads, in this order:
+ * Let k be the registry index at which the cycle started. The candidates are the block objects and pages of generations
+ * that were allocated before k and that no record lists as open at some index after k. A volume may use an open
+ * generation for months, so the pages of an open generation that its checkpoints have superseded are candidates too. A
+ * cycle reads, in this order:
  *
- * 1. the registry, then the tree of every snapshot, and the log of every volume: the tree that its header names and
- *    everything that its journal mentions. A log counts once the registry, asked after it was read, still has the epoch
- *    whose log it was: then no later owner can have copied it before;
- * 2. the registry again, until no snapshot is being made whose generation had been reserved by then, and the trees of
- *    all snapshots, and of all volumes that are new since the first look.
+ * 1. The registry, then the tree of every snapshot and the log of every volume: the tree that its header points to and
+ *    everything that its journal references. A log counts once a registry read made after the log was read still shows
+ *    the log's epoch, because then no later owner can have copied it earlier.
+ * 2. The registry again, until no snapshot whose generation had been reserved by then is still in progress. Then the
+ *    trees of all snapshots, and of all volumes created since the first registry read.
  *
- * What was not reached then, no root ever reaches again, so it does not matter how late it is removed, by a collector
- * that was paused, that another one has followed, or whose removal a power failure undoes:
+ * Anything unreachable at that point stays unreachable from every root. Its removal is therefore safe at any later
+ * time, even if the collector was paused, another collector has run since, or a power failure undoes the removal:
  *
- * - A volume's map is changed by records, which name objects of its naming generation, which is open or newer than k,
- *   and beside them as base only what the entry named before. So all later states of a map hold only what its log held
- *   when it was read, and such names.
- * - A power failure may take back records, and so bring back entries that they had dropped: that is why every mention
- *   counts. It cannot take back the header: what `readLog` shows is durable.
- * - The map of a snapshot is a state of its volume's map at the cut. A cut before the log was read may hold what the
- *   log did not show any more; such a snapshot's generation was reserved before the second look, which waits for it.
- *   Other snapshots hold later states.
- * - A clone starts at the root of a snapshot, and so does a volume that becomes what a snapshot was; a handover or
- *   takeover at the log.
- * - A volume that is made of a file starts at pages of a generation that was open until then. The second look sees it;
- *   or it comes later, and then the table still had what the pages lead to when its log was read.
- * - What a stale owner makes by a name of its own counts as long as its generation is open; see
+ * - A volume's map changes only through records. A record references block objects of the volume's naming generation,
+ *   which is open or newer than k, and as a base only an object that the entry referenced before. So every later state
+ *   of a map holds only such objects and those that its log held when it was read.
+ * - A power failure may undo records, and so restore entries that they had dropped. That is why every reference in the
+ *   journal counts. It cannot undo the header: the result of `readLog` is durable.
+ * - A snapshot's map is the state of its volume's map at the snapshot point. A snapshot point from before the log was
+ *   read may hold objects that the log no longer showed. The generation of such a snapshot was reserved before step 2,
+ *   which waits for it. Other snapshots hold later states.
+ * - A clone starts from the root of a snapshot, and so does a volume that is rolled back to a snapshot. A handover or
+ *   takeover starts from the log.
+ * - A volume created from a stored object starts from pages of a generation that was open until then. Either step 2
+ *   finds the volume, or it is created later, and then the object index still held the blocks that those pages
+ *   reference when its log was read.
+ * - Anything that a stale owner creates under an id of its own counts as long as its generation is open; see
  *   `registry/generations.ts`.
- * - A header tells the generation that its owner names pages by, and the first sequence number that was not used when
- *   it was written. What is below that and not in the header's tree was superseded before: a tree is only ever made of
- *   pages of the one before and of new ones, whose numbers are higher, or of another generation. A cut that follows is
- *   such a tree too; one that came before has ended the naming by the generation of its pages. Nor can a new owner
- *   begin with an older header: what it copies, it copies after the log was read.
+ * - A header records its owner's naming generation and the first page sequence number that was unused when it was
+ *   written. A page below that number that is not in the header's tree is already superseded: a tree consists only of
+ *   pages of the previous tree and of new pages, which have higher numbers or another generation. A later snapshot
+ *   point is such a tree too, and an earlier one has ended the use of its pages' generation for naming. A new owner
+ *   cannot start from an older header either, because it copies the log after the collector has read it.
  *
- * A table is a map of names to blocks, and its log is read as a volume's is. Its blocks are written by others than its
- * owner, under generations that its record lists as open; the owner has them closed once it refuses to name anything of
- * them that the table does not name, and what it had accepted is in the log.
+ * A table maps keys to blocks, and its log is read like a volume's. Processes other than its owner write its blocks,
+ * under generations that its record lists as open. The owner closes such a generation only once it rejects new
+ * references to the generation's unreferenced blocks and every reference that it has accepted is in the log.
  *
- * Whoever still reads a snapshot or volume that was removed, or a tree that its volume has left behind, is told that
- * something is missing; names are never used again, so that nothing else can be found in its place. That may be another
- * collector, whose cycle ends with it.
+ * A process that still reads a removed snapshot or volume, or a tree that its volume has superseded, gets an error for
+ * the missing data. Ids are never reused, so it cannot find other data in its place. If that reader is another
+ * collector, its cycle fails.
  */
 import {
   ArchipelagoError,
@@ -65,88 +67,90 @@ import { TableWalk, visitNames } from '../table/core/walk.ts';
 import type { ClosedLogs } from './closed-logs.ts';
 import { Pace } from './pace.ts';
 
-/** How long the cycle waits for an owner that has yet to take the log over, and for a snapshot that is being made. */
+/** How long the cycle waits for a new owner to take over its log, or for a snapshot in progress. */
 const WAIT_TIMEOUT_MS = 10 * 60_000;
 const WAIT_STEP_MS = 100;
-/** Each time it has waited this long for an owner, the cycle ends if the store is too full for the takeover. */
+/**
+ * While it waits for an owner, the cycle checks at this interval whether the store is too full for the takeover, and
+ * fails if it is.
+ */
 const SPACE_CHECK_MS = 5000;
 /**
- * A log that is read while its owner appends can look damaged. It counts as damaged when it does so this many times in
- * a row.
+ * A log that is read while its owner appends can appear damaged. It counts as damaged after this many consecutive bad
+ * reads.
  */
 const DAMAGED_READS = 3;
-/** What reading one log costs, in operations. */
+/** Cost of reading one log, in operations. */
 const LOG_OPERATIONS = 4;
-/** Names that cost as much to list as one object to remove. */
+/** Listing this many ids costs as much as removing one block object. */
 const NAMES_AN_OPERATION = 16;
-/** Removals begun at a time. */
+/** Concurrent removals. */
 const REMOVALS = 16;
-/** The part of the memory that is for pages, of which there are a thousand times fewer than objects. */
+/** Share of the memory for page ids. There are a thousand times fewer pages than block objects. */
 const PAGES_PART = 0.25;
 
 export interface CollectionOptions {
   readonly store: BlockStore;
-  /** As the owners of volumes at this node have it. */
+  /** The boot id that volume owners on this node use. */
   readonly bootId: string;
-  /** What cycles before have read. */
+  /** Logs that earlier cycles have read. */
   readonly closed: ClosedLogs;
-  /** All volumes and snapshots at one index of the registry, not one before the call. */
+  /** Returns all volumes and snapshots at a single registry index, which is no older than the call. */
   readonly records: () => Promise<readonly VolumeRecord[]>;
-  /** Makes somebody take over a volume whose last owner has died before it could. */
+  /** Triggers the takeover of a volume whose last owner died before it took over the log. */
   readonly takeOver: (id: VolumeId) => Promise<void>;
   /**
-   * Resolves when nothing that people would go on from, should the registry be lost, knows more than `records` has
-   * said.
+   * Resolves once the registry backup in the store has caught up with `records`, so that a restore cannot refer to
+   * swept blocks.
    */
   readonly mayRemove: () => Promise<void>;
   readonly clock: Clock;
   readonly maxOperationsPerSecond: number;
-  /** For the names that were reached; with less than they need the cycle makes several passes. */
+  /** Memory for the set of reachable ids. If the set does not fit, the cycle makes several passes. */
   readonly memoryBytes: number;
 }
 
-/** How far a cycle is. */
 export interface CollectionProgress extends Freed {
   readonly cycle: number;
   readonly phase: 'marking' | 'waiting' | 'sweeping';
-  /** From 1. */
+  /** Starts at 1. */
   readonly pass: number;
-  /** Volumes and snapshots whose maps were read in this pass, and how many there are. */
+  /** Volumes and snapshots whose maps were read in this pass, and their total. */
   readonly volumesRead: number;
   readonly volumes: number;
   readonly pagesRead: number;
-  /** Objects and pages looked at in this pass. */
+  /** Block objects and pages listed in this pass. */
   readonly listed: number;
 }
 
-/** Where the next pass begins, by kind. Null: at the first name. */
+/** The id at which the next pass starts, by kind. Null means the lowest id. */
 interface Borders {
   readonly object: Name | null;
   readonly page: Name | null;
 }
 
 /**
- * A volume's log, as it was read. Logs are known by their ids: one that has reverted to a snapshot has another than
- * before, as if it were another volume.
+ * The result of reading a volume's log. Logs are keyed by log id: a volume that is rolled back to a snapshot gets a new
+ * one, as if it were another volume.
  */
 interface ReadLog {
-  /** 0 without one; -1 when it could not be read, and has to be. */
+  /** 0 if there is no log; -1 if the read failed and must be repeated. */
   readonly epoch: number;
-  /** Null before the first fold. */
+  /** Null before the first checkpoint. */
   readonly header: VolumeHeader | null;
 }
 
-/** By naming generation, the sequence number below which a page that was not reached is superseded. */
+/** For each naming generation, the sequence number below which an unreachable page is superseded. */
 type Superseded = ReadonlyMap<Generation, number>;
 
-/** The pages of a map, or of a table. */
+/** A traversal of the pages of a map or a table. */
 interface TreeWalk {
   add(root: PageRef | null): void;
   next(): PageRef | null;
   supply(page: PageRef, bytes: Uint8Array): void;
 }
 
-/** What one pass has reached. */
+/** The block objects and pages that one pass has marked as reachable. */
 class Reached {
   readonly object: NameSet;
   readonly page: NameSet;
@@ -177,7 +181,7 @@ export class Collection {
   };
   private freedObjects = 0;
   private freedBytes = 0;
-  /** Objects and pages looked at, in all passes. */
+  /** Block objects and pages listed in all passes. */
   seen = 0;
 
   constructor(begun: BegunCycle, options: CollectionOptions) {
@@ -190,12 +194,12 @@ export class Collection {
     return { cycle: this.begun.cycle, ...this.counts, freedObjects: this.freedObjects, freedBytes: this.freedBytes };
   }
 
-  /** Ends the cycle soon; `run` rejects. */
+  /** Aborts the cycle at its next step; `run` rejects. */
   stop(): void {
     this.stopped = true;
   }
 
-  /** What was freed until an error is in `progress`. */
+  /** Runs the cycle. After an error, `progress` shows how much was freed until then. */
   async run(): Promise<void> {
     const open = new Map<CollectedKind, Name | null>([
       ['object', null],
@@ -212,12 +216,12 @@ export class Collection {
     }
   }
 
-  /** Marks, and sweeps the names of `kinds` from `from` on as far as memory sufficed. */
+  /** Marks, then sweeps the ids of `kinds`, starting at `from` and ending where the memory ran out. */
   private async runPass(from: Borders, kinds: readonly CollectedKind[]): Promise<Borders> {
     this.counts = { phase: 'marking', pass: this.counts.pass + 1, volumesRead: 0, volumes: 0, pagesRead: 0, listed: 0 };
     const first = await this.options.records();
-    // A record that has lost one since the first look has done so after k, and a generation that is not in it was
-    // closed before this look.
+    // If a record has dropped an open generation since the first read, it did so after k. A generation that is not in
+    // this set was closed before this read.
     const open = new Set(first.flatMap(openGenerationsOf));
     const reached = new Reached(this.options.memoryBytes, from);
     this.counts.volumes = first.length;
@@ -239,7 +243,7 @@ export class Collection {
     return { object: reached.object.limit, page: reached.page.limit };
   }
 
-  /** Marks what the volumes' logs lead to. `settled` is the registry as it was after all of them were read. */
+  /** Marks everything reachable from the volumes' logs. `settled` is the registry after all of them were read. */
   private async markVolumes(
     reached: Reached,
     volumes: readonly VolumeRecord[],
@@ -256,8 +260,8 @@ export class Collection {
         if (unread === volumes) this.counts.volumesRead++;
       }
       const records = await this.options.records();
-      // Of those that are left: another owner has come, or has yet to copy the log, and may copy a state from before we
-      // read it.
+      // Repeat for each remaining volume that has a new owner, or whose owner has yet to copy the log: that owner may
+      // copy a state from before our read.
       unread = records.filter((record) => logs.has(logOf(record)) && epochOf(record) !== logEpochOf(record));
       if (unread.length === 0) return { settled: records, superseded: supersededBy(logs.values()) };
       this.counts.phase = 'waiting';
@@ -278,7 +282,7 @@ export class Collection {
     const id = logOf(record);
     const log = await this.readLog(record);
     if (log === 'restless') return { epoch: -1, header: null };
-    // `readLog` has validated the header. Without one, a clone still starts where its snapshot did.
+    // `readLog` has validated the header. A clone without a header still starts at its snapshot's root.
     const header = log?.header ? decodeHeader(log.header, id).header : null;
     await this.markTree(reached, header === null ? record.root : header.root, record, log?.header);
     try {
@@ -302,7 +306,7 @@ export class Collection {
         throw error;
       });
       if (log === 'restless') return log;
-      // A record that does not parse may name blocks that its owner still serves from memory.
+      // A record that does not parse may reference blocks that its owner still serves from memory.
       const rules = {
         volume: logOf(record),
         bootId,
@@ -314,14 +318,14 @@ export class Collection {
         closed.remember(record, log);
         return log;
       }
-      // The log goes with its volume, and with a revert. The cycle then has nothing to keep for it.
+      // Removing or rolling back a volume removes its log. The cycle then has nothing to keep for it.
       if (!(await this.options.records()).some((each) => logOf(each) === logOf(record))) return null;
       if (reads === DAMAGED_READS) throw unreadable(record, damage);
       await this.pause(WAIT_STEP_MS);
     }
   }
 
-  /** `header` is where the root is from; null where the record has it. */
+  /** `header` is the header that `root` came from, or null if it came from the record. */
   private async markTree(
     reached: Reached,
     root: PageRef | null,
@@ -344,8 +348,8 @@ export class Collection {
   }
 
   /**
-   * A page is gone. Where its volume or snapshot was removed, or the volume has another header by now, another
-   * collector has gone by that. This cycle cannot go on from here, since pages that it has not read count as reached.
+   * Handles a missing page. If its volume or snapshot was removed, or the volume has a new header, another collector
+   * has swept the page. This cycle cannot continue, because pages that it has not read are already marked as reachable.
    */
   private async expectNotOvertaken({ id, name }: VolumeRecord, header: Uint8Array | null): Promise<void> {
     const record = (await this.options.records()).find((each) => each.id === id);
@@ -353,11 +357,11 @@ export class Collection {
       record !== undefined && record.kind !== 'snapshot' ? await this.options.store.readLog(logOf(record)) : null;
     if (record !== undefined && Buffer.compare(log?.header ?? EMPTY, header ?? EMPTY) === 0) return;
     throw new ArchipelagoError('unavailable', `cycle ${this.begun.cycle} was overtaken by another one in '${name}'`, {
-      hint: 'the next cycle tries again',
+      hint: 'the next cycle retries',
     });
   }
 
-  /** Waits for the snapshots that are being made in `records`. Resolves to the registry after that. */
+  /** Waits for the snapshots that are in progress in `records`. Resolves to the registry records after that. */
   private async whenSnapshotsMade(records: readonly VolumeRecord[]): Promise<readonly VolumeRecord[]> {
     const deadlineMs = this.deadlineMs();
     const pending = new Map<VolumeId, Generation>();
@@ -372,7 +376,7 @@ export class Collection {
       for (const [id, generation] of [...pending]) {
         const record = present.get(id);
         if (record === undefined || pendingReservation(record) !== generation) pending.delete(id);
-        else this.expectBefore(deadlineMs, `a snapshot of volume '${record.name}' does not come to its end`);
+        else this.expectBefore(deadlineMs, `a snapshot of volume '${record.name}' did not finish`);
       }
       if (pending.size === 0) break;
       await this.pause(WAIT_STEP_MS);
@@ -388,7 +392,7 @@ export class Collection {
     superseded: Superseded,
   ): Promise<void> {
     const { store } = this.options;
-    /** Names of a generation below this one are candidates. */
+    /** Returns the index below which the ids of a generation are candidates. */
     const limitOf = (generation: Generation): number => {
       if (generation >= this.begun.nextGeneration) return 0;
       if (!open.has(generation)) return Number.POSITIVE_INFINITY;
@@ -412,7 +416,7 @@ export class Collection {
     this.freedBytes += bytes;
   }
 
-  /** A volume's id is never given out again, so one that is not there any more will not come back. */
+  /** Removes the logs of deleted volumes. Volume ids are never reused, so a deleted volume cannot return. */
   private async sweepLogs(records: readonly VolumeRecord[]): Promise<void> {
     const { store } = this.options;
     const present = new Set(records.map(logOf));
@@ -439,7 +443,7 @@ export class Collection {
   private expectRunning(): void {
     if (!this.stopped) return;
     throw new ArchipelagoError('unavailable', `cycle ${this.begun.cycle} was stopped`, {
-      hint: 'another node goes on',
+      hint: 'another node takes over garbage collection',
     });
   }
 
@@ -450,7 +454,7 @@ export class Collection {
   private expectBefore(deadlineMs: number, what: string): void {
     if (this.options.clock.nowMs() < deadlineMs) return;
     throw new ArchipelagoError('timeout', `nothing was collected: ${what}`, {
-      hint: 'see `archipelago cluster status`; the next cycle tries again',
+      hint: 'see `archipelago cluster status`; the next cycle retries',
     });
   }
 }
@@ -461,7 +465,7 @@ function supersededBy(logs: Iterable<ReadLog>): Superseded {
   return superseded;
 }
 
-/** What a map that cannot be read refers to is not known, and may still be wanted when the map was restored. */
+/** The references of an unreadable map are unknown, and their targets may be needed once the map is restored. */
 function unreadable({ kind, name }: VolumeRecord, error: unknown): ArchipelagoError {
   if (error instanceof ArchipelagoError && error.code !== 'corrupt' && error.code !== 'not-found') return error;
   const { message } = ArchipelagoError.from(error, 'reading a map');

@@ -1,13 +1,13 @@
-/** Spreads work over time: so many operations a second, and never a burst that others would feel. */
+/** Limits operations per second, without bursts large enough to affect client I/O. */
 import { type Clock, pause } from '../../base/index.ts';
 
-/** What may be done at once after a pause, as the time that it would take. */
+/** The burst allowed after an idle period, as the time that it would take at the configured rate. */
 const BURST_MS = 10;
 
 export class Pace {
   private readonly clock: Clock;
   private readonly millisecondsEach: number;
-  /** When everything taken so far has had its time. */
+  /** The time at which all operations granted so far are paid for. */
   private readyMs = 0;
 
   constructor(clock: Clock, operationsPerSecond: number) {
@@ -15,7 +15,7 @@ export class Pace {
     this.millisecondsEach = 1000 / operationsPerSecond;
   }
 
-  /** Resolves when so many operations may be begun. */
+  /** Resolves when the caller may start this many operations. */
   take(operations: number): Promise<void> {
     const nowMs = this.clock.nowMs();
     const startMs = Math.max(this.readyMs, nowMs - BURST_MS);
