@@ -1,17 +1,17 @@
-/** What a map answers when it has no generation to give. */
+/** Results of a map lookup other than a generation. */
 import type { PageRef } from '../../base/index.ts';
 
 export { LAYERED } from './leaf.ts';
-/** A block that has no object: it reads as zeros. */
+/** The block has no block object and reads as zeros. */
 export const ABSENT = 0;
-/** A page on the way is not loaded. */
+/** A page on the path is not loaded. */
 export const MISSING = -2;
 /** There is no further entry. */
 export const END = -3;
 
-/** A page that has to be loaded, and where in the tree it must belong. */
+/** A page that must be loaded, and its expected position in the tree. */
 export interface MissingPage extends PageRef {
-  /** Null for a root: it says itself how high the tree is. */
+  /** Null for a root, whose own level determines the height of the tree. */
   readonly level: number | null;
   readonly first: number;
 }

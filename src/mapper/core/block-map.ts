@@ -1,7 +1,6 @@
 /**
- * A volume's map in memory: immutable pages, loaded as they are needed, and over them what has changed since the last
- * fold. All calls are synchronous; where one needs a page that is not loaded it says so, the caller reads that page,
- * installs it and asks again.
+ * A volume's map in memory: immutable pages, loaded on demand, plus the changes since the last checkpoint. All calls
+ * are synchronous. A call that needs an unloaded page reports it; the caller reads the page, installs it and retries.
  */
 import { assert, type PageRef, unreachable } from '../../base/index.ts';
 import { ABSENT, END, LAYERED, MISSING, type MissingPage } from './answers.ts';
@@ -15,30 +14,27 @@ export { ABSENT, END, LAYERED, MISSING, type MissingPage } from './answers.ts';
 
 export class BlockMap implements PageHolder {
   private readonly cache: LoadedPages;
-  /**
-   * The loaded root. When it is null `rootRef` leads to it, which counts only then; when that is null too the map is
-   * empty.
-   */
+  /** The loaded root. `rootRef` is valid only while this is null. If both are null, the map is empty. */
   private root: CachedPage | null = null;
   private rootRef: PageRef | null;
-  /** The root of the last fold, which is what the store has. */
+  /** The root of the last checkpoint, which is the state in the store. */
   private foldedRoot: PageRef | null;
-  /** Folds whose pages are not known to be in the store. */
+  /** Checkpoints whose pages are not yet known to be in the store. */
   private readonly unwritten = new Map<Fold, CachedPage[]>();
-  /** The leaf that was found last: neighbours are likely. */
+  /** The leaf of the last lookup, because the next one is likely to be nearby. */
   private lastLeaf: CachedPage | null = null;
-  /** The page that the last walk missed. */
+  /** The unloaded page at which the last lookup stopped. */
   private wanted: MissingPage | null = null;
   private ownBytes = 0;
 
-  /** Maps that are given the same cache share its limit. */
+  /** Maps that use the same cache share its limit. */
   constructor(root: PageRef | null, cache: LoadedPages = new LoadedPages()) {
     this.cache = cache;
     this.rootRef = root;
     this.foldedRoot = root;
   }
 
-  /** Entries that are not absent. */
+  /** Number of entries that are not absent. */
   get blocks(): number {
     return this.root?.blocks ?? this.rootRef?.blocks ?? 0;
   }
@@ -48,19 +44,19 @@ export class BlockMap implements PageHolder {
     return this.ownBytes;
   }
 
-  /** Whether a fold would write anything. */
+  /** Whether a checkpoint would write anything. */
   get hasDirty(): boolean {
     if (this.root !== null) return this.root.dirty;
     return !samePage(this.rootRef, this.foldedRoot);
   }
 
-  /** The root that describes the map as it is now, when there is nothing to fold. */
+  /** The root of the current state. The map must have no changes since the last checkpoint. */
   get cleanRoot(): PageRef | null {
     assert(!this.hasDirty, 'a map with changes has no root');
     return this.root?.ref ?? this.rootRef;
   }
 
-  /** A plain entry's generation, `ABSENT`, `LAYERED`, or `MISSING` (then see `missing`). */
+  /** Returns a plain entry's generation, `ABSENT`, `PARTIAL`, or `MISSING` (then see `missing`). */
   generationOf(index: number): number {
     const last = this.lastLeaf;
     if (last !== null && index >= last.first && index < last.first + LEAF_FANOUT) {
@@ -72,14 +68,14 @@ export class BlockMap implements PageHolder {
     return (page.leaf as Leaf).get(index - page.first);
   }
 
-  /** The rest of an entry for which `generationOf` has just answered `LAYERED`. */
+  /** Returns the entry for which `generationOf` has just returned `PARTIAL`. */
   layered(index: number): LayeredEntry {
     const page = this.find(index);
     assert(page !== null, `block ${index} is not loaded`);
     return (page.leaf as Leaf).layered(index - page.first);
   }
 
-  /** The page to load next when `generationOf(index)` has just answered `MISSING`. */
+  /** Returns the page to load next after `generationOf(index)` has returned `MISSING`. */
   missing(index: number): MissingPage {
     const page = this.find(index);
     assert(page === null && this.wanted !== null, `no page is missing for block ${index}`);
@@ -87,13 +83,14 @@ export class BlockMap implements PageHolder {
   }
 
   /**
-   * The index of the first entry at or after `index` that is not absent; `END`, or `MISSING` (then see `nextMissing`).
+   * Returns the index of the first entry at or after `index` that is not absent, `END`, or `MISSING` (then see
+   * `nextMissing`).
    */
   nextAllocated(index: number): number {
     return this.nextEntry(index, false);
   }
 
-  /** As `nextAllocated`, for layered entries only. */
+  /** Like `nextAllocated`, for partial blocks only. */
   nextLayered(index: number): number {
     return this.nextEntry(index, true);
   }
@@ -104,7 +101,7 @@ export class BlockMap implements PageHolder {
     return index >= spanOf(this.root.level) ? END : this.seek(this.root, index, layered);
   }
 
-  /** The page to load next when `nextAllocated(index)`, or `nextLayered(index)`, has just answered `MISSING`. */
+  /** Returns the page to load next after `nextAllocated(index)` or `nextPartial(index)` has returned `MISSING`. */
   nextMissing(index: number, layered = false): MissingPage {
     const answer = this.nextEntry(index, layered);
     assert(answer === MISSING && this.wanted !== null, `no page is missing after block ${index}`);
@@ -112,8 +109,8 @@ export class BlockMap implements PageHolder {
   }
 
   /**
-   * Adds a page that was missing. One that the map no longer needs, or has already, is ignored. Throws `corrupt` for
-   * wrong bytes.
+   * Adds a missing page. Ignores a page that the map no longer needs or already has. Throws `corrupt` for invalid
+   * bytes.
    */
   install(missing: MissingPage, bytes: Uint8Array): void {
     const decoded = decodePage(missing, bytes);
@@ -134,7 +131,9 @@ export class BlockMap implements PageHolder {
     this.adopt(decoded, ref, parent);
   }
 
-  /** Makes a change, on loaded pages; else changes nothing and returns the page to load before it is tried again. */
+  /**
+   * Applies a change if its pages are loaded. Otherwise changes nothing and returns the page to load before a retry.
+   */
   apply(change: EntryChange): MissingPage | null {
     switch (change.kind) {
       case 'absent':
@@ -143,7 +142,7 @@ export class BlockMap implements PageHolder {
         assert(change.generation > 0, 'a plain entry has a generation');
         return this.set(change.index, change.generation, null);
       case 'layered':
-        assert(change.generation > 0, 'a layered entry has a generation');
+        assert(change.generation > 0, 'a partial entry has a generation');
         return this.set(change.index, LAYERED, change);
       case 'truncate':
         return this.truncate(change.index);
@@ -153,9 +152,9 @@ export class BlockMap implements PageHolder {
   }
 
   /**
-   * Turns everything that is dirty into new pages, named (generation, firstSequence and up), and goes on from them as
-   * the clean state. The caller writes the pages, in any order, and then whatever refers to the root, and reports with
-   * `written` that the pages can be read. Until then they stay in memory. On failure it writes the same pages again.
+   * Encodes all dirty pages as new pages with the ids (generation, firstSequence and up), which become the clean state.
+   * The caller writes the pages in any order, then the reference to the root, and calls `written` once the pages can be
+   * read. Until then they are pinned in memory. After a failure the caller writes the same pages again.
    */
   fold(generation: PageRef['generation'], firstSequence: number): Fold {
     const before = this.root;
@@ -171,27 +170,27 @@ export class BlockMap implements PageHolder {
     return tree.fold;
   }
 
-  /** Notes that all pages of a fold can be read from the store, so that memory may let them go. */
+  /** Unpins the pages of a checkpoint once all of them can be read from the store. */
   written(fold: Fold): void {
     const pages = this.unwritten.get(fold);
-    assert(pages !== undefined, 'a fold of this map is written once');
+    assert(pages !== undefined, 'a checkpoint of this map is written once');
     this.unwritten.delete(fold);
     for (const page of pages) {
       page.pins--;
-      // One that was dropped in between has no memory counted any more and must not be listed again.
+      // A page that was dropped meanwhile is no longer accounted for and must not return to the LRU list.
       if (page.countedBytes > 0) this.cache.update(page);
     }
   }
 
   /**
-   * Lets go of the least recently used pages of all maps that share the cache, until they take at most `targetBytes`.
-   * Returns what they take.
+   * Evicts the least recently used pages of all maps that share the cache until they use at most `targetBytes`. Returns
+   * their memory use.
    */
   evict(targetBytes: number): number {
     return this.cache.evict(targetBytes);
   }
 
-  /** Lets go of all pages, dirty ones included. The map cannot be used afterwards. */
+  /** Releases all pages, including dirty ones. The map cannot be used afterwards. */
   close(): void {
     if (this.root !== null) this.drop(this.root);
     this.root = null;
@@ -199,9 +198,9 @@ export class BlockMap implements PageHolder {
     this.foldedRoot = null;
   }
 
-  /** For the cache: forgets a clean page without loaded children. */
+  /** Called by the cache to evict a clean page without loaded children. */
   forget(page: CachedPage): void {
-    assert(!page.dirty && page.pins === 0 && page.loadedCount === 0, 'only a clean page is forgotten');
+    assert(!page.dirty && page.pins === 0 && page.loadedCount === 0, 'only a clean page is evicted');
     const parent = page.parent;
     if (parent === null) {
       assert(this.root === page, 'a page without a parent is the root');
@@ -217,7 +216,7 @@ export class BlockMap implements PageHolder {
     if (parent !== null) this.cache.update(parent);
   }
 
-  /** The loaded leaf that has `index`. Null when there is none, and then `wanted` is set if one has to be loaded. */
+  /** Returns the loaded leaf that covers `index`, or null. In that case `wanted` is set if a page must be loaded. */
   private find(index: number): CachedPage | null {
     assert(index >= 0 && index < INDEX_LIMIT, `block index out of range: ${index}`);
     this.wanted = null;
@@ -290,7 +289,7 @@ export class BlockMap implements PageHolder {
     return null;
   }
 
-  /** Makes the leaf for `index` and what is missing above it. Nothing on the way waits to be loaded. */
+  /** Creates the leaf for `index` and its missing ancestors. No page on the path may be waiting to be loaded. */
   private makeLeaf(index: number): CachedPage {
     let level = this.root?.level ?? 0;
     while (index >= spanOf(level)) level++;
@@ -310,14 +309,14 @@ export class BlockMap implements PageHolder {
       const slot: number = page.inner.slotOf(index);
       assert(
         page.loaded[slot] !== null || page.inner.children[slot] === null,
-        'a leaf is made where nothing is stored',
+        'a leaf is created only where none is stored',
       );
       page = page.loaded[slot] ?? this.adopt(newPage(page.level - 1, page.inner.firstOf(slot)), null, page);
     }
     return page;
   }
 
-  /** Takes a page into the map: loaded under its `ref`, or new. */
+  /** Adds a page to the map: either one loaded from `ref`, or a new one. */
   private adopt(decoded: Leaf | Inner, ref: PageRef | null, parent: CachedPage | null): CachedPage {
     const page = new CachedPage(this, decoded);
     page.ref = ref;
@@ -337,13 +336,13 @@ export class BlockMap implements PageHolder {
     this.cache.update(parent);
   }
 
-  /** Counts a change in `page` and makes it and all above it dirty. */
+  /** Accounts for a change in `page`, and marks it and its ancestors dirty. */
   private noteChange(page: CachedPage, growth: number): void {
     this.ownBytes += this.cache.recount(page);
     for (let at: CachedPage | null = page; at !== null; at = at.parent) {
-      // A leaf's count is its own; `blocks` of the pages above follow it.
+      // A leaf counts its own entries; `blocks` of its ancestors tracks that count.
       at.blocks += growth;
-      assert(at.blocks >= 0, 'a page has no less than no entries');
+      assert(at.blocks >= 0, 'the entry count of a page is not negative');
       if (at.dirty) continue;
       at.ref = null;
       this.cache.update(at);
@@ -365,7 +364,7 @@ export class BlockMap implements PageHolder {
       return this.wanted;
     }
     if (index >= spanOf(this.root.level)) return null;
-    // The pages that `index` cuts in two have to be loaded; those behind it go unread.
+    // The pages that `index` splits must be loaded. The pages after it are dropped unread.
     let page = this.root;
     while (page.inner !== null && index > page.first) {
       const slot: number = page.inner.slotOf(index);
@@ -384,7 +383,7 @@ export class BlockMap implements PageHolder {
     return null;
   }
 
-  /** Makes all entries of `page` from `index` on absent, where `index` is within the page and not at its start. */
+  /** Makes all entries of `page` from `index` on absent. `index` must be inside the page and not at its start. */
   private cutFrom(page: CachedPage, index: number): void {
     if (page.leaf !== null) {
       const before = page.leaf.count;
@@ -421,7 +420,7 @@ export class BlockMap implements PageHolder {
     return page.loaded[(page.inner as Inner).slotOf(index)] ?? null;
   }
 
-  /** Ends the accounting of a page that is no longer in the tree, and of all that is loaded below it. */
+  /** Stops accounting for a page that has left the tree, and for its loaded descendants. */
   private drop(page: CachedPage): void {
     for (const child of page.loaded) if (child !== null) this.drop(child);
     if (this.lastLeaf === page) this.lastLeaf = null;

@@ -1,7 +1,7 @@
 /**
- * Where two maps differ, found by the identity of pages: what both share is not read. So the cost follows the
- * difference, not the size. A sub-block differs when it is in another object; a background merge also makes such a
- * difference. Positions are counted in sub-blocks.
+ * Finds the differences between two maps by comparing page ids. Shared pages are not read, so the cost is proportional
+ * to the difference, not to the size. A sub-block differs if it is in another block object, so a background merge also
+ * causes a difference. Positions are in sub-blocks.
  */
 import { assert, type PageRef } from '../../base/index.ts';
 import type { MissingPage } from './answers.ts';
@@ -9,27 +9,27 @@ import { LAYERED, LEAF_FANOUT, Leaf } from './leaf.ts';
 import { decodePage, expectPlace, expectRoot, Inner, type Page, samePage, spanOf } from './page.ts';
 import { SUB_BLOCKS } from './types.ts';
 
-/** The caller reads the page and hands its bytes to the generator's `next`. */
+/** A request for a page. The caller reads it and passes its bytes to the generator's `next`. */
 interface PageStep {
   readonly kind: 'page';
   readonly page: MissingPage;
 }
 
-/** Sub-blocks `first` up to, not including, `end` differ. */
+/** Sub-blocks from `first` (inclusive) to `end` (exclusive) differ. */
 export interface DiffRange {
   readonly kind: 'range';
   readonly first: number;
   readonly end: number;
-  /** Nothing is there in the newer map: it reads as zeros. */
+  /** The range is unallocated in the newer map and reads as zeros. */
   readonly zero: boolean;
 }
 
 export type DiffStep = PageStep | DiffRange;
 type Diff<Result = void> = Generator<DiffStep, Result, Uint8Array | undefined>;
 
-/** Collects neighbours of the same kind into one range. */
+/** Joins adjacent ranges of the same kind. */
 class RangeJoiner {
-  /** Nothing before this sub-block is of interest. */
+  /** Sub-blocks before this one are ignored. */
   readonly start: number;
   private first = 0;
   private end = 0;
@@ -39,7 +39,7 @@ class RangeJoiner {
     this.start = start;
   }
 
-  /** Adds sub-blocks, in ascending order. Returns the range before, when they do not continue it. */
+  /** Adds sub-blocks, in ascending order. Returns the previous range if they do not extend it. */
   add(from: number, end: number, zero: boolean): DiffRange | null {
     const first = Math.max(from, this.start);
     if (first >= end) return null;
@@ -63,8 +63,7 @@ class RangeJoiner {
 }
 
 /**
- * Yields pages to read, answered with their bytes, and the ranges from `start` on that differ between `older` and
- * `newer`, ascending.
+ * Yields requests for pages, and in ascending order the ranges from `start` on that differ between `older` and `newer`.
  */
 export function* diffMaps(older: PageRef | null, newer: PageRef | null, start = 0): Diff {
   if (samePage(older, newer)) return;
@@ -76,7 +75,7 @@ export function* diffMaps(older: PageRef | null, newer: PageRef | null, start = 
   if (last !== null) yield last;
 }
 
-/** Brings roots of different height to the same: the lower tree is where the higher one has its first child. */
+/** Aligns roots of different heights: the lower tree corresponds to the first child of the higher one. */
 function* diffRoots(
   fromRef: PageRef | null,
   from: Page | null,
@@ -128,7 +127,7 @@ function* diffRefs(
   yield* diffPages(from, to, ranges);
 }
 
-/** Two pages of the same place, or one and nothing. */
+/** Compares two pages at the same position. Either may be null. */
 function* diffPages(from: Page | null, to: Page | null, ranges: RangeJoiner): Diff {
   const one = from ?? to;
   if (one === null) return;
@@ -166,7 +165,7 @@ function push(list: DiffRange[], range: DiffRange | null): void {
   if (range !== null) list.push(range);
 }
 
-/** The generation of the object that holds a sub-block; 0 for none. */
+/** Returns the generation of the block object that holds a sub-block, or 0 if there is none. */
 function sourceOf(leaf: Leaf | null, slot: number, value: number, sub: number): number {
   if (value !== LAYERED || leaf === null) return value;
   const { generation, base, presenceLow, presenceHigh } = leaf.layered(slot);
@@ -176,7 +175,7 @@ function sourceOf(leaf: Leaf | null, slot: number, value: number, sub: number): 
 
 function* load(ref: PageRef, level: number | null, first: number): Diff<Page> {
   const bytes = yield { kind: 'page', page: { ...ref, level, first } };
-  assert(bytes !== undefined, 'a page step is answered with the bytes of the page');
+  assert(bytes !== undefined, 'the caller supplies the bytes of a requested page');
   const page = decodePage(ref, bytes);
   if (level === null) expectRoot(ref, page);
   else expectPlace(ref, page, level, first);

@@ -1,6 +1,6 @@
 /**
- * Turns the changed part of a map's tree into new immutable pages, bottom up. The cost follows what is dirty, not the
- * size of the map.
+ * Encodes the changed part of a map's tree as new immutable pages, bottom up. The cost is proportional to the number of
+ * dirty pages, not to the size of the map.
  */
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { CachedPage } from './loaded-pages.ts';
@@ -12,19 +12,19 @@ export interface FoldedPage {
   readonly bytes: Uint8Array;
 }
 
-/** What one fold has to write. */
+/** The output of one checkpoint. */
 export interface Fold {
   /** Children before their parents. */
   readonly pages: readonly FoldedPage[];
-  /** The map's root from here on; null when the map is empty. */
+  /** The new root; null if the map is empty. */
   readonly root: PageRef | null;
-  /** The sequence number for the next fold under the same generation. */
+  /** The first sequence number of the next checkpoint in the same generation. */
   readonly nextSequence: number;
 }
 
 interface FoldedTree {
   readonly fold: Fold;
-  /** The loaded root, null when there is none. */
+  /** The loaded root, or null. */
   readonly root: CachedPage | null;
   /** The pages in memory that `fold.pages` are copies of. */
   readonly written: CachedPage[];
@@ -35,11 +35,11 @@ interface Folding {
   nextSequence: number;
   readonly pages: FoldedPage[];
   readonly written: CachedPage[];
-  /** Ends the accounting of a page and of all below it. */
+  /** Stops accounting for a page and its descendants. */
   readonly drop: (page: CachedPage) => void;
 }
 
-/** `root` is the loaded root; when it is null, `rootRef` is the root, unloaded. */
+/** `root` is the loaded root. If it is null, `rootRef` refers to the unloaded root. */
 export function foldTree(
   root: CachedPage | null,
   rootRef: PageRef | null,
@@ -61,10 +61,7 @@ export function foldTree(
   return { fold, root: top, written: folding.written };
 }
 
-/**
- * Takes off roots that have nothing but a first child, as a shrunk volume leaves them: each is a page more on every
- * path.
- */
+/** Removes roots that have only a first child, which a shrink leaves behind. Each adds a page to every path. */
 function lowerRoot(
   root: CachedPage,
   drop: (page: CachedPage) => void,
@@ -91,11 +88,9 @@ function onlyFirstChild(page: CachedPage): boolean {
   return true;
 }
 
-/**
- * Makes a dirty page and all that is dirty below it clean. Returns its new name, or null when nothing is left in it.
- */
+/** Encodes a dirty page and its dirty descendants. Returns its new reference, or null if the page is now empty. */
 function foldPage(page: CachedPage, folding: Folding): PageRef | null {
-  assert(page.dirty, 'only dirty pages are folded');
+  assert(page.dirty, 'only dirty pages are checkpointed');
   if (page.blocks === 0) {
     folding.drop(page);
     return null;
@@ -129,6 +124,6 @@ function foldChildren(page: CachedPage, folding: Folding): Inner {
     }
     blocks += inner.children[slot]?.blocks ?? 0;
   }
-  assert(blocks === page.blocks, `a page counts the entries below it rightly: ${page.blocks}, not ${blocks}`);
+  assert(blocks === page.blocks, `the entry count of a page matches its children: ${page.blocks}, not ${blocks}`);
   return inner;
 }

@@ -1,23 +1,23 @@
 /**
- * Codec of the volume's header, which the store replaces as a whole. Version 1, all integers big-endian:
+ * Codec of the volume header, which the store replaces atomically. Version 1, all integers big-endian:
  *
  *      0  4  magic 'ArVh'
  *      4  2  version
  *      6  2  flags: bit 0 the map has a root
- *      8  4  length of all, checksum included
+ *      8  4  total length, including the checksum
  *     12  4  zero
  *     16  8  volume id
  *     24  8  epoch of the owner that wrote it
  *     32 32  root page: generation (8), sequence (8), blocks (8), checksum (4), zero (4); all zero without a root
- *     64  8  first journal segment that is not folded
+ *     64  8  first journal segment after the checkpoint
  *     72  8  naming generation
  *     80  8  next page sequence
- *     88  4  count of live generations
- *     92  4  count of unclean generations
+ *     88  4  number of live generations
+ *     92  4  number of unclean generations
  *     96     live, then unclean generations, 8 each, ascending
- *    end  4  CRC-32 of all before
+ *    end  4  CRC-32 of all preceding bytes
  *
- * In every version magic, version and length are where they are here, and the checksum is last.
+ * In every version, the magic, version and length are at these offsets, and the checksum is last.
  */
 import {
   ArchipelagoError,
@@ -87,14 +87,15 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
   const length = bytes.byteLength;
   if (length < 12 + CHECKSUM_BYTES) throw damaged(volume, `is ${length} bytes long`);
   if (view.getUint32(0) !== MAGIC) throw damaged(volume, 'is not a volume header');
-  if (view.getUint32(8) !== length) throw damaged(volume, `is ${length} bytes long and says ${view.getUint32(8)}`);
+  if (view.getUint32(8) !== length)
+    throw damaged(volume, `is ${length} bytes long, but its length field is ${view.getUint32(8)}`);
   if (crc32(bytes.subarray(0, length - CHECKSUM_BYTES)) !== view.getUint32(length - CHECKSUM_BYTES))
     throw damaged(volume, 'fails its checksum');
   const version = view.getUint16(4);
   if (version > HEADER_VERSION) {
     throw new ArchipelagoError(
       'unsupported-version',
-      `the header of volume ${volume} has version ${version}; this program knows ${HEADER_VERSION}`,
+      `the header of volume ${volume} has version ${version}; this program supports ${HEADER_VERSION}`,
       {
         hint: 'update this node',
       },
@@ -104,14 +105,14 @@ export function decodeHeader(bytes: Uint8Array, volume: VolumeId): StoredHeader 
     throw damaged(volume, `has version ${version} and ${length} bytes`);
   const counter = (at: number): number => {
     const value = view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
-    if (!Number.isSafeInteger(value)) throw damaged(volume, `has an impossible number at byte ${at}`);
+    if (!Number.isSafeInteger(value)) throw damaged(volume, `has an invalid number at byte ${at}`);
     return value;
   };
   if (counter(16) !== volume) throw damaged(volume, `belongs to volume ${counter(16)}`);
   const liveCount = view.getUint32(88);
   const uncleanCount = view.getUint32(92);
   if (length !== LISTS_AT + (liveCount + uncleanCount) * 8 + CHECKSUM_BYTES)
-    throw damaged(volume, 'has lists that do not fit');
+    throw damaged(volume, 'has generation lists that do not match its length');
   const list = (from: number, count: number): Generation[] => {
     const generations = Array.from({ length: count }, (_, place) => counter(from + place * 8) as Generation);
     if (!isAscending(generations)) throw damaged(volume, 'has generations out of order');

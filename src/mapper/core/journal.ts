@@ -1,58 +1,66 @@
 /**
- * Journal segments: their layout and their writer. `replay.ts` reads them.
+ * The layout and the writer of journal segments. `replay.ts` reads them.
  *
- * A segment is written by one process under one boot of its host: a segment header, then frames, one for each append.
- * Version 1, all integers big-endian. The header:
+ * One process writes a segment, during one boot of its host: a segment header, then one frame for each append. Version
+ * 1, all integers big-endian. The header:
  *
  *      0  4  magic 'ArJs'
  *      4  2  version
  *      6  2  length of the boot id
- *      8  4  length of the header, checksum included
- *     12  4  checksum of the last frame that counts in the predecessor (of its header, if no frame does)
+ *      8  4  length of the header, including the checksum
+ *     12  4  checksum of the predecessor's last valid frame (of its header, if it has no valid frame)
  *     16  8  volume id
- *     24  8  epoch under which the segment was begun
+ *     24  8  epoch under which the segment was started
  *     32  8  number of this segment
  *     40  8  number of the predecessor
- *     48  8  bytes of the predecessor that count; zero when there is none
+ *     48  8  valid length of the predecessor, in bytes; zero if there is no predecessor
  *     56  4  CRC-32 of the predecessor's boot id
  *     60  4  zero
  *     64     boot id, UTF-8
- *    end  4  CRC-32 of all before
+ *    end  4  CRC-32 of all preceding bytes
  *
- * The predecessor says explicitly where the journal goes on: what is behind its bytes that count, and whole segments in
- * between, was void when this segment was begun (a torn tail, or records that a power failure had taken the data of)
- * and stays so, whatever is written later.
+ * The predecessor fields state exactly where the journal continues from. Bytes beyond the predecessor's valid length,
+ * and whole segments in between, were void when this segment was started (a torn tail, or records whose data a power
+ * failure had lost). They stay void, whatever is written later.
  *
  * A frame:
  *
  *      0  4  magic 'ArJf'
- *      4  4  length of the frame, checksum included
- *      8  4  place in the segment, from 1
- *     12  4  checksum of the frame before, or of the segment's header
- *     16  4  checksum of the segment's header
+ *      4  4  length of the frame, including the checksum
+ *      8  4  position in the segment, counting frames from 1
+ *     12  4  checksum of the previous frame, or of the segment header
+ *     16  4  checksum of the segment header
  *     20  4  CRC-32 of the boot id
- *     24  1  flags: bit 0 mark
+ *     24  1  flags: bit 0 sync marker
  *     25  3  zero
- *     28  4  count of records
- *     32  4  for a mark: how many frames of this segment it covers
+ *     28  4  number of records
+ *     32  4  for a sync marker: the number of frames of this segment that it covers
  *     36     records
- *    end  4  CRC-32 of all before, seeded with volume id and segment number
+ *    end  4  CRC-32 of all preceding bytes, seeded with the volume id and the segment number
  *
- * A mark says: when this frame was appended, all segments before and the first frames of this one, as many as it
- * covers, were durable, with the data and directories that their records speak of. It says nothing of the frames in
- * between, which may have been appended while the sync was under way, and is itself worth something after a power
- * failure only once it is synced too.
+ * A sync marker guarantees that, when its frame was appended, all earlier segments and the covered frames at the start
+ * of this one were durable, together with the data and directories that their records refer to. It guarantees nothing
+ * for the frames in between, which may have been appended while the sync was in flight. The marker itself is certain to
+ * survive a power failure only once it is synced too.
  *
- * The two checksums at 12 and 16 tie a frame to its place: one of another epoch or one that a cut has left behind does
- * not follow. A frame can still be recognised alone, so that damage before it is told from a torn end.
+ * The checksums at offsets 12 and 16 tie a frame to its position: a frame from another epoch, or one left over from a
+ * truncation, breaks the chain. A frame can still be recognized on its own, which distinguishes damage before it from a
+ * torn tail.
  *
- * Records begin with their kind (1): 1 absent: index (8). 2 plain: index (8), generation (8). 3 layered: index (8),
- * generation (8), base (8), presence (4 high, 4 low). 4 truncate: index (8). 5 naming: generation (8), 1 if the others
- * are closed (1). 6 is reserved for hashed entries. 7 takeover, after which the generations before are unclean:
- * generation (8). 8 claimed: nothing is unclean any more. 10 names, of a table: length (4), and so many bytes.
+ * A record starts with its kind (1 byte). Field sizes are in bytes:
  *
- * In every version magic, version and the length of the segment's header are where they are here, and its checksum is
- * last.
+ *      1  absent: index (8)
+ *      2  plain: index (8), generation (8)
+ *      3  partial: index (8), generation (8), base (8), presence (4 high, 4 low)
+ *      4  truncate: index (8)
+ *      5  naming: generation (8), 1 if the other generations are closed (1)
+ *      6  reserved for hashed entries
+ *      7  takeover, after which the earlier generations are unclean: generation (8)
+ *      8  fenced: no generation is unclean any more
+ *     10  keys, in a table: length (4), then that many bytes
+ *
+ * In every version, the magic, the version and the length of the segment header are at these offsets, and its checksum
+ * is last.
  */
 import { assert, crc32, type Epoch, unreachable, type VolumeId, viewOf, writeCounter } from '../../base/index.ts';
 import { INDEX_LIMIT } from './page.ts';
@@ -75,10 +83,7 @@ export const RECORD_NAMING = 5;
 export const RECORD_TAKEOVER = 7;
 export const RECORD_CLAIMED = 8;
 export const RECORD_NAMES = 10;
-/**
- * Bytes of a record by its kind, without those that its own length counts; a kind without an entry is of a newer
- * version.
- */
+/** Size of a record by kind, excluding its variable-length part. A kind without an entry belongs to a newer version. */
 export const RECORD_BYTES: readonly (number | undefined)[] = [
   undefined,
   9,
@@ -96,14 +101,14 @@ const RECORD_BYTES_MAX = 33;
 
 const FIRST_BUFFER_BYTES = 4096;
 
-/** Where the journal ends, for the next segment to go on from. */
+/** The end of the journal, from which the next segment continues. */
 export interface JournalTail {
   readonly segment: number;
-  /** Bytes of the segment that count. */
+  /** Valid length of the segment, in bytes. */
   readonly length: number;
-  /** Checksum of the last frame within them, or of the segment's header. */
+  /** Checksum of the last frame within that length, or of the segment header. */
   readonly checksum: number;
-  /** CRC-32 of the boot id under which it was written. */
+  /** CRC-32 of the boot id under which the segment was written. */
   readonly boot: number;
 }
 
@@ -112,11 +117,11 @@ export interface SegmentIdentity {
   readonly epoch: Epoch;
   readonly segment: number;
   /**
-   * Names the time during which appended bytes that were not synced cannot be lost. The host's boot id; where the store
-   * makes each append durable before it answers, any constant.
+   * Identifies the period during which unsynced appends cannot be lost: the host's boot id. Any constant will do if the
+   * store makes each append durable before it acknowledges it.
    */
   readonly bootId: string;
-  /** Where the journal before this segment ends; null when the volume's header has all that came before. */
+  /** The end of the journal before this segment; null if the volume header covers all earlier changes. */
   readonly predecessor: JournalTail | null;
 }
 
@@ -124,7 +129,7 @@ function encodeSegmentHeader(identity: SegmentIdentity): Uint8Array {
   const { predecessor, segment } = identity;
   assert(
     predecessor === null || (predecessor.segment < segment && predecessor.length > 0),
-    'a predecessor comes before',
+    'a predecessor is an earlier, non-empty segment',
   );
   const bootId = new TextEncoder().encode(identity.bootId);
   assert(bootId.byteLength < 0x1_0000, 'a boot id is short');
@@ -147,7 +152,7 @@ function encodeSegmentHeader(identity: SegmentIdentity): Uint8Array {
   return bytes;
 }
 
-/** The seed of a frame's checksum. */
+/** Returns the seed of a frame's checksum. */
 export function frameSeed(volume: VolumeId, segment: number): number {
   const bytes = new Uint8Array(16);
   const view = viewOf(bytes);
@@ -161,12 +166,12 @@ export function bootChecksum(bootId: string): number {
 }
 
 /**
- * Makes the appends of one segment. Use: `begin`, `add` for each record, `finish`, then append what it returned at
- * `start`; when the append fails, append the same bytes at the same place again. There are two buffers in turn, so that
- * one frame can be collected while the one before is under way: the bytes that `finish` returned stay as they are until
- * the second `begin` after it.
+ * Builds the frames of one segment. Call `begin`, `add` for each record, and `finish`, then append the result at
+ * `start`. If the append fails, append the same bytes at the same offset again. Two buffers alternate, so that one
+ * frame can be built while the previous one is in flight: the bytes that `finish` returns stay valid until the second
+ * `begin` after it.
  *
- * The first append has the segment's header in front, so that a segment exists from its first frame on.
+ * The first append includes the segment header, so a segment exists from its first frame on.
  */
 export class FrameWriter {
   readonly identity: SegmentIdentity;
@@ -174,19 +179,19 @@ export class FrameWriter {
   private readonly headerChecksum: number;
   private readonly bootChecksum: number;
   private readonly seed: number;
-  /** The buffer that is being filled, and the one whose append may be under way. */
+  /** The buffer being filled, and the buffer whose append may be in flight. */
   private bytes = new Uint8Array(FIRST_BUFFER_BYTES);
   private view = viewOf(this.bytes);
   private otherBytes = new Uint8Array(FIRST_BUFFER_BYTES);
   private otherView = viewOf(this.otherBytes);
-  /** Where the frame begins in the buffer: behind the segment's header in the first append. */
+  /** Offset of the frame in the buffer. In the first append, the frame follows the segment header. */
   private frameAt = 0;
   private at = 0;
   private records = 0;
   private open = false;
   private sequence = 0;
   private checksum: number;
-  /** As it was before the last finished frame. */
+  /** The value of `checksum` before the last finished frame. */
   private checksumBefore: number;
   private startPosition = 0;
   private endPosition = 0;
@@ -201,12 +206,12 @@ export class FrameWriter {
     this.seed = frameSeed(identity.volume, identity.segment);
   }
 
-  /** Where in the segment the bytes of the last `finish` belong. */
+  /** The segment offset at which the result of the last `finish` must be appended. */
   get start(): number {
     return this.startPosition;
   }
 
-  /** Length of the segment with the last finished frame. */
+  /** Length of the segment, including the last finished frame. */
   get length(): number {
     return this.endPosition;
   }
@@ -216,14 +221,14 @@ export class FrameWriter {
     return this.sequence;
   }
 
-  /** Records in the frame that is being collected. */
+  /** Number of records in the open frame. */
   get pending(): number {
     return this.open ? this.records : 0;
   }
 
   /**
-   * Where the journal ends with the last finished frame, which has to be appended before this is used: the predecessor
-   * of the next segment. Null when there is no journal at all.
+   * The end of the journal including the last finished frame, which is the predecessor of the next segment. That frame
+   * must be appended before this value is used. Null if there is no journal.
    */
   get tail(): JournalTail | null {
     if (this.sequence === 0) return this.identity.predecessor;
@@ -236,7 +241,7 @@ export class FrameWriter {
   }
 
   begin(): void {
-    assert(!this.open, 'one frame is collected at a time');
+    assert(!this.open, 'one frame is open at a time');
     const { bytes, view } = this;
     this.bytes = this.otherBytes;
     this.view = this.otherView;
@@ -250,8 +255,8 @@ export class FrameWriter {
   }
 
   add(change: LoggedChange): void {
-    assert(this.open, 'records are added to a frame that was begun');
-    // What the reader would refuse is not written.
+    assert(this.open, 'records are added to an open frame');
+    // Never write a record that the reader would reject.
     if ('index' in change)
       assert(change.index >= 0 && change.index <= INDEX_LIMIT, `block index out of range: ${change.index}`);
     this.reserve(RECORD_BYTES_MAX);
@@ -296,12 +301,12 @@ export class FrameWriter {
   }
 
   /**
-   * Ends the frame and returns what to append at `start`. With a mark, `covered` says how many frames of this segment
-   * it covers; else null.
+   * Closes the frame and returns the bytes to append at `start`. For a sync marker, `covered` is the number of frames
+   * of this segment that it covers; otherwise it is null.
    */
   finish(covered: number | null): Uint8Array {
-    assert(this.open, 'a frame is begun before it is finished');
-    assert(covered === null || covered <= this.sequence, 'a mark covers frames before it');
+    assert(this.open, 'only an open frame is finished');
+    assert(covered === null || covered <= this.sequence, 'a sync marker covers only earlier frames');
     this.open = false;
     const { view, frameAt } = this;
     const end = this.at + CHECKSUM_BYTES;
@@ -324,9 +329,12 @@ export class FrameWriter {
     return this.bytes.subarray(0, end);
   }
 
-  /** Nothing of the last finished frame was appended: the next one takes its place. Once for a frame. */
+  /**
+   * Discards the last finished frame, of which no byte may have been appended; the next frame replaces it. Call at most
+   * once per frame.
+   */
   takeBack(): void {
-    assert(!this.open && this.endPosition > this.startPosition, 'what is taken back was finished');
+    assert(!this.open && this.endPosition > this.startPosition, 'only a finished frame is discarded');
     this.sequence--;
     this.checksum = this.checksumBefore;
     this.endPosition = this.startPosition;
@@ -350,7 +358,7 @@ export class FrameWriter {
     this.at += 5 + bytes.byteLength;
   }
 
-  /** Makes room for `bytes` more and the checksum. */
+  /** Grows the buffer to hold `bytes` more, plus the checksum. */
   private reserve(bytes: number): void {
     const needed = this.at + bytes + CHECKSUM_BYTES;
     if (needed <= this.bytes.byteLength) return;

@@ -1,38 +1,38 @@
 /**
- * The entries of one leaf page in memory: 1024 slots, each absent, a plain generation, or a row of the table of layered
- * entries. A leaf with few entries holds them as sorted (slot, value) pairs, because a huge volume written here and
- * there touches many leaves and fills none; one with many is an array.
+ * The entries of one leaf page in memory: 1024 slots, each of which is absent, a plain generation, or a row in the
+ * table of partial entries. A sparse leaf holds sorted (slot, value) pairs, because scattered writes to a huge volume
+ * touch many leaves and fill none. A dense leaf is an array.
  */
 import { assert } from '../../base/index.ts';
 import type { LayeredEntry } from './types.ts';
 
 /** Blocks that one leaf page covers. */
 export const LEAF_FANOUT = 1024;
-/** What `get` answers for a layered entry; `layered` has the rest. */
+/** The result of `get` for a partial copy-on-write block; `partial` returns the entry. */
 export const LAYERED = -1;
 
-/** Above this many pairs an array of all slots is hardly larger, and faster. */
+/** Above this many pairs, an array of all slots is faster and hardly larger. */
 const PAIRS_MAX = 256;
 const PAIRS_MIN = 8;
 
-/** Memory of the objects around the entries, and of one row of the table, as measured. */
+/** Measured memory overhead of a leaf, and of one row of the table. */
 const LEAF_BYTES = 760;
 const ROW_BYTES = 80;
 
 export class Leaf {
   readonly level = 0;
-  /** Index of the block of slot 0. */
+  /** Block index of slot 0. */
   readonly first: number;
-  /** Entries that are not absent. */
+  /** Number of entries that are not absent. */
   count = 0;
-  /** Ascending slots of the first `count` values; null when `values` has one for each slot. */
+  /** The slots of the first `count` values, ascending; null if `values` is indexed by slot. */
   private slots: Uint16Array | null;
-  /** Absent 0, plain: its generation, layered: -1 - row. */
+  /** 0 for an absent entry, the generation for a plain one, and -1 - row for a partial one. */
   private values: Float64Array;
   private rows: (LayeredEntry | null)[] = [];
   private freeRows: number[] = [];
 
-  /** `expected` entries will follow; it only chooses the first size. */
+  /** `expected` is the number of entries to come. It only sets the initial capacity. */
   constructor(first: number, expected = 0) {
     assert(first % LEAF_FANOUT === 0, `a leaf starts at a multiple of its fan-out: ${first}`);
     this.first = first;
@@ -43,17 +43,17 @@ export class Leaf {
     this.values = new Float64Array(pairs ? capacity : LEAF_FANOUT);
   }
 
-  /** Memory in use, estimated. */
+  /** Estimated memory use. */
   get bytes(): number {
     return LEAF_BYTES + this.values.byteLength + (this.slots?.byteLength ?? 0) + this.rows.length * ROW_BYTES;
   }
 
-  /** Layered entries. */
+  /** Number of partial entries. */
   get layeredCount(): number {
     return this.rows.length - this.freeRows.length;
   }
 
-  /** 0 when absent, the generation of a plain entry, else `LAYERED`. */
+  /** Returns 0 for an absent entry, the generation of a plain entry, or `PARTIAL`. */
   get(slot: number): number {
     const value = this.raw(slot);
     return value < 0 ? LAYERED : value;
@@ -61,13 +61,13 @@ export class Leaf {
 
   layered(slot: number): LayeredEntry {
     const value = this.raw(slot);
-    assert(value < 0, `slot ${slot} of the leaf at ${this.first} is not layered`);
+    assert(value < 0, `slot ${slot} of the leaf at ${this.first} is not a partial entry`);
     const row = this.rows[-1 - value];
-    assert(row !== undefined && row !== null, 'a layered entry has a row');
+    assert(row !== undefined && row !== null, 'a partial entry has a row');
     return row;
   }
 
-  /** Makes the slot absent (0) or plain. False when it was that already. */
+  /** Makes the slot absent (0) or plain. Returns false if it is unchanged. */
   set(slot: number, generation: number): boolean {
     const before = this.raw(slot);
     if (before === generation) return false;
@@ -77,7 +77,7 @@ export class Leaf {
     return true;
   }
 
-  /** Makes the slot layered. False when it was the same already. */
+  /** Stores a partial entry in the slot. Returns false if it is unchanged. */
   setLayered(slot: number, entry: LayeredEntry): boolean {
     const before = this.raw(slot);
     if (before < 0) {
@@ -92,7 +92,7 @@ export class Leaf {
     return true;
   }
 
-  /** The first slot at or after `slot` that is not absent, or `LEAF_FANOUT`. */
+  /** Returns the first slot at or after `slot` that is not absent, or `LEAF_FANOUT`. */
   next(slot: number): number {
     if (this.slots !== null) {
       const at = this.lowerBound(slot);
@@ -103,7 +103,7 @@ export class Leaf {
     return at;
   }
 
-  /** The first slot at or after `slot` that is layered, or `LEAF_FANOUT`. */
+  /** Returns the first slot at or after `slot` with a partial entry, or `LEAF_FANOUT`. */
   nextLayered(slot: number): number {
     if (this.layeredCount === 0) return LEAF_FANOUT;
     let at = this.next(slot);
@@ -131,7 +131,7 @@ export class Leaf {
     return at < this.count && this.slots[at] === slot ? (this.values[at] as number) : 0;
   }
 
-  /** The position of the first pair at or after `slot`. */
+  /** Returns the position of the first pair at or after `slot`. */
   private lowerBound(slot: number): number {
     const slots = this.slots as Uint16Array;
     let low = 0;
@@ -216,7 +216,7 @@ function sameLayered(a: LayeredEntry, b: LayeredEntry): boolean {
   );
 }
 
-/** A copy without the fields that a journal record has besides, so that the caller's object is not kept alive. */
+/** Copies the entry without the extra fields of a journal record, so that the caller's object is not kept alive. */
 function copyOf(entry: LayeredEntry): LayeredEntry {
   const { generation, base, presenceLow, presenceHigh } = entry;
   return { generation, base, presenceLow, presenceHigh };

@@ -1,33 +1,27 @@
-/**
- * Which generations an owner may write in place, and how that changes. Pure functions over the fields of the volume's
- * header.
- */
+/** Tracks the generations that an owner may write in place. Pure functions over the fields of the volume header. */
 import { assert, type Generation, unreachable } from '../../base/index.ts';
 import type { GenerationChange, MapChange, VolumeHeader } from './types.ts';
 
-/** What the header says of generations. */
+/** The header fields that describe generations. */
 export type LiveState = Pick<
   VolumeHeader,
   'namingGeneration' | 'liveGenerations' | 'uncleanGenerations' | 'nextPageSequence'
 >;
 
 /**
- * Whether objects of `generation` may be written in place. There are few live ones: one, and one for each unclean
- * takeover since.
+ * Returns true if block objects of `generation` may be written in place. The list is short: one generation, plus one
+ * for each unclean takeover since.
  */
 export function isLive(state: Pick<LiveState, 'liveGenerations'>, generation: Generation): boolean {
   return state.liveGenerations.includes(generation);
 }
 
-/** Whether an object of `generation` has to be claimed before its first use. */
+/** Returns true if a block object of `generation` must be fenced before its first use. */
 export function isUnclean(state: Pick<LiveState, 'uncleanGenerations'>, generation: Generation): boolean {
   return state.uncleanGenerations.includes(generation);
 }
 
-/**
- * What a record of the journal changes. Doing it twice changes nothing more, because a record may be in a header
- * already when it is replayed.
- */
+/** Applies a journal record. Idempotent, because a header may already include a record that is replayed. */
 export function applyGenerations<State extends LiveState>(state: State, change: GenerationChange): State {
   switch (change.kind) {
     case 'naming':
@@ -41,10 +35,7 @@ export function applyGenerations<State extends LiveState>(state: State, change: 
   }
 }
 
-/**
- * At a cut the list of unclean generations is empty: a snapshot waits for that, and the record is the proof that it
- * did.
- */
+/** At a snapshot point no generation is unclean: a snapshot waits for that, and the record proves that it did. */
 function applyNaming<State extends LiveState>(state: State, change: Extract<MapChange, { kind: 'naming' }>): State {
   const { generation, closeOthers } = change;
   assert(generation > 0, 'generation zero is never allocated');
@@ -54,7 +45,7 @@ function applyNaming<State extends LiveState>(state: State, change: Extract<MapC
   return { ...state, namingGeneration: generation, liveGenerations, uncleanGenerations, nextPageSequence };
 }
 
-/** All that the owner before could write in place is unclean. */
+/** Marks every generation that the previous owner could write in place as unclean. */
 function applyTakeover<State extends LiveState>(state: State, generation: Generation): State {
   if (isLive(state, generation)) return state;
   let uncleanGenerations = state.uncleanGenerations;
@@ -62,10 +53,10 @@ function applyTakeover<State extends LiveState>(state: State, generation: Genera
   return applyNaming({ ...state, uncleanGenerations }, { kind: 'naming', generation, closeOthers: false });
 }
 
-/** Pages of each generation are numbered from here. */
+/** The first page sequence number of each generation. */
 export const FIRST_PAGE_SEQUENCE = 1;
 
-/** The state of a volume that never had an owner: the first one names a generation before anything else. */
+/** The state of a volume that never had an owner. The first owner sets a naming generation before anything else. */
 export const NO_GENERATIONS: LiveState = {
   namingGeneration: 0 as Generation,
   liveGenerations: [],
@@ -73,7 +64,7 @@ export const NO_GENERATIONS: LiveState = {
   nextPageSequence: FIRST_PAGE_SEQUENCE,
 };
 
-/** `generations` with one more, ascending. */
+/** Returns `generations` with one added, in ascending order. */
 function withGeneration(generations: readonly Generation[], generation: Generation): readonly Generation[] {
   if (generations.includes(generation)) return generations;
   return [...generations, generation].sort((a, b) => a - b);

@@ -1,7 +1,7 @@
 /**
- * Pages of maps in memory, decoded. All maps of a process share them, so that one number bounds them together. In the
- * list, least recently used first, is only what can go at any time: pages that are clean, durable and without loaded
- * children. A dirty page has dirty ancestors, so nothing above a dirty page is in the list either.
+ * Decoded map pages in memory. All maps of a process share this cache, so a single limit bounds them. The LRU list
+ * holds only pages that can be evicted at any time: clean, durable and without loaded children. The ancestors of a
+ * dirty page are dirty, so they are not in the list either.
  */
 import { assert, type PageRef } from '../../base/index.ts';
 import type { Leaf } from './leaf.ts';
@@ -11,30 +11,33 @@ import { INNER_FANOUT, type Inner } from './page.ts';
 const INNER_BYTES = 4608;
 const CHILD_REF_BYTES = 72;
 
-/** Whoever holds a page, and has to forget it. */
+/** The map that holds a page and must drop it on eviction. */
 export interface PageHolder {
   forget(page: CachedPage): void;
 }
 
-/** A page in memory and its place in the tree. */
+/** A page in memory and its position in the tree. */
 export class CachedPage {
   readonly holder: PageHolder;
-  /** Exactly one of `leaf` and `inner` is there. */
+  /** Exactly one of `leaf` and `inner` is set. */
   readonly leaf: Leaf | null;
   readonly inner: Inner | null;
   readonly first: number;
   readonly level: number;
   parent: CachedPage | null = null;
-  /** What the page is called in the store; null while it has changes that no page has. */
+  /** The reference to the stored page; null while the page is dirty. */
   ref: PageRef | null = null;
-  /** Entries below that are not absent, now. */
+  /** Current number of entries in the subtree that are not absent. */
   blocks = 0;
-  /** Loaded children by slot, for an inner page. One that is dirty has no reference in `inner.children`. */
+  /** The loaded children of an inner page, by slot. A dirty child has no reference in `inner.children`. */
   readonly loaded: (CachedPage | null)[];
   loadedCount = 0;
-  /** Folds whose copy of this page is not yet known to be in the store: until then only memory has it. */
+  /**
+   * Number of checkpoints whose copy of this page is not yet known to be in the store. Until then it exists only in
+   * memory.
+   */
   pins = 0;
-  /** What `LoadedPages` has counted for this page. */
+  /** The size that `LoadedPages` has accounted for this page. */
   countedBytes = 0;
   listed = false;
   older: CachedPage | null = null;
@@ -53,7 +56,7 @@ export class CachedPage {
     return this.ref === null;
   }
 
-  /** Memory in use, estimated. */
+  /** Returns the estimated memory use. */
   measure(): number {
     if (this.leaf !== null) return this.leaf.bytes;
     let references = 0;
@@ -67,12 +70,12 @@ export class LoadedPages {
   private oldest: CachedPage | null = null;
   private newest: CachedPage | null = null;
 
-  /** Memory in use by all pages, dirty ones included. */
+  /** Memory in use by all pages, including dirty ones. */
   get bytes(): number {
     return this.total;
   }
 
-  /** Counts a page's memory, after it was loaded or changed. Returns by how much it grew. */
+  /** Updates the accounted size of a page after it was loaded or changed. Returns the increase. */
   recount(page: CachedPage): number {
     const bytes = page.measure();
     const growth = bytes - page.countedBytes;
@@ -81,7 +84,7 @@ export class LoadedPages {
     return growth;
   }
 
-  /** Lists the page as used just now if it can go, else takes it off the list. */
+  /** Makes the page the most recently used if it can be evicted; otherwise removes it from the LRU list. */
   update(page: CachedPage): void {
     this.unlink(page);
     if (page.dirty || page.pins > 0 || page.loadedCount > 0) return;
@@ -92,28 +95,28 @@ export class LoadedPages {
     this.newest = page;
   }
 
-  /** Notes that a page was used. */
+  /** Marks a page as recently used. */
   touch(page: CachedPage): void {
     if (page.listed && page !== this.newest) this.update(page);
   }
 
-  /** Ends the counting of a page that its holder has dropped. */
+  /** Stops accounting for a page that its holder has dropped. */
   remove(page: CachedPage): void {
     this.unlink(page);
     this.total -= page.countedBytes;
     page.countedBytes = 0;
-    assert(this.total >= 0, 'cached pages do not take less than nothing');
+    assert(this.total >= 0, 'the size of the cached pages is not negative');
   }
 
   /**
-   * Drops the least recently used pages until all take at most `targetBytes`, or nothing more can go. Returns what they
-   * take then.
+   * Evicts the least recently used pages until at most `targetBytes` are in use or no page can be evicted. Returns the
+   * memory in use.
    */
   evict(targetBytes: number): number {
     while (this.total > targetBytes && this.oldest !== null) {
       const page = this.oldest;
       page.holder.forget(page);
-      assert(!page.listed, 'a page that was forgotten is off the list');
+      assert(!page.listed, 'an evicted page is not in the LRU list');
     }
     return this.total;
   }

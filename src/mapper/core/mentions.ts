@@ -1,15 +1,15 @@
 /**
- * Which objects a journal speaks of, whether its records count or not. Replay shows one state, but which one it shows
- * after a power failure is not known before: a record that drops an entry, or sets another one, may be lost again. So
- * collection takes every object that any record names for reachable.
+ * Lists the block objects that a journal references, whether or not its records are valid. Replay yields one state, but
+ * the state after a power failure cannot be predicted: a record that drops or replaces an entry may be lost. GC
+ * therefore treats every block object that any record references as reachable.
  */
 import { ArchipelagoError, type Generation, type VolumeId } from '../../base/index.ts';
 import { decodeRecords, parseSegment } from './segment.ts';
 import type { LoggedChange } from './types.ts';
 
 /**
- * Segments below `fromSegment`, the header's, are left over. Frames that do not follow on one another, as behind a torn
- * one, are looked at too. A table's changes are given to `names`. Throws `corrupt`, or `unsupported-version`.
+ * Skips segments below `fromSegment`, the header's segment, which are obsolete. Includes frames outside the chain, such
+ * as those after a torn frame. Passes a table's changes to `visitKeys`. Throws `corrupt` or `unsupported-version`.
  */
 export function journalMentions(
   segments: readonly { readonly number: number; readonly bytes: Uint8Array }[],
@@ -33,5 +33,5 @@ export function journalMentions(
 }
 
 function noNames(): never {
-  throw new ArchipelagoError('corrupt', 'the journal of a volume has records of a table');
+  throw new ArchipelagoError('corrupt', 'the journal of a volume contains table records');
 }

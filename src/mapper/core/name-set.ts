@@ -1,10 +1,10 @@
 /**
- * An exact set of names (generation, index), of objects or pages, in bounded memory. Within a generation the indexes
- * are kept in containers of 65,536, each a sorted array or, where it is dense, a bitmap: ten million objects of full
- * volumes take little more than a megabyte.
+ * An exact set of block object ids or page ids (generation, index) in bounded memory. The indexes of a generation are
+ * kept in containers of 65,536, each a sorted array or, if dense, a bitmap. Ten million block objects of full volumes
+ * take little more than a megabyte.
  *
- * When the memory does not suffice, the highest names are forgotten, and from then on the set only knows names below
- * its `limit`. Whoever needs the others makes another set, from that limit on.
+ * When the memory runs out, the set drops its highest ids, and from then on covers only ids below its `limit`. To
+ * process the rest, the caller creates another set that starts at that limit.
  */
 import { assert, type Generation } from '../../base/index.ts';
 
@@ -14,19 +14,16 @@ export interface Name {
 }
 
 const SPAN = 65_536;
-/** Above this many a bitmap is smaller than an array. */
+/** Above this many values, a bitmap is smaller than an array. */
 const ARRAY_MAX = 4096;
 const BITMAP_BYTES = SPAN / 8;
 const ARRAY_MIN = 8;
-/** Memory of the objects around the numbers, as measured, rounded up. */
+/** Measured memory overhead, rounded up. */
 const CONTAINER_BYTES = 256;
 const GENERATION_BYTES = 256;
-/**
- * A set that is full is brought down to this part of its memory, so that the next names do not each cost a search for
- * the highest.
- */
+/** A full set shrinks to this share of its budget, so that not every further id costs a search for the highest. */
 const KEPT_WHEN_FULL = 0.75;
-/** So that one container and what is around it always fits. */
+/** Large enough for one container and its overhead. */
 export const NAME_SET_MIN_BYTES = 65_536;
 
 export class NameSet {
@@ -36,9 +33,9 @@ export class NameSet {
   private usedBytes = 0;
   private end: Name | null = null;
 
-  /** Names before `from` are not of interest. */
+  /** The set ignores ids below `from`. */
   constructor(budgetBytes: number, from: Name | null = null) {
-    assert(budgetBytes >= NAME_SET_MIN_BYTES, 'a set of names has room for some');
+    assert(budgetBytes >= NAME_SET_MIN_BYTES, 'the budget of an id set is at least the minimum');
     this.budgetBytes = budgetBytes;
     this.from = from;
   }
@@ -47,12 +44,12 @@ export class NameSet {
     return this.usedBytes;
   }
 
-  /** The first name that the set knows nothing about; null when it knows all. */
+  /** The lowest id that the set has stopped covering; null if it has dropped none. */
   get limit(): Name | null {
     return this.end;
   }
 
-  /** Whether the set can say of a name that it is not in it. */
+  /** Returns true if the id is in the range for which `has` is exact. */
   covers(generation: Generation, index: number): boolean {
     return (
       (this.from === null || !isBefore(generation, index, this.from)) &&
@@ -60,7 +57,7 @@ export class NameSet {
     );
   }
 
-  /** False when the name was in the set. Of a name that the set does not cover it remembers nothing. */
+  /** Returns false if the id was already in the set. An id outside the covered range is not stored. */
   add(generation: Generation, index: number): boolean {
     if (!this.covers(generation, index)) return true;
     let containers = this.generations.get(generation);
@@ -98,7 +95,7 @@ export class NameSet {
     for (const [place, generation] of generations.entries()) {
       const containers = this.generations.get(generation) as Map<number, Container>;
       for (const high of [...containers.keys()].sort((a, b) => b - a)) {
-        // Whatever the budget: each set gets a little further than the one before.
+        // Keep one container regardless of the budget, so that each pass makes progress.
         const isLast = place === generations.length - 1 && containers.size === 1;
         if (this.usedBytes <= target || isLast) return;
         this.usedBytes -= (containers.get(high) as Container).bytes;
@@ -116,7 +113,7 @@ function isBefore(generation: number, index: number, other: Name): boolean {
 }
 
 class Container {
-  /** The first `count`, ascending; null once there is a bitmap. */
+  /** The first `count` elements are valid, in ascending order. Null once the container is a bitmap. */
   private values: Uint16Array | null = new Uint16Array(ARRAY_MIN);
   private bitmap: Uint8Array | null = null;
   private count = 0;
@@ -131,11 +128,11 @@ class Container {
     return at < this.count && this.values?.[at] === low;
   }
 
-  /** False when it was there. */
+  /** Returns false if the value was already present. */
   add(low: number): boolean {
     if (this.bitmap !== null) return setBit(this.bitmap, low);
     let values = this.values as Uint16Array;
-    // Most come in ascending order.
+    // Most values arrive in ascending order.
     const at = this.count > 0 && (values[this.count - 1] as number) < low ? this.count : this.place(low);
     if (at < this.count && values[at] === low) return false;
     if (this.count === ARRAY_MAX) {
@@ -159,7 +156,7 @@ class Container {
     this.values = null;
   }
 
-  /** Where the first value at or above `low` is. */
+  /** Returns the position of the first value at or above `low`. */
   private place(low: number): number {
     const values = this.values as Uint16Array;
     let from = 0;

@@ -1,36 +1,34 @@
 /**
- * Codec of map pages. The map is a radix tree: a leaf page (level 0) covers 1024 blocks, an inner page of level n has
- * up to 256 children of level n - 1. The root is a page of any level, so that the tree is only as high as its largest
- * index asks for; it grows by putting a new root above the old one. Inner pages have fewer children than leaves have
- * entries because a child takes 30 bytes and each fold rewrites the whole path: a full inner page is then no larger
- * than a full leaf.
+ * Codec of map pages. The map is a radix tree: a leaf page (level 0) covers 1024 blocks, and an inner page of level n
+ * has up to 256 children of level n - 1. The root may have any level, so the tree is only as high as its largest index
+ * requires. It grows by adding a new root above the old one. Inner pages have a smaller fan-out than leaves because a
+ * child takes 30 bytes and each checkpoint rewrites the whole path: this way a full inner page is no larger than a full
+ * leaf.
  *
  * A page, version 1, all integers big-endian:
  *
  *      0  4  magic 'ArPg'
  *      4  2  version
  *      6  1  level
- *      7  1  form: 0 all slots in order (leaves only), 1 pairs in ascending order of slots
+ *      7  1  form: 0 all slots in order (leaves only), 1 pairs in ascending slot order
  *      8  8  index of the first block that the page covers
- *     16  2  count of entries that are not absent
- *     18  2  rows of the table of layered entries (leaves only)
+ *     16  2  number of entries that are not absent
+ *     18  2  number of rows in the table of partial entries (leaves only)
  *     20  4  zero
  *     24     body
  *
- * Body of a leaf: form 0 has 1024 values of 8 bytes, form 1 has `count` times slot (2) and value (8); a leaf takes the
- * smaller form, so a block costs at most 10 bytes and a share of the header. Then come the rows, 24 bytes each:
- * generation (8), base (8, zero means that what is not present reads as zeros), presence (4 high, 4 low); in the order
- * of their slots.
+ * Body of a leaf: form 0 has 1024 values of 8 bytes, and form 1 has `count` pairs of slot (2) and value (8). A leaf
+ * uses the smaller form, so a block costs at most 10 bytes plus a share of the header. The rows follow in slot order,
+ * 24 bytes each: generation (8), base (8; zero means that absent sub-blocks read as zeros), presence (4 high, 4 low).
  *
- * A value has its kind in the two highest bits: 0 plain (the rest is the generation; all zero is absent), 1 layered
- * (the rest is the row), 2 is reserved for hashed entries, 3 for what comes after.
+ * The two highest bits of a value are its kind: 0 plain (the rest is the generation; all zero means absent), 1 partial
+ * (the rest is the row), 2 reserved for hashed entries, 3 reserved for future use.
  *
- * Body of an inner page: `count` times slot (2), generation (8), sequence (8), checksum (4), blocks (8). Children below
- * which nothing is allocated do not exist.
+ * Body of an inner page: `count` times slot (2), generation (8), sequence (8), checksum (4), blocks (8). Children
+ * without allocated blocks are omitted.
  *
- * The checksum of a page is not in it but in the reference that leads to it: a parent vouches for its children, the
- * volume's header or the registry for the root. So a page that was written well but to another's name does not pass
- * either.
+ * A page's checksum is stored in the reference to it: in its parent, or for the root in the volume header or the
+ * registry. This also detects an intact page that was written under the wrong id.
  */
 import {
   ArchipelagoError,
@@ -49,7 +47,7 @@ export const INNER_FANOUT = 256;
 export const MAX_LEVEL = 4;
 /** Blocks covered by a page of each level. */
 const SPANS = [LEAF_FANOUT, 2 ** 18, 2 ** 26, 2 ** 34, 2 ** 42] as const;
-/** Indexes are below this. */
+/** Exclusive upper bound of block indexes. */
 export const INDEX_LIMIT = 2 ** 42;
 
 const MAGIC = 0x41725067;
@@ -70,14 +68,14 @@ assert(
 );
 assert(SPANS[1] === LEAF_FANOUT * INNER_FANOUT && SPANS[2] === SPANS[1] * INNER_FANOUT, 'a level covers its children');
 
-/** Blocks covered by a page of `level`. */
+/** Returns the number of blocks that a page of `level` covers. */
 export function spanOf(level: number): number {
   const span = SPANS[level];
   assert(span !== undefined, `no page has level ${level}`);
   return span;
 }
 
-/** An inner page: which pages are below it. */
+/** An inner page: references to its children. */
 export class Inner {
   readonly level: number;
   readonly first: number;
@@ -104,13 +102,13 @@ export class Inner {
 
 export type Page = Leaf | Inner;
 
-/** Two references to the same page; what is in it never changes, so they lead to the same entries. */
+/** Returns true if both refer to the same page. Pages are immutable, so both then lead to the same entries. */
 export function samePage(a: PageRef | null, b: PageRef | null): boolean {
   if (a === null || b === null) return a === b;
   return a.generation === b.generation && a.sequence === b.sequence;
 }
 
-/** A page's name for people. */
+/** Formats a page id for messages. */
 function pageName(ref: PageRef): string {
   return `map page ${ref.generation.toString(16)}.${ref.sequence.toString(16)}`;
 }
@@ -141,11 +139,11 @@ export function encodeLeaf(leaf: Leaf): Uint8Array {
     writeRow(view, tableAt + row * ROW_BYTES, leaf, slot);
     row++;
   }
-  assert(written === leaf.count && row === rows, 'a leaf counts its entries rightly');
+  assert(written === leaf.count && row === rows, 'the counts of a leaf match its entries');
   return bytes;
 }
 
-/** `inner.children` has the references of all children, none of which is empty. */
+/** `inner.children` must hold the references of all children, and no child may be empty. */
 export function encodeInner(inner: Inner): Uint8Array {
   let count = 0;
   for (const child of inner.children) if (child !== null) count++;
@@ -168,8 +166,7 @@ export function encodeInner(inner: Inner): Uint8Array {
 }
 
 /**
- * Verifies `bytes` against the reference that led to them, and decodes them. Where the page belongs is verified by
- * `expectPlace`.
+ * Verifies `bytes` against their reference and decodes them. `expectPosition` verifies the page's position in the tree.
  */
 export function decodePage(ref: PageRef, bytes: Uint8Array): Page {
   if (bytes.byteLength < HEADER_BYTES) throw damaged(ref, `is ${bytes.byteLength} bytes long, less than its header`);
@@ -186,12 +183,12 @@ export function decodePage(ref: PageRef, bytes: Uint8Array): Page {
   return level === 0 ? decodeLeaf(ref, view, first) : decodeInner(ref, view, level, first);
 }
 
-/** Throws unless the page is the one that its parent's slot is for. */
+/** Throws unless the page's level and first block match its slot in the parent. */
 export function expectPlace(ref: PageRef, page: Page, level: number, first: number): void {
   if (page.level === level && page.first === first) return;
   throw damaged(
     ref,
-    `has level ${page.level} and first block ${page.first}, where its parent has level ${level} and ${first}`,
+    `has level ${page.level} and first block ${page.first}, but its parent expects level ${level} and ${first}`,
   );
 }
 
@@ -208,7 +205,7 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
   if (count === 0 || count > LEAF_FANOUT || rows > count) throw damaged(ref, `has ${count} entries and ${rows} rows`);
   const tableAt = HEADER_BYTES + (form === FORM_ALL ? LEAF_FANOUT * VALUE_BYTES : count * PAIR_BYTES);
   if (view.byteLength !== tableAt + rows * ROW_BYTES) throw damaged(ref, `is ${view.byteLength} bytes long`);
-  if (count !== ref.blocks) throw damaged(ref, `has ${count} entries, where its parent has ${ref.blocks}`);
+  if (count !== ref.blocks) throw damaged(ref, `has ${count} entries, but its parent expects ${ref.blocks}`);
   const leaf = new Leaf(first, count);
   const steps = form === FORM_ALL ? LEAF_FANOUT : count;
   let row = 0;
@@ -230,7 +227,7 @@ function decodeLeaf(ref: PageRef, view: DataView, first: number): Leaf {
     } else throw newer(ref, `has an entry of kind ${kind} in slot ${slot}`);
   }
   if (leaf.count !== count || row !== rows)
-    throw damaged(ref, `has ${leaf.count} entries and ${row} rows, not as many as it says`);
+    throw damaged(ref, `has ${leaf.count} entries and ${row} rows, which does not match its header`);
   return leaf;
 }
 
@@ -257,7 +254,7 @@ function decodeInner(ref: PageRef, view: DataView, level: number, first: number)
     blocks += child.blocks;
     inner.children[slot] = child;
   }
-  if (blocks !== ref.blocks) throw damaged(ref, `has ${blocks} blocks below it, where its parent has ${ref.blocks}`);
+  if (blocks !== ref.blocks) throw damaged(ref, `has ${blocks} blocks below it, but its parent expects ${ref.blocks}`);
   return inner;
 }
 
@@ -281,7 +278,7 @@ function writeRow(view: DataView, at: number, leaf: Leaf, slot: number): void {
 
 function readRow(ref: PageRef, view: DataView, at: number, leaf: Leaf, slot: number): void {
   const generation = counterAt(ref, view, at) as Generation;
-  if (generation === 0) throw damaged(ref, `has a layered entry without an object in slot ${slot}`);
+  if (generation === 0) throw damaged(ref, `has a partial entry without a block object in slot ${slot}`);
   const base = counterAt(ref, view, at + 8) as Generation;
   leaf.setLayered(slot, {
     generation,
@@ -291,10 +288,10 @@ function readRow(ref: PageRef, view: DataView, at: number, leaf: Leaf, slot: num
   });
 }
 
-/** Reads a counter of checked bytes; one that is too large was written by nobody. */
+/** Reads a counter from verified bytes. No writer produces a value beyond the safe integer range. */
 function counterAt(ref: PageRef, view: DataView, at: number): number {
   const value = view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
-  if (!Number.isSafeInteger(value)) throw damaged(ref, `has an impossible number at byte ${at}`);
+  if (!Number.isSafeInteger(value)) throw damaged(ref, `has an invalid number at byte ${at}`);
   return value;
 }
 
@@ -305,7 +302,11 @@ function damaged(ref: PageRef, what: string): ArchipelagoError {
 }
 
 function newer(ref: PageRef, what: string): ArchipelagoError {
-  return new ArchipelagoError('unsupported-version', `${pageName(ref)} ${what}; this program knows ${PAGE_VERSION}`, {
-    hint: 'update this node',
-  });
+  return new ArchipelagoError(
+    'unsupported-version',
+    `${pageName(ref)} ${what}; this program supports ${PAGE_VERSION}`,
+    {
+      hint: 'update this node',
+    },
+  );
 }

@@ -1,18 +1,18 @@
 /**
- * Reads a journal back: which changes count, and where it ends.
+ * Replays a journal: determines which changes are valid and where the journal ends.
  *
- * - Segments are followed backwards from the last one with a good header, each naming its predecessor and how much of
- *   it counts.
- * - The end of the last segment may be torn: what does not parse there is cut. It is damage instead, and the error
- *   `corrupt`, when something behind it proves that it once was whole: a mark that covers it, or, under the boot that
- *   still runs, any good frame. Under that boot, a last frame that has its full length is damage too. Where appends are
- *   atomic, nothing is ever torn.
- * - A predecessor that does not have what its successor says is damage too, unless the power failed before either was
- *   durable: then they were written under the same boot, not the current one, and no mark follows. The replay ends
- *   there.
- * - Frames under a boot that has ended count as far as a mark covers them, or all that are whole where they speak of
- *   nothing that is lost with them. What a segment of another boot took over as its predecessor counts as if marked: it
- *   was read after a power failure, so it was durable.
+ * - Segments are followed backwards from the last one with a valid header. Each records its predecessor and the
+ *   predecessor's valid length.
+ * - The tail of the last segment may be torn, so bytes that do not parse there are discarded. They are damage instead
+ *   (the error `corrupt`) if later bytes prove that they were once intact: a sync marker that covers them or, under the
+ *   current boot, any valid frame. Under the current boot, an invalid last frame of full length is damage too. If the
+ *   store's appends are atomic, nothing is ever torn.
+ * - A predecessor that lacks the bytes that its successor records is damage too, unless the power failed before either
+ *   was durable. In that case both were written under the same boot, not the current one, and no sync marker follows.
+ *   Replay ends there.
+ * - Frames from an earlier boot are valid as far as a sync marker covers them. In a self-contained log, whose records
+ *   refer to nothing that can be lost with them, all intact frames are valid. Frames that a segment of another boot
+ *   adopted as its predecessor count as covered: they were read after a power failure, so they were durable.
  */
 import { assert, type Epoch, hex16, type VolumeId } from '../../base/index.ts';
 import { bootChecksum, type JournalTail } from './journal.ts';
@@ -21,52 +21,52 @@ import type { LoggedChange } from './types.ts';
 
 export interface ReplayOptions {
   readonly volume: VolumeId;
-  /** The boot id of now: see `SegmentIdentity.bootId`. */
+  /** The current boot id; see `SegmentIdentity.bootId`. */
   readonly bootId: string;
-  /** The header's segment: those below are left over. */
+  /** The segment that the header points to. Lower segments are obsolete. */
   readonly fromSegment: number;
   /** The reader's epoch, which no segment may exceed. */
   readonly epoch?: Epoch;
-  /** What the records speak of was durable before them. */
+  /** The data that a record refers to was durable before the record was written. */
   readonly isSelfContained?: boolean;
-  /** The store appends a frame as a whole or not at all. */
+  /** The store appends each frame atomically. */
   readonly isExact?: boolean;
 }
 
 export interface Replay {
   readonly changes: LoggedChange[];
-  /** Where the journal ends: the predecessor of the segment that goes on from here. Null when nothing counts. */
+  /** The end of the journal, which is the predecessor of the next segment. Null if nothing is valid. */
   readonly tail: JournalTail | null;
-  /** By segment, how many of its bytes count. */
+  /** The valid length of each segment, in bytes. */
   readonly lengths: ReadonlyMap<number, number>;
-  /** Of the owner that wrote the last frame that counts; null when none does. */
+  /** The epoch of the owner that wrote the last valid frame; null if there is none. */
   readonly epoch: Epoch | null;
-  /** A number for that segment: above all that were found. Never go on in a segment that was found. */
+  /** The number of the next segment, above all that were found. Never append to a segment that was found. */
   readonly nextSegment: number;
-  /** Some bytes at the end did not parse, or a segment at the end did not begin well. */
+  /** Some bytes at the end did not parse, or a segment at the end has no valid header. */
   readonly torn: boolean;
-  /** Where the first such bytes are; null when nothing was torn. */
+  /** The position of the first such bytes; null if nothing was torn. */
   readonly cutAt: { readonly segment: number; readonly position: number } | null;
-  /** Records that parsed but do not count, because a power failure may have taken what they speak of. */
+  /** Records that parsed but were discarded, because a power failure may have lost the data that they refer to. */
   readonly droppedRecords: number;
 }
 
-/** A segment and how much of it belongs to the journal. */
+/** A segment and those of its frames that belong to the journal. */
 interface Link {
   readonly segment: ParsedSegment;
   readonly frames: readonly Frame[];
 }
 
-/** The segments that make up the journal, in its order. */
+/** The segments that make up the journal, in order. */
 interface Chain {
   readonly links: readonly Link[];
-  /** Where a power failure has broken it. */
+  /** The position at which a power failure broke the chain. */
   readonly brokenAt: Replay['cutAt'];
-  /** Records behind that. */
+  /** Number of records after that position. */
   readonly lostRecords: number;
 }
 
-/** Throws `corrupt`, or `unsupported-version`. `segments` are as the store found them, in any order. */
+/** `segments` are as the store returned them, in any order. Throws `corrupt` or `unsupported-version`. */
 export function decodeSegments(
   segments: readonly { readonly number: number; readonly bytes: Uint8Array }[],
   options: ReplayOptions,
@@ -82,7 +82,7 @@ export function decodeSegments(
   const nextSegment = highest === undefined ? options.fromSegment : highest + 1;
   let last = parsed.length - 1;
   let cutAt: Replay['cutAt'] = null;
-  // Segments at the end that never began: their header was being written when the process or the host died.
+  // Skip trailing segments without a header: the process or host died while the header was being written.
   for (; last >= 0 && (parsed[last] as ParsedSegment).header === null; last--) {
     const segment = parsed[last] as ParsedSegment;
     rejectSurvivors(segment, boot);
@@ -109,20 +109,17 @@ export function decodeSegments(
   return collect(chain, counting, nextSegment, chain.brokenAt ?? cutAt);
 }
 
-/**
- * Throws when something behind the point where a segment stops to parse proves that the bytes before were whole once.
- */
+/** Throws if a frame after the first unparsable byte of a segment proves that the bytes before it were once intact. */
 function rejectSurvivors(segment: ParsedSegment, boot: number): void {
   for (const frame of segment.survivors) {
     const covered = frame.covers !== null && frame.covers > segment.frames.length;
     if (covered)
-      throw damaged(segment, segment.validEnd, 'does not parse, and a mark behind it says that it was durable');
-    if (frame.boot === boot)
-      throw damaged(segment, segment.validEnd, 'does not parse, and what was written behind it does');
+      throw damaged(segment, segment.validEnd, 'does not parse, but a later sync marker shows that it was durable');
+    if (frame.boot === boot) throw damaged(segment, segment.validEnd, 'does not parse, but a later frame does');
   }
 }
 
-/** Throws when the bytes that do not parse at the end of a segment cannot be a torn append. */
+/** Throws if the unparsable bytes at the end of a segment cannot be a torn append. */
 function rejectDamagedEnd(segment: ParsedSegment, boot: number, { isExact, volume }: ReplayOptions): void {
   if (segment.validEnd === segment.length) return;
   if (isExact) throw damaged(segment, segment.validEnd, 'does not parse, and this store never tears an append');
@@ -130,7 +127,7 @@ function rejectDamagedEnd(segment: ParsedSegment, boot: number, { isExact, volum
   throw damaged(segment, segment.validEnd, 'has a damaged last frame');
 }
 
-/** Follows the predecessors from the last segment on. */
+/** Follows the chain of predecessors back from the last segment. */
 function followBack(parsed: readonly ParsedSegment[], end: ParsedSegment, boot: number, options: ReplayOptions): Chain {
   let brokenAt: Replay['cutAt'] = null;
   let lostRecords = 0;
@@ -146,12 +143,12 @@ function followBack(parsed: readonly ParsedSegment[], end: ParsedSegment, boot: 
     const within = before === undefined ? null : framesUpTo(before, tail);
     if (within === null) {
       rejectBreak(before, current, links, boot, tail);
-      // What follows the break was not durable either: the journal ends where the part before it does.
+      // The frames after the break were not durable either, so the journal ends with the part before it.
       brokenAt = { segment: tail.segment, position: before?.validEnd ?? 0 };
       for (const link of links) for (const frame of link.frames) lostRecords += frame.records;
       links = [];
-      // Without its header, what came before it is known by number only. It then is as the one who began the lost
-      // segment found it.
+      // If the predecessor's header is lost too, only the numbers identify the segment before it. That segment is as
+      // the writer of the lost one found it.
       if (!before?.header)
         before = parsed.filter((segment) => segment.number < tail.segment && segment.header !== null).at(-1);
       if (before === undefined) return { links, brokenAt, lostRecords };
@@ -164,7 +161,7 @@ function followBack(parsed: readonly ParsedSegment[], end: ParsedSegment, boot: 
   }
 }
 
-/** The frames within `tail`, or null when the segment does not end a frame there or ends another. */
+/** Returns the frames within `tail`, or null if no frame ends there or its checksum differs. */
 function framesUpTo(segment: ParsedSegment, tail: JournalTail): readonly Frame[] | null {
   const { header } = segment;
   if (header === null) return null;
@@ -175,8 +172,8 @@ function framesUpTo(segment: ParsedSegment, tail: JournalTail): readonly Frame[]
 }
 
 /**
- * Throws unless a power failure explains that `before` lacks what `after` says it had. `links` is `after` and what
- * follows.
+ * Throws unless a power failure explains why `before` lacks the bytes that `after` records. `links` holds `after` and
+ * its successors.
  */
 function rejectBreak(
   before: ParsedSegment | undefined,
@@ -187,18 +184,19 @@ function rejectBreak(
 ): void {
   const where = before ?? { number: tail.segment };
   const position = before?.validEnd ?? 0;
-  const what = `has not the ${tail.length} bytes that segment ${hex16(after.number)} goes on from`;
+  const what = `lacks the ${tail.length} bytes that segment ${hex16(after.number)} continues from`;
   if (before !== undefined) rejectSurvivors(before, boot);
   if (position >= tail.length)
-    throw damaged(where, tail.length, `contradicts segment ${hex16(after.number)}, which goes on from there`);
+    throw damaged(where, tail.length, `contradicts segment ${hex16(after.number)}, which continues from there`);
   const hasMark = ({ segment, frames }: Link): boolean =>
     [...frames, ...segment.survivors].some((frame) => frame.covers !== null);
-  if (links.some(hasMark)) throw damaged(where, position, `${what}, and a mark says that it was durable`);
-  if (tail.boot === boot) throw damaged(where, position, `${what}, under the boot that still runs`);
-  if (tail.boot !== after.header?.boot) throw damaged(where, position, `${what}, which were durable when it was begun`);
+  if (links.some(hasMark)) throw damaged(where, position, `${what}, but a sync marker shows that they were durable`);
+  if (tail.boot === boot) throw damaged(where, position, `${what}, although the host has not rebooted since`);
+  if (tail.boot !== after.header?.boot)
+    throw damaged(where, position, `${what}, which were durable when that segment was started`);
 }
 
-/** The first `counting` frames count. */
+/** Builds the result from the first `counting` frames. */
 function collect(chain: Chain, counting: number, nextSegment: number, cutAt: Replay['cutAt']): Replay {
   const changes: LoggedChange[] = [];
   const lengths = new Map<number, number>();
@@ -224,7 +222,7 @@ function collect(chain: Chain, counting: number, nextSegment: number, cutAt: Rep
   return { changes, tail, lengths, epoch, nextSegment, torn: cutAt !== null, cutAt, droppedRecords };
 }
 
-/** How many frames of the chain count. */
+/** Returns the number of valid frames in the chain. */
 function countingFrames(chain: readonly Link[], boot: number): number {
   let seen = 0;
   let durable = 0;
@@ -238,7 +236,7 @@ function countingFrames(chain: readonly Link[], boot: number): number {
       if (frame.covers !== null) durable = Math.max(durable, segmentStart + frame.covers);
       seen++;
     }
-    // A mark behind a hole in what it does not cover says the same: it was written after the sync.
+    // A sync marker counts even after a gap in frames that it does not cover, because it was written after the sync.
     for (const { covers } of segment.survivors)
       if (covers !== null) durable = Math.max(durable, segmentStart + Math.min(covers, frames.length));
   }
@@ -248,5 +246,5 @@ function countingFrames(chain: readonly Link[], boot: number): number {
 function checkEpoch(segment: ParsedSegment, limit: Epoch | undefined): void {
   const epoch = segment.header?.epoch;
   if (epoch === undefined || limit === undefined || epoch <= limit) return;
-  throw damaged(segment, 0, `was begun under epoch ${epoch}, after epoch ${limit}`);
+  throw damaged(segment, 0, `was started under epoch ${epoch}, after epoch ${limit}`);
 }

@@ -1,11 +1,11 @@
-/** Reads what is left of a journal that `replay.ts` refuses. Only a repair uses it: the result may have gaps. */
+/** Reads the remains of a journal that `replay.ts` rejects. Only for repairs: the result may have gaps. */
 import { ArchipelagoError, type VolumeId } from '../../base/index.ts';
 import type { JournalTail } from './journal.ts';
 import { decodeRecords, parseSegment } from './segment.ts';
 import type { LoggedChange } from './types.ts';
 
 /**
- * The records of all intact frames, in order, except those that a later segment declares void. Throws
+ * Returns the records of all intact frames in order, except those that a later segment declares void. Throws
  * `unsupported-version`.
  */
 export function salvageChanges(
@@ -30,7 +30,7 @@ export function salvageChanges(
   return bySegment.reverse().flat();
 }
 
-/** Null if `read` throws `corrupt`. */
+/** Returns null if `read` throws `corrupt`. */
 export function unlessCorrupt<Result>(read: () => Result): Result | null {
   try {
     return read();

@@ -1,6 +1,5 @@
 /**
- * Parses one journal segment: its header, the frames that follow one another, and what can be recognised behind the
- * point where that ends.
+ * Parses one journal segment: its header, its chain of frames, and any frames recognizable after the end of the chain.
  */
 import {
   ArchipelagoError,
@@ -40,7 +39,7 @@ import type { LoggedChange, MapChange } from './types.ts';
 const TWO_TO_32 = 0x1_0000_0000;
 
 export interface ParsedHeader {
-  /** Bytes of the header. */
+  /** Length of the header in bytes. */
   readonly length: number;
   readonly checksum: number;
   /** CRC-32 of the boot id. */
@@ -49,13 +48,13 @@ export interface ParsedHeader {
   readonly predecessor: JournalTail | null;
 }
 
-/** One good frame. */
+/** An intact frame. */
 export interface Frame {
   readonly start: number;
   readonly end: number;
   readonly checksum: number;
   readonly boot: number;
-  /** For a mark: how many frames of the segment it covers; null for any other frame. */
+  /** For a sync marker, the number of frames of the segment that it covers; otherwise null. */
   readonly covers: number | null;
   readonly records: number;
 }
@@ -63,19 +62,22 @@ export interface Frame {
 export interface ParsedSegment {
   readonly number: number;
   readonly view: DataView;
-  /** Bytes that there are. */
+  /** Stored length in bytes. */
   readonly length: number;
   /** Null when the header does not parse. */
   readonly header: ParsedHeader | null;
-  /** The frames that follow one another from the header on. */
+  /** The unbroken chain of frames that starts at the header. */
   readonly frames: readonly Frame[];
-  /** Where the last of them ends. */
+  /** The end offset of that chain. */
   readonly validEnd: number;
-  /** Good frames of this segment behind `validEnd`, which follow nothing. */
+  /** Intact frames of this segment after `validEnd`, which are not part of the chain. */
   readonly survivors: readonly Frame[];
 }
 
-/** Throws `unsupported-version`, or `corrupt` when the segment is another one. Anything less is in the result. */
+/**
+ * Throws `unsupported-version`, or `corrupt` if the bytes belong to another segment. The result describes any lesser
+ * damage.
+ */
 export function parseSegment(bytes: Uint8Array, volume: VolumeId, number: number): ParsedSegment {
   const view = viewOf(bytes);
   const seed = frameSeed(volume, number);
@@ -89,7 +91,7 @@ export function parseSegment(bytes: Uint8Array, volume: VolumeId, number: number
       if (frame === null || !belongs(view, frame, header)) break;
       if (view.getUint32(at + 8) !== frames.length + 1 || view.getUint32(at + 12) !== previous) break;
       if ((frame.covers ?? 0) > frames.length)
-        throw damaged({ number }, at, `has a mark for ${frame.covers} frames after ${frames.length}`);
+        throw damaged({ number }, at, `has a sync marker for ${frame.covers} frames after only ${frames.length}`);
       frames.push(frame);
       previous = frame.checksum;
       at = frame.end;
@@ -105,8 +107,8 @@ export function parseSegment(bytes: Uint8Array, volume: VolumeId, number: number
 }
 
 /**
- * Whether an interrupted append explains the bytes behind `validEnd`, if no power failed. It leaves the beginning of a
- * frame. A failed write-back, or a file server, may also leave sectors of zeros.
+ * Returns true if an interrupted append explains the bytes after `validEnd`, assuming no power failure. Such an append
+ * leaves a prefix of a frame. A failed write-back or a file server may also leave zeroed sectors.
  */
 export function endsInTornFrame({ view, number, validEnd, length }: ParsedSegment, volume: VolumeId): boolean {
   for (let at = validEnd; at < length; at += SECTOR_BYTES - (at % SECTOR_BYTES)) {
@@ -116,16 +118,16 @@ export function endsInTornFrame({ view, number, validEnd, length }: ParsedSegmen
   const restBytes = length - validEnd;
   if (restBytes < FRAME_OVERHEAD_BYTES) return true;
   const seed = frameSeed(volume, number);
-  // A good frame that does not follow was not damaged: it is left over from an earlier use of the segment.
+  // An intact frame outside the chain is not damage: it is left over from an earlier use of the segment.
   if (frameAt(bytesAt(view, 0, length), view, validEnd, seed) !== null) return true;
   if (view.getUint32(validEnd) !== FRAME_MAGIC || view.getUint32(validEnd + 4) <= restBytes) return false;
-  // The frame may be whole, and its length field damaged.
+  // The frame may be complete, with a damaged length field.
   const rest = Uint8Array.from(bytesAt(view, validEnd, length));
   viewOf(rest).setUint32(4, restBytes);
   return frameAt(rest, viewOf(rest), 0, seed) === null;
 }
 
-/** Of the owner that began a segment last; null when nobody has. */
+/** Returns the epoch of the last owner that started a segment, or null if there is none. */
 export function newestEpoch(
   segments: Iterable<{ readonly number: number; readonly bytes: Uint8Array }>,
   volume: VolumeId,
@@ -139,8 +141,8 @@ export function newestEpoch(
 }
 
 /**
- * Appends a frame's records to `changes`. The frame passed its checksum, so what is wrong in it was written wrong, or
- * damaged in memory.
+ * Appends a frame's records to `changes`. The frame passed its checksum, so an invalid record was either written
+ * incorrectly or damaged in memory.
  */
 export function decodeRecords(segment: ParsedSegment, frame: Frame, changes: LoggedChange[]): void {
   const { view } = segment;
@@ -160,7 +162,7 @@ export function decodeRecords(segment: ParsedSegment, frame: Frame, changes: Log
     );
     at += length;
   }
-  if (at !== end) throw damaged(segment, at, 'has bytes behind the last record of a frame');
+  if (at !== end) throw damaged(segment, at, 'has extra bytes after the last record of a frame');
 }
 
 function bytesAt(view: DataView, start: number, end: number): Uint8Array {
@@ -171,8 +173,7 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChan
   const { view } = segment;
   const number = (place: number, above: number, below: number): number => {
     const value = view.getUint32(place) * TWO_TO_32 + view.getUint32(place + 4);
-    if (value <= above || value > below)
-      throw damaged(segment, place, `has the impossible number ${value} in a record`);
+    if (value <= above || value > below) throw damaged(segment, place, `has the invalid number ${value} in a record`);
     return value;
   };
   const generation = (place: number, above = 0): Generation =>
@@ -202,7 +203,7 @@ function decodeRecord(segment: ParsedSegment, kind: number, at: number): MapChan
     default: {
       assert(kind === RECORD_NAMING, 'a kind with a length is decoded');
       const closeOthers = view.getUint8(at + 9);
-      if (closeOthers > 1) throw damaged(segment, at, 'has a naming record that is neither yes nor no');
+      if (closeOthers > 1) throw damaged(segment, at, 'has a naming record with an invalid flag');
       return { kind: 'naming', generation: generation(at + 1), closeOthers: closeOthers === 1 };
     }
   }
@@ -219,11 +220,11 @@ function parseHeader(bytes: Uint8Array, view: DataView, volume: VolumeId, number
   if (version > JOURNAL_VERSION) throw newer(where, 4, `version ${version}`);
   const counter = (at: number): number => {
     const value = view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
-    if (!Number.isSafeInteger(value)) throw damaged(where, at, 'has an impossible number');
+    if (!Number.isSafeInteger(value)) throw damaged(where, at, 'has an invalid number');
     return value;
   };
   if (version === 0 || view.getUint16(6) !== length - SEGMENT_FIXED_BYTES - CHECKSUM_BYTES)
-    throw damaged(where, 4, 'has a wrong header');
+    throw damaged(where, 4, 'has an invalid header');
   if (counter(16) !== volume || counter(32) !== number)
     throw damaged(where, 16, `is segment ${counter(32)} of volume ${counter(16)}`);
   const boot = crc32(bytes.subarray(SEGMENT_FIXED_BYTES, length - CHECKSUM_BYTES));
@@ -233,11 +234,11 @@ function parseHeader(bytes: Uint8Array, view: DataView, volume: VolumeId, number
     checksum: view.getUint32(12),
     boot: view.getUint32(56),
   };
-  if (tail.length > 0 && tail.segment >= number) throw damaged(where, 40, `goes on from segment ${tail.segment}`);
+  if (tail.length > 0 && tail.segment >= number) throw damaged(where, 40, `continues from segment ${tail.segment}`);
   return { length, checksum, boot, epoch: counter(24) as Epoch, predecessor: tail.length === 0 ? null : tail };
 }
 
-/** The frame that begins at `at`, if there is a good one of this volume and segment number. */
+/** Returns the frame at offset `at`, if it is intact and belongs to this volume and segment number. */
 function frameAt(bytes: Uint8Array, view: DataView, at: number, seed: number): Frame | null {
   if (at + FRAME_OVERHEAD_BYTES > bytes.byteLength || view.getUint32(at) !== FRAME_MAGIC) return null;
   const length = view.getUint32(at + 4);
@@ -253,7 +254,7 @@ function belongs(view: DataView, frame: Frame, header: ParsedHeader): boolean {
   return view.getUint32(frame.start + 16) === header.checksum && frame.boot === header.boot;
 }
 
-/** The error for a segment that cannot be what was written. */
+/** Returns the error for a damaged segment. */
 export function damaged(segment: { readonly number: number }, position: number, what: string): ArchipelagoError {
   return new ArchipelagoError('corrupt', `journal segment ${hex16(segment.number)} at byte ${position} ${what}`, {
     hint: 'restore the volume from a snapshot, or the segment from a copy',
@@ -263,7 +264,8 @@ export function damaged(segment: { readonly number: number }, position: number, 
 function newer(segment: { readonly number: number }, position: number, what: string): ArchipelagoError {
   return new ArchipelagoError(
     'unsupported-version',
-    `journal segment ${hex16(segment.number)} at byte ${position} has ${what}; this program knows version ${JOURNAL_VERSION}`,
+    `journal segment ${hex16(segment.number)} at byte ${position} has ${what}; ` +
+      `this program supports version ${JOURNAL_VERSION}`,
     { hint: 'update this node' },
   );
 }

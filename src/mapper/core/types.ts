@@ -1,13 +1,13 @@
-/** The vocabulary of maps: what a block index can lead to, and how pages are named. Pure data. */
+/** Data types of maps: entries, the volume header and journal records. */
 import type { Generation, PageRef } from '../../base/index.ts';
 
-/** Sub-blocks of a block: presence bitmaps have one bit each, so a 4 MiB block is tracked in pieces of 64 KiB. */
+/** Sub-blocks per block. A presence bitmap has one bit for each, so a 4 MiB block is tracked in units of 64 KiB. */
 export const SUB_BLOCKS = 64;
 
 /**
- * A block whose object holds only some sub-blocks; the others are read from the object of the same index in `base`,
- * which nobody changes. Bit i of the bitmap, counted from the least significant bit of `presenceLow`, stands for
- * sub-block i.
+ * A partial copy-on-write block. Its block object holds only some sub-blocks; the others are read from the immutable
+ * block object of the same index in generation `base`. Bit i of the bitmap, counted from the least significant bit of
+ * `presenceLow`, represents sub-block i.
  */
 export interface LayeredEntry {
   readonly generation: Generation;
@@ -16,18 +16,21 @@ export interface LayeredEntry {
   readonly presenceHigh: number;
 }
 
-/** The volume's header in the store: where its map starts. */
+/** The volume header in the store, which points to the start of the map. */
 export interface VolumeHeader {
   readonly root: PageRef | null;
-  /** The first journal segment that is not folded into `root`. */
+  /** The first journal segment that the checkpoint at `root` does not include. */
   readonly segment: number;
-  /** New objects are named by this generation. */
+  /** The generation in the ids of new block objects. */
   readonly namingGeneration: Generation;
-  /** Generations since the last snapshot, the naming one included: their objects may be written in place. Ascending. */
+  /**
+   * The generations since the last snapshot, including the naming generation, in ascending order. Their block objects
+   * may be written in place.
+   */
   readonly liveGenerations: readonly Generation[];
-  /** Generations in which an earlier owner may still have writes under way. */
+  /** Generations in which a previous owner may still have writes in flight. */
   readonly uncleanGenerations: readonly Generation[];
-  /** The sequence number of the next page named by `namingGeneration`. */
+  /** The sequence number of the next page in `namingGeneration`. */
   readonly nextPageSequence: number;
 }
 
@@ -38,25 +41,28 @@ export type MapChange =
   | ({ readonly kind: 'layered'; readonly index: number } & LayeredEntry)
   /** All entries from `index` on become absent. */
   | { readonly kind: 'truncate'; readonly index: number }
-  /** A snapshot's cut or a clean takeover: from here on only `generation` is live, or it joins the live ones. */
+  /** A snapshot point or a clean takeover: `generation` becomes the only live generation, or joins the live ones. */
   | { readonly kind: 'naming'; readonly generation: Generation; readonly closeOthers: boolean }
-  /** A takeover from an owner that may still be writing: what was live is unclean, and `generation` joins it. */
+  /**
+   * A takeover from an owner that may still be writing: the live generations become unclean, and `generation` joins the
+   * live ones.
+   */
   | { readonly kind: 'takeover'; readonly generation: Generation }
-  /** All objects of unclean generations that the map mentions were claimed: nothing is unclean any more. */
+  /** All block objects of unclean generations that the map references are fenced, so no generation is unclean. */
   | { readonly kind: 'claimed' };
 
-/** What changes the generations and no entry. */
+/** A change of the generations that affects no entry. */
 export type GenerationChange = Extract<MapChange, { readonly kind: 'naming' | 'takeover' | 'claimed' }>;
-/** What changes entries. */
+/** A change of entries. */
 export type EntryChange = Exclude<MapChange, GenerationChange>;
 
-/** What becomes of names in a table, in one piece: `table/core/change.ts` has what is in the bytes. */
+/** An atomic change of keys in a table. `table/core/change.ts` defines the bytes. */
 export interface NamesChange {
   readonly kind: 'names';
   readonly bytes: Uint8Array;
 }
 
-/** What a journal records: a volume's that of its map, a table's that of its names. */
+/** A journal record: a map change for a volume, or a key change for a table. */
 export type LoggedChange = MapChange | NamesChange;
 
 export function changesGenerations(change: LoggedChange): change is GenerationChange {

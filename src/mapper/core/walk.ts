@@ -1,7 +1,7 @@
 /**
- * Visits all that a set of roots leads to, each page once, however many roots share it: for collection, which must not
- * remove what is reached, and for verification. It only says what to read; pages may be read several at a time and
- * handed in in any order.
+ * Visits everything reachable from a set of roots, for GC and for verification. Each page is visited once, however many
+ * roots share it. The walk does no I/O: the caller reads the pages, possibly several at a time, and supplies them in
+ * any order.
  */
 import { assert, type Generation, type PageRef } from '../../base/index.ts';
 import type { MissingPage } from './answers.ts';
@@ -10,33 +10,31 @@ import { NameSet } from './name-set.ts';
 import { decodePage, expectPlace, expectRoot } from './page.ts';
 
 export interface WalkVisitor {
-  /** A page that is reached; called once for each, before it is read. */
+  /** Called once for each reachable page, before it is read. */
   page(ref: PageRef): void;
-  /** A block object that is reached, once for each page that mentions it. The base of a layered entry is one too. */
+  /** Called for a reachable block object once for each page that references it, also as the base of a partial block. */
   object(generation: Generation, index: number): void;
 }
 
 export class PageWalk {
   private readonly visitor: WalkVisitor;
   private readonly seen: NameSet;
-  /** Pages to read; the last one first, so that the list stays as short as the trees are high times their fan-out. */
+  /** A stack of pages to read, so that its size is bounded by the height of the trees times their fan-out. */
   private readonly waiting: MissingPage[] = [];
   private underWay = 0;
 
-  /**
-   * `seen` remembers which pages were reached; what it forgets is visited again with the next root that leads there.
-   */
+  /** `seen` holds the visited pages. A page that it has dropped is visited again from the next root that reaches it. */
   constructor(visitor: WalkVisitor, seen = new NameSet(Number.POSITIVE_INFINITY)) {
     this.visitor = visitor;
     this.seen = seen;
   }
 
-  /** Adds a root; at any time, and again if need be. */
+  /** Adds a root. May be called at any time, also with the same root again. */
   add(root: PageRef | null): void {
     if (root !== null) this.reach(root, null, 0);
   }
 
-  /** The next page to read, to be answered by `supply` or `skip`. Null when there is none now. */
+  /** Returns the next page to read, or null if there is none now. The caller must then call `supply` or `skip`. */
   next(): MissingPage | null {
     const page = this.waiting.pop();
     if (page === undefined) return null;
@@ -49,7 +47,7 @@ export class PageWalk {
     return this.waiting.length === 0 && this.underWay === 0;
   }
 
-  /** Visits what is in a page. Throws `corrupt` for wrong bytes; the page then counts as skipped. */
+  /** Visits the entries of a page. Throws `corrupt` for invalid bytes; the page then counts as skipped. */
   supply(page: MissingPage, bytes: Uint8Array): void {
     this.skip();
     const decoded = decodePage(page, bytes);
@@ -63,13 +61,13 @@ export class PageWalk {
       if (child !== null) this.reach(child, decoded.level - 1, decoded.firstOf(slot));
   }
 
-  /** Goes on without a page that could not be read. */
+  /** Continues without a page that could not be read. */
   skip(): void {
     assert(this.underWay > 0, 'a page is supplied once');
     this.underWay--;
   }
 
-  /** Whether a page was reached. */
+  /** Returns true if the page was reached. */
   has(generation: Generation, sequence: number): boolean {
     return this.seen.has(generation, sequence);
   }
