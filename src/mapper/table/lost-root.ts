@@ -1,6 +1,6 @@
 /**
  * Finds the checkpoints of a table whose header is lost or outdated. A checkpoint writes its root last, and later
- * checkpoints have higher page names.
+ * checkpoints have higher page ids.
  */
 import { ArchipelagoError, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
@@ -11,8 +11,8 @@ import { TablePage } from './core/page.ts';
 import { MOST_PAGES } from './table-fold.ts';
 
 /**
- * The last page of each checkpoint that is newer than `header`, newest first. That of an interrupted checkpoint is not
- * a root: the caller must judge the content.
+ * Yields the last page of each checkpoint that is newer than `header`, newest first. The last page of an interrupted
+ * checkpoint is not a root, so the caller must validate the content.
  */
 export async function* rootCandidates(
   store: Pick<BlockStore, 'list' | 'readPage'>,
@@ -34,7 +34,7 @@ export async function* rootCandidates(
     });
     if (bytes === null) continue;
     const ref = { ...name, checksum: crc32(bytes), blocks: 0 };
-    // The page of a volume's map is corrupt as a table page.
+    // A page of a volume's map fails as `corrupt` when it is decoded as a table page.
     const page = unlessCorrupt(() => new TablePage(ref, bytes));
     if (page === null) continue;
     let blocks = 0;

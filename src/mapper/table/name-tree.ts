@@ -1,4 +1,4 @@
-/** The names of a table as its last fold has left them: pages in the store, read when they are needed. */
+/** The keys of a table as of its last checkpoint: pages in the store, read on demand. */
 import { ArchipelagoError, type PageRef } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import type { PageCache } from '../page-cache.ts';
@@ -7,24 +7,24 @@ import type { ByteString } from './core/byte-string.ts';
 import type { NameChange } from './core/change.ts';
 import { DAMAGE_HINT, TablePage } from './core/page.ts';
 
-/** About 10 MiB, for four million names. Beyond that the oldest goes, and its leaf is read again. */
+/** About 10 MiB, for four million keys. Beyond that the oldest filter is evicted, and its leaf is read again. */
 const MOST_FILTERS = 16_384;
-/** Few, since a list with a delimiter may want a single one. */
+/** Small, because a listing with a delimiter may need only one row. */
 const ROWS_AT_ONCE = 16;
 
-/** Pages never change, so this holds from one root to the next. */
+/** Pages are immutable, so these caches stay valid from one root to the next. */
 interface KnownPages {
-  /** By their bytes, for as long as the cache has these. */
+  /** Keyed by the stored bytes, so an entry lives as long as the page cache holds them. */
   readonly pages: WeakMap<Uint8Array, TablePage>;
-  /** Of leaves that were read or written. */
+  /** Bloom filters of leaves that were read or written. */
   readonly filters: Map<string, BloomFilter>;
 }
 
-/** A leaf, and which names belong into it. */
+/** A leaf and the key range that it covers. */
 export interface FoundLeaf {
-  /** Null where the table is empty. */
+  /** Null if the table is empty. */
   readonly page: TablePage | null;
-  /** The empty string at the beginning of the table. */
+  /** The empty string at the start of the table. */
   readonly from: ByteString;
   /** Null at the end of the table. */
   readonly to: ByteString | null;
@@ -48,12 +48,12 @@ export class NameTree {
     this.known = known;
   }
 
-  /** As it is from another root on. */
+  /** Returns the tree at another root, with the same caches. */
   at(root: PageRef | null): NameTree {
     return new NameTree(this.store, this.cache, root, this.known);
   }
 
-  /** Fails with `corrupt` where the page is damaged or missing. */
+  /** Fails with `corrupt` if the page is damaged or missing. */
   async page(ref: PageRef): Promise<TablePage> {
     const bytes = await this.cache.read(this.store, ref).catch(missingAsCorrupt);
     let page = this.known.pages.get(bytes);
@@ -64,7 +64,10 @@ export class NameTree {
     return page;
   }
 
-  /** Most who ask bring a new name, for which no leaf is read. */
+  /**
+   * Returns the cell of a key, or null. Most lookups are for new keys, for which the Bloom filter avoids reading the
+   * leaf.
+   */
   async find(key: ByteString): Promise<ByteString | null> {
     for (let ref = this.root; ref !== null; ) {
       const filter = this.known.filters.get(filterKey(ref));
@@ -80,24 +83,24 @@ export class NameTree {
     return null;
   }
 
-  /** Remembers which names a leaf has, in a hundredth of its bytes. */
+  /** Caches the Bloom filter of a leaf, which is about 1% of the leaf's size. */
   learn(ref: PageRef, page: TablePage): void {
     const { filters } = this.known;
     if (page.level === 0) filters.set(filterKey(ref), page.filter());
     if (filters.size > MOST_FILTERS) filters.delete(filters.keys().next().value!);
   }
 
-  /** The leaf into which `key` belongs. */
+  /** Returns the leaf that covers `key`. */
   leafOf(key: ByteString): Promise<FoundLeaf> {
     return this.leaf((page) => page.rowFor(key));
   }
 
-  /** The last leaf that begins before `key`. */
+  /** Returns the last leaf that starts before `key`. */
   leafBefore(key: ByteString): Promise<FoundLeaf> {
     return this.leaf((page) => Math.max(0, page.lowerBound(key) - 1));
   }
 
-  /** Whether the path to `key` leads through `wanted`, which is not read. */
+  /** Returns true if the path to `key` includes `wanted`. Does not read that page. */
   async leadsTo(wanted: PageRef, key: ByteString): Promise<boolean> {
     for (let ref = this.root; ref !== null; ) {
       if (filterKey(ref) === filterKey(wanted)) return true;
@@ -121,7 +124,7 @@ export class NameTree {
   }
 }
 
-/** `not-found` would pass for an absent object. */
+/** A client would take `not-found` to mean that its object does not exist. */
 function missingAsCorrupt(error: unknown): never {
   if (!(error instanceof ArchipelagoError && error.code === 'not-found')) throw error;
   throw new ArchipelagoError('corrupt', `the object index is damaged: ${error.message}`, {
@@ -132,7 +135,7 @@ function missingAsCorrupt(error: unknown): never {
 
 const filterKey = ({ generation, sequence }: PageRef) => `${generation}/${sequence}`;
 
-/** The names of a leaf from `from` on and before `to`. */
+/** Yields the rows of a leaf from `from` (inclusive) to `to` (exclusive). */
 export function* rowsOf(
   page: TablePage | null,
   from: ByteString,

@@ -1,7 +1,6 @@
 /**
- * A table that this node owns. A change is decided on what all changes before it have left, whether these are durable
- * yet or not, so that many can be under way. Who asked for it, and who reads what it has left, hears of it once it is
- * durable.
+ * A table that this node owns. Each change is decided on the result of all earlier changes, durable or not, so that
+ * many can be in flight. A change is acknowledged to its caller, and visible to readers, only once it is durable.
  */
 import { ArchipelagoError, nextTurn } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
@@ -19,9 +18,9 @@ import { sortChanges, type TableState } from './salvaged-log.ts';
 import { SIZES, TableContent, type TableSizes } from './table-content.ts';
 import type { Table } from './types.ts';
 
-/** So many times that much may wait for folds; then changes wait too. */
+/** Changes block once the journal since the last checkpoint exceeds this multiple of `checkpointAfterBytes`. */
 const MOST_FOLDS_BEHIND = 4;
-/** Names that a scan looks at before others have their turn. */
+/** Keys that a scan examines before it yields to the event loop. */
 const LOOKS_A_TURN = 512;
 
 export interface OpenTableOptions extends OpenLogOptions {
@@ -32,9 +31,9 @@ export interface OpenTableOptions extends OpenLogOptions {
 
 export class OpenTable extends OpenLog<NamesChange> implements Table {
   private readonly names: TableContent;
-  /** What was decided and is on its way to the journal. */
+  /** Changes that are decided but not yet in the journal. */
   private readonly decided = new Map<ByteString, NameChange>();
-  /** Names whose last change may not be durable, with its number, ascending. */
+  /** Keys whose last change may not be durable, with the number of that change, in ascending order. */
   private readonly unsettled = new Map<ByteString, number>();
   private lastChange = 0;
   private lastDurable = 0;
@@ -46,14 +45,14 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
     this.names = names;
   }
 
-  /** Reads header and journal as the takeover found them. Fails with `corrupt` rather than guess. */
+  /** Replays the header and journal that the takeover found. Fails with `corrupt` rather than guess. */
   static async open(options: OpenTableOptions): Promise<OpenTable> {
     const found = findTableLog(options);
     const table = new OpenTable(options, found);
     await table.begin(found);
-    // Nothing is ever written in place, so nothing of the owners before has to be claimed.
+    // A table never writes in place, so nothing has to be fenced against previous owners.
     await table.recordChange({ kind: 'naming', generation: table.naming, closeOthers: true });
-    // What a dead owner has not synced is read from here on.
+    // Records that a dead owner left unsynced become visible to readers now, so they must be durable.
     await table.flush();
     return table;
   }
@@ -97,7 +96,7 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
       let end = leaf.to ?? high;
       if (end > high) end = high;
       change = Math.max(change, this.lastChangeIn(first, end));
-      // What is left if this leaf is looked at to its end.
+      // The range that remains if this leaf is scanned to its end.
       if (reverse) high = first;
       else low = end;
       for (const [name, cell] of this.names.range(leaf, first, end, reverse ? 'descending' : 'ascending')) {
@@ -125,17 +124,17 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
       const { tree } = this.names;
       const asked = names.map((name) => (this.latest(name) === undefined ? tree.find(name) : undefined));
       const stored = await this.whileItLasts(tree, Promise.all(asked));
-      // What was decided may have failed meanwhile, and then the tree has to be asked after all.
+      // A pending change may have failed meanwhile, in which case the tree must be read after all.
       const isKnown = (name: ByteString, place: number) =>
         this.latest(name) !== undefined || stored?.[place] !== undefined;
       if (tree !== this.names.tree || !names.every(isKnown)) continue;
-      // From here to the record it is one step.
+      // There is no await from here until the change is recorded.
       const found = names.map((name, place) => {
         const latest = this.latest(name);
         const cell = latest === undefined ? (stored?.[place] ?? null) : latest;
         return cell === null ? null : { key: keys[place] as Uint8Array, ...decodeCell(cell) };
       });
-      // What is refused, too, may be refused for something that is not durable yet.
+      // A rejection may also depend on a change that is not durable yet.
       const isSettled = names.every((name) => !this.decided.has(name) && !this.unsettled.has(name));
       const [decision, refusal] = outcomeOf(() => decide(found));
       const changes = decision === null ? [] : changesOf(decision);
@@ -145,12 +144,12 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
     }
   }
 
-  /** Whether a fold would write anything. */
+  /** Whether a checkpoint would write anything. */
   get hasChanges(): boolean {
     return this.names.recentBytes > 0;
   }
 
-  /** The size of the journal since the last checkpoint began. */
+  /** The size of the journal since the last checkpoint started. */
   get recentBytes(): number {
     return this.names.recentBytes;
   }
@@ -160,17 +159,17 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
     return this.names.tree;
   }
 
-  /** The table as memory has it, whatever has happened to the log in the store. Only for a table that is closed. */
+  /** Returns the table's state in memory, regardless of the log in the store. The table must be closed. */
   async state(): Promise<TableState> {
     return { root: this.names.tree.root, journal: await sortChanges(this.names.changes()) };
   }
 
-  /** Resolves when all that was decided before the call is durable. */
+  /** Resolves when all changes decided before the call are durable. */
   async settled(): Promise<void> {
     if (this.decided.size > 0 || this.unsettled.size > 0) await this.commit([]);
   }
 
-  /** Resolves when they are durable. */
+  /** Records the changes, and resolves when they are durable. */
   private async commit(changes: readonly NameChange[]): Promise<void> {
     for (const change of changes) this.decided.set(change[0], change);
     const number = await new Promise<number>((resolve, reject) => {
@@ -179,7 +178,7 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
           resolve(this.recorded(changes));
           return;
         }
-        // With it fails all that was decided since.
+        // All changes decided after this one fail with it.
         this.decided.clear();
         reject(error);
       };
@@ -213,7 +212,7 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
     }
   }
 
-  /** What a change comes upon; undefined for what only the tree knows. */
+  /** Returns the cell that a new change would see, or undefined if the tree must be read. */
   private latest(name: ByteString): ByteString | null | undefined {
     const decided = this.decided.get(name);
     return decided === undefined ? this.names.changed(name) : decided[1];
@@ -225,7 +224,10 @@ export class OpenTable extends OpenLog<NamesChange> implements Table {
     return last;
   }
 
-  /** Undefined when the tree was replaced meanwhile, and what was left of it collected: then it is asked again. */
+  /**
+   * Returns undefined if the read failed after the tree was replaced, because GC may have removed its pages. The caller
+   * then retries.
+   */
   private async whileItLasts<Answer>(tree: NameTree, asked: Promise<Answer>): Promise<Answer | undefined> {
     try {
       return await asked;

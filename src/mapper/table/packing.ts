@@ -1,34 +1,34 @@
-/** Fills pages of one level with rows that come in order. */
+/** Packs sorted rows into pages of one level. */
 import type { PageRef } from '../../base/index.ts';
 import type { FoldedPage } from '../core/fold.ts';
 import type { ByteString } from './core/byte-string.ts';
 import { encodePage, type Row, rowBytes } from './core/page.ts';
 
-/** A page that is smaller than this part of a full one had better take in what follows. */
+/** A page below this share of a full page should absorb the rows that follow. */
 const SMALL_PART = 1 / 4;
 
-/** A page that was written or kept, under the lowest name that may be in it. */
+/** A page that was written or reused, with the lowest key that it may contain. */
 export interface Child {
   readonly key: ByteString;
   readonly ref: PageRef;
 }
 
 interface PackedRow extends Row {
-  /** In the pages below; 1 when left out. */
+  /** Number of keys in the subtree; 1 by default. */
   readonly names?: number;
 }
 
 export interface PackingOptions {
-  /** No page grows beyond it, but one with a single row. */
+  /** The maximum page size, except for a page with a single row. */
   readonly pageBytes: number;
-  /** Gives a page its name. */
+  /** Assigns an id to a page. */
   readonly name: (bytes: Uint8Array, names: number) => { readonly page: FoldedPage; readonly ref: PageRef };
 }
 
 export class Packing {
   private readonly options: PackingOptions;
   private readonly level: number;
-  /** The lowest name that may be in the first page; the others begin with their first name. */
+  /** The lowest key that the first page may contain. The other pages start at their first key. */
   private readonly from: ByteString;
   private rows: PackedRow[] = [];
   private bytes = 0;
@@ -49,18 +49,18 @@ export class Packing {
     for (const row of rows) {
       this.rows.push(row);
       this.bytes += rowBytes(row);
-      // Full pages, as long as enough is left for one more.
+      // Emit a full page only while enough rows remain for another.
       if (this.bytes > 2 * pageBytes) yield this.cut(pageBytes);
     }
   }
 
-  /** The rest, in equal parts, so that each has room for what comes next. Returns all pages that were filled. */
+  /** Splits the remaining rows evenly, so that each page has space for later insertions. Returns all packed pages. */
   *end(): Generator<FoldedPage, Child[]> {
     while (this.rows.length > 0) yield this.cut(this.bytes / Math.ceil(this.bytes / this.options.pageBytes));
     return this.packed;
   }
 
-  /** One row at least. */
+  /** Builds a page with at least one row. */
   private cut(mostBytes: number): FoldedPage {
     let count = 1;
     let bytes = rowBytes(this.rows[0] as PackedRow);

@@ -32,7 +32,7 @@ export interface LostPage {
 
 export interface PruneOptions {
   readonly store: Pick<BlockStore, 'readPage'>;
-  /** Names the new pages. No page in the store may have it. */
+  /** The generation of the new pages. No page in the store may have it. */
   readonly generation: Generation;
   /** Throws unless a missing page is still needed: garbage collection may have removed it after a newer checkpoint. */
   readonly confirmMissing?: (page: PageRef, from: ByteString) => Promise<void>;
@@ -67,7 +67,7 @@ export class PrunedTable {
     return table;
   }
 
-  /** What survives, with the journal's changes, also those in lost ranges. */
+  /** The surviving entries with the journal's changes applied, including changes in lost ranges. */
   get content(): StoredTable {
     return new StoredTable(this.tree, this.journal);
   }

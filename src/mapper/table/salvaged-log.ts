@@ -18,9 +18,9 @@ export interface TableState {
 }
 
 export interface SalvagedLog extends TableState {
-  /** Why an owner would refuse the log, or null. */
+  /** The reason why an owner would reject the log, or null. */
   readonly damage: string | null;
-  /** Null if it is missing or corrupt. */
+  /** Null if the header is missing or corrupt. */
   readonly header: VolumeHeader | null;
   /** The header is lost or may be outdated, so the store may have a newer checkpoint than `root`. */
   readonly isRootDoubtful: boolean;
@@ -28,7 +28,7 @@ export interface SalvagedLog extends TableState {
   readonly nextSegment: number;
 }
 
-/** `log` is null where the store has none. Throws `unsupported-version`. */
+/** `log` is null if the store has none. Throws `unsupported-version`. */
 export async function salvageLog(log: Omit<VolumeLog, 'epoch'> | null, rules: LogRules): Promise<SalvagedLog> {
   const { volume, expected } = rules;
   const { header: headerBytes = null, segments = [] } = log ?? {};
@@ -56,7 +56,7 @@ export async function salvageLog(log: Omit<VolumeLog, 'epoch'> | null, rules: Lo
   return { root: header?.root ?? null, journal, damage, header, isRootDoubtful, nextSegment };
 }
 
-/** The last change of each key. Other work runs in between. */
+/** Returns the last change of each key, sorted. Yields to the event loop periodically. */
 export async function sortChanges(changes: Iterable<NameChange>): Promise<TableState['journal']> {
   const sorted = new SortedMap<ByteString | null>();
   let count = 0;

@@ -1,4 +1,4 @@
-/** A table as the store has it at one moment, read without becoming its owner. */
+/** A read-only, point-in-time view of a table in the store, which needs no ownership. */
 import { nextTurn, type VolumeId } from '../../base/index.ts';
 import type { BlockStore } from '../../blocker/index.ts';
 import { decodeLog, mayHaveGaps } from '../log-damage.ts';
@@ -23,7 +23,10 @@ export class StoredTable {
     this.journal = journal;
   }
 
-  /** Null where the store has no such log. Throws `corrupt`. Garbage collection must not run while it is used. */
+  /**
+   * Returns null if the store has no such log. Throws `corrupt`. Garbage collection must not run while the result is in
+   * use.
+   */
   static async read(store: BlockStore, volume: VolumeId, bootId: string): Promise<StoredTable | null> {
     const log = await store.readLog(volume);
     if (log === null) return null;
@@ -39,20 +42,20 @@ export class StoredTable {
     return table;
   }
 
-  /** The cell under a key, or null. */
+  /** Returns the cell of a key, or null. */
   async cell(key: ByteString): Promise<ByteString | null> {
     const changed = this.journal.get(key);
     return changed === undefined ? this.tree.find(key) : changed;
   }
 
-  /** From `from` on and before `to`, in key order. */
+  /** Yields the entries from `from` (inclusive) to `to` (exclusive), in key order. */
   async *entries(from: Uint8Array, to: Uint8Array): AsyncGenerator<TableEntry> {
     for await (const rows of this.rows(toByteString(from), toByteString(to))) {
       for (const { key, cell } of rows) yield { key: toBytes(key), ...decodeCell(cell) };
     }
   }
 
-  /** The same without decoding, in batches between which other work runs. */
+  /** Like `entries`, but undecoded and in batches. Yields to the event loop between batches. */
   async *rows(from: ByteString, to: ByteString): AsyncGenerator<Row[]> {
     let rows: Row[] = [];
     let looked = 0;

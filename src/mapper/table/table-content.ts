@@ -1,4 +1,4 @@
-/** What a table holds: its tree, and over that what has changed since the last fold. */
+/** The content of a table: its tree, overlaid with the changes since the last checkpoint. */
 import { assert, type Generation } from '../../base/index.ts';
 import type { NamesChange } from '../core/types.ts';
 import type { ContentChange, LogContent, LogFold } from '../open-log-types.ts';
@@ -18,20 +18,21 @@ export const SIZES: TableSizes = { foldAfterBytes: 32 << 20, pageBytes: 32 << 10
 
 export class TableContent implements LogContent<NamesChange> {
   /**
-   * Names come in any order, so a fold may write every leaf anew: the more changes it has, the less it writes for each.
+   * Keys arrive in any order, so a checkpoint may rewrite every leaf. The more changes it includes, the lower the write
+   * amplification.
    */
   readonly foldAfterBytes: number;
   readonly smallJournalBytes: number;
-  /** Each page takes some time to make; others have their turn in between. */
+  /** Encoding a page takes CPU time, so other work must be able to run between pages. */
   readonly pageWrites = 1;
   readonly isOrdered = true;
   readonly isSelfContained = true;
   tree: NameTree;
   private readonly pageBytes: number;
-  /** Of the journal, since the last fold began. */
+  /** Journal bytes since the last checkpoint started. */
   recentBytes = 0;
   private recent = new SortedMap<ByteString | null>();
-  /** What is being folded. */
+  /** The changes in the checkpoint in progress. */
   private folding: SortedMap<ByteString | null> | null = null;
 
   constructor(tree: NameTree, { foldAfterBytes, pageBytes }: TableSizes) {
@@ -56,7 +57,7 @@ export class TableContent implements LogContent<NamesChange> {
   }
 
   fold(generation: Generation, firstSequence: number): LogFold {
-    assert(this.folding === null, 'one fold ends before the next begins');
+    assert(this.folding === null, 'one checkpoint ends before the next starts');
     this.folding = this.recent;
     this.recent = new SortedMap();
     this.recentBytes = 0;
@@ -68,20 +69,22 @@ export class TableContent implements LogContent<NamesChange> {
     this.folding = null;
   }
 
-  /** All changes that the tree lacks, in key order. Nothing may change meanwhile. */
+  /** Returns all changes that the tree lacks, in key order. The table must not change during the iteration. */
   changes(): Iterable<NameChange> {
     return overlaid(this.folding?.range('', null) ?? [], this.recent.range('', null), 'ascending');
   }
 
-  /** What has changed since the last fold: null for what was removed, undefined for what only the tree knows. */
+  /**
+   * Returns the cell written since the last checkpoint, null if the key was removed, or undefined if it is unchanged.
+   */
   changed(key: ByteString): ByteString | null | undefined {
     const cell = this.recent.get(key);
     return cell === undefined ? this.folding?.get(key) : cell;
   }
 
   /**
-   * What there is from `from` on and before `to`, all of which is in one leaf of the present tree. Null for what was
-   * removed.
+   * Returns the entries from `from` (inclusive) to `to` (exclusive), which must lie within one leaf of the current
+   * tree. Removed keys have a null cell.
    */
   range(
     { page }: FoundLeaf,

@@ -1,7 +1,7 @@
 /**
- * Folds changes into a table's tree: new pages for all leaves that they touch, and for what is above these. Names come
- * in any order, so that a fold may touch every leaf: pages are made one after the other, each when the one before has
- * been taken.
+ * Checkpoints changes into a table's tree: writes new pages for the leaves that they touch and for the ancestors of
+ * those leaves. Keys arrive in any order, so a checkpoint may touch every leaf. Pages are therefore produced lazily,
+ * each after the previous one was consumed.
  */
 import { assert, crc32, type Generation, type PageRef } from '../../base/index.ts';
 import type { FoldedPage } from '../core/fold.ts';
@@ -13,7 +13,7 @@ import type { SortedMap } from './core/sorted-map.ts';
 import type { NameTree } from './name-tree.ts';
 import { type Child, Packing, type PackingOptions } from './packing.ts';
 
-/** More pages than a fold writes: their numbers are set apart before anybody knows how many there will be. */
+/** An upper bound on the pages of one checkpoint. Their sequence numbers are reserved before the count is known. */
 export const MOST_PAGES = 2 ** 24;
 
 export class TableFold implements LogFold {
@@ -26,7 +26,7 @@ export class TableFold implements LogFold {
   private sequence: number;
   private readonly packing: PackingOptions;
 
-  /** `changes` stay as they are from now on. */
+  /** `changes` must not be modified afterwards. */
   constructor(
     tree: NameTree,
     changes: SortedMap<ByteString | null>,
@@ -60,7 +60,7 @@ export class TableFold implements LogFold {
     this.root = await this.lowered(children[0]?.ref ?? null);
   }
 
-  /** Without pages on top that lead to a single other one. */
+  /** Returns the root after removing top pages that have a single child. */
   private async lowered(root: PageRef | null): Promise<PageRef | null> {
     for (let top = root; top !== null; ) {
       const page = await this.tree.page(top);
@@ -70,7 +70,7 @@ export class TableFold implements LogFold {
     return null;
   }
 
-  /** What takes the place of the page that has the names from `from` on and before `to`. */
+  /** Returns the replacements for the page that covers the keys from `from` (inclusive) to `to` (exclusive). */
   private async *fold(
     ref: PageRef | null,
     level: number,
@@ -118,7 +118,7 @@ export class TableFold implements LogFold {
   }
 
   private name(bytes: Uint8Array, names: number): { page: FoldedPage; ref: PageRef } {
-    assert(this.sequence < this.nextSequence, 'a fold has set enough numbers apart');
+    assert(this.sequence < this.nextSequence, 'a checkpoint has reserved enough sequence numbers');
     const name = { generation: this.generation, sequence: this.sequence++ };
     const ref = { ...name, checksum: crc32(bytes), blocks: names };
     this.tree.learn(ref, new TablePage(ref, bytes));

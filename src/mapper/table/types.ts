@@ -1,16 +1,16 @@
-/** What whoever owns a table does with it. */
+/** The operations on a table. */
 import type { Decision, Scanned, ScanQuery, TableEntry, TableValue } from './core/types.ts';
 
-/** Only its owner has one. Reads show what is durable. */
+/** Available only to the table's owner. Reads return only durable state. */
 export interface Table {
   get(key: Uint8Array): Promise<TableEntry | null>;
   scan(query: ScanQuery): Promise<Scanned>;
-  /** The same, for who passes many on without reading them. */
+  /** Like `scan`, for callers that forward many values without decoding them. */
   scanValues(query: ScanQuery): Promise<Scanned<TableValue>>;
   /**
-   * `decide` is told what is under `keys`, and says what becomes of it and of any other entries, in one step: no other
-   * change comes in between. What it throws, the caller gets, and nothing is changed. Resolves when the change is
-   * durable.
+   * Atomic read-modify-write. `decide` receives the entries under `keys` and returns changes to them and to any other
+   * entries; no other change can interleave. If it throws, the caller gets the error and nothing changes. Resolves when
+   * the change is durable.
    */
   change<Result>(
     keys: readonly Uint8Array[],

@@ -1,7 +1,4 @@
-/**
- * A Bloom filter over the keys of a page. It never denies one that it was made of, and takes less than one in a hundred
- * others for one of them.
- */
+/** A Bloom filter over the keys of a page. It has no false negatives, and a false positive rate below 1%. */
 import type { ByteString } from './byte-string.ts';
 
 const BITS_A_KEY = 12;
@@ -38,7 +35,7 @@ export class BloomFilter {
   }
 }
 
-/** FNV-1a. `before` is the hash of what the bytes follow. */
+/** Computes FNV-1a. `before` is the hash of the preceding bytes. */
 export function hashOf(bytes: ByteString, before = FNV_BASIS): number {
   let hash = before;
   for (let at = 0; at < bytes.length; at++) hash = Math.imul(hash ^ bytes.charCodeAt(at), FNV_PRIME);

@@ -1,6 +1,6 @@
 /**
- * Bytes as a string with a character for each. Such strings compare as the bytes do, are equal where those are, and
- * take a fifth of the memory of an array of their own, of which a table would have one for each name.
+ * Bytes as a string with one character per byte. Such strings have the same order and equality as the bytes, and take a
+ * fifth of the memory of a separate array, which a table would need for each key.
  */
 export type ByteString = string;
 
@@ -12,7 +12,7 @@ export function toBytes(text: ByteString): Uint8Array {
   return Buffer.from(text, 'latin1');
 }
 
-/** Of bytes that are UTF-8. */
+/** Decodes the bytes as UTF-8. */
 export function toText(bytes: ByteString): string {
   return /[\x80-\xff]/.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes;
 }

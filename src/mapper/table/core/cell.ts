@@ -1,6 +1,7 @@
 /**
- * What a table keeps under a key, as bytes: a count of runs of blocks, the runs (generation, first and count each), and
- * the value behind them. Numbers take 7 bits a byte, the lowest first; the highest bit says that another byte follows.
+ * Codec of a cell, the bytes that a table stores under a key: the number of block runs, the runs (generation, first and
+ * count each), then the value. Numbers are varints: 7 bits per byte, lowest first, with the highest bit set if another
+ * byte follows.
  */
 import { assert, type Generation } from '../../../base/index.ts';
 import { type ByteString, toBytes } from './byte-string.ts';
@@ -20,7 +21,7 @@ export function encodeCell({ blocks, value }: Omit<TableEntry, 'key'>): ByteStri
   return bytes.toString('latin1', 0, at + value.byteLength);
 }
 
-/** Throws `RangeError` for what `encodeCell` has not made. */
+/** Throws `RangeError` for an invalid cell. */
 export function decodeCell(cell: ByteString): Omit<TableEntry, 'key'> {
   const { blocks, end } = decodeBlocks(cell);
   return { blocks, value: toBytes(cell.slice(end)) };
@@ -42,17 +43,17 @@ function decodeBlocks(cell: ByteString): { blocks: BlockRun[]; end: number } {
   return read;
 }
 
-/** The one behind what was read. */
+/** Reads the number at `read.end` and advances past it. */
 function readNumber(cell: ByteString, read: { end: number }): number {
   let number = 0;
   for (let scale = 1; read.end < cell.length && scale <= Number.MAX_SAFE_INTEGER; scale *= SEVEN_BITS) {
     const byte = cell.charCodeAt(read.end++);
     number += (byte % SEVEN_BITS) * scale;
     if (byte >= SEVEN_BITS) continue;
-    if (!Number.isSafeInteger(number)) throw new RangeError(`${number} is no counter`);
+    if (!Number.isSafeInteger(number)) throw new RangeError(`${number} is not a safe integer`);
     return number;
   }
-  throw new RangeError('a number does not end');
+  throw new RangeError('unterminated varint');
 }
 
 function writeNumber(bytes: Uint8Array, at: number, number: number): number {

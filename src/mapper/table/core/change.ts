@@ -1,7 +1,6 @@
 /**
- * What a table's journal records: names in the order in which they were changed. Each is 1 for one that is put, or 2
- * for one that is removed (1), the length of its key (2), the key, and for one that is put the length of its cell (4)
- * and the cell.
+ * Codec of a table's journal record: key changes in the order in which they were made. Each has a kind (1 byte: 1 for a
+ * put, 2 for a removal), the key length (2) and the key. A put also has the cell length (4) and the cell.
  */
 import { ArchipelagoError } from '../../../base/index.ts';
 import type { ByteString } from './byte-string.ts';
@@ -9,7 +8,7 @@ import type { ByteString } from './byte-string.ts';
 const PUT = 1;
 const REMOVED = 2;
 
-/** Null removes it. */
+/** A null cell removes the key. */
 export type NameChange = readonly [key: ByteString, cell: ByteString | null];
 
 export function encodeNames(changes: readonly NameChange[]): Uint8Array {
@@ -27,9 +26,7 @@ export function encodeNames(changes: readonly NameChange[]): Uint8Array {
   return bytes;
 }
 
-/**
- * Throws `corrupt` for what `encodeNames` has not made: the record has passed its checksum, so it was written wrong.
- */
+/** Throws `corrupt` for an invalid record. The record has passed its checksum, so it was written incorrectly. */
 export function decodeNames(record: Uint8Array): NameChange[] {
   const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength);
   const changes: NameChange[] = [];
@@ -54,5 +51,5 @@ export function decodeNames(record: Uint8Array): NameChange[] {
 }
 
 function malformed(at: number): ArchipelagoError {
-  return new ArchipelagoError('corrupt', `a record of a table's journal makes no sense at byte ${at}`);
+  return new ArchipelagoError('corrupt', `a record in a table's journal is malformed at byte ${at}`);
 }

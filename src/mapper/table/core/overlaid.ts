@@ -1,4 +1,4 @@
-/** Names of two ages as one sequence: where both have one, the newer counts. */
+/** Merges two sorted sequences. If both have a key, the newer one wins. */
 import type { NameChange } from './change.ts';
 
 export function* overlaid(

@@ -1,7 +1,7 @@
 /**
- * Codec of a table's pages. The table is a tree: a leaf (level 0) has names with what is kept under them, a page above
- * has the pages below it, each under the lowest name that may be in it. Both are rows of a key and a cell, in the order
- * of the keys' bytes.
+ * Codec of table pages. The table is a tree: a leaf (level 0) holds keys with their cells, and an inner page holds its
+ * children, each under the lowest key that it may contain. Both consist of rows of a key and a cell, in byte order of
+ * the keys.
  *
  * A page, version 1, all integers big-endian:
  *
@@ -9,17 +9,17 @@
  *      4  2  version
  *      6  1  level
  *      7  1  zero
- *      8  4  count of rows
- *     12  2  length of the prefix that all keys have
+ *      8  4  number of rows
+ *     12  2  length of the prefix common to all keys
  *     14  2  zero
  *     16     the prefix
- *            for each row, where it ends, counted from the end of this list (4)
- *            the rows: length of the rest of the key (2), the rest, the cell
+ *            the end offset of each row, relative to the end of this list (4)
+ *            the rows: length of the key suffix (2), the suffix, the cell
  *
- * The cell of a leaf is in `cell.ts`; that of a page above is a reference: generation (8), sequence (8), checksum (4),
- * names below (8).
+ * `cell.ts` defines the cell of a leaf. The cell of an inner page is a reference: generation (8), sequence (8),
+ * checksum (4), number of keys in the subtree (8).
  *
- * As with the pages of maps, a page's checksum is in the reference that leads to it.
+ * As with map pages, a page's checksum is stored in the reference to it.
  */
 import {
   ArchipelagoError,
@@ -48,19 +48,20 @@ const TWO_TO_32 = 0x1_0000_0000;
 const MAX_KEY_BYTES = 4096;
 
 export const DAMAGE_HINT =
-  'run `archipelago objects check`; restore what it names from a copy of the store, or give it up with `archipelago objects repair --i-accept-loss`';
+  'run `archipelago objects check`; restore what it names from a copy of the store, or give it up with ' +
+  '`archipelago objects repair --i-accept-loss`';
 
 export interface Row {
   readonly key: ByteString;
   readonly cell: ByteString;
 }
 
-/** What a row takes at most, whatever it has in common with others. */
+/** Returns the maximum size of a row, without prefix compression. */
 export function rowBytes({ key, cell }: Row): number {
   return END_BYTES + KEY_LENGTH_BYTES + key.length + cell.length;
 }
 
-/** `rows` are in order, and there is at least one. */
+/** `rows` must be sorted and not empty. */
 export function encodePage(level: number, rows: readonly Row[]): Uint8Array {
   const prefix = commonPrefix((rows[0] as Row).key, (rows.at(-1) as Row).key);
   const listAt = HEADER_BYTES + prefix;
@@ -77,7 +78,7 @@ export function encodePage(level: number, rows: readonly Row[]): Uint8Array {
   bytes.writeUInt16BE(prefix, 12);
   bytes.write((rows[0] as Row).key.slice(0, prefix), HEADER_BYTES, 'latin1');
   let at = rowsAt;
-  // One copy for all rows: a call for each costs more than its bytes.
+  // Copy all rows at once: a call per row costs more than copying its bytes.
   let text = '';
   rows.forEach(({ key, cell }, place) => {
     assert(key.length <= MAX_KEY_BYTES, 'a key is within its limit');
@@ -91,7 +92,7 @@ export function encodePage(level: number, rows: readonly Row[]): Uint8Array {
   return bytes;
 }
 
-/** A page as it is stored. Rows are decoded when they are asked for. */
+/** A page in its stored form. Rows are decoded on demand. */
 export class TablePage {
   readonly level: number;
   readonly count: number;
@@ -100,15 +101,15 @@ export class TablePage {
   private readonly listAt: number;
   private readonly rowsAt: number;
 
-  /** Verifies the bytes against the reference that led to them. Throws `corrupt`, or `unsupported-version`. */
+  /** Verifies the bytes against their reference. Throws `corrupt` or `unsupported-version`. */
   constructor(ref: PageRef, stored: Uint8Array) {
     const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.byteLength);
     if (bytes.byteLength < HEADER_BYTES) throw damaged(ref, `is ${bytes.byteLength} bytes long, less than its header`);
     if (crc32(bytes) !== ref.checksum) throw damaged(ref, 'fails its checksum');
-    if (bytes.readUInt32BE(0) !== MAGIC) throw damaged(ref, "is not a table's");
+    if (bytes.readUInt32BE(0) !== MAGIC) throw damaged(ref, 'is not a table page');
     const version = bytes.readUInt16BE(4);
     if (version > PAGE_VERSION) {
-      const message = `${nameOf(ref)} has version ${version}; this program knows ${PAGE_VERSION}`;
+      const message = `${nameOf(ref)} has version ${version}; this program supports ${PAGE_VERSION}`;
       throw new ArchipelagoError('unsupported-version', message, { hint: 'update this node' });
     }
     this.bytes = bytes;
@@ -144,7 +145,8 @@ export class TablePage {
   }
 
   /**
-   * From row `first` on and before `end`. They are parts of one string, which stays for as long as any of them does.
+   * Returns the rows from `first` (inclusive) to `end` (exclusive). They are slices of one string, which stays in
+   * memory as long as any of them does.
    */
   rows(first: number, end: number, prefix = this.prefix): [key: ByteString, cell: ByteString][] {
     const start = this.startOf(first);
@@ -159,7 +161,7 @@ export class TablePage {
     return rows;
   }
 
-  /** Over the hashes of its keys. */
+  /** Builds a Bloom filter of the page's keys. */
   filter(): BloomFilter {
     const filter = new BloomFilter(this.count);
     const ofPrefix = hashOf(this.prefix);
@@ -167,10 +169,10 @@ export class TablePage {
     return filter;
   }
 
-  /** Of a page above the leaves: which page the row leads to. */
+  /** Returns the child that a row of an inner page refers to. */
   child(row: number): PageRef {
     const bytes = toBytes(this.cell(row));
-    assert(bytes.byteLength === REF_BYTES, 'a page above the leaves has references');
+    assert(bytes.byteLength === REF_BYTES, 'the cells of an inner page are references');
     const view = viewOf(bytes);
     const counter = (at: number) => view.getUint32(at) * TWO_TO_32 + view.getUint32(at + 4);
     return {
@@ -181,7 +183,7 @@ export class TablePage {
     };
   }
 
-  /** The first row whose key is not before `key`; `count` when there is none. */
+  /** Returns the first row whose key is not less than `key`, or `count` if there is none. */
   lowerBound(key: ByteString): number {
     const start = key.slice(0, this.prefix.length);
     if (start !== this.prefix) return start < this.prefix ? 0 : this.count;
@@ -195,13 +197,13 @@ export class TablePage {
     return low;
   }
 
-  /** Of a page above the leaves: the row that leads to where `key` is. What is before the first goes there too. */
+  /** Returns the row of an inner page whose subtree covers `key`. Keys below the first row belong to that row. */
   rowFor(key: ByteString): number {
     const row = this.lowerBound(key);
     return row < this.count && this.key(row) === key ? row : Math.max(0, row - 1);
   }
 
-  /** `key` has the prefix. Most differ within a few bytes, for which a call of `Buffer.compare` costs too much. */
+  /** `key` must start with the prefix. Most keys differ within a few bytes, for which `Buffer.compare` is too slow. */
   private isBefore(row: number, key: ByteString): boolean {
     const start = this.startOf(row) + KEY_LENGTH_BYTES;
     const end = start + this.bytes.readUInt16BE(start - KEY_LENGTH_BYTES);

@@ -1,6 +1,6 @@
 /**
- * A map in the order of its keys. They lie in runs, each a sorted array: an insertion moves what is behind it in its
- * run, and a run that has become long is cut in two.
+ * A map sorted by key. Keys are stored in runs, each a sorted array. An insertion shifts the rest of its run, and a run
+ * that grows too long is split.
  */
 import type { ByteString } from './byte-string.ts';
 
@@ -12,7 +12,7 @@ interface Run<Value> {
 }
 
 export class SortedMap<Value> {
-  /** None is empty but the only one. */
+  /** No run is empty, unless it is the only one. */
   private readonly runs: Run<Value>[] = [{ keys: [], values: [] }];
   private count = 0;
 
@@ -38,12 +38,15 @@ export class SortedMap<Value> {
     run.values.splice(at, 0, value);
     this.count++;
     if (run.keys.length <= LONGEST_RUN) return;
-    // One that grows at its end, as names by date do, is left nearly full.
+    // A run that grows at its end, as with keys ordered by date, is left nearly full.
     const half = at === run.keys.length - 1 ? LONGEST_RUN : LONGEST_RUN / 2;
     this.runs.splice(place + 1, 0, { keys: run.keys.splice(half), values: run.values.splice(half) });
   }
 
-  /** Ascending, from `from` on, and before `to` where there is one. The map does not change meanwhile. */
+  /**
+   * Iterates in ascending order from `from` (inclusive) to `to` (exclusive; null for no bound). The map must not change
+   * meanwhile.
+   */
   *range(from: ByteString, to: ByteString | null): Generator<readonly [key: ByteString, value: Value]> {
     let place = this.placeOf(from);
     let at = lowerBound((this.runs[place] as Run<Value>).keys, from);
@@ -57,7 +60,7 @@ export class SortedMap<Value> {
     }
   }
 
-  /** As `range`, from the last one to the first. */
+  /** Like `range`, in descending order. */
   *descending(from: ByteString, to: ByteString): Generator<readonly [key: ByteString, value: Value]> {
     let place = this.placeOf(to);
     let at = lowerBound((this.runs[place] as Run<Value>).keys, to) - 1;
@@ -73,7 +76,7 @@ export class SortedMap<Value> {
     }
   }
 
-  /** Whether there is a key from `from` on, and before `to` where there is one. */
+  /** Returns true if `range(from, to)` is not empty. */
   hasIn(from: ByteString, to: ByteString | null): boolean {
     return !this.range(from, to).next().done;
   }
@@ -82,7 +85,7 @@ export class SortedMap<Value> {
     return this.runs[this.placeOf(key)] as Run<Value>;
   }
 
-  /** The last run that does not begin behind the key, or the first. */
+  /** Returns the index of the last run that starts at or before the key, or 0. */
   private placeOf(key: ByteString): number {
     let low = 0;
     let high = this.runs.length - 1;
@@ -95,7 +98,7 @@ export class SortedMap<Value> {
   }
 }
 
-/** The place of the first key that is not before `key`. */
+/** Returns the index of the first key that is not less than `key`. */
 function lowerBound(keys: readonly ByteString[], key: ByteString): number {
   let low = 0;
   let high = keys.length;

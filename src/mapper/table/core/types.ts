@@ -1,8 +1,8 @@
-/** The vocabulary of tables: names in order, each with a value and the blocks that it keeps. Pure data. */
+/** Data types of tables: sorted keys, each with a value and the blocks that it references. */
 import type { Generation } from '../../../base/index.ts';
 import type { ByteString } from './byte-string.ts';
 
-/** Block objects one after the other: (generation, first) and the `count - 1` that follow. */
+/** Consecutive block objects: (generation, first) and the `count - 1` that follow. */
 export interface BlockRun {
   readonly generation: Generation;
   readonly first: number;
@@ -10,36 +10,36 @@ export interface BlockRun {
 }
 
 export interface TableEntry {
-  /** Entries are in the order of these bytes. */
+  /** Entries are sorted by these bytes. */
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** What collection leaves alone for as long as the entry is there. */
+  /** The blocks that GC keeps as long as the entry exists. */
   readonly blocks: readonly BlockRun[];
 }
 
 export interface ScanQuery {
-  /** Included. */
+  /** Inclusive. */
   readonly from: Uint8Array;
-  /** Not included. */
+  /** Exclusive. */
   readonly to: Uint8Array;
   readonly limit: number;
-  /** From the last one to the first. */
+  /** Scan in descending order. */
   readonly reverse?: boolean;
 }
 
-/** An entry without its blocks, as the table holds it: no array is made for it. */
+/** An entry without its blocks, in the table's own representation, which needs no array allocation. */
 export type TableValue = readonly [key: ByteString, value: ByteString];
 
 export interface Scanned<Entry = TableEntry> {
   readonly entries: readonly Entry[];
   /**
-   * Null at the end, else what takes the place of `from`, or of `to` with `reverse`, in the query for the rest. That
-   * may come before `limit` is reached.
+   * Null at the end. Otherwise the value of `from` (of `to` with `reverse`) for the next query. A scan may stop before
+   * it reaches `limit`.
    */
   readonly next: Uint8Array | null;
 }
 
-/** What a change of several entries comes to: all of it or nothing. */
+/** An atomic change of several entries, and its result. */
 export interface Decision<Result> {
   readonly put: readonly TableEntry[];
   readonly remove: readonly Uint8Array[];

@@ -1,4 +1,6 @@
-/** Visits the pages that a table's root leads to, and the blocks that its names keep. It only says what to read. */
+/**
+ * Visits the pages reachable from a table's root, and the blocks that its entries reference. The caller does the I/O.
+ */
 import type { Generation, PageRef } from '../../../base/index.ts';
 import type { ByteString } from './byte-string.ts';
 import { blocksOf } from './cell.ts';
@@ -12,7 +14,7 @@ export class TableWalk {
   private readonly visit: VisitBlock;
   private readonly waiting: PageRef[] = [];
 
-  /** A page for which `isNew` is false is not read, nor what is below it. */
+  /** A page for which `isNew` returns false is skipped with its subtree. */
   constructor(isNew: (page: PageRef) => boolean, visit: VisitBlock) {
     this.isNew = isNew;
     this.visit = visit;
@@ -22,12 +24,12 @@ export class TableWalk {
     if (root !== null && this.isNew(root)) this.waiting.push(root);
   }
 
-  /** The next page to read, for `supply`. */
+  /** Returns the next page to read and pass to `supply`. */
   next(): PageRef | null {
     return this.waiting.pop() ?? null;
   }
 
-  /** Throws `corrupt` for wrong bytes. */
+  /** Throws `corrupt` for invalid bytes. */
   supply(ref: PageRef, bytes: Uint8Array): void {
     const page = new TablePage(ref, bytes);
     for (let row = 0; row < page.count; row++) {
@@ -37,7 +39,7 @@ export class TableWalk {
   }
 }
 
-/** The blocks that a change of a table names. */
+/** Visits the blocks that a table's journal record references. */
 export function visitNames(record: Uint8Array, visit: VisitBlock): void {
   for (const [, cell] of decodeNames(record)) if (cell !== null) visitCell(cell, visit);
 }
